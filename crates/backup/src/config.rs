@@ -6,8 +6,10 @@
 //!  credentials from a file or the environment ──► BucketAccess
 //! ```
 //!
-//! Server startup only warns about unknown fields. `quorlited backup check` treats these warnings as errors.
+//! Server startup only warns about unknown fields and unset environment variables. `quorlited backup check` treats these
+//! warnings as errors.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -170,7 +172,7 @@ impl AutoRestore {
 /// Reads the storage location and encryption keys from a configuration file, and ignores the file's backup and restore
 /// settings.
 pub(crate) fn read_destination(path: &Path) -> Result<Destination, Error> {
-    read_config_file(path, |fields| {
+    read_config_file(path, OnUnsetVariable::Warn, |fields| {
         let timeout = fields.duration("timeout")?.unwrap_or(DEFAULT_REQUEST_TIMEOUT);
         parse_destination(&parse_storage_type(fields)?, fields, timeout)
     })
@@ -223,7 +225,7 @@ enum AnyConfig {
 impl AnyConfig {
     /// Reads a file and infers its kind from its fields. Unlike server startup, this treats warnings as errors.
     pub fn read(path: &Path) -> Result<Self, Error> {
-        read_config_file(path, |fields| {
+        read_config_file(path, OnUnsetVariable::Fail, |fields| {
             let is_backup = BACKUP_ONLY_FIELDS.iter().any(|name| fields.has_field(name));
             let config = match is_backup {
                 true => AutoBackup::from_fields(fields).map(Self::Backup)?,
@@ -244,18 +246,56 @@ impl AnyConfig {
 
 /// Like [`read_config_file`], but also logs a warning for each unknown field or suspicious value.
 fn read_and_log_warnings<T>(path: &Path, parse: fn(&ConfigObject) -> ConfigResult<T>) -> Result<T, Error> {
-    read_config_file(path, |fields| {
+    read_config_file(path, OnUnsetVariable::Warn, |fields| {
         parse(fields).inspect(|_| fields.log_warnings(&path.display().to_string()))
     })
 }
 
-fn read_config_file<T>(path: &Path, parse: impl FnOnce(&ConfigObject) -> ConfigResult<T>) -> Result<T, Error> {
+/// What to do if a configuration file uses an environment variable that is not set.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OnUnsetVariable {
+    /// Log a warning and use an empty string, as rqlite does.
+    Warn,
+    Fail,
+}
+
+fn read_config_file<T>(
+    path: &Path,
+    on_unset: OnUnsetVariable,
+    parse: impl FnOnce(&ConfigObject) -> ConfigResult<T>,
+) -> Result<T, Error> {
     let text = std::fs::read_to_string(path).map_err(Error::file(format!("read {}", path.display())))?;
-    let value = ConfigObject::parse(&config_file::expand(&text)).and_then(|fields| parse(&fields));
-    value.map_err(|reason| Error::Config {
+    let invalid = |reason| Error::Config {
         path: path.to_owned(),
         reason,
-    })
+    };
+    let mut unset = find_variable_names(&text);
+    unset.retain(|name| std::env::var(name).is_err());
+    if on_unset == OnUnsetVariable::Fail && !unset.is_empty() {
+        let problems = unset
+            .iter()
+            .map(|name| format!("environment variable {name} is not set"));
+        let problems = Vec::from_iter(problems).join("; ");
+        return Err(invalid(format!("{problems}; write $$ for a literal dollar sign")));
+    }
+    for variable in unset {
+        warn!(path = %path.display(), variable, "environment variable is not set; using an empty string");
+    }
+    let value = ConfigObject::parse(&config_file::expand(&text)).and_then(|fields| parse(&fields));
+    value.map_err(invalid)
+}
+
+/// Returns the names of the variables that [`config_file::expand`] replaces in `text`.
+fn find_variable_names(text: &str) -> BTreeSet<&str> {
+    let is_name_char = |c: char| c == '_' || c.is_ascii_alphanumeric();
+    let references = text.split("$$").flat_map(|part| part.split('$').skip(1));
+    let names = references.filter_map(|rest| match rest.strip_prefix('{') {
+        Some(braced) => braced.split_once('}').map(|(name, _)| name),
+        None => rest.split(|c| !is_name_char(c)).next(),
+    });
+    names
+        .filter(|name| !name.is_empty() && name.chars().all(is_name_char))
+        .collect()
 }
 
 fn parse_storage_type(fields: &ConfigObject) -> ConfigResult<String> {

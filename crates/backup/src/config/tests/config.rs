@@ -120,6 +120,12 @@ fn check_rejects_mistakes_that_startup_only_logs() {
             "unknown field `keepDay`; did you mean `keep_days`?",
         ),
         (
+            format!(
+                r#"{{"type": "file", "interval": "1m", "a": "$PATH $$SECRET ${{SECRET-}} $$${{UNSET_B}}$UNSET_A.", {sub}}}"#
+            ),
+            ": environment variable UNSET_A is not set; environment variable UNSET_B is not set; write $$",
+        ),
+        (
             format!(r#"{{"type": "file", "interval": "1m", "colour": 3, {sub}}}"#),
             "unknown field `colour`",
         ),
