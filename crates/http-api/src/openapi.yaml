@@ -426,7 +426,7 @@ paths:
           schema: { type: string }
         - name: contains
           in: query
-          description: List only statements that contain this string, ignoring case.
+          description: List only statements that contain this string, ignoring case, identifier quotes and repeated whitespace.
           schema: { type: string }
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/pretty"

@@ -444,7 +444,7 @@ pub struct ArchiveFilter<'a> {
     pub since: &'a str,
     /// The time or log index of the last entry to list. If empty, defaults to the latest archived entry.
     pub at: &'a str,
-    /// A substring that the statements must contain, ignoring case.
+    /// A substring that the statements must contain, ignoring case, identifier quotes and repeated whitespace.
     pub contains: &'a str,
     /// Maximum number of entries. If more match, the latest are returned.
     pub count_max: usize,

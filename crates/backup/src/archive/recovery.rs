@@ -474,10 +474,10 @@ impl PastStateBuilder {
                 .await?
                 .saturating_sub(DEFAULT_LIST_WINDOW_US),
         };
-        let needle = filter.contains.to_lowercase();
+        let needle = normalize_for_search(filter.contains);
         let mut found = VecDeque::new();
         let mut add = |entry: ListedEntry| {
-            if !entry.text.to_lowercase().contains(&needle) {
+            if !normalize_for_search(&entry.text).contains(&needle) {
                 return;
             }
             if found.len() >= filter.count_max {
@@ -494,6 +494,21 @@ impl PastStateBuilder {
         recovery.list(since_us, until, &mut add).await?;
         Ok(found.into())
     }
+}
+
+/// Converts SQL to lower case, removes identifier quotes and collapses whitespace, so that a search for
+/// `DELETE FROM customers` finds an ORM's `delete from "customers"`.
+fn normalize_for_search(sql: &str) -> String {
+    let mut normalized = String::with_capacity(sql.len());
+    for character in sql.chars() {
+        match character {
+            '"' | '`' | '[' | ']' => {}
+            _ if !character.is_whitespace() => normalized.extend(character.to_lowercase()),
+            _ if !normalized.ends_with(' ') => normalized.push(' '),
+            _ => {}
+        }
+    }
+    normalized
 }
 
 /// Parses a recovery target, which is a log index or a timestamp.

@@ -77,7 +77,10 @@ async fn archive_recovers_from_an_accidental_delete() {
         "{found}"
     );
     let delete_index: u64 = found.split_whitespace().next().unwrap().parse().unwrap();
-    let listed = node.get("/quorlite/archive?contains=delete").await.json();
+    let listed = node
+        .get("/quorlite/archive?contains=delete++from+%22Customers%22")
+        .await
+        .json();
     let entry = &listed["entries"][0];
     assert_eq!(
         (&entry["index"], &entry["text"]),
