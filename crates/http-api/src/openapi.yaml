@@ -29,6 +29,7 @@ paths:
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
         - $ref: "#/components/parameters/stored_values"
+        - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/raft_index"
         - $ref: "#/components/parameters/redirect"
@@ -79,6 +80,7 @@ paths:
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
         - $ref: "#/components/parameters/stored_values"
+        - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/visible_index"
@@ -116,6 +118,7 @@ paths:
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
         - $ref: "#/components/parameters/stored_values"
+        - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/visible_index"
@@ -310,6 +313,7 @@ paths:
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
         - $ref: "#/components/parameters/stored_values"
+        - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/run"
@@ -1080,6 +1084,7 @@ components:
     dry_run: { name: dry_run, in: query, allowEmptyValue: true, description: Execute the statements in a private copy of the database and discard the changes. Enabled when present., schema: { type: boolean } }
     stored_dates: { name: stored_dates, in: query, allowEmptyValue: true, description: Return dates as they are stored instead of converting them to RFC 3339. Enabled when present., schema: { type: boolean } }
     stored_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return every value as it is stored and ignore the declared type of its column. Enabled when present., schema: { type: boolean } }
+    lossy_text: { name: lossy_text, in: query, allowEmptyValue: true, description: "With stored_values, replace invalid UTF-8 in text with U+FFFD instead of failing the statement. Enabled when present.", schema: { type: boolean } }
     exact_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return infinities and text that is not valid UTF-8 exactly. Enabled when present., schema: { type: boolean } }
     sqlite_code: { name: sqlite_code, in: query, allowEmptyValue: true, description: Add the name of SQLite's extended result code to each SQL error. Enabled when present., schema: { type: boolean } }
     run: { name: run, in: query, allowEmptyValue: true, description: Allow access to the tables of `quorlite run`. Requires the `run` permission., schema: { type: boolean } }

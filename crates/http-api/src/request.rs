@@ -343,6 +343,7 @@ impl Params {
             raft_index: self.has_flag("raft_index"),
             stored_dates: stored_values || self.has_flag("stored_dates"),
             stored_values,
+            lossy_text: self.has_flag("lossy_text"),
             sqlite_code: self.has_flag("sqlite_code"),
         }
     }

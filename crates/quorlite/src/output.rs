@@ -1,5 +1,6 @@
 //! The output modes, and the streaming renderer that each of them uses.
 
+pub mod display;
 pub mod export;
 pub mod pager;
 pub mod renderer;

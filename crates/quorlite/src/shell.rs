@@ -31,7 +31,7 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use client::ClientSettings;
 
 use crate::arguments::{ConnectionArguments, UsageError, parse_duration};
-use crate::client::{ApiClient, ClientError, OutgoingRequest};
+use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
 use crate::shell::script::LineReader;
 use crate::shell::session::{InputSource, Session, print_and_flush};
@@ -181,6 +181,9 @@ fn run_session(
     session.is_single_command = options.statements.len() == 1;
     if source == InputSource::Terminal {
         session.client.discover_nodes();
+        if has_unenforced_foreign_keys(&session.client) {
+            session.print(UNENFORCED_FOREIGN_KEYS_WARNING)?;
+        }
         match is_interactive {
             true => input::run_with_line_editor(&mut session)?,
             false => input::run_without_line_editor(&mut session)?,
@@ -218,6 +221,18 @@ fn print_greeting(client: &ApiClient, name: ProgramName, is_interactive: bool) -
     let url = client.url();
     let text = format!("{shell}\nEnter \".help\" for usage hints.\nConnected to {url} running version {version}\n");
     print_and_flush(&text)
+}
+
+const UNENFORCED_FOREIGN_KEYS_WARNING: &str = "Warning: this database has foreign keys, but they are not enforced.
+To enforce them in this session, enter: PRAGMA foreign_keys=ON;
+To enforce them for all clients, run: quorlite settings set foreign_keys=on";
+
+/// Returns whether the schema declares foreign keys although the cluster does not enforce them. Returns false if the
+/// check fails, e.g. because the user may not read the schema.
+fn has_unenforced_foreign_keys(client: &ApiClient) -> bool {
+    let sql = "SELECT 1 FROM pragma_foreign_keys AS setting, sqlite_master AS t, pragma_foreign_key_list(t.name) \
+               WHERE NOT setting.foreign_keys AND t.type = 'table' LIMIT 1";
+    query::query_rows(client, sql, RequestTimeout::Short, None).is_ok_and(|rows| !rows.is_empty())
 }
 
 fn version_text() -> String {

@@ -61,6 +61,8 @@ pub struct ResponseStyle {
     /// Encode every value according to its SQLite storage class (e.g. INTEGER or BLOB) and ignore its column's declared
     /// type, so that the client can reproduce the value exactly.
     pub stored_values: bool,
+    /// With `stored_values`, replace invalid UTF-8 in text instead of failing the statement.
+    pub lossy_text: bool,
     /// Include `sqlite_code` with each SQL error. rqlite has no such field, and some of its clients reject it.
     pub sqlite_code: bool,
 }
@@ -338,7 +340,7 @@ impl ResultsWriter {
             CellRef::Real(value) if style.stored_values => json.value(|out| push_stored_real(out, value)),
             CellRef::Real(value) if value.is_finite() => json.value(|out| writer::push_float(out, value)),
             CellRef::Real(value) => return Err(CellError::Number(non_finite_name(value))),
-            CellRef::Text(text) if style.stored_values && str::from_utf8(text).is_err() => {
+            CellRef::Text(text) if style.stored_values && !style.lossy_text && str::from_utf8(text).is_err() => {
                 return Err(CellError::Statement(format!(
                     "column {} contains text that is not valid UTF-8; cast the column to BLOB, or use a SQL dump",
                     column.name

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use crate::client::{ApiClient, ClientError};
 use crate::output::OutputMode;
+use crate::output::display::DisplayOptions;
 use crate::output::pager::Pager;
 use crate::output::renderer::TerminalSize;
 use crate::output::text::{RED, colorize};
@@ -156,12 +157,12 @@ impl Session {
     }
 
     /// Returns the URL parameters that are common to the user's SQL requests: the read consistency level and, if the
-    /// shell was invoked as `quorlite`, `stored_dates`, which makes the server return dates without reformatting them.
+    /// shell was invoked as `quorlite`, the parameters that make the server return values as they are stored.
     pub fn query_parameters(&self) -> String {
         let mut parameters = format!("level={}", self.settings.consistency);
         if self.name == ProgramName::Quorlite {
-            // By default, the API reformats DATE and DATETIME values as rqlite does. Request the stored values instead.
-            parameters.push_str("&stored_dates");
+            // An rqlite server ignores `stored_values`, but supports `blob_array`.
+            parameters.push_str("&stored_values&blob_array");
         }
         parameters
     }
@@ -170,6 +171,15 @@ impl Session {
     /// modes. When the shell is invoked as `rqlite`, CSV and JSON keep rqlite's format instead.
     pub fn preserves_values(&self) -> bool {
         self.settings.mode.writes_sql() || self.settings.mode.is_importable() && self.name == ProgramName::Quorlite
+    }
+
+    /// Returns how values are displayed in the current output mode.
+    pub fn display_options(&self) -> DisplayOptions {
+        DisplayOptions {
+            has_blob_literals: self.name == ProgramName::Quorlite
+                && !self.settings.blobarray
+                && !self.preserves_values(),
+        }
     }
 
     /// Returns whether the current script must stop. `errors_before` is the session's error count when that script

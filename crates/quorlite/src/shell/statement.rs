@@ -11,6 +11,7 @@ use sql_syntax::{StatementKind, TimeoutPragma};
 
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::OutputMode;
+use crate::output::display::DisplayOptions;
 use crate::output::renderer::{Renderer, TerminalSize};
 use crate::output::text::{RED, colorize};
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
@@ -164,6 +165,7 @@ pub fn send_and_print(
     let mut printer = ResultPrinter {
         texts,
         preserves_values: session.preserves_values(),
+        display: session.display_options(),
         out: session.result_writer(),
         mode,
         screen,
@@ -275,9 +277,11 @@ fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_
     if session.settings.blobarray || session.preserves_values() {
         path.push_str("&blob_array");
     }
-    if session.preserves_values() {
-        path.push_str("&stored_values");
-    }
+    // Text that is not valid UTF-8 fails an export, but must not prevent the user from looking at a table.
+    path.push_str(match session.preserves_values() {
+        true => "&stored_values",
+        false => "&lossy_text",
+    });
     path
 }
 
@@ -287,6 +291,7 @@ struct ResultPrinter<'s> {
     out: Box<dyn Write + 's>,
     mode: OutputMode,
     preserves_values: bool,
+    display: DisplayOptions,
     screen: Option<TerminalSize>,
     source: InputSource,
     shows_timer: bool,
@@ -317,7 +322,7 @@ impl ResultSink for ResultPrinter<'_> {
             true => self.mode.create_export_renderer(),
             false => self.mode.create_renderer(self.screen),
         };
-        let renderer = self.renderer.insert(renderer);
+        let renderer = self.renderer.insert(self.display.apply(renderer));
         renderer.begin_table(summary, &mut self.out)
     }
 

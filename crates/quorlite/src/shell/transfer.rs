@@ -7,6 +7,7 @@ use std::path::Path;
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StreamedResponse};
 use crate::output::OutputMode;
+use crate::output::display::DisplayOptions;
 use crate::output::renderer::Renderer;
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::shell::command_arguments::{parse_path, require_argument, split_first_word, write_atomically};
@@ -160,10 +161,11 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     };
     let mode = export_mode_for_path(path, if is_table { what } else { "tab" })?;
     let mut url = format!("db/query?{}", session.query_parameters());
-    if mode != OutputMode::Markdown {
-        // An rqlite server ignores `stored_values`, but supports `blob_array`.
-        url.push_str("&stored_values&blob_array");
-    }
+    let has_blob_literals = mode == OutputMode::Markdown;
+    url.push_str(match mode {
+        OutputMode::Markdown => "&lossy_text",
+        _ => "&stored_values&blob_array",
+    });
     let request = OutgoingRequest::post(&url, make_json_body(&[&query]))
         .with_timeout(RequestTimeout::None)
         .in_transaction(session.transaction.token());
@@ -173,7 +175,7 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let rows = write_atomically(Path::new(path), |temp_path| {
         let mut writer = ExportWriter {
             out: BufWriter::new(File::create(temp_path).map_err(ClientError::file(temp_path))?),
-            renderer: mode.create_export_renderer(),
+            renderer: DisplayOptions { has_blob_literals }.apply(mode.create_export_renderer()),
             counter: &counter,
             rows: 0,
             error: None,

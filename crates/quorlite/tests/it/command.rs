@@ -201,3 +201,23 @@ fn prints_stored_dates_and_warnings() {
         "{printed}"
     );
 }
+
+#[test]
+fn prints_values_as_they_are_stored() {
+    let node = Node::start();
+    node.execute("CREATE TABLE t(flag BOOLEAN, data BLOB); INSERT INTO t VALUES(7, x'00ff')");
+    let query = "SELECT *, x'ff80' AS bytes, 1.0 AS real, CAST(x'61ff' AS TEXT) AS text FROM t";
+    let output = node.shell_command(&["-m", "line", "-e", query]).output().unwrap();
+    assert_eq!(
+        String::from_utf8(output.stdout).unwrap(),
+        " flag = 7\n data = X'00FF'\nbytes = X'FF80'\n real = 1.0\n text = a\u{fffd}\n"
+    );
+    assert!(
+        !node
+            .shell_command(&["--csv", "-e", query])
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
+}

@@ -504,3 +504,15 @@ fn a_typed_transaction_takes_effect_at_its_commit() {
     terminal.exit();
     assert_eq!(node.execute("SELECT nick FROM pet"), "nick\nrex\n");
 }
+
+#[test]
+fn warns_on_connecting_if_foreign_keys_are_not_enforced() {
+    for (flags, has_warning) in [(&[][..], true), (&["-fk"], false)] {
+        let node = Node::start_with(flags);
+        node.execute("CREATE TABLE pet(id INTEGER PRIMARY KEY, parent REFERENCES pet)");
+        let mut terminal = Terminal::open(&node, 120, &[]);
+        terminal.wait_for_prompt();
+        let screen = terminal.screen.screen().contents();
+        assert_eq!(screen.contains("they are not enforced"), has_warning, "{screen}");
+    }
+}

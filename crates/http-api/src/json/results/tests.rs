@@ -20,6 +20,7 @@ const PLAIN_STYLE: ResponseStyle = ResponseStyle {
     raft_index: false,
     stored_dates: false,
     stored_values: false,
+    lossy_text: false,
     sqlite_code: false,
 };
 

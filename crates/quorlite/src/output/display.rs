@@ -1,0 +1,54 @@
+//! Applies the shell's display settings to the output of a renderer.
+
+use std::io::{self, Write};
+
+use crate::output::renderer::Renderer;
+use crate::results::{CellValue, ResultSummary};
+
+/// How to display a result. The default changes nothing.
+#[derive(Debug, Clone, Default)]
+pub struct DisplayOptions {
+    /// Whether to show a BLOB as `X'00FF'` instead of `[0,255]`.
+    pub has_blob_literals: bool,
+}
+
+impl DisplayOptions {
+    /// Returns a renderer that applies these options, and writes its output with `inner`.
+    pub fn apply(&self, inner: Box<dyn Renderer>) -> Box<dyn Renderer> {
+        let options = self.clone();
+        Box::new(DisplayRenderer { inner, options })
+    }
+
+    /// Returns the value to show in place of `cell`, or `None` to show `cell` itself.
+    fn find_replacement<'c>(&'c self, cell: &'c CellValue<'_>) -> Option<CellValue<'c>> {
+        match cell {
+            CellValue::Blob(_) if self.has_blob_literals => Some(CellValue::Text(cell.to_sql())),
+            _ => None,
+        }
+    }
+}
+
+struct DisplayRenderer {
+    inner: Box<dyn Renderer>,
+    options: DisplayOptions,
+}
+
+impl Renderer for DisplayRenderer {
+    fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()> {
+        self.inner.begin_table(summary, out)
+    }
+
+    fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
+        let replacements: Vec<_> = cells.iter().map(|cell| self.options.find_replacement(cell)).collect();
+        if replacements.iter().all(Option::is_none) {
+            return self.inner.write_row(cells, out);
+        }
+        let shown = replacements.into_iter().zip(cells);
+        let shown: Vec<_> = shown.map(|(new, cell)| new.unwrap_or_else(|| cell.clone())).collect();
+        self.inner.write_row(&shown, out)
+    }
+
+    fn end_table(&mut self, out: &mut dyn Write) -> io::Result<()> {
+        self.inner.end_table(out)
+    }
+}
