@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { quantile, parseMetrics } from "../src/api/metrics";
-import { type Cell, parseRows, ResultReader } from "../src/api/rows";
-import { encodeStatements, NumberLiteral } from "../src/api/sql";
+import { type Cell, NumberLiteral, parseRows, ResultReader } from "../src/api/rows";
+import { encodeStatements } from "../src/api/sql";
 import { parseDurationSeconds, assessHealth, type ClusterState } from "../src/cluster/health";
 import type { Member } from "../src/cluster/state";
 import { formatBytes, formatDuration, formatList, formatLatency } from "../src/format";
@@ -42,6 +42,13 @@ test("the row callback can stop the reader", () => {
 
 test("large integers keep their precision, and digits in strings are left alone", () => {
   assert.deepEqual(parseRows('[-9223372036854775808,"9223372036854775807",1234567890123456,1e300]'), [[-9223372036854775808n, "9223372036854775807", 1234567890123456, 1e300]]);
+});
+
+test("REAL values keep their type when they are parsed, exported and bound", () => {
+  const rows = parseRows('[1.0,1,-9.0e+999,1.05,"2.0",100000000000000000000.0]');
+  const text = '1.0,1,-9.0e+999,1.05,"2.0",100000000000000000000.0';
+  assert.equal(formatRows("csv", [], rows).trim(), text);
+  assert.equal(encodeStatements([{ sql: "a", values: rows[0] }]), `[["a",${text}]]`);
 });
 
 test("statements are sent with exact values", () => {
@@ -129,11 +136,11 @@ test("the health summary reports the most serious problem and its impact", () =>
 });
 
 test("CSV and JSON distinguish NULL, empty strings, numbers, text and BLOBs", () => {
-  const row: Cell[] = [null, "", 7, "7", "007", true, "true", 9007199254740993n, Uint8Array.of(0, 255), "\\x00"];
+  const row: Cell[] = [null, "", 7, "7", "007", 1, "true", 9007199254740993n, Uint8Array.of(0, 255), "\\x00"];
   const columns = row.map((_, i) => `c${i}`);
   assert.equal(formatRows("csv", columns, [row]).split("\r\n")[1], ',"",7,"7",007,1,true,9007199254740993,\\x00ff,"\\x00"');
   assert.equal(formatRows("csv", ["a"], [[null]]), "a\r\n\\N\r\n");
-  assert.equal(formatRows("json", ["a", "b", "c"], [[true, Uint8Array.of(0, 255), null]]), '[\n{"a":1,"b":{"$blob":"00ff"},"c":null}\n]\n');
+  assert.equal(formatRows("json", ["a", "b", "c"], [[1, Uint8Array.of(0, 255), null]]), '[\n{"a":1,"b":{"$blob":"00ff"},"c":null}\n]\n');
 });
 
 test("a very short sampling interval reuses the previous rate", () => {

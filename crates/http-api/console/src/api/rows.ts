@@ -3,11 +3,24 @@
 // A response has the form `{"results":[{"columns":[…],"types":[…],"values":[[row],[row],…],…},…]}`. The parser extracts the
 // rows and parses them one chunk at a time. The remaining text, called the envelope, is parsed at the end.
 
+/** A number that keeps its notation, so that `5.0` is shown and bound as a REAL and not as an INTEGER. */
+export class NumberLiteral {
+  constructor(readonly text: string) {}
+
+  toString(): string {
+    return this.text;
+  }
+
+  valueOf(): number {
+    return Number(this.text);
+  }
+}
+
 /**
- * A SQLite value. Integers outside JavaScript's safe range are `bigint`, and BLOBs are byte arrays. The API returns a
- * `boolean` for columns that are declared BOOLEAN.
+ * A SQLite value. Integers outside JavaScript's safe range are `bigint`, and BLOBs are byte arrays. A REAL is a `NumberLiteral`
+ * if JavaScript would not format it as a REAL, e.g. `1.0` or infinity.
  */
-export type Cell = null | boolean | number | bigint | string | Uint8Array;
+export type Cell = null | number | bigint | NumberLiteral | string | Uint8Array;
 
 export interface Columns {
   columns: string[];
@@ -137,19 +150,23 @@ const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
 
 const isLongInteger = (token: string): boolean => /^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token));
 
+/** Wraps a number in an object if JSON.parse would lose its value or its type. */
+function wrapInexactNumber(token: string): string {
+  if (isLongInteger(token)) return `{"integer":"${token}"}`;
+  return /(\.0|e\+999)$/.test(token) ? `{"real":"${token}"}` : token;
+}
+
 /** Parses a comma-separated list of rows. */
 export function parseRows(text: string): Cell[][] {
-  // JSON.parse rounds integers above 2^53, and an edit would then update the wrong row. Wrap long integers in an object, so
-  // that they can be converted to `bigint` below.
-  const exact = /\d{16}/.test(text)
-    ? text.replace(STRING_OR_NUMBER, (token) => (isLongInteger(token) ? `{"integer":"${token}"}` : token))
-    : text;
+  // JSON.parse rounds integers above 2^53, and an edit would then update the wrong row. It also turns 1.0 into 1.
+  const exact = /\d{16}|\.0[,\]]|e\+999/.test(text) ? text.replace(STRING_OR_NUMBER, wrapInexactNumber) : text;
   const rows = JSON.parse(`[${exact}]`) as unknown[][];
   for (const row of rows) {
     for (let i = 0; i < row.length; i++) {
       const cell = row[i];
       if (typeof cell !== "object" || cell === null) continue;
-      row[i] = Array.isArray(cell) ? Uint8Array.from(cell) : BigInt((cell as { integer: string }).integer);
+      const wrapped = cell as { integer: string } | { real: string };
+      row[i] = Array.isArray(cell) ? Uint8Array.from(cell) : "real" in wrapped ? new NumberLiteral(wrapped.real) : BigInt(wrapped.integer);
     }
   }
   return rows as Cell[][];

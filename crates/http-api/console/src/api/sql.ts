@@ -1,26 +1,23 @@
 // Executes SQL statements on the node, and streams the result rows.
 
+import { signal } from "@preact/signals";
 import { sendRequest, type RequestOptions } from "./request";
-import { type Cell, type Envelope, ResultReader, type RowsCallback } from "./rows";
+import { type Cell, type Envelope, NumberLiteral, ResultReader, type RowsCallback } from "./rows";
 
-/** A number that keeps the notation the user typed, so that `5.0` is bound as a REAL and not as an INTEGER. */
-export class NumberLiteral {
-  constructor(readonly text: string) {}
-}
-
-export type Value = Cell | NumberLiteral;
+/** The URL parameters that make the API return values as they are stored, instead of converting them as rqlite does. */
+export const STORED_VALUES = "stored_values&lossy_text";
 
 /** A SQL statement with positional or named parameters. */
 export interface Statement {
   sql: string;
-  values?: Value[];
-  named?: Record<string, Value>;
+  values?: Cell[];
+  named?: Record<string, Cell>;
 }
 
 export const LEVELS = ["weak", "linearizable", "strong", "none"] as const;
 export type Level = (typeof LEVELS)[number];
 
-function encodeValue(value: Value): string {
+function encodeValue(value: Cell): string {
   if (value instanceof NumberLiteral) return value.text;
   if (typeof value === "bigint") return value.toString();
   return value instanceof Uint8Array ? `[${value.join()}]` : JSON.stringify(value);
@@ -74,6 +71,19 @@ export async function sendStatements(path: string, statements: Statement[], onRo
   return { ...reader.finish(), ...metadata, isTruncated: false };
 }
 
+/** Whether the console's writes enforce foreign keys, regardless of the cluster setting. */
+export const enforcesForeignKeys = signal(true);
+
+/** Returns the statement that applies `enforcesForeignKeys` to the rest of a request or session. */
+export const foreignKeysPragma = (): Statement => ({ sql: `PRAGMA foreign_keys=${enforcesForeignKeys.value ? "ON" : "OFF"}` });
+
+/** Like `sendStatements`, but applies `enforcesForeignKeys`. The response contains only the results of `statements`. */
+export async function sendWrites(path: string, statements: Statement[], onRows: RowsCallback, request?: RequestOptions): Promise<SqlResponse> {
+  const response = await sendStatements(path, [foreignKeysPragma(), ...statements], (index, header, rows) => onRows(index - 1, header, rows), request);
+  const [pragma, ...results] = response.results ?? [];
+  return { ...response, results, error: response.error ?? pragma?.error };
+}
+
 export interface Rows {
   columns: string[];
   rows: Cell[][];
@@ -82,7 +92,7 @@ export interface Rows {
 /** Runs queries with small results and returns all their rows. Throws if any query fails. */
 export async function queryRows(statements: Statement[], query = "", request?: RequestOptions): Promise<Rows[]> {
   const rowsByResult: Cell[][][] = statements.map(() => []);
-  const response = await sendStatements(`/db/query?blob_array&stored_dates${query}`, statements, (index, _, rows) => Boolean(rowsByResult[index]?.push(...rows)), request);
+  const response = await sendStatements(`/db/query?${STORED_VALUES}${query}`, statements, (index, _, rows) => Boolean(rowsByResult[index]?.push(...rows)), request);
   const error = response.error ?? response.results.find((result) => result.error)?.error;
   if (error) throw new Error(error);
   return response.results.map((result, index) => ({ columns: result.columns ?? [], rows: rowsByResult[index] ?? [] }));

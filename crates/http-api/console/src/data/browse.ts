@@ -1,8 +1,8 @@
 // Reads a table one page at a time. It uses keyset pagination instead of OFFSET, so the last page is as fast as the first.
 
 import { signal } from "@preact/signals";
-import type { Cell } from "../api/rows";
-import { type Level, queryRows, type Value } from "../api/sql";
+import { type Cell, NumberLiteral } from "../api/rows";
+import { type Level, queryRows } from "../api/sql";
 import { isNumber, sqlLiteral, quoteIdentifier } from "../ui/cell";
 import { primaryKeyColumns, type Table } from "./schema";
 
@@ -42,27 +42,26 @@ export function rowKeyColumns(table: Table): string[] {
 
 /**
  * Appends a value to `values` and returns its placeholder. A string that looks like a BLOB literal is inlined instead, because
- * the API would bind it as a BLOB.
+ * the API would bind it as a BLOB. Infinity is also inlined, because it is not a valid parameter.
  */
-export function bindValue(value: Value, values: Value[]): string {
+export function bindValue(value: Cell, values: Cell[]): string {
   if (typeof value === "string" && /^x'([0-9a-f]{2})*'$/i.test(value)) return sqlLiteral(value);
+  if (value instanceof NumberLiteral && !Number.isFinite(Number(value))) return value.text;
   values.push(value);
   return "?";
 }
 
 export async function readPage(table: Table, filter: string, cursor: PageCursor, level: Level): Promise<Page> {
   const key = rowKeyColumns(table);
-  // The unary plus turns a column into an expression, which has no declared type. Otherwise the API would reformat date
-  // columns, and we need the stored values to identify a row.
-  const columns = table.columns.map((column) => `+${quoteIdentifier(column.name)}`);
+  const columns = table.columns.map((column) => quoteIdentifier(column.name));
   const isAscending = cursor?.direction === "newer";
-  const values: Value[] = [];
+  const values: Cell[] = [];
   const conditions = filter.trim() ? [`(${filter}\n)`] : [];
   const rowValue = (terms: string[]) => (terms.length === 1 ? terms[0] : `(${terms.join(", ")})`);
   if (cursor && key.length) conditions.push(`${rowValue(key)} ${isAscending ? ">" : "<"} ${rowValue(cursor.key.map((value) => bindValue(value, values)))}`);
   const order = key.length ? ` ORDER BY ${key.map((column) => `${column} ${isAscending ? "ASC" : "DESC"}`).join(", ")}` : "";
   const where = conditions.length ? ` WHERE ${conditions.join(" AND ")}` : "";
-  const sql = `SELECT ${[...key.map((column) => `+${column}`), ...columns].join(", ")} FROM ${quoteIdentifier(table.name)}${where}${order} LIMIT ${PAGE_ROWS + 1}`;
+  const sql = `SELECT ${[...key, ...columns].join(", ")} FROM ${quoteIdentifier(table.name)}${where}${order} LIMIT ${PAGE_ROWS + 1}`;
   const [result] = await queryRows([{ sql, values }], `&level=${level}`);
   const rows = (result?.rows ?? []).map((cells) => ({ key: cells.slice(0, key.length), cells: cells.slice(key.length) }));
   const hasMore = rows.length > PAGE_ROWS;

@@ -2,7 +2,7 @@
 
 import { signal } from "@preact/signals";
 import type { Cell } from "../api/rows";
-import { newIdempotencyKey, sendStatements, type Statement, type Value, NumberLiteral } from "../api/sql";
+import { newIdempotencyKey, sendWrites, type Statement } from "../api/sql";
 import { sqlLiteral, quoteIdentifier, cellText } from "../ui/cell";
 import { rowKeyColumns, bindValue, type Row } from "./browse";
 import type { Table } from "./schema";
@@ -12,7 +12,7 @@ export interface Edit {
   /** The row as it was read, before any edits. */
   row: Row;
   /** New values by column index. */
-  changes: Map<number, Value>;
+  changes: Map<number, Cell>;
   isDeleted: boolean;
 }
 
@@ -31,12 +31,10 @@ function storeEdit(edit: Edit): void {
   edits.value = all;
 }
 
-const toLiteral = (value: Value): string => (value instanceof NumberLiteral ? value.text : sqlLiteral(value));
-
-export function editCell(table: Table, row: Row, column: number, value: Value): void {
+export function editCell(table: Table, row: Row, column: number, value: Cell): void {
   const existing = findEdit(table, row);
   const changes = new Map(existing?.changes);
-  if (toLiteral(value) === sqlLiteral(row.cells[column] ?? null)) changes.delete(column);
+  if (sqlLiteral(value) === sqlLiteral(row.cells[column] ?? null)) changes.delete(column);
   else changes.set(column, value);
   storeEdit({ table, row, changes, isDeleted: false });
 }
@@ -55,16 +53,15 @@ export function discardEdits(discarded: Edit[]): void {
 export function currentValue(table: Table, row: Row, column: number): Cell {
   const edited = findEdit(table, row)?.changes;
   if (!edited?.has(column)) return row.cells[column] ?? null;
-  const value = edited.get(column) ?? null;
-  return value instanceof NumberLiteral ? Number(value.text) : value;
+  return edited.get(column) ?? null;
 }
 
 /**
  * Builds the UPDATE or DELETE for an edit. This is optimistic locking: the WHERE clause also compares the original values, so
  * the statement has no effect if another client has changed them.
  */
-export function editStatement({ table, row, changes, isDeleted }: Edit, renderValue: (value: Value, values: Value[]) => string = bindValue): Statement {
-  const values: Value[] = [];
+export function editStatement({ table, row, changes, isDeleted }: Edit, renderValue: (value: Cell, values: Cell[]) => string = bindValue): Statement {
+  const values: Cell[] = [];
   const column = (i: number) => quoteIdentifier(table.columns[i]?.name ?? "");
   const assignments = [...changes].map(([i, value]) => `${column(i)} = ${renderValue(value, values)}`);
   const key = rowKeyColumns(table);
@@ -79,7 +76,7 @@ export function editStatement({ table, row, changes, isDeleted }: Edit, renderVa
 }
 
 /** Returns an edit's SQL with the values inlined, for display. */
-export const previewSql = (edit: Edit): string => editStatement(edit, toLiteral).sql;
+export const previewSql = (edit: Edit): string => editStatement(edit, sqlLiteral).sql;
 
 export interface SaveResult {
   index: number;
@@ -95,7 +92,7 @@ export async function saveEdits(batch: Edit[]): Promise<SaveResult> {
   const statements = batch.map((edit) => editStatement(edit));
   const text = batch.map(previewSql).join(";");
   if (lastBatch.text !== text) lastBatch = { text, key: newIdempotencyKey() };
-  const response = await sendStatements("/db/execute", statements, () => true, { headers: { "idempotency-key": lastBatch.key } });
+  const response = await sendWrites("/db/execute", statements, () => true, { headers: { "idempotency-key": lastBatch.key } });
   if (response.code === "outcome_unknown") throw new Error("The outcome of this write is unknown. It is safe to save again: the changes will not be applied twice.");
   const error = response.error ?? response.results.find((result) => result.error)?.error;
   lastBatch = { text: "", key: "" };

@@ -1,7 +1,8 @@
 // The dialog for inserting a row. It has one field per column, and an empty field uses the column's default.
 
 import { useRef, useState } from "preact/hooks";
-import { newIdempotencyKey, sendStatements, type Value } from "../api/sql";
+import type { Cell } from "../api/rows";
+import { newIdempotencyKey, sendWrites } from "../api/sql";
 import { formatCount } from "../format";
 import { parseValue } from "../query/parameters";
 import { quoteIdentifier } from "../ui/cell";
@@ -19,7 +20,7 @@ export function InsertDialog({ table, close }: { table: Table; close: (inserted:
   const columns = table.columns.filter((column) => !column.generated);
   const insert = async () => {
     const filled = columns.filter((column) => inputs[column.name]);
-    const values: Value[] = [];
+    const values: Cell[] = [];
     const placeholders = filled.map((column) => {
       const text = inputs[column.name] ?? "";
       return bindValue(/char|clob|text/.test(column.type) ? text : parseValue(text), values);
@@ -27,7 +28,7 @@ export function InsertDialog({ table, close }: { table: Table; close: (inserted:
     const clause = filled.length ? `(${filled.map((column) => quoteIdentifier(column.name)).join(", ")}) VALUES (${placeholders.join(", ")})` : "DEFAULT VALUES";
     try {
       // The idempotency key makes it safe to click again if the outcome of the first attempt is unknown.
-      const response = await sendStatements("/db/execute", [{ sql: `INSERT INTO ${quoteIdentifier(table.name)} ${clause}`, values }], () => true, { headers: { "idempotency-key": key.current } });
+      const response = await sendWrites("/db/execute", [{ sql: `INSERT INTO ${quoteIdentifier(table.name)} ${clause}`, values }], () => true, { headers: { "idempotency-key": key.current } });
       if (response.code !== "outcome_unknown") key.current = newIdempotencyKey();
       const failure = response.error ?? response.results[0]?.error;
       if (failure) throw new Error(failure);

@@ -1,9 +1,8 @@
 // The table browser: one page of rows, and the unsaved edits.
 
 import { useCallback, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { sendRequest } from "../api/request";
 import type { Cell } from "../api/rows";
-import { encodeStatements } from "../api/sql";
+import { encodeStatements, foreignKeysPragma, sendWrites } from "../api/sql";
 import { isLeaderless, hasPermission, offlineSince } from "../cluster/state";
 import { formatCount, pluralize } from "../format";
 import { parseValue } from "../query/parameters";
@@ -11,6 +10,7 @@ import { openInEditor } from "../query/page";
 import { sqlLiteral, quoteIdentifier, splitForHighlighting, cellText } from "../ui/cell";
 import { copyToClipboard, showToast } from "../ui/copy";
 import { confirmation } from "../ui/dialog";
+import { dropTableCascadeWarning, ForeignKeysSwitch } from "../ui/foreign-keys";
 import type { Grid } from "../ui/grid";
 import { Dots, MenuButton } from "../ui/menu";
 import { GridView } from "../ui/rows";
@@ -22,27 +22,33 @@ import { tableUrl } from "./structure";
 
 const EMPTY_PAGE: Page = { rows: [], hasNewer: false, hasOlder: false };
 
-/** Converts user input to a value for a column. Text columns take the input as is. For other columns, the type is inferred. */
+/** Larger BLOBs are read-only, because a single-line input cannot handle their hexadecimal form. */
+const EDITABLE_BLOB_BYTES_MAX = 64 * 1024;
+
+/**
+ * Converts user input to a value for a column. Text columns take the input as is, unless it replaces a BLOB. Otherwise the
+ * type is inferred.
+ */
 const parseCellInput = (table: Table, column: number, input: string, before: Cell) => {
   const type = table.columns[column]?.type ?? "";
   const isText = /char|clob|text/.test(type) || (type === "" && typeof before === "string");
-  return isText ? input : parseValue(input);
+  return isText && !(before instanceof Uint8Array) ? input : parseValue(input);
 };
 
 /** Asks the user to confirm, and then drops a table, view or index. */
 function confirmDrop(kind: "table" | "view" | "index", objectName: string, rows: number | null | undefined): void {
   const sql = `DROP ${kind.toUpperCase()} ${quoteIdentifier(objectName)}`;
-  const body = encodeStatements([{ sql }]);
+  const body = encodeStatements([foreignKeysPragma(), { sql }]);
   confirmation.value = {
     title: `Drop ${kind} ${objectName}?`,
-    lines: [kind === "table" ? `The table and ${rows ? `its ${pluralize(rows, "row")}` : "all its rows"} will be deleted on every node.` : "No rows are deleted.", "You can get it back only by restoring a backup."],
+    lines: [kind === "table" ? `The table and ${rows ? `its ${pluralize(rows, "row")}` : "all its rows"} will be deleted on every node.` : "No rows are deleted.", ...(kind === "table" ? dropTableCascadeWarning() : []), "You can get it back only by restoring a backup."],
     request: { method: "POST", path: "/db/execute", type: "application/json", body },
     confirmLabel: `Drop ${kind}`,
     kind: "danger",
     requiredText: kind === "table" ? objectName : undefined,
     permission: "execute",
     run: async () => {
-      const response = (await (await sendRequest("/db/execute", { method: "POST", headers: { "content-type": "application/json" }, body })).json()) as { results: { error?: string }[]; error?: string };
+      const response = await sendWrites("/db/execute", [{ sql }], () => true);
       const error = response.error ?? response.results[0]?.error;
       if (error) throw new Error(error);
       showToast(`Dropped ${objectName}.`);
@@ -153,6 +159,7 @@ function Header({ table, onInserted, filter }: { table: Table; onInserted: () =>
       </select>
       <span class="soft">{typeof rows === "number" ? pluralize(rows, "row") : table.type === "table" ? "" : `${table.type}, read-only`}</span>
       <span class="grow" />
+      {canWrite && table.type === "table" && <ForeignKeysSwitch />}
       {canWrite && table.type === "table" && (
         <button class="plain" onClick={() => setInserting(true)}>
           Insert row
@@ -242,7 +249,8 @@ export function TableView({ table, filter }: { table: Table; filter: string }) {
     },
     selected: setSelected,
     open: (row: number, column: number) => {
-      const isReadOnly = !canEdit || table.columns[column]?.generated || rows[row]?.cells[column] instanceof Uint8Array;
+      const stored = rows[row]?.cells[column];
+      const isReadOnly = !canEdit || table.columns[column]?.generated || (stored instanceof Uint8Array && stored.length > EDITABLE_BLOB_BYTES_MAX);
       if (!isReadOnly && rows[row]) setEditing({ row, column, text: cellText(currentValue(table, rows[row], column)) });
     },
     clear: (row: number, column: number) => canEdit && rows[row] && editCell(table, rows[row], column, null),

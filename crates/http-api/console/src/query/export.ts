@@ -2,7 +2,7 @@
 // `.import` can distinguish NULL, empty strings, numbers, text and BLOBs.
 
 import type { Cell } from "../api/rows";
-import { type Level, sendStatements, type Statement } from "../api/sql";
+import { type Level, sendStatements, type Statement, STORED_VALUES } from "../api/sql";
 import { cellPreview, hex } from "../ui/cell";
 import { saveFile, showToast } from "../ui/copy";
 import { pluralize } from "../format";
@@ -19,20 +19,17 @@ const csvField = (text: string): string => (/^ |[",\r\n]/.test(text) ? quote(tex
 /** Matches text that would be imported as NULL, a number or a BLOB unless it is quoted. */
 const AMBIGUOUS_TEXT = /^(|NA|N\/A|NULL|null|NaN|nan|\\N|\\x[\da-fA-F]*|-?(0|[1-9]\d*)(\.\d*)?([eE][+-]?\d+)?)$/;
 
-/** Formats a number as SQLite stores it. The API returns a boolean for 0 and 1 in a BOOLEAN column. */
-const numberText = (cell: number | bigint | boolean): string => String(typeof cell === "boolean" ? Number(cell) : cell);
-
 function csvValue(cell: Cell, columnCount: number): string {
   // CSV readers skip empty lines.
   if (cell === null) return columnCount === 1 ? "\\N" : "";
   if (cell instanceof Uint8Array) return `\\x${hex(cell)}`;
-  if (typeof cell !== "string") return numberText(cell);
+  if (typeof cell !== "string") return String(cell);
   return AMBIGUOUS_TEXT.test(cell) ? quote(cell) : csvField(cell);
 }
 
 function jsonValue(cell: Cell): string {
   if (cell instanceof Uint8Array) return `{"$blob":"${hex(cell)}"}`;
-  return cell === null || typeof cell === "string" ? JSON.stringify(cell) : numberText(cell);
+  return cell === null || typeof cell === "string" ? JSON.stringify(cell) : String(cell);
 }
 
 const HEADERS: Record<Format, (columns: string[]) => string> = {
@@ -68,7 +65,7 @@ export async function downloadResult(format: "csv" | "json", result: { columns: 
   };
   if (result.state === "truncated") {
     showToast("Fetching all rows…");
-    const response = await sendStatements(`/db/query?blob_array&stored_dates&level=${result.level}`, [result.statement], (_, header, rows) => {
+    const response = await sendStatements(`/db/query?${STORED_VALUES}&level=${result.level}`, [result.statement], (_, header, rows) => {
       ({ columns } = header);
       return add(rows);
     });

@@ -8,6 +8,7 @@ import { isLeaderless, hasPermission, currentUser, offlineSince } from "../clust
 import { readSchema, schema } from "../data/schema";
 import { formatDuration, formatList } from "../format";
 import { confirmation } from "../ui/dialog";
+import { dropTableCascadeWarning, ForeignKeysSwitch } from "../ui/foreign-keys";
 import type { Editor } from "./editor";
 import { bindParameters, parameterNames, inferredType } from "./parameters";
 import { Results } from "./result";
@@ -64,7 +65,7 @@ function run(parts: ParsedStatement[]): boolean {
   const noun = tables.length === 1 ? "table" : "tables";
   confirmation.value = {
     title: `Drop ${noun} ${formatList(tables)}?`,
-    lines: [`All rows in the ${noun} will be deleted on every node.`, "After the change is committed, you can undo it only by restoring a backup."],
+    lines: [`All rows in the ${noun} will be deleted on every node.`, ...dropTableCascadeWarning(), "After the change is committed, you can undo it only by restoring a backup."],
     confirmLabel: `Drop ${noun}`,
     kind: "danger",
     permission: "execute",
@@ -353,6 +354,7 @@ export function QueryPage() {
         )}
         {!canWrite && <span class="soft">{currentUser.value.user ? `${currentUser.value.user} has` : "You have"} read-only access.</span>}
         <span class="grow" />
+        <ForeignKeysSwitch disabled={transaction.value !== null} />
         <LevelPicker />
       </div>
       <Results settings={settings.value} />

@@ -1,10 +1,11 @@
 // Binds user input to statement parameters, and infers each value's type from its syntax.
 
-import { NumberLiteral, type Statement, type Value } from "../api/sql";
+import { type Cell, NumberLiteral } from "../api/rows";
+import type { Statement } from "../api/sql";
 import type { ParsedStatement } from "./statements";
 
 /** Parses `null`, `12`, `1.5` or `x'00ff'`. Any other input is text, and quotes force text: `'12'`. */
-export function parseValue(input: string): Value {
+export function parseValue(input: string): Cell {
   if (/^null$/i.test(input.trim())) return null;
   if (/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(input.trim())) return new NumberLiteral(toJsonNumber(input.trim()));
   const blob = /^x'((?:[0-9a-f]{2})*)'$/i.exec(input.trim());

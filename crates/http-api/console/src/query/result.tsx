@@ -2,7 +2,7 @@
 
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { curlCommand } from "../api/request";
-import { encodeStatements, queryRows } from "../api/sql";
+import { encodeStatements, foreignKeysPragma, queryRows } from "../api/sql";
 import { localId, leader } from "../cluster/state";
 import { formatCount, pluralize, formatLatency } from "../format";
 import { isNumber, cellPreview, cellText } from "../ui/cell";
@@ -11,7 +11,7 @@ import { Dialog } from "../ui/dialog";
 import { MenuButton } from "../ui/menu";
 import { GridView } from "../ui/rows";
 import { downloadResult, formatRows } from "./export";
-import { message, describeOrigin, queryString, type Result, results, running, type Settings, transaction, stopWatching, startWatching, watching } from "./run";
+import { message, dependsOnForeignKeys, describeOrigin, queryString, type Result, results, running, type Settings, transaction, stopWatching, startWatching, watching } from "./run";
 import { isRead } from "./statements";
 
 type View = "rows" | "chart" | "plan";
@@ -219,7 +219,7 @@ function Plan({ result }: { result: Result }) {
 function Footer({ result, settings }: { result: Result; settings: Settings }) {
   const { columns, rows, state } = result;
   const path = isRead(result.part) ? `/db/query${queryString(settings)}` : "/db/request";
-  const request = { type: "application/json", body: encodeStatements([result.statement]) };
+  const request = { type: "application/json", body: encodeStatements(dependsOnForeignKeys(result.part) ? [foreignKeysPragma(), result.statement] : [result.statement]) };
   const copyAs = (format: "csv" | "json" | "markdown") => () => copyToClipboard(formatRows(format, columns, rows), `${pluralize(rows.length, "row")} copied.`);
   return (
     <div class="foot">

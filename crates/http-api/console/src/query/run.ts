@@ -6,7 +6,7 @@
 import { signal } from "@preact/signals";
 import { sendRequest, readLines, HttpError, NetworkError } from "../api/request";
 import type { Cell, RowsCallback } from "../api/rows";
-import { type SqlResponse, encodeStatements, type Level, newIdempotencyKey, sendStatements, type Statement } from "../api/sql";
+import { type SqlResponse, encodeStatements, foreignKeysPragma, type Level, newIdempotencyKey, sendStatements, sendWrites, type Statement, STORED_VALUES } from "../api/sql";
 import { isLeader } from "../cluster/state";
 import { changesSchema, readSchema } from "../data/schema";
 import { isRead, type ParsedStatement } from "./statements";
@@ -72,7 +72,7 @@ addEventListener("pagehide", () => {
 /** The query string for reads with these settings. */
 export function queryString({ level, freshness, strict }: Settings): string {
   const freshnessQuery = level === "none" && freshness ? `&freshness=${encodeURIComponent(freshness)}${strict ? "&freshness_strict" : ""}` : "";
-  return `?level=${level}${freshnessQuery}&blob_array&stored_dates&timings`;
+  return `?level=${level}${freshnessQuery}&${STORED_VALUES}&timings`;
 }
 
 /** The results of the latest run, which are mutated as responses arrive. The UI renders shallow copies of them. */
@@ -109,6 +109,10 @@ function rowCollector(all: Result[], startedAt: number, isLimited: boolean) {
 
 const changesRows = (verb: string): boolean => ["INSERT", "REPLACE", "UPDATE", "DELETE", "WITH"].includes(verb);
 
+/** Whether the Foreign keys switch applies. It is not sent with other statements, because VACUUM must be alone in a request. */
+export const dependsOnForeignKeys = ({ verb, words }: ParsedStatement): boolean =>
+  changesRows(verb) || verb === "DROP" || verb === "ALTER" || (verb === "PRAGMA" && words.has("foreign_keys"));
+
 function completeResults(all: Result[], response: SqlResponse, startedAt: number): void {
   const seconds = (performance.now() - startedAt) / 1000;
   all.forEach((result, i) => {
@@ -140,7 +144,7 @@ async function readOne(result: Result, settings: Settings, signal: AbortSignal):
   for (let attempt = 1; ; attempt++) {
     const startedAt = performance.now();
     try {
-      const response = await sendStatements(path, [result.statement], rowCollector([result], startedAt, true), { signal });
+      const response = await (dependsOnForeignKeys(result.part) ? sendWrites : sendStatements)(path, [result.statement], rowCollector([result], startedAt, true), { signal });
       message.value = null;
       return completeResults([result], response, startedAt);
     } catch (error) {
@@ -160,7 +164,8 @@ async function writeAll(all: Result[], settings: Settings, key: string, signal: 
     const statements = all.map((result) => result.statement);
     const hasRead = all.some((result) => isRead(result.part) || /\breturning\b/i.test(result.part.sql));
     const path = `${hasRead ? "/db/request" : "/db/execute"}${queryString(settings)}`;
-    const response = await sendStatements(path, statements, rowCollector(all, startedAt, false), { signal, headers: { "idempotency-key": key } });
+    const send = all.some((result) => dependsOnForeignKeys(result.part)) ? sendWrites : sendStatements;
+    const response = await send(path, statements, rowCollector(all, startedAt, false), { signal, headers: { "idempotency-key": key } });
     completeResults(all, response, startedAt);
     const failed = all.some((result) => result.error);
     if (response.code === "outcome_unknown") message.value = { text: "The outcome of this write is unknown. It is safe to retry: the write will not be applied twice.", retry };
@@ -185,6 +190,14 @@ function needsSession(all: Result[]): boolean {
   return beginIndex >= 0 && !all.slice(beginIndex).some((result) => endsTransaction(result.part));
 }
 
+/** Starts a session that follows the Foreign keys switch, and returns its state. */
+async function startSession(signal?: AbortSignal): Promise<string> {
+  const response = await sendStatements("/db/request", [foreignKeysPragma()], () => true, { signal, headers: { "x-quorlite-session": "new" } });
+  const error = response.error ?? response.results[0]?.error;
+  if (error || !response.session) throw new Error(error ?? "The node did not start a session.");
+  return response.session;
+}
+
 /** Runs one statement in the session. */
 async function runInSession(part: ParsedStatement, statement: Statement, query: string, onRows: RowsCallback, signal?: AbortSignal): Promise<SqlResponse> {
   const begins = !transaction.value ? ["BEGIN", "SAVEPOINT"].includes(part.verb) : transaction.value === FAILED_TRANSACTION && part.verb === "BEGIN";
@@ -197,9 +210,10 @@ async function runInSession(part: ParsedStatement, statement: Statement, query: 
       throw new Error("could not commit: the transaction has already failed");
     }
   }
-  const headers: Record<string, string> = { "x-quorlite-session": session };
   if (begins) transaction.value = FAILED_TRANSACTION;
-  else if (transaction.value) headers["x-quorlite-transaction"] = transaction.value;
+  if (session === "new") session = await startSession(signal);
+  const headers: Record<string, string> = { "x-quorlite-session": session };
+  if (!begins && transaction.value) headers["x-quorlite-transaction"] = transaction.value;
   const response = await sendStatements(`/db/request${query}`, [statement], onRows, { signal, headers });
   // While the outcome of a COMMIT is unknown, keep the transaction, so that the COMMIT can be repeated.
   if (response.session && response.code !== "outcome_unknown") {

@@ -1,6 +1,6 @@
 // Formats SQLite values for display and as SQL literals.
 
-import type { Cell } from "../api/rows";
+import { type Cell, NumberLiteral } from "../api/rows";
 
 /** Maximum number of characters that a grid cell shows. */
 const CELL_CHARS_MAX = 300;
@@ -26,7 +26,7 @@ export function sqlLiteral(cell: Cell): string {
 /** Splits generated SQL for syntax highlighting. The parts at odd indexes are keywords or string literals. */
 export const splitForHighlighting = (sql: string): string[] => sql.split(/('(?:[^']|'')*'|(?<!")\b(?:UPDATE|SET|DELETE FROM|WHERE|AND|IS NULL|IS|NULL)\b(?!"))/);
 
-export const isNumber = (cell: Cell): boolean => typeof cell === "number" || typeof cell === "bigint";
+export const isNumber = (cell: Cell): boolean => typeof cell === "number" || typeof cell === "bigint" || cell instanceof NumberLiteral;
 
 /** Quotes an identifier if necessary. */
 export const quoteIdentifier = (word: string): string => (/^[a-z_][a-z0-9_]*$/i.test(word) && !KEYWORDS.has(word.toLowerCase()) ? word : `"${word.replaceAll('"', '""')}"`);

@@ -91,6 +91,34 @@ export const data = {
     page.check();
   },
 
+  "data page shows and edits BLOB and REAL values exactly": async ({ nodes, leader, execute, open }) => {
+    const url = nodes[await leader()];
+    await execute(url, "CREATE TABLE sample(id BLOB PRIMARY KEY, data, n, note TEXT) WITHOUT ROWID", "INSERT INTO sample VALUES(x'ff80', x'00fe', 1.0, CAST(x'61ff' AS TEXT))");
+    const page = await open(url);
+    await page.goto(`${url}/console/#data/sample`);
+    await cell(page, 0, 0).getByText("x'ff80'").waitFor();
+    assert.equal(await cell(page, 0, 2).textContent(), "1.0");
+    await type(page, 0, 1, "x'fd'");
+    await type(page, 0, 2, "2.0");
+    await page.getByRole("button", { name: "Save 1 row" }).click();
+    await page.getByText("1 row changed at log index").waitFor();
+    const stored = await fetch(`${url}/db/query?q=SELECT+quote(data),quote(n)+FROM+sample`).then((response) => response.json());
+    assert.deepEqual(stored.results[0].values, [["X'FD'", "2.0"]]);
+    await execute(url, "DROP TABLE sample");
+    page.check();
+  },
+
+  "data page enforces foreign keys until they are switched off": async (world) => {
+    const { page } = await openData(world);
+    await type(page, 0, 2, "99");
+    await page.getByRole("button", { name: "Save 1 row" }).click();
+    await page.getByText("FOREIGN KEY constraint failed").waitFor();
+    await page.getByRole("checkbox", { name: "Foreign keys" }).uncheck();
+    await page.getByRole("button", { name: "Save 1 row" }).click();
+    await page.getByText("1 row changed at log index").waitFor();
+    page.check();
+  },
+
   "data page inserts a row and shows constraint errors": async (world) => {
     const { page } = await openData(world);
     await page.getByRole("button", { name: "Insert row" }).click();

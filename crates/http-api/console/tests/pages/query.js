@@ -41,6 +41,22 @@ async function openQuery({ nodes, leader, open }) {
 }
 
 export const query = {
+  "query page enforces foreign keys, also in a transaction": async (world) => {
+    await world.execute(world.nodes[await world.leader()], "CREATE TABLE tree(id INTEGER PRIMARY KEY, parent REFERENCES tree)");
+    for (const sql of ["INSERT INTO tree VALUES(1, 2)", "BEGIN; INSERT INTO tree VALUES(1, 2)"]) {
+      const page = await openQuery(world);
+      await write(page, sql);
+      await page.keyboard.press("Control+Shift+Enter");
+      await page.getByText("FOREIGN KEY constraint failed").first().waitFor();
+      if (sql.startsWith("BEGIN")) {
+        await page.getByRole("button", { name: "Roll back" }).click();
+        await page.getByText("The transaction was rolled back.").waitFor();
+      }
+      page.check();
+    }
+    await world.execute(world.nodes[await world.leader()], "DROP TABLE tree");
+  },
+
   "query page reports statements that had no effect": async (world) => {
     const page = await openQuery(world);
     await write(page, "PRAGMA foreign_keys=ON");
