@@ -77,6 +77,14 @@ impl ConnectionArguments {
         self.security.resolve(self.endpoints(env_var("RQLITE_HOST"))?)
     }
 
+    /// Uses `url`, which was given as an argument, as if it were the value of `--host`.
+    pub fn set_url(&mut self, url: String) -> Result<(), UsageError> {
+        match self.host.replace(url) {
+            Some(_) => Err(UsageError("a URL argument cannot be combined with --host".to_owned())),
+            None => Ok(()),
+        }
+    }
+
     /// Determines the node addresses. Uses `rqlite_host`, the value of `RQLITE_HOST`, only if no option sets the host,
     /// port or scheme.
     fn endpoints(&self, rqlite_host: Option<String>) -> Result<Endpoints, UsageError> {

@@ -45,7 +45,7 @@ pub enum OutputMode {
 
 /// The mode names that `.mode` accepts.
 pub const OUTPUT_MODE_NAMES: &[&str] = &[
-    "auto", "box", "column", "csv", "insert", "json", "jsonl", "line", "markdown", "quote", "tsv",
+    "auto", "box", "column", "csv", "insert", "json", "jsonl", "line", "markdown", "quote", "table", "tsv",
 ];
 
 impl OutputMode {
@@ -54,7 +54,7 @@ impl OutputMode {
         let (name, table) = text.split_once(char::is_whitespace).unwrap_or((text, "tab"));
         Some(match name.to_lowercase().as_str() {
             "auto" => OutputMode::Auto,
-            "column" => OutputMode::Column,
+            "column" | "table" => OutputMode::Column,
             "box" => OutputMode::Box,
             "markdown" => OutputMode::Markdown,
             "csv" => OutputMode::Csv,

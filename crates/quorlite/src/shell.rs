@@ -49,7 +49,7 @@ pub struct ShellArguments {
     /// at the first error.
     #[arg(short = 'e', long = "execute", value_name = "SQL", allow_hyphen_values = true)]
     statements: Vec<String>,
-    /// Output format: auto, box, column, csv, insert, json, jsonl, line, markdown, quote or tsv.
+    /// Output format: auto, box, column, csv, insert, json, jsonl, line, markdown, quote, table or tsv.
     #[arg(short, long, value_parser = parse_mode, default_value_ifs([("csv", "true", "csv"), ("json", "true", "json")]))]
     mode: Option<OutputMode>,
     /// Same as --mode csv.
@@ -70,8 +70,11 @@ pub struct ShellArguments {
     /// Print the version.
     #[arg(short = 'v', long = "version")]
     is_version: bool,
-    /// Arguments that are not options, which rqlite's shell ignores.
-    #[arg(hide = true)]
+    /// URL of the node, e.g. `https://db.example.com:4001`.
+    #[arg(
+        value_name = "URL",
+        help = "URL of the node, e.g. https://db.example.com:4001; same as --host"
+    )]
     positional: Vec<String>,
     #[command(flatten)]
     connection: ConnectionArguments,
@@ -86,6 +89,25 @@ impl ShellArguments {
             .args_override_self(true)
             .try_get_matches_from([&program].into_iter().chain(args))?;
         Self::from_arg_matches(&matches)
+    }
+
+    /// Takes the node's URL from the positional arguments, and rejects any other argument. When the shell is invoked as
+    /// `rqlite`, it ignores them instead.
+    fn apply_positional(&mut self, name: ProgramName) -> Result<(), UsageError> {
+        let arguments = std::mem::take(&mut self.positional).into_iter();
+        for (position, argument) in arguments.enumerate().filter(|_| name == ProgramName::Quorlite) {
+            let is_url = argument.contains("://") && !argument.contains(char::is_whitespace);
+            if position > 0 || !is_url {
+                // A second URL is not quoted, because it may contain a password.
+                let shown = if is_url { "URL" } else { &format!("{argument:?}") };
+                return Err(UsageError(format!(
+                    "unexpected argument {shown}; use -e to run a statement or dot command, or -H to set the host; a \
+                     subcommand must come before all options"
+                )));
+            }
+            self.connection.set_url(argument)?;
+        }
+        Ok(())
     }
 
     fn client_settings(&self) -> Result<ClientSettings, UsageError> {
@@ -112,12 +134,7 @@ pub fn main(name: ProgramName, command: clap::Command, args: &[String]) -> ExitC
         Err(help) if !help.use_stderr() => return exit_code(help.print().is_err()),
         Err(error) => format_usage_error(&error),
         Ok(options) if options.is_version => return exit_code(print_and_flush(&version_text()).is_err()),
-        Ok(options) if name == ProgramName::Quorlite && !options.positional.is_empty() => format!(
-            "unexpected argument {:?}; use -e to run a statement or dot command, or -H to set the host; a \
-             subcommand must come before all options",
-            options.positional[0]
-        ),
-        Ok(options) => match options.client_settings() {
+        Ok(mut options) => match options.apply_positional(name).and_then(|()| options.client_settings()) {
             Ok(settings) => return run(name, &options, settings),
             Err(error) => error.0,
         },

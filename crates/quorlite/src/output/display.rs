@@ -10,11 +10,18 @@ use crate::results::{CellValue, ResultSummary};
 pub struct DisplayOptions {
     /// Whether to show a BLOB as `X'00FF'` instead of `[0,255]`.
     pub has_blob_literals: bool,
+    /// Whether to omit the column names from a table, CSV or TSV.
+    pub hides_header: bool,
+    /// The text to show in place of NULL.
+    pub null_text: Option<String>,
 }
 
 impl DisplayOptions {
     /// Returns a renderer that applies these options, and writes its output with `inner`.
-    pub fn apply(&self, inner: Box<dyn Renderer>) -> Box<dyn Renderer> {
+    pub fn apply(&self, mut inner: Box<dyn Renderer>) -> Box<dyn Renderer> {
+        if self.hides_header {
+            inner.hide_header();
+        }
         let options = self.clone();
         Box::new(DisplayRenderer { inner, options })
     }
@@ -23,6 +30,8 @@ impl DisplayOptions {
     fn find_replacement<'c>(&'c self, cell: &'c CellValue<'_>) -> Option<CellValue<'c>> {
         match cell {
             CellValue::Blob(_) if self.has_blob_literals => Some(CellValue::Text(cell.to_sql())),
+            // Unlike text, a number is written verbatim. In CSV, quotes would turn the placeholder into a string.
+            CellValue::Null => self.null_text.as_deref().map(CellValue::Number),
             _ => None,
         }
     }

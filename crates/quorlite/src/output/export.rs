@@ -58,6 +58,10 @@ pub fn parse_hex(text: &str) -> Option<Vec<u8>> {
 pub struct ExportRenderer(pub DelimitedRenderer);
 
 impl Renderer for ExportRenderer {
+    fn hide_header(&mut self) {
+        self.0.hide_header();
+    }
+
     fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()> {
         self.0.begin_table(summary, out)
     }

@@ -18,6 +18,9 @@ pub struct TerminalSize {
 
 /// Formats one result set.
 pub trait Renderer {
+    /// Omits the line with the column names, if the format has such a line and allows that.
+    fn hide_header(&mut self) {}
+
     /// Starts the output. `summary` contains the column names.
     fn begin_table(&mut self, _summary: &ResultSummary, _out: &mut dyn Write) -> io::Result<()> {
         Ok(())
@@ -36,6 +39,7 @@ pub trait Renderer {
 pub struct DelimitedRenderer {
     separator: u8,
     line: Vec<u8>,
+    has_header: bool,
 }
 
 impl DelimitedRenderer {
@@ -44,6 +48,7 @@ impl DelimitedRenderer {
         DelimitedRenderer {
             separator,
             line: Vec::new(),
+            has_header: true,
         }
     }
 
@@ -73,7 +78,14 @@ impl DelimitedRenderer {
 }
 
 impl Renderer for DelimitedRenderer {
+    fn hide_header(&mut self) {
+        self.has_header = false;
+    }
+
     fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()> {
+        if !self.has_header {
+            return Ok(());
+        }
         for name in &summary.columns {
             self.push_cell(name);
         }

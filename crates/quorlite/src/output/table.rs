@@ -55,6 +55,7 @@ struct TableRenderer {
     style: BorderStyle,
     screen: Option<TerminalSize>,
     may_use_lines: bool,
+    has_header: bool,
     names: Vec<String>,
     summary: ResultSummary,
     state: State,
@@ -67,6 +68,7 @@ pub fn new(style: BorderStyle, screen: Option<TerminalSize>, may_use_lines: bool
         style,
         screen,
         may_use_lines,
+        has_header: true,
         names: Vec::new(),
         summary: ResultSummary::default(),
         state: State::Buffering {
@@ -78,6 +80,11 @@ pub fn new(style: BorderStyle, screen: Option<TerminalSize>, may_use_lines: bool
 }
 
 impl Renderer for TableRenderer {
+    fn hide_header(&mut self) {
+        // A Markdown table is invalid without a header.
+        self.has_header = self.style == BorderStyle::Markdown;
+    }
+
     fn begin_table(&mut self, summary: &ResultSummary, _out: &mut dyn Write) -> io::Result<()> {
         self.names = summary.columns.iter().map(|name| self.escape_cell(name)).collect();
         self.summary = summary.clone();
@@ -162,9 +169,11 @@ impl TableRenderer {
             shrink_to_fit(&mut widths, available);
         }
         self.write_rule(&widths, HorizontalRule::Top, out)?;
-        out.write_all(self.format_header(&widths).as_bytes())?;
-        if !rows.is_empty() || self.style == BorderStyle::Markdown {
-            self.write_rule(&widths, HorizontalRule::Middle, out)?;
+        if self.has_header {
+            out.write_all(self.format_header(&widths).as_bytes())?;
+            if !rows.is_empty() || self.style == BorderStyle::Markdown {
+                self.write_rule(&widths, HorizontalRule::Middle, out)?;
+            }
         }
         for row in &rows {
             out.write_all(format_row(self.style, self.screen, &widths, row).as_bytes())?;

@@ -15,7 +15,7 @@ use crate::arguments::parse_duration;
 use crate::client::{ClientError, Method, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::output::text::format_on_off;
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
-use crate::shell::command_arguments::{parse_path, require_argument};
+use crate::shell::command_arguments::{parse_path, require_argument, split_first_word};
 use crate::shell::query::query_rows;
 use crate::shell::script::{self, LineReader};
 use crate::shell::session::{CONSISTENCY_LEVELS, InputSource, Session, print_and_flush};
@@ -45,20 +45,23 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".changes", arguments: "[on|off]", help: "Show the last insert ID after writes", run: configure_changes },
     DotCommand { name: ".consistency", arguments: "[none|weak|linearizable|strong]", help: "Show or set the read consistency level", run: configure_consistency },
     DotCommand { name: ".doctor", arguments: "", help: "Check the health of every node and suggest fixes", run: doctor::check_cluster_health },
-    DotCommand { name: ".dump", arguments: "FILE [TABLE,…]", help: "Write the database, or some tables, to FILE as SQL", run: transfer::dump_database },
+    DotCommand { name: ".dump", arguments: "[FILE [TABLE,…]]", help: "Show the database as SQL, or write it, or some tables, to FILE", run: transfer::dump_database },
     DotCommand { name: ".edit", arguments: "", help: "Edit the last statement in $EDITOR", run: edit_last_statement },
     DotCommand { name: ".exit", arguments: "", help: "Exit the shell", run: exit_shell },
     DotCommand { name: ".export", arguments: "FILE TABLE|QUERY", help: "Write rows to FILE: .csv, .tsv, .json, .jsonl or .sql", run: transfer::export_rows },
     DotCommand { name: ".expvar", arguments: "[KEY]", help: "Show the node's counters", run: show_expvar },
     DotCommand { name: ".extensions", arguments: "", help: "Show the loaded SQLite extensions", run: show_extensions },
     DotCommand { name: ".forcewrites", arguments: "[on|off]", help: "Send all statements to /db/execute", run: configure_forcewrites },
+    DotCommand { name: ".headers", arguments: "[on|off]", help: "Show column names in tables, CSV and TSV", run: configure_headers },
     DotCommand { name: ".help", arguments: "", help: "Show this list", run: show_help },
     DotCommand { name: ".import", arguments: "FILE TABLE [NULL]", help: "Import a CSV, TSV or JSON Lines FILE into TABLE; the optional third argument is the text that represents \
          NULL (e.g. NA)", run: import::import_file },
     DotCommand { name: ".indexes", arguments: "", help: "Show the definitions of all indexes", run: show_indexes },
     DotCommand { name: ".leader", arguments: "", help: "Show the leader", run: show_leader },
-    DotCommand { name: ".mode", arguments: "[auto|box|column|csv|insert|json|jsonl|line|markdown|quote|tsv]", help: "Show or set the output format", run: configure_mode },
+    DotCommand { name: ".mode", arguments: "[auto|box|column|csv|insert|json|jsonl|line|markdown|quote|table|tsv]", help: "Show or set the output format", run: configure_mode },
     DotCommand { name: ".nodes", arguments: "[all]", help: "Show the nodes; all includes read replicas", run: show_nodes },
+    DotCommand { name: ".nullvalue", arguments: "TEXT", help: "Show NULL as TEXT, except in JSON and SQL", run: configure_nullvalue },
+    DotCommand { name: ".once", arguments: "FILE", help: "Send the next result to FILE", run: configure_once },
     DotCommand { name: ".output", arguments: "[FILE]", help: "Send results to FILE, or back to stdout", run: configure_output },
     DotCommand { name: ".plan", arguments: "[QUERY]", help: "Show the query plan for QUERY or the last query", run: show_query_plan },
     DotCommand { name: ".quit", arguments: "", help: "Exit the shell", run: exit_shell },
@@ -81,16 +84,7 @@ pub const COMMANDS: &[DotCommand] = &[
 
 /// Commands that users may know from other shells, such as `sqlite3` and `psql`. Each has a hint that explains what to
 /// do in this shell instead.
-const OTHER_SHELL_COMMANDS: &[(&str, &str)] = &[
-    (".header", "results always include a header"),
-    (".headers", "results always include a header"),
-    ("?", "enter .help"),
-    ("\\?", "enter .help"),
-    ("\\d", "enter .tables, or .schema TABLE"),
-    ("\\dt", "enter .tables"),
-    ("\\q", "enter .quit"),
-    ("help", "enter .help"),
-];
+const OTHER_SHELL_COMMANDS: &[(&str, &str)] = &[("?", "enter .help"), ("\\?", "enter .help"), ("help", "enter .help")];
 
 /// Runs a dot command or SQL, and reports any error.
 pub fn run(session: &mut Session, text: &str) {
@@ -129,11 +123,15 @@ pub fn run_if_command(session: &mut Session, line: &str) -> bool {
 }
 
 /// Finds the dot command that `line` begins with, and returns it together with the rest of the line. `quit` and `exit`
-/// are also accepted without the dot.
+/// are also accepted without the dot, as are the most common commands of `psql`.
 pub fn find_command(line: &str) -> Option<(&'static DotCommand, &str)> {
     let (word, argument) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
     let word = match word {
         "quit" | "exit" if argument.is_empty() => &format!(".{word}"),
+        "\\d" if !argument.trim().is_empty() => ".schema",
+        "\\d" | "\\dt" => ".tables",
+        "\\q" => ".quit",
+        ".header" => ".headers",
         word => word,
     };
     let command = COMMANDS
@@ -672,6 +670,23 @@ fn configure_output(session: &mut Session, argument: &str) -> Result<(), ClientE
         return session.redirect_output(None);
     }
     session.redirect_output(Some(&parse_path(argument, "a file")?))
+}
+
+fn configure_once(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    session.redirect_next_result(&parse_path(argument, "a file")?)
+}
+
+fn configure_headers(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    configure_bool_setting(&mut session.settings.headers, argument)
+}
+
+fn configure_nullvalue(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    let argument = require_argument(argument, "the text to show for NULL, e.g. NULL or ''")?;
+    session.settings.null_text = Some(match argument.starts_with(['"', '\'']) {
+        true => split_first_word(argument).0,
+        false => argument.to_owned(),
+    });
+    Ok(())
 }
 
 fn configure_timeout(session: &mut Session, argument: &str) -> Result<(), ClientError> {

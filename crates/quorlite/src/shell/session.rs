@@ -44,6 +44,10 @@ pub struct ShellSettings {
     pub blobarray: bool,
     /// Whether to send all statements, including queries, to `/db/execute`.
     pub forcewrites: bool,
+    /// Whether tables, CSV and TSV start with the column names.
+    pub headers: bool,
+    /// The text to show for NULL, or `None` for the default of the output mode.
+    pub null_text: Option<String>,
 }
 
 /// The destination of results.
@@ -99,6 +103,8 @@ pub struct Session {
     /// Whether long results go through a pager.
     pub uses_pager: bool,
     output: Output,
+    /// The file that receives the next result in place of `output`. Set by `.once`.
+    next_output: Option<File>,
     /// The position of the current statement, if it comes from a script.
     pub location: Option<Location>,
     /// Whether a script continues after an error.
@@ -136,6 +142,8 @@ impl Session {
                 changes: false,
                 blobarray: false,
                 forcewrites: false,
+                headers: true,
+                null_text: None,
             },
             is_interactive,
             source,
@@ -149,6 +157,7 @@ impl Session {
             should_exit: false,
             uses_pager: true,
             output: Output::Stdout,
+            next_output: None,
             location: None,
             continues_on_error: false,
             is_aborted: false,
@@ -175,7 +184,11 @@ impl Session {
 
     /// Returns how values are displayed in the current output mode.
     pub fn display_options(&self) -> DisplayOptions {
+        let mode = &self.settings.mode;
+        let has_null_syntax = mode.writes_sql() || matches!(mode, OutputMode::Json | OutputMode::Jsonl);
         DisplayOptions {
+            hides_header: !self.settings.headers,
+            null_text: self.settings.null_text.clone().filter(|_| !has_null_syntax),
             has_blob_literals: self.name == ProgramName::Quorlite
                 && !self.settings.blobarray
                 && !self.preserves_values(),
@@ -239,9 +252,15 @@ impl Session {
         Ok(())
     }
 
+    /// Redirects only the next result to a file, truncating it.
+    pub fn redirect_next_result(&mut self, path: &str) -> Result<(), ClientError> {
+        self.next_output = Some(File::create(path).map_err(ClientError::file(path))?);
+        Ok(())
+    }
+
     /// Returns the terminal size, or `None` if results are not displayed interactively.
     pub fn terminal_size(&self) -> Option<TerminalSize> {
-        if !self.is_interactive || matches!(self.output, Output::File(..)) {
+        if !self.is_interactive || self.next_output.is_some() || matches!(self.output, Output::File(..)) {
             return None;
         }
         let size = rustix::termios::tcgetwinsize(io::stdout()).ok();
@@ -255,6 +274,9 @@ impl Session {
     /// Returns a writer for results. In an interactive session, output that is longer than the screen goes through a
     /// pager, unless `uses_pager` is false or results are redirected to a file.
     pub fn result_writer(&mut self) -> Box<dyn Write + '_> {
+        if let Some(file) = self.next_output.take() {
+            return Box::new(BufWriter::new(file));
+        }
         let screen = self.terminal_size().filter(|_| self.uses_pager);
         match (&mut self.output, screen) {
             (Output::File(_, file), _) => Box::new(file),
@@ -270,7 +292,8 @@ impl Session {
             columns: columns.iter().map(|name| (*name).to_owned()).collect(),
             ..ResultSummary::default()
         };
-        let mut renderer = self.settings.mode.create_renderer(self.terminal_size());
+        let renderer = self.settings.mode.create_renderer(self.terminal_size());
+        let mut renderer = self.display_options().apply(renderer);
         let mut out = self.result_writer();
         renderer.begin_table(&summary, &mut out).map_err(ClientError::Output)?;
         for row in rows {

@@ -49,7 +49,7 @@ fn usage_errors_name_the_invalid_option_on_one_line() {
         ("-P db", "--prefix"),
         ("-u a:b:c", "--user"),
         ("-t soon", "--http-timeout"),
-        ("-m table", "--mode"),
+        ("-m grid", "--mode"),
     ] {
         let error = parse_settings(line).unwrap_err();
         assert!(error.contains(text) && !error.contains('\n'), "{line}: {error}");

@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, BufWriter, Read as _, Write as _};
 use std::path::Path;
+use std::rc::Rc;
 
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StreamedResponse};
@@ -26,11 +27,17 @@ pub fn backup_database(session: &mut Session, argument: &str) -> Result<(), Clie
     session.print("backup file written successfully")
 }
 
-/// Writes the database, or some tables, to a file as SQL.
+/// Writes the database, or some tables, to a file as SQL. Without an argument, prints the whole database.
 pub fn dump_database(session: &mut Session, argument: &str) -> Result<(), ClientError> {
-    let argument = require_argument(argument, "an output file for the SQL text")?;
-    let (file, tables) = split_first_word(argument);
     let mut path = "db/backup?fmt=sql".to_owned();
+    if argument.is_empty() {
+        let client = Rc::clone(&session.client);
+        let mut response = client.fetch(&OutgoingRequest::get(&path).with_timeout(RequestTimeout::None))?;
+        let mut out = session.result_writer();
+        io::copy(&mut response, &mut out)?;
+        return out.flush().map_err(ClientError::Output);
+    }
+    let (file, tables) = split_first_word(argument);
     if !tables.is_empty() {
         let tables = form_urlencoded::byte_serialize(tables.as_bytes()).collect::<String>();
         path.push_str(&format!("&tables={tables}"));
@@ -175,7 +182,11 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let rows = write_atomically(Path::new(path), |temp_path| {
         let mut writer = ExportWriter {
             out: BufWriter::new(File::create(temp_path).map_err(ClientError::file(temp_path))?),
-            renderer: DisplayOptions { has_blob_literals }.apply(mode.create_export_renderer()),
+            renderer: DisplayOptions {
+                has_blob_literals,
+                ..DisplayOptions::default()
+            }
+            .apply(mode.create_export_renderer()),
             counter: &counter,
             rows: 0,
             error: None,

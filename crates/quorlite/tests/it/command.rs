@@ -221,3 +221,32 @@ fn prints_values_as_they_are_stored() {
             .success()
     );
 }
+
+#[test]
+fn accepts_the_habits_of_sqlite3_and_psql() {
+    let node = Node::start();
+    node.execute("CREATE TABLE t(a, b); INSERT INTO t VALUES(1, NULL)");
+    let run = |script: &str| {
+        let mut shell = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        let output = run_with_stdin(shell.arg(format!("http://{}", node.http_address())), script);
+        assert!(output.status.success(), "{script}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let file = node.path("once.csv");
+    let once = format!(".mode csv\n.once {file}\nSELECT 1 AS a;\nSELECT 2 AS b;");
+    for (script, expected) in [
+        (".mode csv\n\\dt\n\\d\n\\q\nSELECT 1;", "name\nt\nname\nt\n"),
+        (".mode line\n\\d t", "sql = CREATE TABLE t(a, b)\n"),
+        (".mode csv\n.headers off\n.nullvalue NULL\nSELECT * FROM t;", "1,NULL\n"),
+        (".mode jsonl\n.nullvalue x\nSELECT b FROM t;", "{\"b\":null}\n"),
+        (
+            ".mode table\n.header off\n.nullvalue ''\nSELECT * FROM t;",
+            "+---+---+\n| 1 |   |\n+---+---+\n",
+        ),
+        (&once, "b\n2\n"),
+    ] {
+        assert_eq!(run(script), expected, "{script}");
+    }
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), "a\n1\n");
+    assert!(run(".dump").ends_with(" VALUES(1,NULL);\nCOMMIT;\n"));
+}

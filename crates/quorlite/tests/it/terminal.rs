@@ -348,8 +348,8 @@ fn dot_commands_produce_terminal_output() {
     terminal.enter_and_wait(".schema PET;", "weight REAL);");
     terminal.enter_and_wait(".schema pets", "No matching schema objects.");
     for (line, hint) in [
-        (".headers on", "always include a header"),
-        ("\\d", "enter .tables, or .schema TABLE"),
+        ("\\d", "│ pet "),
+        ("\\?", "unknown command \\?"),
         ("help", "enter .help"),
     ] {
         terminal.enter_and_wait(line, hint);
