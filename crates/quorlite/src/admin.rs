@@ -299,8 +299,13 @@ fn report_foreign_key_violations(client: &ApiClient) -> anyhow::Result<()> {
     let rows = response["results"][0]["values"].as_array().cloned().unwrap_or_default();
     for row in rows {
         let (table, count) = (row[0].as_str().unwrap_or_default(), &row[1]);
+        let (noun, verb) = if *count == 1 {
+            ("row", "violates")
+        } else {
+            ("rows", "violate")
+        };
         print_line(&format!(
-            "{count} rows in {table} violate foreign keys; PRAGMA foreign_key_check({table}) lists them"
+            "{count} {noun} in {table} {verb} foreign keys; PRAGMA foreign_key_check({table}) lists them"
         ))?;
     }
     match &response["results"][0]["error"] {

@@ -33,7 +33,7 @@ fn main() -> ExitCode {
     // Reject invalid UTF-8 instead of converting it lossily, because an argument may be SQL or a password.
     let args: Result<Vec<String>, OsString> = args.map(OsString::into_string).collect();
     let Ok(args) = args else {
-        let _ = writeln!(io::stderr(), "quorlite: the arguments must be UTF-8");
+        let _ = writeln!(io::stderr(), "Error: the arguments must be UTF-8");
         return ExitCode::from(2);
     };
     let result = match (
@@ -53,7 +53,7 @@ fn main() -> ExitCode {
         _ => return shell::main(ProgramName::Quorlite, CommandLine::command(), &args),
     };
     result.unwrap_or_else(|error| {
-        let _ = writeln!(io::stderr(), "quorlite: {error:#}");
+        let _ = writeln!(io::stderr(), "Error: {error:#}");
         ExitCode::from(if error.is::<UsageError>() { 2 } else { 1 })
     })
 }

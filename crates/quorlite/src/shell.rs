@@ -139,7 +139,7 @@ pub fn main(name: ProgramName, command: clap::Command, args: &[String]) -> ExitC
             Err(error) => error.0,
         },
     };
-    let _ = writeln!(io::stderr(), "ERR! {problem}");
+    let _ = writeln!(io::stderr(), "{} {problem}", name.error_prefix());
     exit_code(name == ProgramName::Quorlite)
 }
 
@@ -167,11 +167,11 @@ fn run(name: ProgramName, options: &ShellArguments, settings: ClientSettings) ->
         Ok(has_failed) => exit_code(has_failed),
         // For compatibility with rqlite's shell, print the error to stdout and exit with code 0.
         Err(error) if name == ProgramName::Rqlite && source != InputSource::Script => {
-            let _ = writeln!(io::stdout(), "ERR! {error}");
+            let _ = writeln!(io::stdout(), "{} {error}", name.error_prefix());
             ExitCode::SUCCESS
         }
         Err(error) => {
-            let _ = writeln!(io::stderr(), "ERR! {error}");
+            let _ = writeln!(io::stderr(), "{} {error}", name.error_prefix());
             ExitCode::FAILURE
         }
     }

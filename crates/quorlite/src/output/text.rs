@@ -66,3 +66,8 @@ pub fn push_padded(out: &mut String, text: &str, padded_width: usize, is_right_a
         out.extend(std::iter::repeat_n(' ', padding));
     }
 }
+
+/// Formats a number of rows, e.g. `1 row` or `2 rows`.
+pub fn format_row_count(count: u64) -> String {
+    format!("{count} row{}", if count == 1 { "" } else { "s" })
+}

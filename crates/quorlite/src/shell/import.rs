@@ -18,6 +18,7 @@ use std::time::Instant;
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::export::{INFINITIES, MISSING_VALUE_MARKERS};
+use crate::output::text::format_row_count;
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::shell::command_arguments::{require_argument, split_first_word};
 use crate::shell::import::source::{Field, ImportFile, RowReader};
@@ -73,8 +74,8 @@ pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let seconds = started.elapsed().as_secs_f64();
     let rate = plan.rows as f64 / seconds;
     session.print(&format!(
-        "{} rows imported into {table} in {seconds:.1} s, {rate:.0} rows/s",
-        plan.rows
+        "{} imported into {table} in {seconds:.1} s, {rate:.0} rows/s",
+        format_row_count(plan.rows)
     ))
 }
 
@@ -113,8 +114,8 @@ fn print_plan(session: &Session, plan: &ImportPlan, table: &str, is_new: bool) -
     let what = if is_new { "new table" } else { "existing table" };
     let columns: Vec<String> = plan.columns.iter().map(|column| column.definition()).collect();
     session.print(&format!(
-        "importing {} rows into the {what} {table}({})",
-        plan.rows,
+        "importing {} into the {what} {table}({})",
+        format_row_count(plan.rows),
         columns.join(", ")
     ))?;
     let hints = plan.columns.iter().filter_map(|column| column.type_hint());

@@ -25,6 +25,17 @@ pub enum ProgramName {
     Rqlite,
 }
 
+impl ProgramName {
+    /// Returns the prefix of an error that is not the result of a statement. rqlite's shell uses a separate prefix for
+    /// these errors, and scripts match on it.
+    pub fn error_prefix(self) -> &'static str {
+        match self {
+            ProgramName::Quorlite => "Error:",
+            ProgramName::Rqlite => "ERR!",
+        }
+    }
+}
+
 /// Read consistency levels.
 pub const CONSISTENCY_LEVELS: &[&str] = &["none", "weak", "linearizable", "strong"];
 
@@ -72,7 +83,8 @@ pub enum InputSource {
 pub struct Session {
     /// Client for the cluster.
     pub client: Rc<ApiClient>,
-    name: ProgramName,
+    /// The name that the program was invoked as.
+    pub name: ProgramName,
     /// Settings that dot commands change.
     pub settings: ShellSettings,
     /// Whether results are displayed on a terminal. If so, they are formatted for reading, and Ctrl-C cancels the
@@ -342,9 +354,9 @@ impl Session {
         self.transaction
             .fail_script_transaction(&self.client, &error.to_string());
         let prefix = if self.is_interactive {
-            colorize("ERR!", RED)
+            colorize(self.name.error_prefix(), RED)
         } else {
-            "ERR!".to_owned()
+            self.name.error_prefix().to_owned()
         };
         self.should_exit |= self.print_error(&format!("{prefix} {error}")).is_err();
     }

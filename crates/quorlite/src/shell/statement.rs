@@ -16,7 +16,7 @@ use crate::output::renderer::{Renderer, TerminalSize};
 use crate::output::text::{RED, colorize};
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::shell::query::make_json_body;
-use crate::shell::session::{InputSource, Session};
+use crate::shell::session::{InputSource, ProgramName, Session};
 use crate::shell::transaction_state::Location;
 use crate::syntax::{self, ErrorSubject, FUNCTIONS, KEYWORDS, is_keyword};
 
@@ -165,6 +165,7 @@ pub fn send_and_print(
     let mut printer = ResultPrinter {
         texts,
         preserves_values: session.preserves_values(),
+        name: session.name,
         display: session.display_options(),
         out: session.result_writer(),
         mode,
@@ -291,6 +292,7 @@ struct ResultPrinter<'s> {
     out: Box<dyn Write + 's>,
     mode: OutputMode,
     preserves_values: bool,
+    name: ProgramName,
     display: DisplayOptions,
     screen: Option<TerminalSize>,
     source: InputSource,
@@ -368,8 +370,9 @@ impl ResultSink for ResultPrinter<'_> {
             count => count,
         };
         // rqlite's shell prints "0 row affected", and scripts match on that text. Therefore, print "0 rows affected"
-        // only if the user is typing in a terminal.
-        let is_plural = count > 1 || (count == 0 && self.source == InputSource::Terminal);
+        // only if no script written for rqlite can be reading the output.
+        let is_rqlite_script = self.name == ProgramName::Rqlite && self.source != InputSource::Terminal;
+        let is_plural = count > 1 || (count == 0 && !is_rqlite_script);
         let plural = if is_plural { "s" } else { "" };
         let time = time.map(|time| format!(" ({time:.6} sec)")).unwrap_or_default();
         self.has_successful_write = true;

@@ -10,6 +10,7 @@ use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StreamedRespon
 use crate::output::OutputMode;
 use crate::output::display::DisplayOptions;
 use crate::output::renderer::Renderer;
+use crate::output::text::format_row_count;
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
 use crate::shell::command_arguments::{parse_path, require_argument, split_first_word, write_atomically};
 use crate::shell::query::make_json_body;
@@ -199,7 +200,7 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
         }
     })?;
     drop(progress);
-    session.print(&format!("{rows} rows written to {path}"))
+    session.print(&format!("{} written to {path}", format_row_count(rows)))
 }
 
 /// Selects the output mode from the extension of `path`. `table` is the table name for the INSERT statements in a

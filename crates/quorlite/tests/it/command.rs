@@ -27,7 +27,7 @@ fn usage_errors_exit_with_2_and_help_with_0() {
 #[test]
 fn the_shell_reports_an_unknown_option() {
     let output = run_quorlite("--nope");
-    assert!(String::from_utf8_lossy(&output.stderr).contains("ERR! undefined option --nope"));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("Error: undefined option --nope"));
     let output = run_quorlite("select");
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stderr).contains("use -e"));
@@ -46,7 +46,7 @@ fn rejects_arguments_that_are_not_utf8() {
     let text = String::from_utf8(output.stderr).unwrap();
     assert_eq!(
         (output.status.code(), text.as_str()),
-        (Some(2), "quorlite: the arguments must be UTF-8\n")
+        (Some(2), "Error: the arguments must be UTF-8\n")
     );
 }
 
@@ -113,7 +113,7 @@ fn uses_the_http_proxy_except_for_loopback() {
     let rejected = run("db.invalid", node.port, "");
     assert!(rejected.contains("unrecognized host name db.invalid"), "{rejected}");
     assert_eq!(run("127.0.0.1", free_port(), ""), "n\n42\n");
-    assert!(run("db.invalid", node.port, ".invalid").starts_with("ERR! "));
+    assert!(run("db.invalid", node.port, ".invalid").starts_with("Error: "));
 }
 
 #[test]

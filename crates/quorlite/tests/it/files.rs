@@ -219,7 +219,7 @@ fn statements_from_execute_flags_run_in_order_until_one_fails() {
     // stdout.
     assert_eq!(
         String::from_utf8(output.stdout).unwrap(),
-        "0 row affected\n2 rows affected\nnick\nmomo\n\\N\n"
+        "0 rows affected\n2 rows affected\nnick\nmomo\n\\N\n"
     );
     assert_eq!(
         String::from_utf8(output.stderr).unwrap(),

@@ -191,7 +191,7 @@ fn statements_end_at_semicolons_and_only_results_are_printed() {
                   VACUUM;\nSELECT 'a;\n\n.quit\n-- b' AS text";
     let (code, stdout, stderr) = run_script(node.shell_command(&[]), script);
     assert_eq!((code, stderr.as_str()), (0, ""));
-    assert_eq!(stdout, "1 row affected\n0 row affected\ntext\n\"a;\n\n.quit\n-- b\"\n");
+    assert_eq!(stdout, "1 row affected\n0 rows affected\ntext\n\"a;\n\n.quit\n-- b\"\n");
     assert_eq!(query_user_ids(&node), "1");
 }
 
@@ -243,7 +243,7 @@ fn release_ends_a_failed_transaction_that_savepoint_began() {
                   INSERT INTO User VALUES(4);\n";
     let (code, _, stderr) = run_script(node.shell_command(&["--continue-on-error"]), script);
     assert!(
-        code == 1 && stderr.contains("stdin:6: ERR! nothing was committed"),
+        code == 1 && stderr.contains("stdin:6: Error: nothing was committed"),
         "{stderr}"
     );
     assert_eq!(query_user_ids(&node), "1 2 4");

@@ -407,7 +407,7 @@ fn fails_over_to_a_discovered_node_and_reports_it() {
     let screen = terminal.wait_until("the prompt of another node", |screen| {
         nodes.iter().any(|node| is_in_prompt(node, screen))
     });
-    assert!(!screen.contains("ERR!"), "{screen}");
+    assert!(!screen.contains("Error:"), "{screen}");
     terminal.enter_and_wait(".remove nobody", "no node has the id");
     terminal.enter_and_wait(".mode csv", "");
     terminal.enter_and_wait("SELECT NULL AS a, 2 AS b;", "\n,2");

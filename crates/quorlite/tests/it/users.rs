@@ -32,7 +32,7 @@ fn a_read_only_user_can_query_but_not_write() {
     assert_eq!(run(&["-e", "SELECT 6*7 AS n", "-e", "SELECT 7 AS n"]), "n\n42\nn\n7\n");
     assert_eq!(
         run(&["-e", "CREATE TABLE pet(id)"]),
-        "ERR! unauthorized: permission denied: this request requires the \"execute\" permission\n"
+        "Error: unauthorized: permission denied: this request requires the \"execute\" permission\n"
     );
 }
 
