@@ -7,12 +7,14 @@
 //! ```
 
 mod connection;
+mod hint;
 mod nodes;
 mod retry;
 mod settings;
 mod timeout;
 
 pub use crate::connection::Connection;
+pub use crate::hint::{CREDENTIALS_HINT, add_connection_hint};
 pub use crate::nodes::{MEMBERS_PATH, Member, NodePool, parse_members};
 pub use crate::retry::{AttemptFailure, Retry, RetryPolicy, TransportError};
 pub use crate::settings::{

@@ -22,6 +22,7 @@ use serde::Deserialize;
 use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 
+use crate::hint::{CREDENTIALS_HINT, add_connection_hint};
 use crate::settings::{ClientSettings, SettingsError};
 use crate::timeout::AdaptiveTimeout;
 
@@ -268,9 +269,40 @@ impl NodePool {
         for (host, health) in hosts.iter().zip(join_all(checks).await) {
             self.nodes.send_if_modified(|nodes| nodes.record_health(host, health));
         }
+        let problems = join_all(hosts.iter().map(|host| self.find_connection_problem(host))).await;
+        for (host, problem) in hosts.iter().zip(problems) {
+            if let Some(problem) = problem {
+                log(&format!("{host}: {problem}"));
+            }
+        }
         tokio::select! {
             never = self.run_health_checks() => never,
             never = self.run_discovery(log) => never,
+        }
+    }
+
+    /// Returns why `host` rejects this client's requests, if the likely cause is a mistake in the connection settings.
+    async fn find_connection_problem(&self, host: &str) -> Option<String> {
+        // An unresponsive node would only delay the startup.
+        let is_unresponsive = |node: &Node| node.host == host && node.health == Health::Unresponsive;
+        if self.nodes.borrow().all.iter().any(is_unresponsive) {
+            return None;
+        }
+        let request = self.request(Method::GET, &self.url(host, "readyz"));
+        let response = match request.timeout(HEALTH_CHECK_TIMEOUT_MIN).send().await {
+            Ok(response) => response,
+            Err(error) if error.is_timeout() => return None,
+            Err(error) => return Some(add_connection_hint(&common::root_cause(&error.without_url()))),
+        };
+        let (status, body) = (response.status(), response.text().await.ok()?);
+        match status {
+            StatusCode::BAD_REQUEST => Some(add_connection_hint(body.trim())),
+            // A body means that the user is known, but lacks a permission. A client without credentials may be a proxy
+            // that forwards the credentials of its own clients.
+            StatusCode::UNAUTHORIZED if body.is_empty() && self.settings.credentials.is_some() => {
+                Some(format!("unauthorized: {CREDENTIALS_HINT}"))
+            }
+            _ => None,
         }
     }
 

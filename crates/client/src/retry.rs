@@ -10,6 +10,8 @@ use std::time::{Duration, Instant};
 
 use common::{Backoff, root_cause};
 
+use crate::hint::add_connection_hint;
+
 #[cfg(test)]
 mod tests;
 
@@ -45,7 +47,7 @@ impl From<reqwest::Error> for TransportError {
         let is_connect = error.is_connect();
         let reason = root_cause(&error.without_url());
         match is_connect {
-            true => TransportError::Connect(format!("{}{reason}", host.unwrap_or_default())),
+            true => TransportError::Connect(format!("{}{}", host.unwrap_or_default(), add_connection_hint(&reason))),
             false => TransportError::ConnectionLost(reason),
         }
     }

@@ -23,7 +23,7 @@ use std::io::{self, Read, Write as _};
 use std::time::{Duration, Instant};
 
 use bytes::{Buf as _, Bytes};
-use client::{AdaptiveTimeout, ClientSettings, MEMBERS_PATH, NodePool, Scheme, parse_members};
+use client::{AdaptiveTimeout, ClientSettings, MEMBERS_PATH, NodePool, Scheme, add_connection_hint, parse_members};
 use reqwest::header::{CONTENT_TYPE, LOCATION};
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -59,6 +59,8 @@ pub struct ApiClient {
     short_timeout: Cell<AdaptiveTimeout>,
     /// When [`ApiClient::discover_nodes`] last requested the membership.
     last_discovery: Cell<Option<Instant>>,
+    /// Whether any request has received a response.
+    has_connected: Cell<bool>,
     /// The SIGINT listener. It is set only in interactive mode, where Ctrl-C cancels the current operation instead of
     /// terminating the shell.
     interrupts: RefCell<Option<Signal>>,
@@ -77,6 +79,7 @@ impl ApiClient {
             nodes: NodePool::new(settings, CONNECT_TIMEOUT)?,
             short_timeout: Cell::new(AdaptiveTimeout::new(SHORT_TIMEOUT_MIN, SHORT_TIMEOUT_MAX)),
             last_discovery: Cell::new(None),
+            has_connected: Cell::new(false),
             interrupts: RefCell::new(None),
         })
     }
@@ -225,7 +228,12 @@ impl ApiClient {
             RequestTimeout::Default | RequestTimeout::None => started.elapsed().min(SHORT_TIMEOUT_MIN),
         });
         self.short_timeout.set(short_timeout);
-        result
+        match result {
+            Err(ClientError::ConnectionLost(reason)) if !self.has_connected.get() => {
+                Err(ClientError::ConnectionLost(add_connection_hint(&reason)))
+            }
+            result => result.inspect(|_| self.has_connected.set(true)),
+        }
     }
 
     fn timeout_for(&self, request: &OutgoingRequest<'_>) -> Option<Duration> {
@@ -418,6 +426,10 @@ impl<'c> StreamedResponse<'c> {
                 let body = String::from_utf8_lossy(&body).trim().to_owned();
                 Err(match status {
                     StatusCode::UNAUTHORIZED => ClientError::Unauthorized(body),
+                    StatusCode::BAD_REQUEST => ClientError::Status {
+                        status,
+                        body: add_connection_hint(&body),
+                    },
                     _ => ClientError::Status { status, body },
                 })
             }

@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use client::{SettingsError, TransportError};
+use client::{CREDENTIALS_HINT, SettingsError, TransportError};
 use reqwest::StatusCode;
 
 /// An error from a request or a shell command. The messages are shown to users.
@@ -30,7 +30,7 @@ pub enum ClientError {
     Interrupted,
     /// The credentials are wrong, or the user does not have the required permission. Contains the server's explanation,
     /// which is empty for wrong credentials.
-    #[error("unauthorized{}{}", if .0.is_empty() { "" } else { ": " }, .0)]
+    #[error("unauthorized: {}", if .0.is_empty() { CREDENTIALS_HINT } else { .0 })]
     Unauthorized(String),
     /// The response has a status other than 200.
     #[error("server responded with {status}: {body}")]

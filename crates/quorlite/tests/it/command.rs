@@ -1,10 +1,11 @@
 //! Command-line handling: usage errors, exit codes and connection options.
 
-use std::process::{Command, Output};
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Output, Stdio};
 
 use launcher::free_port;
 
-use crate::node::{Node, rqlite_command, run_with_stdin};
+use crate::node::{Node, http_get, rqlite_command, run_with_stdin};
 
 fn run_quorlite(line: &str) -> Output {
     Command::new(env!("CARGO_BIN_EXE_quorlite"))
@@ -249,4 +250,28 @@ fn accepts_the_habits_of_sqlite3_and_psql() {
     }
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "a\n1\n");
     assert!(run(".dump").ends_with(" VALUES(1,NULL);\nCOMMIT;\n"));
+}
+
+#[test]
+fn connection_errors_name_their_likely_cause() {
+    let node = Node::start();
+    let status = http_get(node.port, "/status?key=store.addr").unwrap();
+    let raft = status.rsplit('"').nth(1).unwrap();
+    for (url, hint) in [
+        (format!("http://{raft}"), "not its Raft port"),
+        (format!("https://{}", node.http_address()), "does not use TLS"),
+        (format!("http://127.0.0.1:{}", free_port()), "that quorlited is running"),
+    ] {
+        let printed = String::from_utf8(run_quorlite(&format!("{url} -e .tables")).stderr).unwrap();
+        assert!(printed.starts_with("Error: ") && printed.contains(hint), "{printed}");
+
+        let mut proxy = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        proxy.args(["proxy", "-l", "127.0.0.1:0", "-H", &url]);
+        let mut proxy = proxy.stderr(Stdio::piped()).spawn().unwrap();
+        let first_line = BufReader::new(proxy.stderr.take().unwrap()).lines().next();
+        proxy.kill().unwrap();
+        proxy.wait().unwrap();
+        let first_line = first_line.unwrap().unwrap();
+        assert!(first_line.contains(hint), "{first_line}");
+    }
 }

@@ -110,7 +110,7 @@ fn verifies_the_server_and_presents_a_client_certificate() {
     // The shell must fail in each of these cases: the server's CA is unknown, the client certificate is missing, or the
     // CA file contains no certificate.
     let (succeeded, printed) = run(&client);
-    assert!(!succeeded && printed.contains("ertificate"), "{printed}");
+    assert!(!succeeded && printed.contains("--ca-cert"), "{printed}");
     assert!(!run(&["-c", &ca]).0);
     let (succeeded, printed) = run(&["-c", &key]);
     assert!(!succeeded && printed.contains("client.key"), "{printed}");

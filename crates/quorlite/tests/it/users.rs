@@ -87,7 +87,11 @@ fn shell_authenticates_with_a_token() {
     for (args, variable, expected) in [
         (vec!["--token-file", &file], None, "n\n7\n"),
         (vec![], Some("t0ken"), "n\n7\n"),
-        (vec![], Some("wrong"), "unauthorized\n"),
+        (
+            vec![],
+            Some("wrong"),
+            "unauthorized: the credentials are missing or wrong; use --user or --token-file\n",
+        ),
     ] {
         let mut command = node.shell_command(&["--csv", "-e", "SELECT 7 AS n"]);
         command

@@ -1,0 +1,47 @@
+//! Names the likely cause of a failure to connect, such as a wrong scheme or port.
+
+const RAFT_PORT_HINT: &str = "check that this is the node's HTTP port (4001 by default) and not its Raft port";
+
+/// What to do after a response with status 401 and no explanation.
+pub const CREDENTIALS_HINT: &str = "the credentials are missing or wrong; use --user or --token-file";
+
+/// Parts of error messages, and their hints. reqwest does not expose the types of TLS and protocol errors.
+const HINTS: [(&str, &str); 9] = [
+    (
+        "Connection refused",
+        "check that quorlited is running, and that the address is correct",
+    ),
+    (
+        "InvalidContentType",
+        "this port does not use TLS; connect with http instead of https",
+    ),
+    (
+        "HTTP request to an HTTPS server",
+        "this port uses TLS; connect with https instead of http",
+    ),
+    (
+        "UnknownIssuer",
+        "pass the certificate of the server's CA with --ca-cert",
+    ),
+    (
+        "not valid for name",
+        "connect with a host name that the server's certificate lists",
+    ),
+    (
+        "CertificateRequired",
+        "the server requires mutual TLS; use --client-cert and --client-key",
+    ),
+    // The Raft port closes a connection that does not start with its handshake.
+    ("Connection reset", RAFT_PORT_HINT),
+    ("connection closed before message completed", RAFT_PORT_HINT),
+    ("tls handshake eof", RAFT_PORT_HINT),
+];
+
+/// Appends the likely cause, if one is known, to the error message `reason`. Use this only for a node that has not
+/// responded successfully yet, because a crash also closes connections.
+pub fn add_connection_hint(reason: &str) -> String {
+    match HINTS.iter().find(|(symptom, _)| reason.contains(symptom)) {
+        Some((_, hint)) => format!("{}; {hint}", reason.trim_end_matches(['.', '\n'])),
+        None => reason.to_owned(),
+    }
+}
