@@ -62,7 +62,9 @@ pub struct ParsedArgs {
 /// The reason why parsing stopped before the end of the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FlagError {
-    /// `-h` or `-help` was given. The caller prints the help text and exits with status 0.
+    /// `-h` was given. The caller prints [`SHORT_HELP`] and exits with status 0.
+    ShortHelp,
+    /// `-help` was given. The caller prints the full help text and exits with status 0.
     Help,
     /// An invalid flag or value (exit status 2). The first line of the message matches the text of Go's `flag` package,
     /// because scripts written for rqlite depend on that text. An optional second line gives a hint.
@@ -196,7 +198,8 @@ pub fn default_value(flag: &Flag) -> FlagValue {
 fn find_flag(name: &str) -> Result<&'static Flag, FlagError> {
     match Flag::from_name(name) {
         Some(flag) => Ok(flag),
-        None if name == "h" || name == "help" => Err(FlagError::Help),
+        None if name == "h" => Err(FlagError::ShortHelp),
+        None if name == "help" => Err(FlagError::Help),
         None => {
             let closest = common::closest_match(name, ALL_FLAGS.iter().map(|flag| flag.name));
             let suggestion = closest.map_or(String::new(), |flag| format!("\nDid you mean -{flag}?"));
@@ -220,9 +223,7 @@ fn parse_value(flag: &Flag, text: &str) -> Result<FlagValue, FlagError> {
             ))),
         },
         FlagType::Int => parse_signed(text).map(FlagValue::Int).map_err(invalid),
-        FlagType::Uint if flag.name == "memory-limit" => parse_unsigned(text)
-            .map(FlagValue::Uint)
-            .map_err(|_| invalid("parse error\nGive the limit in bytes, e.g. 134217728 for 128 MiB.")),
+        FlagType::Uint if SIZE_FLAGS.contains(&name) => parse_size(text).map(FlagValue::Uint).map_err(invalid),
         FlagType::Uint => parse_unsigned(text).map(FlagValue::Uint).map_err(invalid),
         FlagType::Duration => duration::parse_ns(text)
             .map(FlagValue::Duration)
@@ -233,6 +234,37 @@ fn parse_value(flag: &Flag, text: &str) -> Result<FlagValue, FlagError> {
 /// The messages that Go's `strconv` package uses for invalid numbers.
 const PARSE_ERROR: &str = "parse error";
 const RANGE_ERROR: &str = "value out of range";
+
+/// The flags whose value is a number of bytes, which may have a unit.
+const SIZE_FLAGS: [&str; 7] = [
+    "changes-bytes-max",
+    "disk-watermark",
+    "http-max-body",
+    "http-max-result",
+    "idempotency-bytes-max",
+    "memory-limit",
+    "raft-snap-wal-size",
+];
+
+/// Parses a number of bytes, or a size such as `512MB`. As in PostgreSQL, the units are powers of 1024.
+fn parse_size(text: &str) -> Result<u64, &'static str> {
+    const INVALID_SIZE: &str = "parse error\nGive a number of bytes, or a whole number with a unit, e.g. 512MB or 2GB.";
+    match parse_unsigned(text) {
+        Err(PARSE_ERROR) => {}
+        result => return result,
+    }
+    let (digits, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
+    let shift = match unit.to_ascii_lowercase().as_str() {
+        "b" => 0,
+        "k" | "kb" | "kib" => 10,
+        "m" | "mb" | "mib" => 20,
+        "g" | "gb" | "gib" => 30,
+        "t" | "tb" | "tib" => 40,
+        _ => return Err(INVALID_SIZE),
+    };
+    let count: u64 = digits.parse().map_err(|_| INVALID_SIZE)?;
+    count.checked_mul(1 << shift).ok_or(RANGE_ERROR)
+}
 
 fn parse_signed(text: &str) -> Result<i64, &'static str> {
     let (negative, body) = match text.strip_prefix('-') {
@@ -281,7 +313,7 @@ pub struct Flag {
     pub kind: FlagType,
     /// The default value, in command-line syntax.
     pub default: &'static str,
-    /// The description shown in `-h` and in the configuration reference.
+    /// The description shown in `--help` and in the configuration reference.
     pub help: &'static str,
     /// Whether this release implements the flag.
     pub support: FlagSupport,
@@ -527,8 +559,33 @@ Examples:
                                                      add a node to the cluster that host1 belongs to
 ";
 
+/// The output of `-h`, which fits on a screen of 80 by 24 characters.
+pub const SHORT_HELP: &str = "\
+quorlited is the Quorlite server. It replicates SQLite across a cluster.
+
+Usage: quorlited [flags] <data directory>
+       quorlited check|backup|restore|recover|cert|password|token|generate ...
+
+Examples:
+  quorlited data          start a single node on http://localhost:4001
+  quorlited -ephemeral    start a throwaway node for tests, and print its URL
+
+Common flags:
+  -node-id ID             unique name of this node
+  -http-addr HOST:PORT    address for clients (default: localhost:4001)
+  -raft-addr HOST:PORT    address for other nodes (default: localhost:4002)
+  -join HOST:PORT,...     Raft addresses of the cluster to join
+  -bootstrap-expect N     number of voters that form a new cluster
+  -auth FILE              users and their permissions
+  -http-cert FILE         TLS certificate for clients; also set -http-key
+  -auto-backup FILE       configuration of automatic backups
+  -memory-limit SIZE      maximum memory, e.g. 512MB
+
+Run quorlited --help to list all flags and subcommands.
+";
+
 /// The hint that is printed after a usage error.
-pub const HELP_HINT: &str = "Run quorlited -h to list all flags.";
+pub const HELP_HINT: &str = "Run quorlited --help to list all flags.";
 
 /// Returns the output for `quorlited help` or `quorlited version`, which users often try instead of `-h` and
 /// `-version`. Returns `None` for any other arguments. Also returns `None` if a data directory named `help` or

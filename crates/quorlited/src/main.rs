@@ -34,6 +34,7 @@ fn main() -> ExitCode {
     }
     let parsed = match flags::parse(args) {
         Ok(parsed) => parsed,
+        Err(FlagError::ShortHelp) => return print_stdout(flags::SHORT_HELP),
         Err(FlagError::Help) => return print_stdout(&flags::format_help_text()),
         Err(FlagError::Usage(text)) => {
             let separator = if text.contains('\n') { " " } else { "\n" };

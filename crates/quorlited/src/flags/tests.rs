@@ -1,6 +1,8 @@
 //! Tests that flag parsing matches the syntax of Go's `flag` package.
 
-use super::{ALL_FLAGS, FlagError, FlagType, FlagValue, ParsedArgs, default_value, format_help_text, parse};
+use super::{
+    ALL_FLAGS, FlagError, FlagType, FlagValue, ParsedArgs, SHORT_HELP, default_value, format_help_text, parse,
+};
 
 fn split_args(text: &str) -> Vec<String> {
     text.split_whitespace().map(str::to_owned).collect()
@@ -158,8 +160,45 @@ fn usage_errors_have_exact_messages() {
 
 #[test]
 fn help_flag_stops_parsing() {
-    for text in ["-h", "-help", "--help", "-h -bogus", "-fk -h"] {
+    for text in ["-help", "--help", "-help -bogus", "-fk -help"] {
         assert_eq!(parse_invalid_args(text), FlagError::Help, "{text}");
+    }
+    assert_eq!(parse_invalid_args("-h -bogus"), FlagError::ShortHelp);
+}
+
+#[test]
+fn short_help_fits_on_a_screen_and_lists_existing_flags() {
+    assert!(SHORT_HELP.lines().count() < 24 && SHORT_HELP.lines().all(|line| line.len() <= 80));
+    for line in SHORT_HELP.lines().filter_map(|line| line.strip_prefix("  -")) {
+        assert!(
+            ALL_FLAGS
+                .iter()
+                .any(|flag| line.starts_with(&format!("{} ", flag.name))),
+            "{line}"
+        );
+    }
+}
+
+#[test]
+fn every_size_flag_accepts_units() {
+    let names = ALL_FLAGS.iter().filter(|flag| flag.help.contains("in bytes"));
+    for name in names.map(|flag| flag.name) {
+        for (text, bytes) in [
+            ("512MB", 512 << 20),
+            ("2GiB", 2 << 30),
+            ("1k", 1024),
+            ("0x1b", 27),
+            ("7", 7),
+        ] {
+            assert_eq!(
+                parse_valid_args(&format!("-{name} {text}")).uint(name),
+                bytes,
+                "{name} {text}"
+            );
+        }
+        for text in ["MB", "1.5GB", "-1MB", "5XB", "99999999TB"] {
+            parse_invalid_args(&format!("-{name} {text}"));
+        }
     }
 }
 

@@ -50,7 +50,7 @@ fn usage_errors_have_the_expected_exit_code_and_message() {
         assert_eq!(out, "");
         if code == 2 && args != ["check"] {
             assert_eq!(err.lines().count(), 2, "{err}");
-            assert!(err.ends_with("Run quorlited -h to list all flags.\n"), "{err}");
+            assert!(err.ends_with("Run quorlited --help to list all flags.\n"), "{err}");
         }
     }
 }

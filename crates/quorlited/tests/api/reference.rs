@@ -96,7 +96,7 @@ fn cli_page_is_current() {
             &capture_output(&client, &[name, "--help"]),
         );
     }
-    // The rest of `quorlited -h` is the flag list, which is in the configuration reference.
+    // The rest of `quorlited --help` is the flag list, which is in the configuration reference.
     text += &format_help("## quorlited", flags::HELP_INTRO);
     for name in SERVER_SUBCOMMANDS {
         text += &format_help(

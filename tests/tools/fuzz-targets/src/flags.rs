@@ -17,7 +17,7 @@ pub fn run(data: &[u8], meter: &dyn Meter) {
             check_round_trip(&parsed);
             check_resolved_config(&parsed);
         }
-        Err(FlagError::Help) => assert!(
+        Err(FlagError::Help | FlagError::ShortHelp) => assert!(
             args.iter().any(|word| word.trim_start_matches('-').starts_with('h')),
             "{args:?}"
         ),
