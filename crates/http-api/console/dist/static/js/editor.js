@@ -14,22 +14,22 @@ e+=2}else break}return e}function jf(n,e,t){for(;e>1;){let i=Ml(n,e-2,t);if(i<e)
 return t;let i=n.charCodeAt(e+1);return Tl(i)?(t-55296<<10)+(i-56320)+65536:t}function Tl(n){return n>=56320&&n<57344}function Dl(n){return n>=55296&&n<56320}function Cl(n){
 return n<65536?1:2}var I=class n{lineAt(e){if(e<0||e>this.length)throw new RangeError(`Invalid position ${e} in document of length ${this.length}`);return this.lineInner(e,!1,1,0)}line(e){
 if(e<1||e>this.lines)throw new RangeError(`Invalid line number ${e} in ${this.lines}-line document`);return this.lineInner(e,!0,1,0)}replace(e,t,i){[e,t]=Yt(this,
-e,t);let s=[];return this.decompose(0,e,s,2),i.length&&i.decompose(0,i.length,s,3),this.decompose(t,this.length,s,1),$t.from(s,this.length-(t-e)+i.length)}append(e){
-return this.replace(this.length,this.length,e)}slice(e,t=this.length){[e,t]=Yt(this,e,t);let i=[];return this.decompose(e,t,i,0),$t.from(i,t-e)}eq(e){if(e==this)
+e,t);let s=[];return this.decompose(0,e,s,2),i.length&&i.decompose(0,i.length,s,3),this.decompose(t,this.length,s,1),Qt.from(s,this.length-(t-e)+i.length)}append(e){
+return this.replace(this.length,this.length,e)}slice(e,t=this.length){[e,t]=Yt(this,e,t);let i=[];return this.decompose(e,t,i,0),Qt.from(i,t-e)}eq(e){if(e==this)
 return!0;if(e.length!=this.length||e.lines!=this.lines)return!1;let t=this.scanIdentical(e,1),i=this.length-this.scanIdentical(e,-1),s=new Ot(this),r=new Ot(e);
 for(let o=t,l=t;;){if(s.next(o),r.next(o),o=0,s.lineBreak!=r.lineBreak||s.done!=r.done||s.value!=r.value)return!1;if(l+=s.value.length,s.done||l>=i)return!0}}iter(e=1){
 return new Ot(this,e)}iterRange(e,t=this.length){return new gn(this,e,t)}iterLines(e,t){let i;if(e==null)i=this.iter();else{t==null&&(t=this.lines+1);let s=this.
 line(e).from;i=this.iterRange(s,Math.max(s,t==this.lines+1?this.length:t<=1?0:this.line(t-1).to))}return new bn(i)}toString(){return this.sliceString(0)}toJSON(){
 let e=[];return this.flatten(e),e}constructor(){}static of(e){if(e.length==0)throw new RangeError("A document must have at least one line");return e.length==1&&
-!e[0]?n.empty:e.length<=32?new Se(e):$t.from(Se.split(e,[]))}},Se=class n extends I{constructor(e,t=Uf(e)){super(),this.text=e,this.length=t}get lines(){return this.
+!e[0]?n.empty:e.length<=32?new Se(e):Qt.from(Se.split(e,[]))}},Se=class n extends I{constructor(e,t=Uf(e)){super(),this.text=e,this.length=t}get lines(){return this.
 text.length}get children(){return null}lineInner(e,t,i,s){for(let r=0;;r++){let o=this.text[r],l=s+o.length;if((t?i:l)>=e)return new Os(s,l,i,o);s=l+1,i++}}decompose(e,t,i,s){
 let r=e<=0&&t>=this.length?this:new n(Bl(this.text,e,t),Math.min(t,this.length)-Math.max(0,e));if(s&1){let o=i.pop(),l=mn(r.text,o.text.slice(),0,r.length);if(l.
 length<=32)i.push(new n(l,o.length+r.length));else{let a=l.length>>1;i.push(new n(l.slice(0,a)),new n(l.slice(a)))}}else i.push(r)}replace(e,t,i){if(!(i instanceof
 n))return super.replace(e,t,i);[e,t]=Yt(this,e,t);let s=mn(this.text,mn(i.text,Bl(this.text,0,e)),t),r=this.length+i.length-(t-e);return s.length<=32?new n(s,r):
-$t.from(n.split(s,[]),r)}sliceString(e,t=this.length,i=`
+Qt.from(n.split(s,[]),r)}sliceString(e,t=this.length,i=`
 `){[e,t]=Yt(this,e,t);let s="";for(let r=0,o=0;r<=t&&o<this.text.length;o++){let l=this.text[o],a=r+l.length;r>e&&o&&(s+=i),e<a&&t>r&&(s+=l.slice(Math.max(0,e-r),
 t-r)),r=a+1}return s}flatten(e){for(let t of this.text)e.push(t)}scanIdentical(){return 0}static split(e,t){let i=[],s=-1;for(let r of e)i.push(r),s+=r.length+1,
-i.length==32&&(t.push(new n(i,s)),i=[],s=-1);return s>-1&&t.push(new n(i,s)),t}},$t=class n extends I{constructor(e,t){super(),this.children=e,this.length=t,this.
+i.length==32&&(t.push(new n(i,s)),i=[],s=-1);return s>-1&&t.push(new n(i,s)),t}},Qt=class n extends I{constructor(e,t){super(),this.children=e,this.length=t,this.
 lines=0;for(let i of e)this.lines+=i.lines}lineInner(e,t,i,s){for(let r=0;;r++){let o=this.children[r],l=s+o.length,a=i+o.lines-1;if((t?a:l)>=e)return o.lineInner(
 e,t,i,s);s=l+1,i=a+1}}decompose(e,t,i,s){for(let r=0,o=0;o<=t&&r<this.children.length;r++){let l=this.children[r],a=o+l.length;if(e<=a&&t>=o){let h=s&((o<=e?1:0)|
 (a>=t?2:0));o>=e&&a<=t&&!h?i.push(l):l.decompose(e-o,t-o,i,h)}o=a+1}}replace(e,t,i){if([e,t]=Yt(this,e,t),i.lines<this.lines)for(let s=0,r=0;s<this.children.length;s++){
@@ -60,8 +60,8 @@ let{done:t,lineBreak:i,value:s}=this.inner.next(e);return t&&this.afterBreak?(th
 this.value="":(this.afterBreak=!0,this.next()):(this.value=s,this.afterBreak=!1),this}get lineBreak(){return!1}};typeof Symbol<"u"&&(I.prototype[Symbol.iterator]=
 function(){return this.iter()},Ot.prototype[Symbol.iterator]=gn.prototype[Symbol.iterator]=bn.prototype[Symbol.iterator]=function(){return this});var Os=class{constructor(e,t,i,s){
 this.from=e,this.to=t,this.number=i,this.text=s}get length(){return this.to-this.from}};function Yt(n,e,t){return e=Math.max(0,Math.min(n.length,e)),[e,Math.max(
-e,Math.min(n.length,t))]}function Z(n,e,t=!0,i=!0){return Ol(n,e,t,i)}function Kf(n){return n>=56320&&n<57344}function Qf(n){return n>=55296&&n<56320}function pe(n,e){
-let t=n.charCodeAt(e);if(!Qf(t)||e+1==n.length)return t;let i=n.charCodeAt(e+1);return Kf(i)?(t-55296<<10)+(i-56320)+65536:t}function Hs(n){return n<=65535?String.
+e,Math.min(n.length,t))]}function Z(n,e,t=!0,i=!0){return Ol(n,e,t,i)}function Kf(n){return n>=56320&&n<57344}function $f(n){return n>=55296&&n<56320}function pe(n,e){
+let t=n.charCodeAt(e);if(!$f(t)||e+1==n.length)return t;let i=n.charCodeAt(e+1);return Kf(i)?(t-55296<<10)+(i-56320)+65536:t}function Hs(n){return n<=65535?String.
 fromCharCode(n):(n-=65536,String.fromCharCode((n>>10)+55296,(n&1023)+56320))}function Ie(n){return n<65536?1:2}var Ms=/\r\n?|\n/,le=(function(n){return n[n.Simple=
 0]="Simple",n[n.TrackDel=1]="TrackDel",n[n.TrackBefore=2]="TrackBefore",n[n.TrackAfter=3]="TrackAfter",n})(le||(le={})),it=class n{constructor(e){this.sections=
 e}get length(){let e=0;for(let t=0;t<this.sections.length;t+=2)e+=this.sections[t];return e}get newLength(){let e=0;for(let t=0;t<this.sections.length;t+=2){let i=this.
@@ -136,7 +136,7 @@ t:1)&1)==0&&c.push(e[f.id]);return{create(f){return f.values[o]=i(f),1},update(f
 !Pl(d,f.values[o],s):!s(d,f.values[o]))return f.values[o]=d,1}return 0},reconfigure:(f,u)=>{let d,p=u.config.address[r];if(p!=null){let m=kn(u,p);if(this.dependencies.
 every(g=>g instanceof M?u.facet(g)===f.facet(g):g instanceof se?u.field(g,!1)==f.field(g,!1):!0)||(l?Pl(d=i(f),m,s):s(d=i(f),m)))return f.values[o]=m,0}else d=i(
 f);return f.values[o]=d,1}}}get extension(){return this}};function Pl(n,e,t){if(n.length!=e.length)return!1;for(let i=0;i<n.length;i++)if(!t(n[i],e[i]))return!1;
-return!0}function Bs(n,e){let t=!1;for(let i of e)Oi(n,i)&1&&(t=!0);return t}function $f(n,e,t){let i=t.map(a=>n[a.id]),s=t.map(a=>a.type),r=i.filter(a=>!(a&1)),
+return!0}function Bs(n,e){let t=!1;for(let i of e)Oi(n,i)&1&&(t=!0);return t}function Qf(n,e,t){let i=t.map(a=>n[a.id]),s=t.map(a=>a.type),r=i.filter(a=>!(a&1)),
 o=n[e.id]>>1;function l(a){let h=[];for(let c=0;c<i.length;c++){let f=kn(a,i[c]);if(s[c]==2)for(let u of f)h.push(u);else h.push(f)}return e.combine(h)}return{create(a){
 for(let h of i)Oi(a,h);return a.values[o]=l(a),1},update(a,h){if(!Bs(a,r))return 0;let c=l(a);return e.compare(c,a.values[o])?0:(a.values[o]=c,1)},reconfigure(a,h){
 let c=Bs(a,i),f=h.config.facets[e.id],u=h.facet(e);if(f&&!c&&zs(t,f))return a.values[o]=u,0;let d=l(a);return e.compare(d,u)?(a.values[o]=u,0):(a.values[o]=d,1)}}}
@@ -154,7 +154,7 @@ id];return t==null?e.default:this.staticValues[t>>1]}static resolve(e,t,i){let s
 u):(r[u.facet.id]||(r[u.facet.id]=[])).push(u);let l=Object.create(null),a=[],h=[];for(let u of s)l[u.id]=h.length<<1,h.push(d=>u.slot(d));let c=i?.config.facets;
 for(let u in r){let d=r[u],p=d[0].facet,m=c&&c[u]||[];if(d.every(g=>g.type==0))if(l[p.id]=a.length<<1|1,zs(m,d))a.push(i.facet(p));else{let g=p.combine(d.map(b=>b.
 value));a.push(i&&p.compare(g,i.facet(p))?i.facet(p):g)}else{for(let g of d)g.type==0?(l[g.id]=a.length<<1|1,a.push(g.value)):(l[g.id]=h.length<<1,h.push(b=>g.dynamicSlot(
-b)));l[p.id]=h.length<<1,h.push(g=>$f(g,p,d))}}let f=h.map(u=>u(l));return new n(e,o,f,l,a,r)}};function Gf(n,e,t){let i=[[],[],[],[],[]],s=new Map;function r(o,l){
+b)));l[p.id]=h.length<<1,h.push(g=>Qf(g,p,d))}}let f=h.map(u=>u(l));return new n(e,o,f,l,a,r)}};function Gf(n,e,t){let i=[[],[],[],[],[]],s=new Map;function r(o,l){
 let a=s.get(o);if(a!=null){if(a<=l)return;let h=i[a].indexOf(o);h>-1&&i[a].splice(h,1),o instanceof Mi&&t.delete(o.compartment)}if(s.set(o,l),Array.isArray(o))for(let h of o)
 r(h,l);else if(o instanceof Mi){if(t.has(o.compartment))throw new RangeError("Duplicate use of compartment in extensions");let h=e.get(o.compartment)||o.inner;t.
 set(o.compartment,h),r(h,l)}else if(o instanceof yn)r(o.inner,o.prec);else if(o instanceof se)i[l].push(o),o.provides&&r(o.provides,l);else if(o instanceof Gt)i[l].
@@ -215,12 +215,12 @@ Nl))for(let o of r(this,t,i))Object.prototype.hasOwnProperty.call(o,e)&&s.push(o
 t.length?t[0]:"")}wordAt(e){let{text:t,from:i,length:s}=this.doc.lineAt(e),r=this.charCategorizer(e),o=e-i,l=e-i;for(;o>0;){let a=Z(t,o,!1);if(r(t.slice(a,o))!=
 ue.Word)break;o=a}for(;l<s;){let a=Z(t,l);if(r(t.slice(l,a))!=ue.Word)break;l=a}return o==l?null:k.range(o+i,l+i)}};K.allowMultipleSelections=Ps;K.tabSize=M.define(
 {combine:n=>n.length?n[0]:4});K.lineSeparator=Fl;K.readOnly=Vl;K.phrases=M.define({compare(n,e){let t=Object.keys(n),i=Object.keys(e);return t.length==i.length&&
-t.every(s=>n[s]==e[s])}});K.languageData=Nl;K.changeFilter=Hl;K.transactionFilter=Wl;K.transactionExtender=zl;Jt.reconfigure=F.define();function $e(n,e,t={}){let i={};
+t.every(s=>n[s]==e[s])}});K.languageData=Nl;K.changeFilter=Hl;K.transactionFilter=Wl;K.transactionExtender=zl;Jt.reconfigure=F.define();function Qe(n,e,t={}){let i={};
 for(let s of n)for(let r of Object.keys(s)){let o=s[r],l=i[r];if(l===void 0)i[r]=o;else if(!(l===o||o===void 0))if(Object.hasOwnProperty.call(t,r))i[r]=t[r](l,o);else
 throw new Error("Config merge conflict for field "+r)}for(let s in e)i[s]===void 0&&(i[s]=e[s]);return i}var Me=class{eq(e){return this==e}range(e,t=e){return Ti.
 create(e,t,this)}};Me.prototype.startSide=Me.prototype.endSide=0;Me.prototype.point=!1;Me.prototype.mapMode=le.TrackDel;function Vs(n,e){return n==e||n.constructor==
 e.constructor&&n.eq(e)}var Ti=class n{constructor(e,t,i){this.from=e,this.to=t,this.value=i}static create(e,t,i){return new n(e,t,i)}};function Is(n,e){return n.
-from-e.from||n.value.startSide-e.value.startSide}var Ns=class n{constructor(e,t,i,s){this.from=e,this.to=t,this.value=i,this.maxPoint=s}get length(){return Qt(this.
+from-e.from||n.value.startSide-e.value.startSide}var Ns=class n{constructor(e,t,i,s){this.from=e,this.to=t,this.value=i,this.maxPoint=s}get length(){return $t(this.
 to)}findIndex(e,t,i,s=0){let r=i?this.to:this.from;for(let o=s,l=r.length;;){if(o==l)return o;let a=o+l>>1,h=r[a]-e||(i?this.value[a].endSide:this.value[a].startSide)-
 t;if(a==o)return h>=0?o:l;h>=0?l=a:o=a+1}}between(e,t,i,s){for(let r=this.findIndex(t,-1e9,!0),o=this.findIndex(i,1e9,!1,r);r<o;r++)if(s(this.from[r]+e,this.to[r]+
 e,this.value[r])===!1)return!1}map(e,t,i,s,r){let o=[],l=[],a=[],h=-1,c=-1;e:for(let f=0;f<this.value.length;f++){let u=this.value[f],d=this.from[f]+e,p=this.to[f]+
@@ -238,7 +238,7 @@ c.addChunk(this.chunkPos[l.chunkIndex],this.chunk[l.chunkIndex])?l.nextChunk():(
 !1)||h.push(Ti.create(l.from,l.to,l.value))),l.next());return c.finishInner(this.nextLayer.isEmpty&&!h.length?n.empty:this.nextLayer.update({add:h,filter:o,filterFrom:s,
 filterTo:r}))}map(e){if(e.empty||this.isEmpty)return this;let t=[],i=[],s=-1,r,o=(a,h,c)=>{r||(r=new nt),r.addRange(a,h,c,!1)};for(let a=0;a<this.chunk.length;a++){
 let h=this.chunkPos[a],c=this.chunk[a],f=e.touchesRange(h,h+c.length);if(f===!1)s=Math.max(s,c.maxPoint),t.push(c),i.push(e.mapPos(h));else if(f===!0){let[u,d]=t.
-length?[Qt(i)+Qt(t).length,Qt(Qt(t).value).endSide]:[-1,-1],{mapped:p,pos:m}=c.map(h,e,u,d,o);p&&(s=Math.max(s,p.maxPoint),t.push(p),i.push(m))}}let l=this.nextLayer.
+length?[$t(i)+$t(t).length,$t($t(t).value).endSide]:[-1,-1],{mapped:p,pos:m}=c.map(h,e,u,d,o);p&&(s=Math.max(s,p.maxPoint),t.push(p),i.push(m))}}let l=this.nextLayer.
 map(e);return r&&(l=r.finishInner(l)),t.length==0?l:new n(i,t,l||n.empty,s)}between(e,t,i){if(!this.isEmpty){for(let s=0;s<this.chunk.length;s++){let r=this.chunkPos[s],
 o=this.chunk[s];if(t>=r&&e<=r+o.length&&o.between(r,e-r,t-r,i)===!1)return}this.nextLayer.between(e,t,i)}}iter(e=0){return Di.from([this]).goto(e)}get isEmpty(){
 return this.nextLayer==this}static iter(e,t=0){return Di.from(e).goto(t)}static compare(e,t,i,s,r=-1){let o=e.filter(f=>f.maxPoint>0||!f.isEmpty&&f.maxPoint>=r),
@@ -248,9 +248,9 @@ length)return!1;if(!r.length)return!0;let l=Rl(r,o),a=new At(r,l,0).goto(i),h=ne
 point||!Vs(a.point,h.point)))return!1;if(a.to>s)return!0;a.next(),h.next()}}static spans(e,t,i,s,r=-1){let o=new At(e,null,r).goto(t),l=t,a=o.openStart;for(;;){
 let h=Math.min(o.to,i);if(o.point){let c=o.activeForPoint(o.to),f=o.pointFrom<t?c.length+1:o.point.startSide<0?c.length:Math.min(c.length,a);s.point(l,h,o.point,
 c,f,o.pointRank),a=Math.min(o.openEnd(h),c.length)}else h>l&&(s.span(l,h,o.active,a),a=o.openEnd(h));if(o.to>i)return a+(o.point&&o.to>i?1:0);l=o.to,o.next()}}static of(e,t=!1){
-let i=new nt;for(let s of e instanceof Ti?[e]:t?nu(e):e)i.add(s.from,s.to,s.value);return i.finish()}static join(e){if(!e.length)return n.empty;let t=Qt(e);for(let i=e.
+let i=new nt;for(let s of e instanceof Ti?[e]:t?nu(e):e)i.add(s.from,s.to,s.value);return i.finish()}static join(e){if(!e.length)return n.empty;let t=$t(e);for(let i=e.
 length-2;i>=0;i--)for(let s=e[i];s!=n.empty;s=s.nextLayer)t=new n(s.chunkPos,s.chunk,t,Math.max(s.maxPoint,t.maxPoint));return t}};H.empty=new H([],[],null,-1);
-function Qt(n){return n[n.length-1]}function nu(n){if(n.length>1)for(let e=n[0],t=1;t<n.length;t++){let i=n[t];if(Is(e,i)>0)return n.slice().sort(Is);e=i}return n}
+function $t(n){return n[n.length-1]}function nu(n){if(n.length>1)for(let e=n[0],t=1;t<n.length;t++){let i=n[t];if(Is(e,i)>0)return n.slice().sort(Is);e=i}return n}
 H.empty.nextLayer=H.empty;var nt=class n{finishChunk(e){this.chunks.push(new Ns(this.from,this.to,this.value,this.maxPoint)),this.chunkPos.push(this.chunkStart),
 this.chunkStart=-1,this.setMaxPoint=Math.max(this.setMaxPoint,this.maxPoint),this.maxPoint=-1,e&&(this.from=[],this.to=[],this.value=[])}constructor(){this.chunks=
 [],this.chunkPos=[],this.chunkStart=-1,this.last=null,this.lastFrom=-1e9,this.lastTo=-1e9,this.from=[],this.to=[],this.value=[],this.maxPoint=-1,this.setMaxPoint=
@@ -300,14 +300,14 @@ l,p,n.point,t.point),c=!1):(c&&(r.boundChange(l),c=!1),p>l&&!Fs(n.active,t.activ
 return!0}function dn(n,e){for(let t=e,i=n.length-1;t<i;t++)n[t]=n[t+1];n.pop()}function pn(n,e,t){for(let i=n.length-1;i>=e;i--)n[i+1]=n[i];n[e]=t}function Ll(n,e){
 let t=-1,i=1e9;for(let s=0;s<e.length;s++)(e[s]-i||n[s].endSide-n[t].endSide)<0&&(t=s,i=e[s]);return t}function dt(n,e,t=n.length){let i=0;for(let s=0;s<t&&s<n.
 length;)n.charCodeAt(s)==9?(i+=e-i%e,s++):(i++,s=Z(n,s));return i}function Ul(n,e,t,i){for(let s=0,r=0;;){if(r>=e)return s;if(s==n.length)break;r+=n.charCodeAt(
-s)==9?t-r%t:1,s=Z(n,s)}return i===!0?-1:n.length}var Kl=typeof Symbol>"u"?"__\u037C":Symbol.for("\u037C"),qs=typeof Symbol>"u"?"__styleSet"+Math.floor(Math.random()*1e8):Symbol("styleSet"),Ql=typeof globalThis<
+s)==9?t-r%t:1,s=Z(n,s)}return i===!0?-1:n.length}var Kl=typeof Symbol>"u"?"__\u037C":Symbol.for("\u037C"),qs=typeof Symbol>"u"?"__styleSet"+Math.floor(Math.random()*1e8):Symbol("styleSet"),$l=typeof globalThis<
 "u"?globalThis:typeof window<"u"?window:{},Te=class{constructor(e,t){this.rules=[];let{finish:i}=t||{};function s(r,o,l,a){let h=[],c=/^@(\w+)\b/.exec(r[0]),f=c&&
 c[1]=="keyframes";if(c&&o==null)return l.push(r[0]+";");for(let u in o){let d=o[u];if(/&/.test(u))s(u.split(/,\s*/).map(p=>r.map(m=>p.replace(/&/,m))).reduce((p,m)=>p.
-concat(m)),d,l);else if(d&&typeof d=="object"){if(!c)throw new RangeError("The value of a property ("+u+") should be a primitive value.");s($l(u),d,h,f)}else d!=
+concat(m)),d,l);else if(d&&typeof d=="object"){if(!c)throw new RangeError("The value of a property ("+u+") should be a primitive value.");s(Ql(u),d,h,f)}else d!=
 null&&(/^--/.test(u)||(u=u.replace(/_.*/,"").replace(/[A-Z]/g,p=>"-"+p.toLowerCase())),h.push(u+": "+d+";"))}(h.length||f)&&l.push((i&&!c&&!a?r.map(i):r).join("\
-, ")+" {"+h.join(" ")+"}")}for(let r in e)s($l(r),e[r],this.rules)}getRules(){return this.rules.join(`
-`)}static newName(){let e=Ql[Kl]||1;return Ql[Kl]=e+1,"\u037C"+e.toString(36)}static mount(e,t,i){let s=e[qs],r=i&&i.nonce;s?r&&s.setNonce(r):s=new js(e,r),s.mount(
-Array.isArray(t)?t:[t],e)}};function $l(n){if(/^@/.test(n))return[n];let e=[],t=0,i=null,s=0,r=0;for(let o=0;o<n.length;o++){let l=n[o];l=="\\"?o++:l=='"'||l=="\
+, ")+" {"+h.join(" ")+"}")}for(let r in e)s(Ql(r),e[r],this.rules)}getRules(){return this.rules.join(`
+`)}static newName(){let e=$l[Kl]||1;return $l[Kl]=e+1,"\u037C"+e.toString(36)}static mount(e,t,i){let s=e[qs],r=i&&i.nonce;s?r&&s.setNonce(r):s=new js(e,r),s.mount(
+Array.isArray(t)?t:[t],e)}};function Ql(n){if(/^@/.test(n))return[n];let e=[],t=0,i=null,s=0,r=0;for(let o=0;o<n.length;o++){let l=n[o];l=="\\"?o++:l=='"'||l=="\
 '"?l==i?i=!1:i||(i=l):(l=="["||l=="(")&&!i?t++:(l=="]"||l==")")&&!i?t--:l==","&&!t&&!i&&(e.push(n.slice(r,s)),r=o+1),/\S/.test(l)?s=o+1:o==r&&r++}return e.push(
 n.slice(r,s)),e}var Gl=new Map,js=class{constructor(e,t){let i=e.ownerDocument||e,s=i.defaultView;if(!e.head&&e.adoptedStyleSheets&&s.CSSStyleSheet){let r=Gl.get(
 i);if(r)return e[qs]=r;this.sheet=new s.CSSStyleSheet,Gl.set(i,this)}else this.styleTag=i.createElement("style"),t&&this.styleTag.setAttribute("nonce",t);this.modules=
@@ -331,7 +331,7 @@ Us=!Kn&&/Chrome\/(\d+)/.exec(me.userAgent),Jl="webkitFontSmoothing"in Zs.documen
 me.userAgent)||me.maxTouchPoints>2),A={mac:Zl||/Mac/.test(me.platform),windows:/Win/.test(me.platform),linux:/Linux|X11/.test(me.platform),ie:Kn,ie_version:Ra?Zs.
 documentMode||6:tr?+tr[1]:er?+er[1]:0,gecko:Yl,gecko_version:Yl?+(/Firefox\/(\d+)/.exec(me.userAgent)||[0,0])[1]:0,chrome:!!Us,chrome_version:Us?+Us[1]:0,ios:Zl,
 android:/Android\b/.test(me.userAgent),webkit:Jl,webkit_version:Jl?+(/\bAppleWebKit\/(\d+)/.exec(me.userAgent)||[0,0])[1]:0,safari:ir,safari_version:ir?+(/\bVersion\/(\d+(\.\d+)?)/.
-exec(me.userAgent)||[0,0])[1]:0,tabSize:Zs.documentElement.style.tabSize!=null?"tab-size":"-moz-tab-size"};function Qn(n,e){for(let t in n)t=="class"&&e.class?e.
+exec(me.userAgent)||[0,0])[1]:0,tabSize:Zs.documentElement.style.tabSize!=null?"tab-size":"-moz-tab-size"};function $n(n,e){for(let t in n)t=="class"&&e.class?e.
 class+=" "+n.class:t=="style"&&e.style?e.style+=";"+n.style:e[t]=n[t];return e}var Ln=Object.create(null);function Yr(n,e,t){if(n==e)return!0;n||(n=Ln),e||(e=Ln);
 let i=Object.keys(n),s=Object.keys(e);if(i.length-0!=s.length-0)return!1;for(let r of i)if(r!=t&&(s.indexOf(r)==-1||n[r]!==e[r]))return!1;return!0}function ou(n,e){
 for(let t=n.attributes.length-1;t>=0;t--){let i=n.attributes[t].name;e[i]==null&&n.removeAttribute(i)}for(let t in e){let i=e[t];t=="style"?n.style.cssText=i:n.
@@ -345,7 +345,7 @@ return new Vi(e)}static widget(e){let t=Math.max(-1e4,Math.min(1e4,e.side||0)),i
 e.widget||null,!1)}static replace(e){let t=!!e.block,i,s;if(e.isBlockGap)i=-5e8,s=4e8;else{let{start:r,end:o}=Ea(e,t);i=(r?t?-3e8:-1:5e8)-1,s=(o?t?2e8:1:-6e8)+1}
 return new Pt(e,i,s,t,e.widget||null,!0)}static line(e){return new qi(e)}static set(e,t=!1){return H.of(e,t)}hasHeight(){return this.widget?this.widget.estimatedHeight>
 -1:!1}};L.none=H.empty;var Vi=class n extends L{constructor(e){let{start:t,end:i}=Ea(e);super(t?-1:5e8,i?1:-6e8,null,e),this.tagName=e.tagName||"span",this.attrs=
-e.class&&e.attributes?Qn(e.attributes,{class:e.class}):e.class?{class:e.class}:e.attributes||Ln}eq(e){return this==e||e instanceof n&&this.tagName==e.tagName&&Yr(
+e.class&&e.attributes?$n(e.attributes,{class:e.class}):e.class?{class:e.class}:e.attributes||Ln}eq(e){return this==e||e instanceof n&&this.tagName==e.tagName&&Yr(
 this.attrs,e.attrs)}range(e,t=e){if(e>=t)throw new RangeError("Mark decorations may not be empty");return super.range(e,t)}};Vi.prototype.point=!1;var qi=class n extends L{constructor(e){
 super(-2e8,-2e8,null,e)}eq(e){return e instanceof n&&this.spec.class==e.spec.class&&Yr(this.spec.attributes,e.spec.attributes)}range(e,t=e){if(t!=e)throw new RangeError(
 "Line decoration ranges must be zero-length");return super.range(e,t)}};qi.prototype.mapMode=le.TrackBefore;qi.prototype.point=!0;var Pt=class n extends L{constructor(e,t,i,s,r,o){
@@ -431,7 +431,7 @@ o=e[l=0].side(!1,t)}else if(i.head==n.to&&i.assoc>0){if(s)return null;o=e[l=e.le
 assoc);let a=e[l],h=a.side(s,t);if(o==h){let u=l+=s?1:-1;if(u<0||u>=e.length)return null;a=e[l=u],o=a.side(!s,t),h=a.side(s,t)}let c=Z(n.text,o,a.forward(s,t));
 (c<a.from||c>a.to)&&(c=h),Ka=n.text.slice(Math.min(o,c),Math.max(o,c));let f=l==(s?e.length-1:0)?null:e[l+(s?1:-1)];if(c==h){if(!f)return s?k.cursor(n.to,1):k.cursor(
 n.from,-1);if(f.level+(s?0:1)<a.level)return k.cursor(f.side(!s,t)+n.from,f.forward(s,t)?1:-1,f.level)}return k.cursor(c+n.from,a.forward(s,t)?-1:1,a.level)}function wu(n,e,t){
-for(let i=e;i<t;i++){let s=qa(n.charCodeAt(i));if(s==1)return hi;if(s==2||s==4)return Zr}}var Qa=M.define(),$a=M.define(),Ga=M.define(),Xa=M.define(),ar=M.define(),
+for(let i=e;i<t;i++){let s=qa(n.charCodeAt(i));if(s==1)return hi;if(s==2||s==4)return Zr}}var $a=M.define(),Qa=M.define(),Ga=M.define(),Xa=M.define(),ar=M.define(),
 Ya=M.define(),Ja=M.define(),eo=M.define(),to=M.define(),Za=M.define({combine:n=>n.some(e=>e)}),eh=M.define({combine:n=>n.some(e=>e)}),th=M.define(),Ii=class n{constructor(e,t,i,s,r,o=!1){
 this.range=e,this.y=t,this.x=i,this.yMargin=s,this.xMargin=r,this.isSnapshot=o}map(e){return e.empty?this:new n(this.range.map(e),this.y,this.x,this.yMargin,this.
 xMargin,this.isSnapshot)}clip(e){return this.range.to<=e.doc.length?this:new n(k.cursor(e.doc.length),this.y,this.x,this.yMargin,this.xMargin,this.isSnapshot)}},
@@ -439,13 +439,13 @@ Sn=F.define({map:(n,e)=>n.map(e)}),ih=F.define();function ge(n,e,t){let i=n.face
 e)||(t?console.error(t+":",e):console.error(e))}var rt=M.define({combine:n=>n.length?n[0]:!0}),vu=0,ti=M.define({combine(n){return n.filter((e,t)=>{for(let i=0;i<
 t;i++)if(n[i].plugin==e.plugin)return!1;return!0})}}),be=class n{constructor(e,t,i,s,r){this.id=e,this.create=t,this.domEventHandlers=i,this.domEventObservers=s,
 this.baseExtensions=r(this),this.extension=this.baseExtensions.concat(ti.of({plugin:this,arg:void 0}))}of(e){return this.baseExtensions.concat(ti.of({plugin:this,
-arg:e}))}static define(e,t){let{eventHandlers:i,eventObservers:s,provide:r,decorations:o}=t||{};return new n(vu++,e,i,s,l=>{let a=[];return o&&a.push($n.of(h=>{
+arg:e}))}static define(e,t){let{eventHandlers:i,eventObservers:s,provide:r,decorations:o}=t||{};return new n(vu++,e,i,s,l=>{let a=[];return o&&a.push(Qn.of(h=>{
 let c=h.plugin(l);return c?o(c):L.none})),r&&a.push(r(l)),a})}static fromClass(e,t){return n.define((i,s)=>new e(i,s),t)}},Ni=class{constructor(e){this.spec=e,this.
 mustUpdate=null,this.value=null}get plugin(){return this.spec&&this.spec.plugin}update(e){if(this.value){if(this.mustUpdate){let t=this.mustUpdate;if(this.mustUpdate=
 null,this.value.update)try{this.value.update(t)}catch(i){if(ge(t.state,i,"CodeMirror plugin crashed"),this.value.destroy)try{this.value.destroy()}catch{}this.deactivate()}}}else if(this.
 spec)try{this.value=this.spec.plugin.create(e,this.spec.arg)}catch(t){ge(e.state,t,"CodeMirror plugin crashed"),this.deactivate()}return this}destroy(e){var t;if(!((t=
 this.value)===null||t===void 0)&&t.destroy)try{this.value.destroy()}catch(i){ge(e.state,i,"CodeMirror plugin crashed")}}deactivate(){this.spec=this.value=null}},
-nh=M.define(),io=M.define(),$n=M.define(),sh=M.define(),no=M.define(),Qi=M.define(),rh=M.define();function na(n,e){let t=n.state.facet(rh);if(!t.length)return t;
+nh=M.define(),io=M.define(),Qn=M.define(),sh=M.define(),no=M.define(),$i=M.define(),rh=M.define();function na(n,e){let t=n.state.facet(rh);if(!t.length)return t;
 let i=t.map(r=>r instanceof Function?r(n):r),s=[];return H.spans(i,e.from,e.to,{point(){},span(r,o,l,a){let h=r-e.from,c=o-e.from,f=s;for(let u=l.length-1;u>=0;u--,
 a--){let d=l[u].spec.bidiIsolate,p;if(a>0&&f.length&&(p=f[f.length-1]).to==h&&p.direction==d)p.to=c,f=p.inner;else{let m={from:h,to:c,direction:d,inner:[]};f.push(
 m),f=m.inner}}}}),oh(e.text,s)}function oh(n,e){for(let t of e){if(t.direction==null){for(let i=t.from,s=0;i<t.to;s++){let r=s<t.inner.length?t.inner[s]:null,o=wu(
@@ -463,7 +463,7 @@ i,this.flags=0,this.startState=e.state,this.changes=de.empty(this.startState.doc
 changes.iterChangedRanges((r,o,l,a)=>s.push(new He(r,o,l,a))),this.changedRanges=s}static create(e,t,i){return new n(e,t,i)}get viewportChanged(){return(this.flags&
 4)>0}get viewportMoved(){return(this.flags&8)>0}get heightChanged(){return(this.flags&2)>0}get geometryChanged(){return this.docChanged||(this.flags&18)>0}get focusChanged(){
 return(this.flags&1)>0}get docChanged(){return!this.changes.empty}get selectionSet(){return this.transactions.some(e=>e.selection)}get empty(){return this.flags==
-0&&this.transactions.length==0}},Su=[],$=class{constructor(e,t,i=0){this.dom=e,this.length=t,this.flags=i,this.parent=null,e.cmTile=this}get breakAfter(){return this.
+0&&this.transactions.length==0}},Su=[],Q=class{constructor(e,t,i=0){this.dom=e,this.length=t,this.flags=i,this.parent=null,e.cmTile=this}get breakAfter(){return this.
 flags&1}get children(){return Su}isWidget(){return!1}get isHidden(){return!1}isComposite(){return!1}isLine(){return!1}isText(){return!1}isBlock(){return!1}get domAttrs(){
 return null}sync(e){if(this.flags|=2,this.flags&4){this.flags&=-5;let t=this.domAttrs;t&&ou(this.dom,t)}}toString(){return this.constructor.name+(this.children.
 length?`(${this.children})`:"")+(this.breakAfter?"#":"")}destroy(){this.parent=null}setDOM(e){this.dom=e,e.cmTile=this}get posAtStart(){return this.parent?this.
@@ -471,17 +471,17 @@ parent.posBefore(this):0}get posAtEnd(){return this.posAtStart+this.length}posBe
 s.length+s.breakAfter}throw new RangeError("Invalid child in posBefore")}posAfter(e){return this.posBefore(e)+e.length}covers(e){return!0}coordsIn(e,t,i){return null}domPosFor(e,t){
 let i=gt(this.dom),s=this.length?e>0:t>0;return new Xe(this.parent.dom,i+(s?1:0),e==0||e==this.length)}markDirty(e){this.flags&=-3,e&&(this.flags|=4),this.parent&&
 this.parent.flags&2&&this.parent.markDirty(!1)}get overrideDOMText(){return null}get root(){for(let e=this;e;e=e.parent)if(e instanceof fi)return e;return null}static get(e){
-return e.cmTile}},ci=class extends ${constructor(e){super(e,0),this._children=[]}isComposite(){return!0}get children(){return this._children}get lastChild(){return this.
+return e.cmTile}},ci=class extends Q{constructor(e){super(e,0),this._children=[]}isComposite(){return!0}get children(){return this._children}get lastChild(){return this.
 children.length?this.children[this.children.length-1]:null}append(e){this.children.push(e),e.parent=this}sync(e){if(this.flags&2)return;super.sync(e);let t=this.
 dom,i=null,s,r=e?.node==t?e:null,o=0;for(let l of this.children){if(l.sync(e),o+=l.length+l.breakAfter,s=i?i.nextSibling:t.firstChild,r&&s!=l.dom&&(r.written=!0),
 l.dom.parentNode==t)for(;s&&s!=l.dom;)s=sa(s);else t.insertBefore(l.dom,s);i=l.dom}for(s=i?i.nextSibling:t.firstChild,r&&s&&(r.written=!0);s;)s=sa(s);this.length=
 o}};function sa(n){let e=n.nextSibling;return n.parentNode.removeChild(n),e}var fi=class extends ci{constructor(e,t){super(t),this.view=e}owns(e){for(;e;e=e.parent)
-if(e==this)return!0;return!1}isBlock(){return!0}nearest(e){for(;;){if(!e)return null;let t=$.get(e);if(t&&this.owns(t))return t;e=e.parentNode}}blockTiles(e){for(let t=[],
+if(e==this)return!0;return!1}isBlock(){return!0}nearest(e){for(;;){if(!e)return null;let t=Q.get(e);if(t&&this.owns(t))return t;e=e.parentNode}}blockTiles(e){for(let t=[],
 i=this,s=0,r=0;;)if(s==i.children.length){if(!t.length)return;i=i.parent,i.breakAfter&&r++,s=t.pop()}else{let o=i.children[s++];if(o instanceof ot)t.push(s),i=o,
 s=0;else{let l=r+o.length,a=e(o,r);if(a!==void 0)return a;r=l+o.breakAfter}}}resolveBlock(e,t){let i,s=-1,r,o=-1;if(this.blockTiles((l,a)=>{let h=a+l.length;if(e>=
 a&&e<=h){if(l.isWidget()&&t>=-1&&t<=1){if(l.flags&32)return!0;l.flags&16&&(i=void 0)}(a<e||e==h&&(t<-1?l.length:l.covers(1)))&&(!i||!l.isWidget()&&i.isWidget())&&
 (i=l,s=e-a),(h>e||e==a&&(t>1?l.length:l.covers(-1)))&&(!r||!l.isWidget()&&r.isWidget())&&(r=l,o=e-a)}}),!i&&!r)throw new Error("No tile at position "+e);return i&&
-t<0||!r?{tile:i,offset:s}:{tile:r,offset:o}}},ot=class n extends ci{constructor(e,t,i){super(e),this.wrapper=t,this._attrs=i?Qn(this.wrapper.attributes,{class:"\
+t<0||!r?{tile:i,offset:s}:{tile:r,offset:o}}},ot=class n extends ci{constructor(e,t,i){super(e),this.wrapper=t,this._attrs=i?$n(this.wrapper.attributes,{class:"\
 cm-wrapper-partial-top"}):this.wrapper.attributes}isBlock(){return!0}covers(e){return this.children.length?e<0?this.children[0].covers(-1):this.lastChild.covers(
 1):!1}get domAttrs(){return this._attrs}static of(e,t,i){let s=new n(i||document.createElement(e.tagName),e,t);return i||(s.flags|=4),s}},ui=class n extends ci{constructor(e,t){
 super(e),this.attrs=t}isLine(){return!0}static start(e,t,i){let s=new n(t||document.createElement("div"),e);return(!t||!i)&&(s.flags|=4),s}get domAttrs(){return this.
@@ -492,17 +492,17 @@ Math.max(0,s.offset),t,i):Cu(this)}domIn(e,t){let i=this.resolveInline(e,t);if(i
 dom,Math.min(s.dom.nodeValue.length,r)):s.domPosFor(r,s.flags&16?1:s.flags&32?-1:t);let o=i.tile.parent,l=!1;for(let a of o.children){if(l)return new Xe(a.dom,0);
 a==i.tile&&(l=!0)}}return new Xe(this.dom,0)}};function Cu(n){let e=n.dom.lastChild;if(!e)return n.dom.getBoundingClientRect();let t=Li(e);return t[t.length-1]||
 null}function Au(n,e){let t=n.coordsIn(0,1),i=e.coordsIn(0,1);return t&&i&&i.top<t.bottom}var xe=class n extends ci{constructor(e,t){super(e),this.mark=t}get domAttrs(){
-return this.mark.attrs}static of(e,t){let i=new n(t||document.createElement(e.tagName),e);return t||(i.flags|=4),i}},Dt=class n extends ${constructor(e,t){super(
+return this.mark.attrs}static of(e,t){let i=new n(t||document.createElement(e.tagName),e);return t||(i.flags|=4),i}},Dt=class n extends Q{constructor(e,t){super(
 e,t.length),this.text=t}sync(e){this.flags&2||(super.sync(e),this.dom.nodeValue!=this.text&&(e&&e.node==this.dom&&(e.written=!0),this.dom.nodeValue=this.text))}isText(){
 return!0}toString(){return JSON.stringify(this.text)}coordsIn(e,t,i){let s=this.dom.nodeValue.length;e>s&&(e=s);let r=e,o=e,l=0;e==0&&t<0||e==s&&t>=0?A.chrome||
 A.gecko||(e?(r--,l=1):o<s&&(o++,l=-1)):t<0?r--:o<s&&o++;let a=Ki(this.dom,r,o).getClientRects();if(!a.length)return null;let h=a[(l?l<0:t>=0)?0:a.length-1];return A.
 safari&&!l&&h.width==0&&(h=Array.prototype.find.call(a,c=>c.width)||h),i==null?h:Ui(h,(l?l>0:t<0)==i)}static of(e,t){let i=new n(t||document.createTextNode(e),e);
-return t||(i.flags|=2),i}},Rt=class n extends ${constructor(e,t,i,s){super(e,t,s),this.widget=i}isWidget(){return!0}get isHidden(){return this.widget.isHidden}covers(e){
+return t||(i.flags|=2),i}},Rt=class n extends Q{constructor(e,t,i,s){super(e,t,s),this.widget=i}isWidget(){return!0}get isHidden(){return this.widget.isHidden}covers(e){
 return this.flags&48?!1:(this.flags&(e<0?64:128))>0}coordsIn(e,t){return this.coordsInWidget(e,t,!1)}coordsInWidget(e,t,i){let s=this.widget.coordsAt(this.dom,e,
 t);if(s)return s;if(i)return Ui(this.dom.getBoundingClientRect(),this.length?e==0:t<=0);{let r=this.dom.getClientRects(),o=null;if(!r.length)return null;let l=this.
 flags&16?!0:this.flags&32?!1:e>0;for(let a=l?r.length-1:0;o=r[a],!(e>0?a==0:a==r.length-1||o.top<o.bottom);a+=l?-1:1);return Ui(o,!l)}}get overrideDOMText(){if(!this.
 length)return I.empty;let{root:e}=this;if(!e)return I.empty;let t=this.posAtStart;return e.view.state.doc.slice(t,t+this.length)}destroy(){super.destroy(),this.
-widget.destroy(this.dom)}static of(e,t,i,s,r){return r||(r=e.toDOM(t),e.editable||(r.contentEditable="false")),new n(r,i,e,s)}},di=class extends ${constructor(e){
+widget.destroy(this.dom)}static of(e,t,i,s,r){return r||(r=e.toDOM(t),e.editable||(r.contentEditable="false")),new n(r,i,e,s)}},di=class extends Q{constructor(e){
 let t=document.createElement("img");t.className="cm-widgetBuffer",t.setAttribute("aria-hidden","true"),super(t,0,e)}get isHidden(){return!0}get overrideDOMText(){
 return I.empty}coordsIn(e,t,i){let s=this.dom.getBoundingClientRect();return i==null?s:Ui(s,t>0==i)}},hr=class{constructor(e){this.index=0,this.beforeBreak=!1,this.
 parents=[],this.tile=e}advance(e,t,i){let{tile:s,index:r,beforeBreak:o,parents:l}=this;for(;e||t>0;)if(s.isComposite())if(o){if(!e)break;i&&i.break(),e--,o=!1}else if(r==
@@ -515,8 +515,8 @@ pos=0,this.wrappers=[],this.wrapperPos=0,this.lastGapEnd=0}addText(e,t,i,s){var 
 !(l.flags&8)&&l.length+e.length<512){this.cache.reused.set(l,2);let a=o.children[o.children.length-1]=new Dt(l.dom,l.text+e);a.parent=o}else o.append(s||Dt.of(e,
 (r=this.cache.find(Dt))===null||r===void 0?void 0:r.dom));this.pos+=e.length,this.afterWidget=null}addComposition(e,t){let i=this.curLine;i.dom!=t.line.dom&&(i.
 setDOM(this.cache.reused.has(t.line)?Ks(t.line.dom):t.line.dom),this.cache.reused.set(t.line,2));let s=i;for(let l=t.marks.length-1;l>=0;l--){let a=t.marks[l],h=s.
-lastChild;if(h instanceof xe&&h.mark.eq(a.mark))h.dom!=a.dom&&h.setDOM(Ks(a.dom)),s=h;else{let{dom:c}=a;this.cache.reused.get(a)&&$.get(a.dom)&&(c=Ks(a.dom));let f=xe.
-of(a.mark,c);s.append(f),s=f}this.cache.reused.set(a,2)}let r=$.get(e.text);r&&this.cache.reused.set(r,2);let o=new Dt(e.text,e.text.nodeValue);o.flags|=8,this.
+lastChild;if(h instanceof xe&&h.mark.eq(a.mark))h.dom!=a.dom&&h.setDOM(Ks(a.dom)),s=h;else{let{dom:c}=a;this.cache.reused.get(a)&&Q.get(a.dom)&&(c=Ks(a.dom));let f=xe.
+of(a.mark,c);s.append(f),s=f}this.cache.reused.set(a,2)}let r=Q.get(e.text);r&&this.cache.reused.set(r,2);let o=new Dt(e.text,e.text.nodeValue);o.flags|=8,this.
 pos=e.range.toB,s.append(o)}addInlineWidget(e,t,i){let s=this.afterWidget&&e.flags&48&&(this.afterWidget.flags&48)==(e.flags&48);s||this.flushBuffer();let r=this.
 ensureMarks(t,i);!s&&!(e.flags&16)&&r.append(this.getBuffer(1)),r.append(e),this.pos+=e.length,this.afterWidget=e}addMark(e,t,i){this.flushBuffer(),this.ensureMarks(
 t,i).append(e),this.pos+=e.length,this.afterWidget=null}addBlockWidget(e){this.getBlockPos().append(e),this.pos+=e.length,e.widget instanceof li&&(this.lastGapEnd=
@@ -526,7 +526,7 @@ append(e),this.pos+=e.length,this.lastBlock=e,this.endLine()}addBreak(){this.las
 this.addLineStart(e)}ensureLine(e){this.curLine||this.addLineStart(e)}ensureMarks(e,t){var i;let s=this.curLine;for(let r=e.length-1;r>=0;r--){let o=e[r],l;if(t>
 0&&(l=s.lastChild)&&l instanceof xe&&l.mark.eq(o))s=l,t--;else{let a=xe.of(o,(i=this.cache.find(xe,h=>h.mark.eq(o)))===null||i===void 0?void 0:i.dom);s.append(a),
 s=a,t=0}}return s}endLine(){if(this.curLine){this.flushBuffer();let e=this.curLine.lastChild;(!e||!ra(this.curLine,!1)||e.dom.nodeName!="BR"&&e.isWidget()&&!(A.
-ios&&ra(this.curLine,!0)))&&this.curLine.append(this.cache.findWidget(Qs,0,32)||new Rt(Qs.toDOM(),0,Qs,32)),this.curLine=this.afterWidget=null}}updateBlockWrappers(){
+ios&&ra(this.curLine,!0)))&&this.curLine.append(this.cache.findWidget($s,0,32)||new Rt($s.toDOM(),0,$s,32)),this.curLine=this.afterWidget=null}}updateBlockWrappers(){
 this.wrapperPos>this.pos+1e4&&(this.blockWrappers.goto(this.pos),this.wrappers.length=0);for(let e=this.wrappers.length-1;e>=0;e--)this.wrappers[e].to<this.pos&&
 this.wrappers.splice(e,1);for(let e=this.blockWrappers;e.value&&e.from<=this.pos;e.next())if(e.to>=this.pos){let t=e.rank*102+e.value.rank,i=new cr(e.from,e.to,
 e.value,t),s=this.wrappers.length;for(;s>0&&(this.wrappers[s-1].rank-i.rank||this.wrappers[s-1].to-i.to)<0;)s--;this.wrappers.splice(s,0,i)}this.wrapperPos=this.
@@ -567,14 +567,14 @@ Rt.of(d,this.view,a-l,p);h.block?(h.startSide>0&&s.addLineStartIfNotCovered(i),s
 i,h);a>l&&this.text.skip(a-l)},span:(l,a,h,c)=>{for(let f=l;f<a;){let u=this.text.next(Math.min(512,a-f));u==null?(s.addLineStartIfNotCovered(i),s.addBreak(),f++):
 (s.ensureLine(i),s.addText(u,h,f==l?c:h.length),f+=u.length),i=null}r=h.length}});r>-1&&(this.openWidget=o>r),this.openWidget||s.addLineStartIfNotCovered(i),this.
 openMarks=o}forward(e,t,i=1){t-e<=10?this.old.advance(t-e,i,this.reuseWalker):(this.old.advance(5,-1,this.reuseWalker),this.old.advance(t-e-10,-1),this.old.advance(
-5,i,this.reuseWalker))}getCompositionContext(e){let t=[],i=null;for(let s=e.parentNode;;s=s.parentNode){let r=$.get(s);if(s==this.view.contentDOM)break;r instanceof
+5,i,this.reuseWalker))}getCompositionContext(e){let t=[],i=null;for(let s=e.parentNode;;s=s.parentNode){let r=Q.get(s);if(s==this.view.contentDOM)break;r instanceof
 xe?t.push(r):r?.isLine()?i=r:r instanceof ot||(s.nodeName=="DIV"&&!i?i=new ui(s,hh):i||t.push(xe.of(new Vi({tagName:s.nodeName.toLowerCase(),attributes:lu(s)}),
 s)))}return i?{line:i,marks:t}:null}};function ra(n,e){let t=i=>{for(let s of i.children)if((e?s.isText():s.length)||t(s))return!0;return!1};return t(n)}function Ou(n){
 let e=n.isReplace?(n.startSide<0?64:0)|(n.endSide>0?128:0):n.startSide>0?32:16;return n.block&&(e|=256),e}var hh={class:"cm-line"};function Mu(n,e){let t=e.spec.
-attributes,i=e.spec.class;return!t&&!i||(n||(n={class:"cm-line"}),t&&Qn(t,n),i&&(n.class+=" "+i)),n}function Tu(n){let e=[];for(let t=n.parents.length;t>1;t--){
-let i=t==n.parents.length?n.tile:n.parents[t].tile;i instanceof xe&&e.push(i.mark)}return e}function Ks(n){let e=$.get(n);return e&&e.setDOM(n.cloneNode()),n}var bt=class extends We{constructor(e){
+attributes,i=e.spec.class;return!t&&!i||(n||(n={class:"cm-line"}),t&&$n(t,n),i&&(n.class+=" "+i)),n}function Tu(n){let e=[];for(let t=n.parents.length;t>1;t--){
+let i=t==n.parents.length?n.tile:n.parents[t].tile;i instanceof xe&&e.push(i.mark)}return e}function Ks(n){let e=Q.get(n);return e&&e.setDOM(n.cloneNode()),n}var bt=class extends We{constructor(e){
 super(),this.tag=e}eq(e){return e.tag==this.tag}toDOM(){return document.createElement(this.tag)}updateDOM(e){return e.nodeName.toLowerCase()==this.tag}get isHidden(){
-return!0}};bt.inline=new bt("span");bt.block=new bt("div");var Qs=new class extends We{toDOM(){return document.createElement("br")}get isHidden(){return!0}get editable(){
+return!0}};bt.inline=new bt("span");bt.block=new bt("div");var $s=new class extends We{toDOM(){return document.createElement("br")}get isHidden(){return!0}get editable(){
 return!0}},li=class extends We{constructor(e){super(),this.height=e}toDOM(){let e=document.createElement("div");return e.className="cm-gap",this.updateDOM(e),e}eq(e){
 return e.height==this.height}updateDOM(e){return e.style.height=this.height+"px",!0}get editable(){return!0}get estimatedHeight(){return this.height}ignoreEvent(){
 return!1}},Fn=class{constructor(e){this.view=e,this.decorations=[],this.blockWrappers=[],this.dynamicDecorationMap=[!1],this.domChanged=null,this.hasComposition=
@@ -589,7 +589,7 @@ toB}:null,(A.ie||A.chrome)&&!r&&e&&e.state.doc.lines!=e.startState.doc.lines&&(t
 let a=Eu(o,this.decorations,e.changes);a.length&&(i=He.extendWithRanges(i,a));let h=Lu(l,this.blockWrappers,e.changes);return h.length&&(i=He.extendWithRanges(i,
 h)),r&&!i.some(c=>c.fromA<=r.range.fromA&&c.toA>=r.range.toA)&&(i=r.range.addToSet(i.slice())),this.tile.flags&2&&i.length==0?!1:(this.updateInner(i,r),e.transactions.
 length&&(this.lastUpdate=Date.now()),!0)}updateInner(e,t){this.view.viewState.setMustMeasure();let{observer:i}=this.view;i.ignore(()=>{if(t||e.length){let o=this.
-tile,l=new pr(this.view,o,this.blockWrappers,this.decorations,this.dynamicDecorationMap);t&&$.get(t.text)&&l.cache.reused.set($.get(t.text),2),this.tile=l.run(e,
+tile,l=new pr(this.view,o,this.blockWrappers,this.decorations,this.dynamicDecorationMap);t&&Q.get(t.text)&&l.cache.reused.set(Q.get(t.text),2),this.tile=l.run(e,
 t),mr(o,l.cache.reused)}this.tile.dom.style.height=this.view.viewState.contentHeight/this.view.scaleY+"px",this.tile.dom.style.flexBasis=this.minWidth?this.minWidth+
 "px":"";let r=A.chrome||A.ios?{node:i.selectionRange.focusNode,written:!1}:void 0;this.tile.sync(r),r&&(r.written||i.selectionRange.focusNode!=r.node||!this.tile.
 dom.contains(r.node))&&(this.forceSelection=!0),this.tile.dom.style.height=""});let s=[];if(this.view.viewport.from||this.view.viewport.to<this.view.state.doc.length)
@@ -613,7 +613,7 @@ length)return;let a=this.coordsAt(t.head,-1),h=this.coordsAt(t.head,1);if(!a||!h
 node,c.offset),i.modify("move",t.assoc<0?"forward":"backward","lineboundary"),e.observer.readSelectionRange();let f=e.observer.selectionRange;e.docView.posFromDOM(
 f.anchorNode,f.anchorOffset)!=t.from&&i.collapse(s,r)}posFromDOM(e,t){let i=this.tile.nearest(e);if(!i)return this.tile.dom.compareDocumentPosition(e)&2?0:this.
 view.state.doc.length;let s=i.posAtStart;if(i.isComposite()){let r;if(e==i.dom)r=i.dom.childNodes[t];else{let o=lt(e)==0?0:t==0?-1:1;for(;;){let l=e.parentNode;
-if(l==i.dom)break;o==0&&l.firstChild!=l.lastChild&&(e==l.firstChild?o=-1:o=1),e=l}o<0?r=e:r=e.nextSibling}if(r==i.dom.firstChild)return s;for(;r&&!$.get(r);)r=r.
+if(l==i.dom)break;o==0&&l.firstChild!=l.lastChild&&(e==l.firstChild?o=-1:o=1),e=l}o<0?r=e:r=e.nextSibling}if(r==i.dom.firstChild)return s;for(;r&&!Q.get(r);)r=r.
 nextSibling;if(!r)return s+i.length;for(let o=0,l=s;;o++){let a=i.children[o];if(a.dom==r)return l;l+=a.length+a.breakAfter}}else return i.isText()?e==i.dom?s+t:
 s+(t?i.length:0):s}domAtPos(e,t){let{tile:i,offset:s}=this.tile.resolveBlock(e,t);return i.isWidget()?i.domPosFor(s,t):i.domIn(s,t)}inlineDOMNearPos(e,t){let i,
 s=-1,r=!1,o,l=-1,a=!1;return this.tile.blockTiles((h,c)=>{if(h.isWidget()){if(h.flags&32&&c>=e)return!0;h.flags&16&&(r=!0)}else{let f=c+h.length;if(c<=e&&(i=h,s=
@@ -634,7 +634,7 @@ e",t.textContent="abc def ghi jkl mno pqr stu",this.view.observer.ignore(()=>{th
 height,s=o&&o.width?o.width/27:7,r=o&&o.height?o.height:i,t.remove()}),{lineHeight:i,charWidth:s,textHeight:r}}computeBlockGapDeco(){let e=[],t=this.view.viewState;
 for(let i=0,s=0;;s++){let r=s==t.viewports.length?null:t.viewports[s],o=r?r.from-1:this.view.state.doc.length;if(o>i){let l=(t.lineBlockAt(o).bottom-t.lineBlockAt(
 i).top)/this.view.scaleY;e.push(L.replace({widget:new li(l),block:!0,inclusive:!0,isBlockGap:!0}).range(i,o))}if(!r)break;i=r.to+1}return L.set(e)}updateDeco(){
-let e=1,t=this.view.state.facet($n).map(r=>(this.dynamicDecorationMap[e++]=typeof r=="function")?r(this.view):r),i=!1,s=this.view.state.facet(no).map((r,o)=>{let l=typeof r==
+let e=1,t=this.view.state.facet(Qn).map(r=>(this.dynamicDecorationMap[e++]=typeof r=="function")?r(this.view):r),i=!1,s=this.view.state.facet(no).map((r,o)=>{let l=typeof r==
 "function";return l&&(i=!0),l?r(this.view):r});for(s.length&&(this.dynamicDecorationMap[e++]=i,t.push(H.join(s))),this.decorations=[this.editContextFormatting,...t,
 this.computeBlockGapDeco(),this.view.viewState.lineGapDeco];e<this.decorations.length;)this.dynamicDecorationMap[e++]=!1;this.blockWrappers=this.view.state.facet(
 sh).map(r=>typeof r=="function"?r(this.view):r)}scrollIntoView(e){if(e.isSnapshot){let l=this.view.viewState.lineBlockAt(e.range.head);this.view.scrollDOM.scrollTop=
@@ -647,8 +647,8 @@ height||i.bottom<window.visualViewport.offsetTop)){let l=this.view.docView.lineA
 let t=i=>i.isWidget()||i.children.some(t);return t(this.tile.resolveBlock(e,1).tile)}destroy(){mr(this.tile)}};function mr(n,e){let t=e?.get(n);if(t!=1){t==null&&
 n.destroy();for(let i of n.children)mr(i,e)}}function Du(n){return ee(n.node)&&n.node.firstChild&&(n.offset==0||n.node.childNodes[n.offset-1].contentEditable=="\
 false")&&(n.offset==n.node.childNodes.length||n.node.childNodes[n.offset].contentEditable=="false")}function ch(n,e){let t=n.observer.selectionRange;if(!t.focusNode)
-return null;let i=Wa(t.focusNode,t.focusOffset),s=za(t.focusNode,t.focusOffset),r=i||s;if(s&&i&&s.node!=i.node){let l=$.get(s.node);if(!l||l.isText()&&l.text!=s.
-node.nodeValue)r=s;else if(n.docView.lastCompositionAfterCursor){let a=$.get(i.node);!a||a.isText()&&a.text!=i.node.nodeValue||(r=s)}}if(n.docView.lastCompositionAfterCursor=
+return null;let i=Wa(t.focusNode,t.focusOffset),s=za(t.focusNode,t.focusOffset),r=i||s;if(s&&i&&s.node!=i.node){let l=Q.get(s.node);if(!l||l.isText()&&l.text!=s.
+node.nodeValue)r=s;else if(n.docView.lastCompositionAfterCursor){let a=Q.get(i.node);!a||a.isText()&&a.text!=i.node.nodeValue||(r=s)}}if(n.docView.lastCompositionAfterCursor=
 r!=i,!r)return null;let o=e-r.offset;return{from:o,to:o+r.node.nodeValue.length,node:r.node}}function Bu(n,e,t){let i=ch(n,t);if(!i)return null;let{node:s,from:r,
 to:o}=i,l=s.nodeValue;if(/[\n\r]/.test(l)||n.state.doc.sliceString(i.from,i.to)!=l)return null;let a=e.invertedDesc;return{range:new He(a.mapPos(r),a.mapPos(o),
 r,o),text:s}}function Pu(n,e){return ee(n)?(e&&n.childNodes[e-1].contentEditable=="false"?1:0)|(e<n.childNodes.length&&n.childNodes[e].contentEditable=="false"?
@@ -675,7 +675,7 @@ m<a.top)return k.cursor(g.pos,g.assoc);let b=n.coordsAtPos(g.pos,g.assoc),C=b?(b
 for(;;){let i=0;for(let s of n)s.between(e-1,e+1,(r,o,l)=>{if(e>r&&e<o){let a=i||t||(e-r<o-e?-1:1);e=a<0?r:o,i=a}});if(!i)return e}}function fh(n,e){let t=null;
 for(let i=0;i<e.ranges.length;i++){let s=e.ranges[i],r=null;if(s.empty){let o=Fi(n,s.from,0);o!=s.from&&(r=k.cursor(o,-1))}else{let o=Fi(n,s.from,-1),l=Fi(n,s.to,
 1);(o!=s.from||l!=s.to)&&(s.undirectional?r=k.undirectionalRange(s.from,s.to):r=k.range(s.from==s.anchor?o:l,s.from==s.head?o:l))}r&&(t||(t=e.ranges.slice()),t[i]=
-r)}return t?k.create(t,e.mainIndex):e}function $s(n,e,t){let i=Fi(n.state.facet(Qi).map(s=>s(n)),t.from,e.head>t.from?-1:1);return i==t.from?t:k.cursor(i,i<t.from?
+r)}return t?k.create(t,e.mainIndex):e}function Qs(n,e,t){let i=Fi(n.state.facet($i).map(s=>s(n)),t.from,e.head>t.from?-1:1);return i==t.from?t:k.cursor(i,i<t.from?
 1:-1)}var Be=class{constructor(e,t){this.pos=e,this.assoc=t}};function yr(n,e,t,i){let s=n.contentDOM.getBoundingClientRect(),r=s.top+n.viewState.paddingTop,{x:o,
 y:l}=e,a=l-r,h;for(;;){if(a<0)return new Be(0,1);if(a>n.viewState.docHeight)return new Be(n.state.doc.length,-1);if(h=n.elementAtHeight(a),i==null)break;if(h.type==
 re.Text){if(i<0?h.to<n.viewport.from:h.from>n.viewport.to)break;let u=n.docView.coordsAt(i<0?h.from:h.to,i>0?-1:1);if(u&&(i<0?u.top<=a+r:u.bottom>=a+r))break}let f=n.
@@ -698,8 +698,8 @@ return this.scanTile(l,t)}let i=[t];for(let l=0,a=t;l<e.children.length;l++)i.pu
 48?null:(ee(a.dom)?a.dom:Ki(a.dom,0,a.length)).getClientRects()}),r=e.children[s.i],o=i[s.i];return r.isText()?this.scanText(r,o):r.isComposite()?this.scanTile(
 r,o):s.after?new Be(i[s.i+1],-1):new Be(o,1)}},ei="\uFFFF",kr=class{constructor(e,t){this.points=e,this.text="",this.afterBreak=!0,this.lineSeparator=t.state.facet(
 K.lineSeparator)}append(e){this.text+=e,e.length&&(this.afterBreak=!1)}lineBreak(){this.text+=ei,this.afterBreak=!0}readRange(e,t,i){for(let s=e;s;)if(t){let r=s.
-nextSibling;if(r){if(r==i)break;s=r,t=!1}else{s=s.parentNode;let o=$.get(s);if(o&&!o.parent)break;this.findPointAtEnd(s),(o?o.breakAfter:ri(s))&&!la(s,i)&&this.
-lineBreak()}}else{this.findPointBefore(s);let r=$.get(s),o=r&&r.overrideDOMText;if(o!=null){this.findPointInside(s,o.length);for(let l=o.iter();!l.next().done;)
+nextSibling;if(r){if(r==i)break;s=r,t=!1}else{s=s.parentNode;let o=Q.get(s);if(o&&!o.parent)break;this.findPointAtEnd(s),(o?o.breakAfter:ri(s))&&!la(s,i)&&this.
+lineBreak()}}else{this.findPointBefore(s);let r=Q.get(s),o=r&&r.overrideDOMText;if(o!=null){this.findPointInside(s,o.length);for(let l=o.iter();!l.next().done;)
 l.lineBreak?this.lineBreak():this.append(l.value)}else if(ai(s))this.readTextNode(s);else if(s.nodeName=="BR")s.nextSibling&&this.lineBreak();else if(ee(s)){(r?
 r.isBlock():ri(s))&&!this.afterBreak&&this.lineBreak();let l=s.firstChild;if(l){if(l==i)break;s=l;continue}else(r?r.breakAfter:ri(s)&&!la(s,i))&&this.lineBreak()}
 t=!0}return this}readTextNode(e){let t=e.nodeValue;for(let i of this.points)i.node==e&&(i.pos=this.text.length+Math.min(i.offset,t.length));for(let i=0,s=this.lineSeparator?
@@ -708,7 +708,7 @@ this.append(t.slice(i,r<0?t.length:r)),r<0)break;if(this.lineBreak(),o>1)for(let
 let t=e.parentNode;for(let i of this.points)i.node==t&&t.childNodes[i.offset]==e&&(i.pos=this.text.length)}findPointAtEnd(e){for(let t of this.points)t.node==e&&
 t.offset==e.childNodes.length&&(t.pos=this.text.length)}findPointInside(e,t){for(let i of this.points)(ai(e)?i.node==e:e.contains(i.node))&&(i.pos=this.text.length+
 (Vu(e,i.node,i.offset)?t:0))}};function Vu(n,e,t){for(;;){if(!e||t<lt(e))return!1;if(e==n)return!0;t=gt(e)+1,e=e.parentNode}}function la(n,e){let t;for(let i=n.
-nextSibling;i&&n!=e;i=i.nextSibling){let s=$.get(n);if(!s?.isWidget())return!1;s&&(t||(t=[])).push(s)}if(t)for(let i of t){let s=i.overrideDOMText;if(s?.length)
+nextSibling;i&&n!=e;i=i.nextSibling){let s=Q.get(n);if(!s?.isWidget())return!1;s&&(t||(t=[])).push(s)}if(t)for(let i of t){let s=i.overrideDOMText;if(s?.length)
 return!1}return!0}var Hn=class{constructor(e,t){this.node=e,this.offset=t,this.pos=-1}},wr=class{constructor(e,t,i,s){this.typeOver=s,this.bounds=null,this.text=
 "",this.domChanged=t>-1;let{impreciseHead:r,impreciseAnchor:o}=e.docView,l=e.state.selection;if(e.state.readOnly&&t>-1)this.newSel=null;else if(t>-1&&(this.bounds=
 qu(e.docView.tile,t,i))){let a=r||o?[]:Uu(e),h=new kr(a,e);this.bounds.startDOM?h.readRange(this.bounds.startDOM,!0,this.bounds.endDOM):e.contentDOM.firstChild&&
@@ -731,12 +731,12 @@ s.doc.lineAt(r.from).to<r.to&&n.docView.lineHasWidget(r.to)&&n.inputState.insert
 A.chrome&&t&&t.from==t.to&&t.from==r.head&&t.insert.toString()==`
  `&&n.lineWrapping&&(i&&(i=k.single(i.main.anchor-1,i.main.head-1)),t={from:r.from,to:r.to,insert:I.of([" "])}),t)return ro(n,t,i,o);if(i&&!vr(i,r)){let l=!1,a="\
 select";return n.inputState.lastSelectionTime>Date.now()-50&&(n.inputState.lastSelectionOrigin=="select"&&(l=!0),a=n.inputState.lastSelectionOrigin,a=="select.p\
-ointer"&&(i=fh(s.facet(Qi).map(h=>h(n)),i))),n.dispatch({selection:i,scrollIntoView:l,userEvent:a}),!0}else return!1}function ro(n,e,t,i=-1){if(A.ios&&n.inputState.
+ointer"&&(i=fh(s.facet($i).map(h=>h(n)),i))),n.dispatch({selection:i,scrollIntoView:l,userEvent:a}),!0}else return!1}function ro(n,e,t,i=-1){if(A.ios&&n.inputState.
 flushIOSKey(e))return!0;let s=n.state.selection.main;if(A.android&&(e.to==s.to&&(e.from==s.from||e.from==s.from-1&&n.state.sliceDoc(e.from,s.from)==" ")&&e.insert.
 length==1&&e.insert.lines==2&&oi(n.contentDOM,"Enter",13)||(e.from==s.from-1&&e.to==s.to&&e.insert.length==0||i==8&&e.insert.length<e.to-e.from&&e.to>s.head)&&oi(
 n.contentDOM,"Backspace",8)||e.from==s.from&&e.to==s.to+1&&e.insert.length==0&&oi(n.contentDOM,"Delete",46)))return!0;let r=e.insert.toString();n.inputState.composing>=
 0&&n.inputState.composing++;let o,l=()=>o||(o=ju(n,e,t));return n.state.facet(Ya).some(a=>a(n,e.from,e.to,r,l))||n.dispatch(l()),!0}function ju(n,e,t){let i,s=n.
-state,r=s.selection.main,o=-1;if(e.from==e.to&&e.from<r.from||e.from>r.to){let a=e.from<r.from?-1:1,h=a<0?r.from:r.to,c=Fi(s.facet(Qi).map(f=>f(n)),h,a);e.from==
+state,r=s.selection.main,o=-1;if(e.from==e.to&&e.from<r.from||e.from>r.to){let a=e.from<r.from?-1:1,h=a<0?r.from:r.to,c=Fi(s.facet($i).map(f=>f(n)),h,a);e.from==
 c&&(o=c)}if(o>-1)i={changes:e,selection:k.cursor(e.from+e.insert.length,-1)};else if(e.from>=r.from&&e.to<=r.to&&e.to-e.from>=(r.to-r.from)/3&&(!t||t.main.empty&&
 t.main.from==e.from+e.insert.length)&&n.inputState.composing<0){let a=r.from<e.from?s.sliceDoc(r.from,e.from):"",h=r.to>e.to?s.sliceDoc(e.to,r.to):"";i=s.replaceSelection(
 n.state.toText(a+e.insert.sliceString(0,void 0,n.state.lineBreak)+h))}else{let a=s.changes(e),h=t&&t.main.to<=a.newLength?t.main:void 0;if(s.selection.ranges.length>
@@ -760,13 +760,13 @@ compositionPendingKey=!1,this.compositionPendingChange=!1,this.insertingText="",
 addEventListener("input",()=>null),A.gecko&&ld(e.contentDOM.ownerDocument)}handleEvent(e){!ed(this.view,e)||this.ignoreDuringComposition(e)||e.type=="keydown"&&
 this.keydown(e)||(this.view.updateState!=0?Promise.resolve().then(()=>this.runHandlers(e.type,e)):this.runHandlers(e.type,e))}runHandlers(e,t){let i=this.handlers[e];
 if(i){for(let s of i.observers)s(this.view,t);for(let s of i.handlers){if(t.defaultPrevented)break;if(s(this.view,t)){t.preventDefault();break}}}}ensureHandlers(e){
-let t=$u(e),i=this.handlers,s=this.view.contentDOM;for(let r in t)if(r!="scroll"){let o=!t[r].handlers.length,l=i[r];l&&o!=!l.handlers.length&&(s.removeEventListener(
+let t=Qu(e),i=this.handlers,s=this.view.contentDOM;for(let r in t)if(r!="scroll"){let o=!t[r].handlers.length,l=i[r];l&&o!=!l.handlers.length&&(s.removeEventListener(
 r,this.handleEvent),l=null),l||s.addEventListener(r,this.handleEvent,{passive:o})}for(let r in i)r!="scroll"&&!t[r]&&s.removeEventListener(r,this.handleEvent);this.
 handlers=t}keydown(e){if(this.lastKeyCode=e.keyCode,this.lastKeyTime=Date.now(),this.composing>=0&&e.isComposing===!1&&vh(this.view),e.keyCode==9&&this.tabFocusMode>
 -1&&(!this.tabFocusMode||Date.now()<=this.tabFocusMode))return!0;if(this.tabFocusMode>0&&e.keyCode!=27&&mh.indexOf(e.keyCode)<0&&(this.tabFocusMode=-1),A.android&&
 A.chrome&&!e.synthetic&&(e.keyCode==13||e.keyCode==8))return this.view.observer.delayAndroidKey(e.key,e.keyCode),!0;if(A.ios&&!e.synthetic&&!e.altKey&&!e.metaKey&&
 (ph.some(t=>t.keyCode==e.keyCode)&&!e.ctrlKey||Gu.indexOf(e.key)>-1&&e.ctrlKey)){let t={ctrlKey:e.ctrlKey,altKey:e.altKey,metaKey:e.metaKey,shiftKey:e.shiftKey};
-t.shiftKey&&A.ios&&!/^(off|none)$/.test(this.view.contentDOM.autocapitalize)&&Qu(this.view.win)&&(t.shiftKey=!1);let i=this.pendingIOSKey={key:e.key,keyCode:e.keyCode,
+t.shiftKey&&A.ios&&!/^(off|none)$/.test(this.view.contentDOM.autocapitalize)&&$u(this.view.win)&&(t.shiftKey=!1);let i=this.pendingIOSKey={key:e.key,keyCode:e.keyCode,
 mods:t};return setTimeout(()=>{this.pendingIOSKey==i&&this.flushIOSKey()},50),!0}return e.keyCode!=229&&this.view.observer.forceFlush(),!1}flushIOSKey(e){let t=this.
 pendingIOSKey;return!t||this.view.observer.pendingRecords().length||t.key=="Enter"&&e&&e.from<e.to&&/^\S+$/.test(e.insert.toString())?!1:(this.pendingIOSKey=void 0,
 oi(this.view.contentDOM,t.key,t.keyCode,t.mods))}offsetContentBy(e,t){this.contentOffset?this.contentOffset.offset+=e:this.contentOffset={offset:e,scroller:t,timeout:0},
@@ -779,15 +779,15 @@ destroy(),this.mouseSelection=e}update(e){this.view.observer.update(e),this.mous
 draggedContent=this.draggedContent.map(e.changes)),e.transactions.length&&(this.lastKeyCode=this.lastSelectionTime=0)}destroy(){this.mouseSelection&&this.mouseSelection.
 destroy(),this.contentOffset&&this.view.win.clearTimeout(this.contentOffset.timeout)}scheduleAndroidSelectionEnd(){this.view.win.clearTimeout(this.androidSelection),
 this.androidSelection=this.view.win.setTimeout(()=>this.endAndroidSelection(),1e3)}endAndroidSelection(){this.androidSelection>-1&&(this.view.win.clearTimeout(this.
-androidSelection),this.androidSelection=-1,this.androidSelectionNeedsFlush&&(this.androidSelectionNeedsFlush=!1,this.view.docView.updateSelection(!0)))}};function Qu(n){
+androidSelection),this.androidSelection=-1,this.androidSelectionNeedsFlush&&(this.androidSelectionNeedsFlush=!1,this.view.docView.updateSelection(!0)))}};function $u(n){
 return n.visualViewport?n.visualViewport.height*n.visualViewport.scale/n.document.documentElement.clientHeight<.85:!1}function aa(n,e){return(t,i)=>{try{return e.
-call(n,i,t)}catch(s){ge(t.state,s)}}}function $u(n){let e=Object.create(null);function t(i){return e[i]||(e[i]={observers:[],handlers:[]})}for(let i of n){let s=i.
+call(n,i,t)}catch(s){ge(t.state,s)}}}function Qu(n){let e=Object.create(null);function t(i){return e[i]||(e[i]={observers:[],handlers:[]})}for(let i of n){let s=i.
 spec,r=s&&s.plugin.domEventHandlers,o=s&&s.plugin.domEventObservers;if(r)for(let l in r){let a=r[l];a&&t(l).handlers.push(aa(i.value,a))}if(o)for(let l in o){let a=o[l];
 a&&t(l).observers.push(aa(i.value,a))}}for(let i in ze)t(i).handlers.push(ze[i]);for(let i in ae)t(i).observers.push(ae[i]);return e}var ph=[{key:"Backspace",keyCode:8,
 inputType:"deleteContentBackward"},{key:"Enter",keyCode:13,inputType:"insertParagraph"},{key:"Enter",keyCode:13,inputType:"insertLineBreak"},{key:"Delete",keyCode:46,
 inputType:"deleteContentForward"}],Gu="dthko",mh=[16,17,18,20,91,92,224,225],Cn=6;function An(n){return Math.max(0,n)*.7+8}function Xu(n,e){return Math.max(Math.
 abs(n.clientX-e.clientX),Math.abs(n.clientY-e.clientY))}var Cr=class{constructor(e,t,i,s){this.view=e,this.startEvent=t,this.style=i,this.mustSelect=s,this.scrollSpeed=
-{x:0,y:0},this.scrolling=-1,this.lastEvent=t,this.scrollParents=_a(e.contentDOM),this.atoms=e.state.facet(Qi).map(o=>o(e));let r=e.contentDOM.ownerDocument;r.addEventListener(
+{x:0,y:0},this.scrolling=-1,this.lastEvent=t,this.scrollParents=_a(e.contentDOM),this.atoms=e.state.facet($i).map(o=>o(e));let r=e.contentDOM.ownerDocument;r.addEventListener(
 "mousemove",this.move=this.move.bind(this)),r.addEventListener("mouseup",this.up=this.up.bind(this)),this.extend=t.shiftKey,this.multiple=e.state.facet(K.allowMultipleSelections)&&
 Yu(e,t),this.dragging=Zu(e,t)&&yh(t)==1?null:!1}start(e){this.dragging===!1&&this.select(e)}move(e){if(e.buttons==0)return this.destroy();if(this.dragging||this.
 dragging==null&&Xu(this.startEvent,e)<10)return;this.select(this.lastEvent=e);let t=0,i=0,s=0,r=0,o=this.view.win.innerWidth,l=this.view.win.innerHeight;this.scrollParents.
@@ -800,11 +800,11 @@ e.preventDefault(),this.destroy()}destroy(){this.setScrollSpeed(0,0);let e=this.
 e&&this.scrollParents.x&&(this.scrollParents.x.scrollLeft+=e,e=0),t&&this.scrollParents.y&&(this.scrollParents.y.scrollTop+=t,t=0),(e||t)&&this.view.win.scrollBy(
 e,t),this.dragging===!1&&this.select(this.lastEvent)}select(e){let{view:t}=this,i=fh(this.atoms,this.style.get(e,this.extend,this.multiple));(this.mustSelect||!i.
 eq(t.state.selection,this.dragging===!1))&&this.view.dispatch({selection:i,userEvent:"select.pointer"}),this.mustSelect=!1}update(e){e.transactions.some(t=>t.isUserEvent(
-"input.type"))?this.destroy():this.style.update(e)&&setTimeout(()=>this.select(this.lastEvent),20)}};function Yu(n,e){let t=n.state.facet(Qa);return t.length?t[0](
-e):A.mac?e.metaKey:e.ctrlKey}function Ju(n,e){let t=n.state.facet($a);return t.length?t[0](e):A.mac?!e.altKey:!e.ctrlKey}function Zu(n,e){let{main:t}=n.state.selection;
+"input.type"))?this.destroy():this.style.update(e)&&setTimeout(()=>this.select(this.lastEvent),20)}};function Yu(n,e){let t=n.state.facet($a);return t.length?t[0](
+e):A.mac?e.metaKey:e.ctrlKey}function Ju(n,e){let t=n.state.facet(Qa);return t.length?t[0](e):A.mac?!e.altKey:!e.ctrlKey}function Zu(n,e){let{main:t}=n.state.selection;
 if(t.empty)return!1;let i=ji(n.root);if(!i||i.rangeCount==0)return!0;let s=i.getRangeAt(0).getClientRects();for(let r=0;r<s.length;r++){let o=s[r];if(o.left<=e.
 clientX&&o.right>=e.clientX&&o.top<=e.clientY&&o.bottom>=e.clientY)return!0}return!1}function ed(n,e){if(!e.bubbles)return!0;if(e.defaultPrevented)return!1;for(let t=e.
-target,i;t!=n.contentDOM;t=t.parentNode)if(!t||t.nodeType==11||(i=$.get(t))&&i.isWidget()&&!i.isHidden&&i.widget.ignoreEvent(e))return!1;return!0}var ze=Object.
+target,i;t!=n.contentDOM;t=t.parentNode)if(!t||t.nodeType==11||(i=Q.get(t))&&i.isWidget()&&!i.isHidden&&i.widget.ignoreEvent(e))return!1;return!0}var ze=Object.
 create(null),ae=Object.create(null),gh=A.ie&&A.ie_version<15||A.ios&&A.webkit_version<604;function td(n){let e=n.dom.parentNode;if(!e)return;let t=e.appendChild(
 document.createElement("textarea"));t.style.cssText="position: fixed; left: -10000px; top: 10px",t.focus(),setTimeout(()=>{n.focus(),t.remove(),bh(n,t.value)},50)}
 function Gn(n,e,t){for(let i of n.facet(e))t=i(t,n);return t}function bh(n,e){e=Gn(n.state,eo,e);let{state:t}=n,i,s=1,r=t.toText(e),o=r.lines==t.selection.ranges.
@@ -1019,7 +1019,7 @@ return this.docHeight+this.paddingTop+this.paddingBottom}},ii=class{constructor(
 t,n,e,{span(){},point(o,l){o>s&&(i.push({from:s,to:o}),r+=o-s),s=l}},20),s<e&&(i.push({from:s,to:e}),r+=e-s),{total:r,ranges:i}}function On({total:n,ranges:e},t){
 if(t<=0)return e[0].from;if(t>=1)return e[e.length-1].to;let i=Math.floor(n*t);for(let s=0;;s++){let{from:r,to:o}=e[s],l=o-r;if(i<=l)return r+i;i-=l}}function Mn(n,e){
 let t=0;for(let{from:i,to:s}of n.ranges){if(e<=s){t+=e-i;break}t+=s-i}return t/n.total}function md(n,e){for(let t of n)if(e(t))return t}var Rr={toDOM(n){return n},
-fromDOM(n){return n},scale:1,eq(n){return n==this}};function ya(n){let e=n.facet($n).filter(i=>typeof i!="function"),t=n.facet(no).filter(i=>typeof i!="function");
+fromDOM(n){return n},scale:1,eq(n){return n==this}};function ya(n){let e=n.facet(Qn).filter(i=>typeof i!="function"),t=n.facet(no).filter(i=>typeof i!="function");
 return t.length&&e.push(H.join(t)),e}var Er=class n{constructor(e,t){this.scale=e,this.viewports=t}static get(e,t,i){let s=0,r=0,o=0,l=i.map(({from:h,to:c})=>{let f=t.
 lineAt(h,U.ByPos,e,0,0).top,u=t.lineAt(c,U.ByPos,e,0,0).bottom;return s+=u-f,{from:h,to:c,top:f,bottom:u,domTop:0,domBottom:0}});if(t.height-s<10)return Rr;let a=(7e6-
 s)/(t.height-s);for(let h of l)h.domTop=o+(h.top-r)*a,o=h.domBottom=h.domTop+(h.bottom-h.top),r=h.bottom;return new n(a,l)}toDOM(e){for(let t=0,i=0,s=0;;t++){let r=t<
@@ -1125,7 +1125,7 @@ facet(rt)!=e.state.facet(rt)&&(e.view.contentDOM.editContext=e.state.facet(rt)?t
 null||e===void 0||e.disconnect(),(t=this.gapIntersection)===null||t===void 0||t.disconnect(),(i=this.resizeScroll)===null||i===void 0||i.disconnect();for(let s of this.
 scrollTargets)s.removeEventListener("scroll",this.onScroll),s.removeEventListener("scrollend",this.onScrollEnd);this.removeWindowListeners(this.win),clearTimeout(
 this.parentCheck),clearTimeout(this.resizeTimeout),this.win.cancelAnimationFrame(this.delayedFlush),this.win.cancelAnimationFrame(this.flushingAndroidKey),this.
-editContext&&(this.view.contentDOM.editContext=null,this.editContext.destroy())}};function xa(n,e,t){for(;e;){let i=$.get(e);if(i&&i.parent==n)return i;let s=e.
+editContext&&(this.view.contentDOM.editContext=null,this.editContext.destroy())}};function xa(n,e,t){for(;e;){let i=Q.get(e);if(i&&i.parent==n)return i;let s=e.
 parentNode;e=s!=n.dom?s:t>0?e.nextSibling:e.previousSibling}return null}function ka(n,e){let t=e.startContainer,i=e.startOffset,s=e.endContainer,r=e.endOffset,o=n.
 docView.domAtPos(n.state.selection.main.anchor,1);return _i(o.node,o.offset,s,r)&&([t,i,s,r]=[s,r,t,i]),{anchorNode:t,anchorOffset:i,focusNode:s,focusOffset:r}}
 function yd(n,e){if(e.getComposedRanges){let s=e.getComposedRanges(n.root)[0];if(s)return ka(n,s)}let t=null;function i(s){s.preventDefault(),s.stopImmediatePropagation(),
@@ -1225,9 +1225,9 @@ let t=this.pluginMap.get(e);return(t===void 0||t&&t.plugin!=e)&&this.pluginMap.s
 return this.contentDOM.getBoundingClientRect().top+this.viewState.paddingTop}get documentPadding(){return{top:this.viewState.paddingTop,bottom:this.viewState.paddingBottom}}get scaleX(){
 return this.viewState.scaleX}get scaleY(){return this.viewState.scaleY}elementAtHeight(e){return this.readMeasured(),this.viewState.elementAtHeight(e)}lineBlockAtHeight(e){
 return this.readMeasured(),this.viewState.lineBlockAtHeight(e)}get viewportLineBlocks(){return this.viewState.viewportLines}lineBlockAt(e){return this.viewState.
-lineBlockAt(e)}get contentHeight(){return this.viewState.contentHeight}moveByChar(e,t,i){return $s(this,e,oa(this,e,t,i))}moveByGroup(e,t){return $s(this,e,oa(this,
+lineBlockAt(e)}get contentHeight(){return this.viewState.contentHeight}moveByChar(e,t,i){return Qs(this,e,oa(this,e,t,i))}moveByGroup(e,t){return Qs(this,e,oa(this,
 e,t,i=>Wu(this,e.head,i)))}visualLineSide(e,t){return t?k.cursor(e.to,1):k.cursor(e.from,-1)}moveToLineBoundary(e,t,i=!0){return Hu(this,e,t,i)}moveVertically(e,t,i){
-return $s(this,e,zu(this,e,t,i))}domAtPos(e,t=1){return this.docView.domAtPos(e,t)}posAtDOM(e,t=0){return this.docView.posFromDOM(e,t)}posAtCoords(e,t=!0){this.
+return Qs(this,e,zu(this,e,t,i))}domAtPos(e,t=1){return this.docView.domAtPos(e,t)}posAtDOM(e,t=0){return this.docView.posFromDOM(e,t)}posAtCoords(e,t=!0){this.
 readMeasured();let i=yr(this,e,t);return i&&i.pos}posAndSideAtCoords(e,t=!0){return this.readMeasured(),yr(this,e,t)}coordsAtPos(e,t=1){this.readMeasured();let i=this.
 state.doc.lineAt(e),s=this.bidiSpans(i),r=s[Pe.find(s,e-i.from,-1,t)];return i.length&&(e==i.from&&t<0||e==i.to&&t>0)&&r.dir!=this.textDirectionAt(i.from)&&(e==
 i.to?(e=i.from+r.from,t=1):(e=i.from+r.to,t=-1)),this.docView.coordsAt(e,t,r.dir==z.RTL)}coordsForChar(e){return this.readMeasured(),this.docView.coordsForChar(
@@ -1246,15 +1246,15 @@ i=this.viewState.scrollAnchorAt(e);return Sn.of(new Ii(k.cursor(i.from),"start",
 inputState.tabFocusMode<0?0:-1:typeof e=="boolean"?this.inputState.tabFocusMode=e?0:-1:this.inputState.tabFocusMode!=0&&(this.inputState.tabFocusMode=Date.now()+
 e)}static domEventHandlers(e){return be.define(()=>({}),{eventHandlers:e})}static domEventObservers(e){return be.define(()=>({}),{eventObservers:e})}static theme(e,t){
 let i=Te.newName(),s=[Tn.of(i),Pi.of(Ir(`.${i}`,e))];return t&&t.dark&&s.push(Lr.of(!0)),s}static baseTheme(e){return Ne.lowest(Pi.of(Ir("."+_r,e,Ah)))}static findFromDOM(e){
-var t;let i=e.querySelector(".cm-content"),s=i&&$.get(i)||$.get(e);return((t=s?.root)===null||t===void 0?void 0:t.view)||null}};D.styleModule=Pi;D.inputHandler=
+var t;let i=e.querySelector(".cm-content"),s=i&&Q.get(i)||Q.get(e);return((t=s?.root)===null||t===void 0?void 0:t.view)||null}};D.styleModule=Pi;D.inputHandler=
 Ya;D.clipboardInputFilter=eo;D.clipboardOutputFilter=to;D.scrollHandler=th;D.focusChangeEffect=Ja;D.perLineTextDirection=Za;D.exceptionSink=Xa;D.updateListener=
-ar;D.editable=rt;D.mouseSelectionStyle=Ga;D.dragMovesSelection=$a;D.clickAddsSelectionRange=Qa;D.decorations=$n;D.blockWrappers=sh;D.outerDecorations=no;D.atomicRanges=
-Qi;D.bidiIsolatedRanges=rh;D.cursorScrollMargin=M.define({combine:n=>{let e=5,t=5;for(let i of n)typeof i=="number"?e=t=i:{x:e,y:t}=i;return{x:e,y:t}}});D.coveredMargins=
+ar;D.editable=rt;D.mouseSelectionStyle=Ga;D.dragMovesSelection=Qa;D.clickAddsSelectionRange=$a;D.decorations=Qn;D.blockWrappers=sh;D.outerDecorations=no;D.atomicRanges=
+$i;D.bidiIsolatedRanges=rh;D.cursorScrollMargin=M.define({combine:n=>{let e=5,t=5;for(let i of n)typeof i=="number"?e=t=i:{x:e,y:t}=i;return{x:e,y:t}}});D.coveredMargins=
 ah;D.scrollMargins=lh;D.darkTheme=Lr;D.cspNonce=M.define({combine:n=>n.length?n[0]:""});D.contentAttributes=io;D.editorAttributes=nh;D.lineWrapping=D.contentAttributes.
 of({class:"cm-lineWrapping"});D.announce=F.define();var xd=4096,wa={},qn=class n{constructor(e,t,i,s,r,o){this.from=e,this.to=t,this.dir=i,this.isolates=s,this.
 fresh=r,this.order=o}static update(e,t){if(t.empty&&!e.some(r=>r.fresh))return e;let i=[],s=e.length?e[e.length-1].dir:z.LTR;for(let r=Math.max(0,e.length-10);r<
 e.length;r++){let o=e[r];o.dir==s&&!t.touchesRange(o.from,o.to)&&i.push(new n(t.mapPos(o.from,1),t.mapPos(o.to,-1),o.dir,o.isolates,!1,o.order))}return i}};function va(n,e,t){
-for(let i=n.state.facet(e),s=i.length-1;s>=0;s--){let r=i[s],o=typeof r=="function"?r(n):r;o&&Qn(o,t)}return t}var kd=A.mac?"mac":A.windows?"win":A.linux?"linux":
+for(let i=n.state.facet(e),s=i.length-1;s>=0;s--){let r=i[s],o=typeof r=="function"?r(n):r;o&&$n(o,t)}return t}var kd=A.mac?"mac":A.windows?"win":A.linux?"linux":
 "key";function wd(n,e){let t=n.split(/-(?!$)/),i=t[t.length-1];i=="Space"&&(i=" ");let s,r,o,l;for(let a=0;a<t.length-1;++a){let h=t[a];if(/^(cmd|meta|m)$/i.test(
 h))l=!0;else if(/^a(lt)?$/i.test(h))s=!0;else if(/^(c|ctrl|control)$/i.test(h))r=!0;else if(/^s(hift)?$/i.test(h))o=!0;else if(/^mod$/i.test(h))e=="mac"?l=!0:r=
 !0;else throw new Error("Unrecognized modifier name: "+h)}return s&&(i="Alt-"+i),r&&(i="Ctrl-"+i),l&&(i="Meta-"+i),o&&(i="Shift-"+i),i}function Dn(n,e,t){return e.
@@ -1301,7 +1301,7 @@ this.setOrder(e.state),(this.layer.update(e,this.dom)||e.geometryChanged)&&(this
 dom.style.transform=`scale(${1/e}, ${1/t})`)}draw(e){if(e.length!=this.drawn.length||e.some((t,i)=>!Td(t,this.drawn[i]))){let t=this.dom.firstChild,i=0;for(let s of e)
 s.update&&t&&s.constructor&&this.drawn[i].constructor&&s.update(t,this.drawn[i])?(t=t.nextSibling,i++):this.dom.insertBefore(s.draw(),t);for(;t;){let s=t.nextSibling;
 t.remove(),t=s}this.drawn=e,A.webkit&&(this.dom.style.display=this.dom.firstChild?"":"none")}}destroy(){this.layer.destroy&&this.layer.destroy(this.dom,this.view),
-this.dom.remove()}},Pn=M.define();function Mh(n){return[be.define(e=>new Wr(e,n)),Pn.of(n)]}var zr=!A.ios,mi=M.define({combine(n){return $e(n,{cursorBlinkRate:1200,
+this.dom.remove()}},Pn=M.define();function Mh(n){return[be.define(e=>new Wr(e,n)),Pn.of(n)]}var zr=!A.ios,mi=M.define({combine(n){return Qe(n,{cursorBlinkRate:1200,
 drawRangeCursor:!0,iosSelectionHandles:!0},{cursorBlinkRate:(e,t)=>Math.min(e,t),drawRangeCursor:(e,t)=>e||t})}});function Th(n={}){return[mi.of(n),Dd,Bd,Rd,eh.
 of(!0)]}function Dh(n){return n.startState.facet(mi)!=n.state.facet(mi)}var Dd=Mh({above:!0,markers(n){let{state:e}=n,t=e.facet(mi),i=[];for(let s of e.selection.ranges){
 let r=s==e.selection.main;if(s.empty||t.drawRangeCursor&&!(r&&A.ios&&t.iosSelectionHandles)){let o=r?"cm-cursor cm-cursor-primary":"cm-cursor cm-cursor-secondar\
@@ -1331,7 +1331,7 @@ return t}},qr=/x/.unicode!=null?"gu":"g",Ld=new RegExp(`[\0-\b
 vertical tab",13:"carriage return",27:"escape",8203:"zero width space",8204:"zero width non-joiner",8205:"zero width joiner",8206:"left-to-right mark",8207:"rig\
 ht-to-left mark",8232:"line separator",8237:"left-to-right override",8238:"right-to-left override",8294:"left-to-right isolate",8295:"right-to-left isolate",8297:"\
 pop directional isolate",8233:"paragraph separator",65279:"zero width no-break space",65532:"object replacement"},Xs=null;function Id(){var n;if(Xs==null&&typeof document<
-"u"&&document.body){let e=document.body.style;Xs=((n=e.tabSize)!==null&&n!==void 0?n:e.MozTabSize)!=null}return Xs||!1}var Rn=M.define({combine(n){let e=$e(n,{render:null,
+"u"&&document.body){let e=document.body.style;Xs=((n=e.tabSize)!==null&&n!==void 0?n:e.MozTabSize)!=null}return Xs||!1}var Rn=M.define({combine(n){let e=Qe(n,{render:null,
 specialChars:Ld,addSpecialChars:null});return(e.replaceTabs=!Id())&&(e.specialChars=new RegExp("	|"+e.specialChars.source,qr)),e.addSpecialChars&&(e.specialChars=
 new RegExp(e.specialChars.source+"|"+e.addSpecialChars.source,qr)),e}});function Bh(n={}){return[Rn.of(n),Nd()]}var Ma=null;function Nd(){return Ma||(Ma=be.fromClass(
 class{constructor(n){this.view=n,this.decorations=L.none,this.decorationCache=Object.create(null),this.decorator=this.makeDecorator(n.state.facet(Rn)),this.decorations=
@@ -1349,7 +1349,7 @@ let e=document.createElement("span");return e.textContent="	",e.className="cm-ta
 s=Ui(t[0],i.direction!="rtl"),r=parseInt(i.lineHeight);return s.bottom-s.top>r*1.5?{left:s.left,right:s.right,top:s.top,bottom:s.top+r}:s}ignoreEvent(){return!1}};
 function Ph(n){let e=be.fromClass(class{constructor(t){this.view=t,this.placeholder=n?L.set([L.widget({widget:new Kr(n),side:1}).range(0)]):L.none}get decorations(){
 return this.view.state.doc.length?L.none:this.placeholder}},{decorations:t=>t.decorations});return typeof n=="string"?[e,D.contentAttributes.of({"aria-placehold\
-er":n})]:e}var Bi="-10000px",Qr=class{constructor(e,t,i,s){this.facet=t,this.createTooltipView=i,this.removeTooltipView=s,this.input=e.state.facet(t),this.tooltips=this.input.
+er":n})]:e}var Bi="-10000px",$r=class{constructor(e,t,i,s){this.facet=t,this.createTooltipView=i,this.removeTooltipView=s,this.input=e.state.facet(t),this.tooltips=this.input.
 filter(o=>o);let r=null;this.tooltipViews=this.tooltips.map(o=>r=i(o,r))}update(e,t){var i;let s=e.state.facet(this.facet),r=s.filter(a=>a);if(s===this.input){for(let a of this.
 tooltipViews)a.update&&a.update(e);return!1}let o=[],l=t?[]:null;for(let a=0;a<r.length;a++){let h=r[a],c=-1;if(h){for(let f=0;f<this.tooltips.length;f++){let u=this.
 tooltips[f];u&&u.create==h.create&&(c=f)}if(c<0)o[a]=this.createTooltipView(h,a?o[a-1]:null),l&&(l[a]=!!h.above);else{let f=o[a]=this.tooltipViews[c];l&&(l[a]=t[c]),
@@ -1361,7 +1361,7 @@ ios?"absolute":((e=n.find(s=>s.position))===null||e===void 0?void 0:e.position)|
 tooltipSpace:((i=n.find(s=>s.tooltipSpace))===null||i===void 0?void 0:i.tooltipSpace)||Wd}}}),Ta=new WeakMap,Eh=be.fromClass(class{constructor(n){this.view=n,this.
 above=[],this.inView=!0,this.madeAbsolute=!1,this.lastTransaction=0,this.measureTimeout=-1;let e=n.state.facet(Ys);this.position=e.position,this.parent=e.parent,
 this.classes=n.themeClasses,this.createContainer(),this.measureReq={read:this.readMeasure.bind(this),write:this.writeMeasure.bind(this),key:this},this.resizeObserver=
-typeof ResizeObserver=="function"?new ResizeObserver(()=>this.measureSoon()):null,this.manager=new Qr(n,oo,(t,i)=>this.createTooltip(t,i),t=>{this.resizeObserver&&
+typeof ResizeObserver=="function"?new ResizeObserver(()=>this.measureSoon()):null,this.manager=new $r(n,oo,(t,i)=>this.createTooltip(t,i),t=>{this.resizeObserver&&
 this.resizeObserver.unobserve(t.dom),t.dom.remove()}),this.above=this.manager.tooltips.map(t=>!!t.above),this.intersectionObserver=typeof IntersectionObserver==
 "function"?new IntersectionObserver(t=>{Date.now()>this.lastTransaction-50&&t.length>0&&t[t.length-1].intersectionRatio<1&&this.measureSoon()},{threshold:[1]}):
 null,this.observeIntersection(),n.win.addEventListener("resize",this.measureSoon=this.measureSoon.bind(this)),this.maybeMeasure()}createContainer(){this.parent?
@@ -1404,15 +1404,15 @@ nsparent"},".cm-tooltip-above &":{bottom:"-7px","&:before":{borderTop:"7px solid
 ow &":{top:"-7px","&:before":{borderBottom:"7px solid #bbb"},"&:after":{borderBottom:"7px solid #f5f5f5",top:"1px"}}},"&dark .cm-tooltip .cm-tooltip-arrow":{"&:\
 before":{borderTopColor:"#333338",borderBottomColor:"#333338"},"&:after":{borderTopColor:"transparent",borderBottomColor:"transparent"}}}),Vd={x:0,y:0},oo=M.define(
 {enables:[Eh,zd]});function lo(n,e){let t=n.plugin(Eh);if(!t)return null;let i=t.manager.tooltips.indexOf(e);return i<0?null:t.manager.tooltipViews[i]}var Re=class extends Me{compare(e){return this==e||this.constructor==e.constructor&&this.eq(e)}eq(e){return!1}destroy(e){}};Re.prototype.elementClass="";Re.prototype.
-toDOM=void 0;Re.prototype.mapMode=le.TrackBefore;Re.prototype.startSide=Re.prototype.endSide=-1;Re.prototype.point=!0;var Wi=M.define(),qd=M.define();var En=M.define();var $r=M.define({combine:n=>n.some(e=>e)});function jd(n){let e=[Ud];return n&&n.fixed===!1&&e.push($r.of(!0)),e}var Ud=be.fromClass(class{constructor(n){this.view=
+toDOM=void 0;Re.prototype.mapMode=le.TrackBefore;Re.prototype.startSide=Re.prototype.endSide=-1;Re.prototype.point=!0;var Wi=M.define(),qd=M.define();var En=M.define();var Qr=M.define({combine:n=>n.some(e=>e)});function jd(n){let e=[Ud];return n&&n.fixed===!1&&e.push(Qr.of(!0)),e}var Ud=be.fromClass(class{constructor(n){this.view=
 n,this.domAfter=null,this.prevViewport=n.viewport,this.dom=document.createElement("div"),this.dom.className="cm-gutters cm-gutters-before",this.dom.setAttribute(
 "aria-hidden","true"),this.dom.style.minHeight=this.view.contentHeight/this.view.scaleY+"px",this.gutters=n.state.facet(En).map(e=>new jn(n,e)),this.fixed=!n.state.
-facet($r);for(let e of this.gutters)e.config.side=="after"?this.getDOMAfter().appendChild(e.dom):this.dom.appendChild(e.dom);this.fixed&&(this.dom.style.position=
+facet(Qr);for(let e of this.gutters)e.config.side=="after"?this.getDOMAfter().appendChild(e.dom):this.dom.appendChild(e.dom);this.fixed&&(this.dom.style.position=
 "sticky"),this.syncGutters(!1),n.scrollDOM.insertBefore(this.dom,n.contentDOM)}getDOMAfter(){return this.domAfter||(this.domAfter=document.createElement("div"),
 this.domAfter.className="cm-gutters cm-gutters-after",this.domAfter.setAttribute("aria-hidden","true"),this.domAfter.style.minHeight=this.view.contentHeight/this.
 view.scaleY+"px",this.domAfter.style.position=this.fixed?"sticky":"",this.view.scrollDOM.appendChild(this.domAfter)),this.domAfter}update(n){if(this.updateGutters(
 n)){let e=this.prevViewport,t=n.view.viewport,i=Math.min(e.to,t.to)-Math.max(e.from,t.from);this.syncGutters(i<(t.to-t.from)*.8)}if(n.geometryChanged){let e=this.
-view.contentHeight/this.view.scaleY+"px";this.dom.style.minHeight=e,this.domAfter&&(this.domAfter.style.minHeight=e)}this.view.state.facet($r)!=!this.fixed&&(this.
+view.contentHeight/this.view.scaleY+"px";this.dom.style.minHeight=e,this.domAfter&&(this.domAfter.style.minHeight=e)}this.view.state.facet(Qr)!=!this.fixed&&(this.
 fixed=!this.fixed,this.dom.style.position=this.fixed?"sticky":"",this.domAfter&&(this.domAfter.style.position=this.fixed?"sticky":"")),this.prevViewport=n.view.
 viewport}syncGutters(n){let e=this.dom.nextSibling;n&&(this.dom.remove(),this.domAfter&&this.domAfter.remove());let t=H.iter(this.view.state.facet(Wi),this.view.
 viewport.from),i=[],s=this.gutters.map(r=>new Xr(r,this.view.viewport,-this.view.documentPadding.top));for(let r of this.view.viewportLineBlocks)if(i.length&&(i=
@@ -1444,14 +1444,14 @@ className="cm-gutterElement",this.update(e,t,i,s)}update(e,t,i,s){this.height!=t
 t.length?t[r++]:null,h=!1;if(a){let c=a.elementClass;c&&(i+=" "+c);for(let f=o;f<this.markers.length;f++)if(this.markers[f].compare(a)){l=f,h=!0;break}}else l=this.
 markers.length;for(;o<l;){let c=this.markers[o++];if(c.toDOM){c.destroy(s);let f=s.nextSibling;s.remove(),s=f}}if(!a)break;a.toDOM&&(h?s=s.nextSibling:this.dom.
 insertBefore(a.toDOM(e),s)),h&&o++}this.dom.className=i,this.markers=t}destroy(){this.setMarkers(null,[])}};function Kd(n,e){if(n.length!=e.length)return!1;for(let t=0;t<
-n.length;t++)if(!n[t].compare(e[t]))return!1;return!0}var Qd=M.define(),$d=M.define(),ni=M.define({combine(n){return $e(n,{formatNumber:String,domEventHandlers:{}},
+n.length;t++)if(!n[t].compare(e[t]))return!1;return!0}var $d=M.define(),Qd=M.define(),ni=M.define({combine(n){return Qe(n,{formatNumber:String,domEventHandlers:{}},
 {domEventHandlers(e,t){let i=Object.assign({},e);for(let s in t){let r=i[s],o=t[s];i[s]=r?(l,a,h)=>r(l,a,h)||o(l,a,h):o}return i}})}}),zi=class extends Re{constructor(e){
 super(),this.number=e}eq(e){return this.number==e.number}toDOM(){return document.createTextNode(this.number)}};function Js(n,e){return n.state.facet(ni).formatNumber(
-e,n.state)}var Gd=En.compute([ni],n=>({class:"cm-lineNumbers",renderEmptyElements:!1,markers(e){return e.state.facet(Qd)},lineMarker(e,t,i){return i.some(s=>s.toDOM)?
-null:new zi(Js(e,e.state.doc.lineAt(t.from).number))},widgetMarker:(e,t,i)=>{for(let s of e.state.facet($d)){let r=s(e,t,i);if(r)return r}return null},lineMarkerChange:e=>e.
+e,n.state)}var Gd=En.compute([ni],n=>({class:"cm-lineNumbers",renderEmptyElements:!1,markers(e){return e.state.facet($d)},lineMarker(e,t,i){return i.some(s=>s.toDOM)?
+null:new zi(Js(e,e.state.doc.lineAt(t.from).number))},widgetMarker:(e,t,i)=>{for(let s of e.state.facet(Qd)){let r=s(e,t,i);if(r)return r}return null},lineMarkerChange:e=>e.
 startState.facet(ni)!=e.state.facet(ni),initialSpacer(e){return new zi(Js(e,Pa(e.state.doc.lines)))},updateSpacer(e,t){let i=Js(t.view,Pa(t.view.state.doc.lines));
 return i==e.number?e:new zi(i)},domEventHandlers:n.facet(ni).domEventHandlers,side:"before"}));function Lh(n={}){return[ni.of(n),jd(),Gd]}function Pa(n){let e=9;
-for(;e<n;)e=e*10+9;return e}var Xd=0,$i=class{constructor(e,t){this.from=e,this.to=t}},R=class{constructor(e={}){this.id=Xd++,this.perNode=!!e.perNode,this.deserialize=e.deserialize||(()=>{
+for(;e<n;)e=e*10+9;return e}var Xd=0,Qi=class{constructor(e,t){this.from=e,this.to=t}},R=class{constructor(e={}){this.id=Xd++,this.perNode=!!e.perNode,this.deserialize=e.deserialize||(()=>{
 throw new Error("This node type doesn't define a deserialize function")}),this.combine=e.combine||null}add(e){if(this.perNode)throw new RangeError("Can't add pe\
 r-node props to node types");return typeof e!="function"&&(e=he.match(e)),t=>{let i=e(t);return i===void 0?null:[this,i]}}};R.closedBy=new R({deserialize:n=>n.split(
 " ")});R.openedBy=new R({deserialize:n=>n.split(" ")});R.group=new R({deserialize:n=>n.split(" ")});R.isolate=new R({deserialize:n=>{if(n&&n!="rtl"&&n!="ltr"&&n!=
@@ -1466,14 +1466,14 @@ for(let s of i.split(" "))t[s]=e[i];return i=>{for(let s=i.prop(R.group),r=-1;r<
 Object.create(null),0,8);var Gi=class n{constructor(e){this.types=e;for(let t=0;t<e.length;t++)if(e[t].id!=t)throw new RangeError("Node type ids should correspo\
 nd to array positions when creating a node set")}extend(...e){let t=[];for(let i of this.types){let s=null;for(let r of e){let o=r(i);if(o){s||(s=Object.assign(
 {},i.props));let l=o[1],a=o[0];a.combine&&a.id in s&&(l=a.combine(s[a.id],l)),s[a.id]=l}}t.push(s?new he(i.name,s,i.id,i.flags):i)}return new n(t)}},Xn=new WeakMap,
-_h=new WeakMap,Q;(function(n){n[n.ExcludeBuffers=1]="ExcludeBuffers",n[n.IncludeAnonymous=2]="IncludeAnonymous",n[n.IgnoreMounts=4]="IgnoreMounts",n[n.IgnoreOverlays=
-8]="IgnoreOverlays",n[n.EnterBracketed=16]="EnterBracketed"})(Q||(Q={}));var G=class n{constructor(e,t,i,s,r){if(this.type=e,this.children=t,this.positions=i,this.
+_h=new WeakMap,$;(function(n){n[n.ExcludeBuffers=1]="ExcludeBuffers",n[n.IncludeAnonymous=2]="IncludeAnonymous",n[n.IgnoreMounts=4]="IgnoreMounts",n[n.IgnoreOverlays=
+8]="IgnoreOverlays",n[n.EnterBracketed=16]="EnterBracketed"})($||($={}));var G=class n{constructor(e,t,i,s,r){if(this.type=e,this.children=t,this.positions=i,this.
 length=s,this.props=null,r&&r.length){this.props=Object.create(null);for(let[o,l]of r)this.props[typeof o=="number"?o:o.id]=l}}toString(){let e=Et.get(this);if(e&&
 !e.overlay)return e.tree.toString();let t="";for(let i of this.children){let s=i.toString();s&&(t&&(t+=","),t+=s)}return this.type.name?(/\W/.test(this.type.name)&&
 !this.type.isError?JSON.stringify(this.type.name):this.type.name)+(t.length?"("+t+")":""):t}cursor(e=0){return new Ji(this.topNode,e)}cursorAt(e,t=0,i=0){let s=Xn.
 get(this)||this.topNode,r=new Ji(s);return r.moveTo(e,t),Xn.set(this,r._tree),r}get topNode(){return new Ye(this,0,0,null)}resolve(e,t=0){let i=Xi(Xn.get(this)||
 this.topNode,e,t,!1);return Xn.set(this,i),i}resolveInner(e,t=0){let i=Xi(_h.get(this)||this.topNode,e,t,!0);return _h.set(this,i),i}resolveStack(e,t=0){return Jd(
-this,e,t)}iterate(e){let{enter:t,leave:i,from:s=0,to:r=this.length}=e,o=e.mode||0,l=(o&Q.IncludeAnonymous)>0;for(let a=this.cursor(o|Q.IncludeAnonymous);;){let h=!1;
+this,e,t)}iterate(e){let{enter:t,leave:i,from:s=0,to:r=this.length}=e,o=e.mode||0,l=(o&$.IncludeAnonymous)>0;for(let a=this.cursor(o|$.IncludeAnonymous);;){let h=!1;
 if(a.from<=r&&a.to>=s&&(!l&&a.type.isAnonymous||t(a)!==!1)){if(a.firstChild())continue;h=!0}for(;h&&i&&(l||!a.type.isAnonymous)&&i(a),!a.nextSibling();){if(!a.parent())
 return;h=!0}}}prop(e){return e.perNode?this.props?this.props[e.id]:void 0:this.type.prop(e)}get propValues(){let e=[];if(this.props)for(let t in this.props)e.push(
 [+t,this.props[t]]);return e}balance(e={}){return this.children.length<=8?this:mo(he.none,this.children,this.positions,0,this.children.length,0,this.length,(t,i,s)=>new n(
@@ -1486,20 +1486,20 @@ e)return r;let o=[];for(;e<i;)o.push(this.childString(e)),e=this.buffer[e+3];ret
 t&&!(Fh(r,s,o[a+1],o[a+2])&&(l=a,i>0));a=o[a+3]);return l}slice(e,t,i){let s=this.buffer,r=new Uint16Array(t-e),o=0;for(let l=e,a=0;l<t;){r[a++]=s[l++],r[a++]=s[l++]-
 i;let h=r[a++]=s[l++]-i;r[a++]=s[l++]-e,o=Math.max(o,h)}return new n(r,o,this.set)}};function Fh(n,e,t,i){switch(n){case-2:return t<e;case-1:return i>=e&&t<e;case 0:
 return t<e&&i>e;case 1:return t<=e&&i>e;case 2:return i>e;case 4:return!0}}function Xi(n,e,t,i){for(var s;n.from==n.to||(t<1?n.from>=e:n.from>e)||(t>-1?n.to<=e:
-n.to<e);){let o=!i&&n instanceof Ye&&n.index<0?null:n.parent;if(!o)return n;n=o}let r=i?0:Q.IgnoreOverlays;if(i)for(let o=n,l=o.parent;l;o=l,l=o.parent)o instanceof
+n.to<e);){let o=!i&&n instanceof Ye&&n.index<0?null:n.parent;if(!o)return n;n=o}let r=i?0:$.IgnoreOverlays;if(i)for(let o=n,l=o.parent;l;o=l,l=o.parent)o instanceof
 Ye&&o.index<0&&((s=l.enter(e,t,r))===null||s===void 0?void 0:s.from)!=o.from&&(n=l);for(;;){let o=n.enter(e,t,r);if(!o)return n;n=o}}var Jn=class{cursor(e=0){return new Ji(
 this,e)}getChild(e,t=null,i=null){let s=Ih(this,e,t,i);return s.length?s[0]:null}getChildren(e,t=null,i=null){return Ih(this,e,t,i)}resolve(e,t=0){return Xi(this,
 e,t,!1)}resolveInner(e,t=0){return Xi(this,e,t,!0)}matchContext(e){return ho(this.parent,e)}enterUnfinishedNodesBefore(e){let t=this.childBefore(e),i=this;for(;t;){
 let s=t.lastChild;if(!s||s.to!=t.to)break;s.type.isError&&s.from==s.to?(i=t,t=s.prevSibling):t=s}return i}get node(){return this}get next(){return this.parent}},
 Ye=class n extends Jn{constructor(e,t,i,s){super(),this._tree=e,this.from=t,this.index=i,this._parent=s}get type(){return this._tree.type}get name(){return this.
 _tree.type.name}get to(){return this.from+this._tree.length}nextChild(e,t,i,s,r=0){for(let o=this;;){for(let{children:l,positions:a}=o._tree,h=t>0?l.length:-1;e!=
-h;e+=t){let c=l[e],f=a[e]+o.from,u;if(!(!(r&Q.EnterBracketed&&c instanceof G&&(u=Et.get(c))&&!u.overlay&&u.bracketed&&i>=f&&i<=f+c.length)&&!Fh(s,i,f,f+c.length))){
-if(c instanceof yt){if(r&Q.ExcludeBuffers)continue;let d=c.findChild(0,c.buffer.length,t,i-f,s);if(d>-1)return new Yi(new co(o,c,e,f),null,d)}else if(r&Q.IncludeAnonymous||
-!c.type.isAnonymous||po(c)){let d;if(!(r&Q.IgnoreMounts)&&(d=Et.get(c))&&!d.overlay)return new n(d.tree,f,e,o);let p=new n(c,f,e,o);return r&Q.IncludeAnonymous||
-!p.type.isAnonymous?p:p.nextChild(t<0?c.children.length-1:0,t,i,s,r)}}}if(r&Q.IncludeAnonymous||!o.type.isAnonymous||(o.index>=0?e=o.index+t:e=t<0?-1:o._parent.
+h;e+=t){let c=l[e],f=a[e]+o.from,u;if(!(!(r&$.EnterBracketed&&c instanceof G&&(u=Et.get(c))&&!u.overlay&&u.bracketed&&i>=f&&i<=f+c.length)&&!Fh(s,i,f,f+c.length))){
+if(c instanceof yt){if(r&$.ExcludeBuffers)continue;let d=c.findChild(0,c.buffer.length,t,i-f,s);if(d>-1)return new Yi(new co(o,c,e,f),null,d)}else if(r&$.IncludeAnonymous||
+!c.type.isAnonymous||po(c)){let d;if(!(r&$.IgnoreMounts)&&(d=Et.get(c))&&!d.overlay)return new n(d.tree,f,e,o);let p=new n(c,f,e,o);return r&$.IncludeAnonymous||
+!p.type.isAnonymous?p:p.nextChild(t<0?c.children.length-1:0,t,i,s,r)}}}if(r&$.IncludeAnonymous||!o.type.isAnonymous||(o.index>=0?e=o.index+t:e=t<0?-1:o._parent.
 _tree.children.length,o=o._parent,!o))return null}}get firstChild(){return this.nextChild(0,1,0,4)}get lastChild(){return this.nextChild(this._tree.children.length-
 1,-1,0,4)}childAfter(e){return this.nextChild(0,1,e,2)}childBefore(e){return this.nextChild(this._tree.children.length-1,-1,e,-2)}prop(e){return this._tree.prop(
-e)}enter(e,t,i=0){let s;if(!(i&Q.IgnoreOverlays)&&(s=Et.get(this._tree))&&s.overlay){let r=e-this.from,o=i&Q.EnterBracketed&&s.bracketed;for(let{from:l,to:a}of s.
+e)}enter(e,t,i=0){let s;if(!(i&$.IgnoreOverlays)&&(s=Et.get(this._tree))&&s.overlay){let r=e-this.from,o=i&$.EnterBracketed&&s.bracketed;for(let{from:l,to:a}of s.
 overlay)if((t>0||o?l<=r:l<r)&&(t<0||o?a>=r:a>r))return new n(s.tree,s.overlay[0].from+this.from,-1,this)}return this.nextChild(0,1,e,t,i)}nextSignificantParent(){
 let e=this;for(;e.type.isAnonymous&&e._parent;)e=e._parent;return e}get parent(){return this._parent?this._parent.nextSignificantParent():null}get nextSibling(){
 return this._parent&&this.index>=0?this._parent.nextChild(this.index+1,1,0,4):null}get prevSibling(){return this._parent&&this.index>=0?this._parent.nextChild(this.
@@ -1511,7 +1511,7 @@ type.name}get from(){return this.context.start+this.context.buffer.buffer[this.i
 2]}constructor(e,t,i){super(),this.context=e,this._parent=t,this.index=i,this.type=e.buffer.set.types[e.buffer.buffer[i]]}child(e,t,i){let{buffer:s}=this.context,
 r=s.findChild(this.index+4,s.buffer[this.index+3],e,t-this.context.start,i);return r<0?null:new n(this.context,this,r)}get firstChild(){return this.child(1,0,4)}get lastChild(){
 return this.child(-1,0,4)}childAfter(e){return this.child(1,e,2)}childBefore(e){return this.child(-1,e,-2)}prop(e){return this.type.prop(e)}enter(e,t,i=0){if(i&
-Q.ExcludeBuffers)return null;let{buffer:s}=this.context,r=s.findChild(this.index+4,s.buffer[this.index+3],t>0?1:-1,e-this.context.start,t);return r<0?null:new n(
+$.ExcludeBuffers)return null;let{buffer:s}=this.context,r=s.findChild(this.index+4,s.buffer[this.index+3],t>0?1:-1,e-this.context.start,t);return r<0?null:new n(
 this.context,this,r)}get parent(){return this._parent||this.context.parent.nextSignificantParent()}externalSibling(e){return this._parent?null:this.context.parent.
 nextChild(this.context.index+e,e,0,4)}get nextSibling(){let{buffer:e}=this.context,t=e.buffer[this.index+3];return t<(this._parent?e.buffer[this._parent.index+3]:
 e.buffer.length)?new n(this.context,this._parent,t):this.externalSibling(1)}get prevSibling(){let{buffer:e}=this.context,t=this._parent?this._parent.index+4:0;return this.
@@ -1522,23 +1522,23 @@ o.to<t.to)&&(t=o,e=r)}let i=t instanceof Ye&&t.index<0?null:t.parent,s=n.slice()
 e,this.node=t}get next(){return Hh(this.heads)}};function Jd(n,e,t){let i=n.resolveInner(e,t),s=null;for(let r=i instanceof Ye?i:i.context.parent;r;r=r.parent)if(r.
 index<0){let o=r.parent;(s||(s=[i])).push(o.resolve(e,t)),r=o}else{let o=Et.get(r.tree);if(o&&o.overlay&&o.overlay[0].from<=e&&o.overlay[o.overlay.length-1].to>=
 e){let l=new Ye(o.tree,o.overlay[0].from+r.from,-1,r);(s||(s=[i])).push(Xi(l,e,t,!1))}}return s?Hh(s):i}var Ji=class{get name(){return this.type.name}constructor(e,t=0){
-if(this.buffer=null,this.stack=[],this.index=0,this.bufferNode=null,this.mode=t&~Q.EnterBracketed,e instanceof Ye)this.yieldNode(e);else{this._tree=e.context.parent,
+if(this.buffer=null,this.stack=[],this.index=0,this.bufferNode=null,this.mode=t&~$.EnterBracketed,e instanceof Ye)this.yieldNode(e);else{this._tree=e.context.parent,
 this.buffer=e.context;for(let i=e._parent;i;i=i._parent)this.stack.unshift(i.index);this.bufferNode=e,this.yieldBuf(e.index)}}yieldNode(e){return e?(this._tree=
 e,this.type=e.type,this.from=e.from,this.to=e.to,!0):!1}yieldBuf(e,t){this.index=e;let{start:i,buffer:s}=this.buffer;return this.type=t||s.set.types[s.buffer[e]],
 this.from=i+s.buffer[e+1],this.to=i+s.buffer[e+2],!0}yield(e){return e?e instanceof Ye?(this.buffer=null,this.yieldNode(e)):(this.buffer=e.context,this.yieldBuf(
 e.index,e.type)):!1}toString(){return this.buffer?this.buffer.buffer.childString(this.index):this._tree.toString()}enterChild(e,t,i){if(!this.buffer)return this.
 yield(this._tree.nextChild(e<0?this._tree._tree.children.length-1:0,e,t,i,this.mode));let{buffer:s}=this.buffer,r=s.findChild(this.index+4,s.buffer[this.index+3],
 e,t-this.buffer.start,i);return r<0?!1:(this.stack.push(this.index),this.yieldBuf(r))}firstChild(){return this.enterChild(1,0,4)}lastChild(){return this.enterChild(
--1,0,4)}childAfter(e){return this.enterChild(1,e,2)}childBefore(e){return this.enterChild(-1,e,-2)}enter(e,t,i=this.mode){return this.buffer?i&Q.ExcludeBuffers?
-!1:this.enterChild(1,e,t):this.yield(this._tree.enter(e,t,i))}parent(){if(!this.buffer)return this.yieldNode(this.mode&Q.IncludeAnonymous?this._tree._parent:this.
-_tree.parent);if(this.stack.length)return this.yieldBuf(this.stack.pop());let e=this.mode&Q.IncludeAnonymous?this.buffer.parent:this.buffer.parent.nextSignificantParent();
+-1,0,4)}childAfter(e){return this.enterChild(1,e,2)}childBefore(e){return this.enterChild(-1,e,-2)}enter(e,t,i=this.mode){return this.buffer?i&$.ExcludeBuffers?
+!1:this.enterChild(1,e,t):this.yield(this._tree.enter(e,t,i))}parent(){if(!this.buffer)return this.yieldNode(this.mode&$.IncludeAnonymous?this._tree._parent:this.
+_tree.parent);if(this.stack.length)return this.yieldBuf(this.stack.pop());let e=this.mode&$.IncludeAnonymous?this.buffer.parent:this.buffer.parent.nextSignificantParent();
 return this.buffer=null,this.yieldNode(e)}sibling(e){if(!this.buffer)return this._tree._parent?this.yield(this._tree.index<0?null:this._tree._parent.nextChild(this.
 _tree.index+e,e,0,4,this.mode)):!1;let{buffer:t}=this.buffer,i=this.stack.length-1;if(e<0){let s=i<0?0:this.stack[i]+4;if(this.index!=s)return this.yieldBuf(t.findChild(
 s,this.index,-1,0,4))}else{let s=t.buffer[this.index+3];if(s<(i<0?t.buffer.length:t.buffer[this.stack[i]+3]))return this.yieldBuf(s)}return i<0?this.yield(this.
 buffer.parent.nextChild(this.buffer.index+e,e,0,4,this.mode)):!1}nextSibling(){return this.sibling(1)}prevSibling(){return this.sibling(-1)}atLastNode(e){let t,
 i,{buffer:s}=this;if(s){if(e>0){if(this.index<s.buffer.buffer.length)return!1}else for(let r=0;r<this.index;r++)if(s.buffer.buffer[r+3]<this.index)return!1;({index:t,
 parent:i}=s)}else({index:t,_parent:i}=this._tree);for(;i;{index:t,_parent:i}=i)if(t>-1)for(let r=t+e,o=e<0?-1:i._tree.children.length;r!=o;r+=e){let l=i._tree.children[r];
-if(this.mode&Q.IncludeAnonymous||l instanceof yt||!l.type.isAnonymous||po(l))return!1}return!0}move(e,t){if(t&&this.enterChild(e,0,4))return!0;for(;;){if(this.sibling(
+if(this.mode&$.IncludeAnonymous||l instanceof yt||!l.type.isAnonymous||po(l))return!1}return!0}move(e,t){if(t&&this.enterChild(e,0,4))return!0;for(;;){if(this.sibling(
 e))return!0;if(this.atLastNode(e)||!this.parent())return!1}}next(e=!0){return this.move(1,e)}prev(e=!0){return this.move(-1,e)}moveTo(e,t=0){for(;(this.from==this.
 to||(t<1?this.from>=e:this.from>e)||(t>-1?this.to<=e:this.to<e))&&this.parent(););for(;this.enterChild(1,e,t););return this}get node(){if(!this.buffer)return this.
 _tree;let e=this.bufferNode,t=null,i=0;if(e&&e.context==this.buffer)e:for(let s=this.index,r=this.stack.length;r>=0;){for(let o=e;o;o=o._parent)if(o.index==s){if(s==
@@ -1551,9 +1551,9 @@ some(e=>e instanceof yt||!e.type.isAnonymous||po(e))}function Zd(n){var e;let{bu
 l=Array.isArray(t)?new ao(t,t.length):t,a=i.types,h=0,c=0;function f(S,v,w,B,E,q){let{id:_,start:P,end:V,size:N}=l;if(N<0)if(l.next(),N==-1){let J=r[_];w.push(J),
 B.push(P-S);return}else if(N==-3){h=_;return}else if(N==-4){c=_;return}else throw new RangeError(`Unrecognized record size: ${N}`);let W=a[_],fe,ne,ct=P-S;if(V-
 P<=s&&(ne=g(l.pos-v,E))){let J=new Uint16Array(ne.size-ne.skip),we=l.pos-ne.size,Ut=J.length;for(;l.pos>we;)Ut=b(ne.start,J,Ut);fe=new yt(J,V-ne.start,i),ct=ne.
-start-S}else{let J=c,we=h,Ut=l.pos-N;l.next();let ve=[],ft=[],Qe=_>=o?_:-1,tt=0,Kt=V,Ci=J;for(;l.pos>Ut;)Qe>=0&&l.id==Qe&&l.size>=0?(l.end<=Kt-s&&(p(ve,ft,P,tt,
-l.end,Kt,Qe,Ci,h),tt=ve.length,Kt=l.end,Ci=c),l.next()):q>2500?u(P,Ut,ve,ft):(Qe>=0&&l.size==-1&&r[l.id].type==i.types[Qe]&&(tt<ve.length&&p(ve,ft,P,tt,l.end,Kt,
-Qe,Ci,h),tt=ve.length+1,Kt=l.start,Ci=c),f(P,Ut,ve,ft,Qe,q+1));if(Qe>=0&&tt>0&&tt<ve.length&&p(ve,ft,P,tt,P,Kt,Qe,Ci,h),ve.reverse(),ft.reverse(),Qe>-1&&tt>0){let wl=d(
+start-S}else{let J=c,we=h,Ut=l.pos-N;l.next();let ve=[],ft=[],$e=_>=o?_:-1,tt=0,Kt=V,Ci=J;for(;l.pos>Ut;)$e>=0&&l.id==$e&&l.size>=0?(l.end<=Kt-s&&(p(ve,ft,P,tt,
+l.end,Kt,$e,Ci,h),tt=ve.length,Kt=l.end,Ci=c),l.next()):q>2500?u(P,Ut,ve,ft):($e>=0&&l.size==-1&&r[l.id].type==i.types[$e]&&(tt<ve.length&&p(ve,ft,P,tt,l.end,Kt,
+$e,Ci,h),tt=ve.length+1,Kt=l.start,Ci=c),f(P,Ut,ve,ft,$e,q+1));if($e>=0&&tt>0&&tt<ve.length&&p(ve,ft,P,tt,P,Kt,$e,Ci,h),ve.reverse(),ft.reverse(),$e>-1&&tt>0){let wl=d(
 W);fe=mo(W,ve,ft,0,ve.length,0,V-P,wl,wl)}else fe=m(W,ve,ft,V-P,J-V,we)}w.push(fe),B.push(ct)}function u(S,v,w,B){let E=[],q=0,_=-1;for(;l.pos>v;){let{id:P,start:V,
 end:N,size:W}=l;if(W>4)l.next();else{if(_>-1&&V<_)break;_<0&&(_=N-s),E.push(P,V,N),q++,l.next()}}if(q){let P=new Uint16Array(q*4),V=E[E.length-2];for(let N=E.length-
 3,W=0;N>=0;N-=3)P[W++]=E[N],P[W++]=E[N+1]-V,P[W++]=E[N+2]-V,P[W++]=W;w.push(new yt(P,E[2]-V,i)),B.push(V-S)}}function d(S){return(v,w,B)=>{var E;let q=0,_=v.length-
@@ -1574,7 +1574,7 @@ return(this.open&2)>0}static addTree(e,t=[],i=!1){let s=[new n(0,e.length,e,0,!1
 if(!t.length)return e;let s=[],r=1,o=e.length?e[0]:null;for(let l=0,a=0,h=0;;l++){let c=l<t.length?t[l]:null,f=c?c.fromA:1e9;if(f-a>=i)for(;o&&o.from<f;){let u=o;
 if(a>=u.from||f<=u.to||h){let d=Math.max(u.from,a)-h,p=Math.min(u.to,f)-h;u=d>=p?null:new n(d,p,u.tree,u.offset+h,u.openStart||l>0,u.openEnd||!!c)}if(u&&s.push(
 u),o.to>f)break;o=r<e.length?e[r++]:null}if(!c)break;a=c.toA,h=c.toA-c.toB}return s}},bi=class{startParse(e,t,i){return typeof e=="string"&&(e=new uo(e)),i=i?i.
-length?i.map(s=>new $i(s.from,s.to)):[new $i(0,0)]:[new $i(0,e.length)],this.createParse(e,t||[],i)}parse(e,t,i){let s=this.startParse(e,t,i);for(;;){let r=s.advance();
+length?i.map(s=>new Qi(s.from,s.to)):[new Qi(0,0)]:[new Qi(0,e.length)],this.createParse(e,t||[],i)}parse(e,t,i){let s=this.startParse(e,t,i);for(;;){let r=s.advance();
 if(r)return r}}},uo=class{constructor(e){this.string=e}get length(){return this.string.length}chunk(e){return this.string.slice(e)}get lineChunks(){return!1}read(e,t){
 return this.string.slice(e,t)}};var B0=new R({perNode:!0});var ep=0,Ve=class n{constructor(e,t,i,s){this.name=e,this.set=t,this.base=i,this.modified=s,this.id=ep++}toString(){let{name:e}=this;for(let t of this.modified)
 t.name&&(e=`${t.name}(${e})`);return e}static define(e,t){let i=typeof e=="string"?e:"?";if(e instanceof n&&(t=e),t?.base)throw new Error("Can not derive from a\
@@ -1626,7 +1626,7 @@ xi);if(t?.data==this.data)return[{from:0,to:e.doc.length}];if(!t||!t.allowsNesti
 return}let l=r.prop(R.mounted);if(l){if(l.tree.prop(yi)==this.data){if(l.overlay)for(let a of l.overlay)i.push({from:a.from+o,to:a.to+o});else i.push({from:o,to:o+
 r.length});return}else if(l.overlay){let a=i.length;if(s(l.tree,l.overlay[0].from+o),i.length>a)return}}for(let a=0;a<r.children.length;a++){let h=r.children[a];
 h instanceof G&&s(h,r.positions[a]+o)}};return s(te(e),0),i}get allowsNesting(){return!0}};Ae.setState=F.define();function jh(n,e,t){let i=n.facet(xi),s=te(n).topNode;
-if(!i||i.allowsNesting)for(let r=s;r;r=r.enter(e,t,Q.ExcludeBuffers|Q.EnterBracketed))r.type.isTop&&(s=r);return s}var ss=class n extends Ae{constructor(e,t,i){
+if(!i||i.allowsNesting)for(let r=s;r;r=r.enter(e,t,$.ExcludeBuffers|$.EnterBracketed))r.type.isTop&&(s=r);return s}var ss=class n extends Ae{constructor(e,t,i){
 super(e,t,[],i),this.parser=t}static define(e){let t=op(e.languageData);return new n(t,e.parser.configure({props:[yi.add(i=>i.isTop?t:void 0)]}),e.name)}configure(e,t){
 return new n(this.data,this.parser.configure(e),t||this.name)}get allowsNesting(){return this.parser.hasWrappers()}};function te(n){let e=n.field(Ae.state,!1);return e?
 e.tree:G.empty}var Co=class{constructor(e){this.doc=e,this.cursorPos=0,this.string="",this.cursor=e.iter()}get length(){return this.doc.length}syncTo(e){return this.string=this.
@@ -1704,7 +1704,7 @@ x.labelName],color:"#219"},{tag:[x.literal,x.inserted],color:"#164"},{tag:[x.str
 #e40"},{tag:x.definition(x.variableName),color:"#00f"},{tag:x.local(x.variableName),color:"#30a"},{tag:[x.typeName,x.namespace],color:"#085"},{tag:x.className,color:"\
 #167"},{tag:[x.special(x.variableName),x.macroName],color:"#256"},{tag:x.definition(x.propertyName),color:"#00c"},{tag:x.comment,color:"#940"},{tag:x.invalid,color:"\
 #f00"}]),yp=D.baseTheme({"&.cm-focused .cm-matchingBracket":{backgroundColor:"#328c8252"},"&.cm-focused .cm-nonmatchingBracket":{backgroundColor:"#bb555544"}}),
-ic=1e4,nc="()[]{}",sc=M.define({combine(n){return $e(n,{afterCursor:!0,brackets:nc,maxScanDistance:ic,renderMatch:wp})}}),xp=L.mark({class:"cm-matchingBracket"}),
+ic=1e4,nc="()[]{}",sc=M.define({combine(n){return Qe(n,{afterCursor:!0,brackets:nc,maxScanDistance:ic,renderMatch:wp})}}),xp=L.mark({class:"cm-matchingBracket"}),
 kp=L.mark({class:"cm-nonmatchingBracket"});function wp(n){let e=[],t=n.matched?xp:kp;return e.push(t.range(n.start.from,n.start.to)),n.end&&e.push(t.range(n.end.
 from,n.end.to)),e}function Kh(n){let e=[],t=n.facet(sc);for(let i of n.selection.ranges){if(!i.empty)continue;let s=qe(n,i.head,-1,t)||i.head>0&&qe(n,i.head-1,1,
 t)||t.afterCursor&&(qe(n,i.head,1,t)||i.head<n.doc.length&&qe(n,i.head+1,-1,t));s&&(e=e.concat(t.renderMatch(s,n)))}return L.set(e,!0)}var vp=be.fromClass(class{constructor(n){
@@ -1719,12 +1719,12 @@ h++;else if(Do(c.type,-t,o)){if(h==0){let f=Bo(c);return{start:a,end:f&&f.from<f
 return{start:a,matched:!1}}function Op(n,e,t,i,s,r,o){if(t<0?!e:e==n.doc.length)return null;let l=t<0?n.sliceDoc(e-1,e):n.sliceDoc(e,e+1),a=o.indexOf(l);if(a<0||
 a%2==0!=t>0)return null;let h={from:t<0?e-1:e,to:t>0?e+1:e},c=n.doc.iterRange(e,t>0?n.doc.length:0),f=0;for(let u=0;!c.next().done&&u<=r;){let d=c.value;t<0&&(u+=
 d.length);let p=e+u*t;for(let m=t>0?0:d.length-1,g=t>0?d.length:-1;m!=g;m+=t){let b=o.indexOf(d[m]);if(!(b<0||i.resolveInner(p+m,1).type!=s))if(b%2==0==t>0)f++;else{
-if(f==1)return{start:h,end:{from:p+m,to:p+m+1},matched:b>>1==a>>1};f--}}t>0&&(u+=d.length)}return c.done?{start:h,matched:!1}:null}var Mp=Object.create(null),Qh=[he.none];var $h=[],Gh=Object.create(null),Tp=Object.create(null);for(let[n,e]of[["variable","variableName"],["variable-2","variableName.special"],["string-2","string.spe\
+if(f==1)return{start:h,end:{from:p+m,to:p+m+1},matched:b>>1==a>>1};f--}}t>0&&(u+=d.length)}return c.done?{start:h,matched:!1}:null}var Mp=Object.create(null),$h=[he.none];var Qh=[],Gh=Object.create(null),Tp=Object.create(null);for(let[n,e]of[["variable","variableName"],["variable-2","variableName.special"],["string-2","string.spe\
 cial"],["def","variableName.definition"],["tag","tagName"],["attribute","attributeName"],["type","typeName"],["builtin","variableName.standard"],["qualifier","m\
-odifier"],["error","invalid"],["header","heading"],["property","propertyName"]])Tp[n]=Dp(Mp,e);function So(n,e){$h.indexOf(n)>-1||($h.push(n),console.warn(e))}function Dp(n,e){let t=[];for(let l of e.split(" ")){let a=[];for(let h of l.split(".")){let c=n[h]||
+odifier"],["error","invalid"],["header","heading"],["property","propertyName"]])Tp[n]=Dp(Mp,e);function So(n,e){Qh.indexOf(n)>-1||(Qh.push(n),console.warn(e))}function Dp(n,e){let t=[];for(let l of e.split(" ")){let a=[];for(let h of l.split(".")){let c=n[h]||
 x[h];c?typeof c=="function"?a.length?a=a.map(c):So(h,`Modifier ${h} used at start of tag`):a.length?So(h,`Tag ${h} used as modifier`):a=Array.isArray(c)?c:[c]:So(
 h,`Unknown highlighting tag ${h}`)}for(let h of a)t.push(h)}if(!t.length)return 0;let i=e.replace(/ /g,"_"),s=i+" "+t.map(l=>l.id),r=Gh[s];if(r)return r.id;let o=Gh[s]=
-he.define({id:Qh.length,name:i,props:[ns({[i]:t})]});return Qh.push(o),o.id}var q0={rtl:L.mark({class:"cm-iso",inclusive:!0,attributes:{dir:"rtl"},bidiIsolate:z.RTL}),ltr:L.mark({class:"cm-iso",inclusive:!0,attributes:{dir:"ltr"},bidiIsolate:z.
+he.define({id:$h.length,name:i,props:[ns({[i]:t})]});return $h.push(o),o.id}var q0={rtl:L.mark({class:"cm-iso",inclusive:!0,attributes:{dir:"rtl"},bidiIsolate:z.RTL}),ltr:L.mark({class:"cm-iso",inclusive:!0,attributes:{dir:"ltr"},bidiIsolate:z.
 LTR}),auto:L.mark({class:"cm-iso",inclusive:!0,attributes:{dir:"auto"},bidiIsolate:null})};var ls=class{constructor(e,t,i,s){this.state=e,this.pos=t,this.explicit=i,this.view=s,this.abortListeners=[],this.abortOnDocChange=!1}tokenBefore(e){let t=te(this.
 state).resolveInner(this.pos,-1);for(;t&&e.indexOf(t.name)<0;)t=t.parent;return t?{from:t.from,to:this.pos,text:this.state.sliceDoc(t.from,this.pos),type:t.type}:
 null}matchBefore(e){let t=this.state.doc.lineAt(this.pos),i=Math.max(t.from,this.pos-250),s=t.text.slice(i-t.from,this.pos-t.from),r=s.search(pc(e,!1));return r<
@@ -1751,7 +1751,7 @@ length,[l,l+this.pattern.length]):d==a?this.ret(-900-e.length,[p,m]):f==a?this.r
 0)+-200+-1100,s,e)}result(e,t,i){let s=[],r=0;for(let o of t){let l=o+(this.astral?Ie(pe(i,o)):1);r&&s[r-1]==o?s[r-1]=l:(s[r++]=o,s[r++]=l)}return this.ret(e-i.
 length,s)}},No=class{constructor(e){this.pattern=e,this.matched=[],this.score=0,this.folded=e.toLowerCase()}match(e){if(e.length<this.pattern.length)return null;
 let t=e.slice(0,this.pattern.length),i=t==this.pattern?0:t.toLowerCase()==this.folded?-200:null;return i==null?null:(this.matched=[0,t.length],this.score=i+(e.length==
-this.pattern.length?0:-100),this)}},ie=M.define({combine(n){return $e(n,{activateOnTyping:!0,activateOnCompletion:()=>!1,activateOnTypingDelay:100,selectOnOpen:!0,
+this.pattern.length?0:-100),this)}},ie=M.define({combine(n){return Qe(n,{activateOnTyping:!0,activateOnCompletion:()=>!1,activateOnTypingDelay:100,selectOnOpen:!0,
 override:null,closeOnBlur:!0,maxRenderedOptions:100,defaultKeymap:!0,tooltipClass:()=>"",optionClass:()=>"",aboveCursor:!1,icons:!0,addToOptions:[],positionInfo:Ep,
 filterStrict:!1,compareCompletions:(e,t)=>(e.sortText||e.label).localeCompare(t.sortText||t.label),interactionDelay:75,updateSyncTime:100},{defaultKeymap:(e,t)=>e&&
 t,closeOnBlur:(e,t)=>e&&t,icons:(e,t)=>e&&t,tooltipClass:(e,t)=>i=>ac(e(i),t(i)),optionClass:(e,t)=>i=>ac(e(i),t(i)),addToOptions:(e,t)=>e.concat(t),filterStrict:(e,t)=>e||
@@ -1846,7 +1846,7 @@ offsetHeight/r.dom.querySelector("li").offsetHeight)-1));let{length:o}=i.open.op
 age"?0:o-1:l>=o&&(l=e=="page"?o-1:0),t.dispatch({effects:qo.of(l)}),!0}}var jp=n=>{let e=n.state.field(ke,!1);return n.state.readOnly||!e||!e.open||e.open.selected<
 0||e.open.disabled||Date.now()-e.open.timestamp<n.state.facet(ie).interactionDelay?!1:Uo(n,e.open.options[e.open.selected])},Lo=n=>n.state.field(ke,!1)?(n.dispatch(
 {effects:hs.of(!0)}),!0):!1,Ko=n=>{let e=n.state.field(ke,!1);return!e||!e.active.some(t=>t.state!=0)?!1:(n.dispatch({effects:on.of(null)}),!0)},zo=class{constructor(e,t){
-this.active=e,this.context=t,this.time=Date.now(),this.updates=[],this.done=void 0}},Up=50,Kp=1e3,Qp=be.fromClass(class{constructor(n){this.view=n,this.debounceUpdate=
+this.active=e,this.context=t,this.time=Date.now(),this.updates=[],this.done=void 0}},Up=50,Kp=1e3,$p=be.fromClass(class{constructor(n){this.view=n,this.debounceUpdate=
 -1,this.running=[],this.debounceAccept=-1,this.pendingStart=!1,this.composing=0;for(let e of n.state.field(ke).active)e.isPending&&this.startQuery(e)}update(n){
 let e=n.state.field(ke),t=n.state.facet(ie);if(!n.selectionSet&&!n.docChanged&&n.startState.field(ke)==e)return;let i=n.transactions.some(r=>{let o=gc(r,t);return o&
 8||(r.selection||r.docChanged)&&!(o&3)});for(let r=0;r<this.running.length;r++){let o=this.running[r];if(i||o.context.abortOnDocChange&&n.docChanged||o.updates.
@@ -1867,8 +1867,8 @@ find(l=>l.source==r.active.source);if(o&&o.isPending)if(r.done==null){let l=new 
 l)}else this.startQuery(o)}(e.length||i.open&&i.open.disabled)&&this.view.dispatch({effects:jo.of(e)})}},{eventHandlers:{blur(n){let e=this.view.state.field(ke,
 !1);if(e&&e.tooltip&&this.view.state.facet(ie).closeOnBlur){let t=e.open&&lo(this.view,e.open.tooltip);(!t||!t.dom.contains(n.relatedTarget))&&setTimeout(()=>this.
 view.dispatch({effects:on.of(null)}),10)}},compositionstart(){this.composing=1},compositionend(){this.composing==3&&setTimeout(()=>this.view.dispatch({effects:hs.
-of(!1)}),20),this.composing=0}}}),$p=typeof navigator=="object"&&/Win/.test(navigator.platform),Gp=Ne.highest(D.domEventHandlers({keydown(n,e){let t=e.state.field(
-ke,!1);if(!t||!t.open||t.open.disabled||t.open.selected<0||!n.key||n.key.length>1||n.ctrlKey&&!($p&&n.altKey)||n.metaKey)return!1;let i=t.open.options[t.open.selected],
+of(!1)}),20),this.composing=0}}}),Qp=typeof navigator=="object"&&/Win/.test(navigator.platform),Gp=Ne.highest(D.domEventHandlers({keydown(n,e){let t=e.state.field(
+ke,!1);if(!t||!t.open||t.open.disabled||t.open.selected<0||!n.key||n.key.length>1||n.ctrlKey&&!(Qp&&n.altKey)||n.metaKey)return!1;let i=t.open.options[t.open.selected],
 s=t.active.find(o=>o.source==i.source),r=i.completion.commitCharacters||s.result.commitCharacters;return r&&r.indexOf(n.key)>-1&&Uo(e,i),!1}})),Xp=D.baseTheme({
 ".cm-tooltip.cm-tooltip-autocomplete":{"& > ul":{fontFamily:"monospace",whiteSpace:"nowrap",overflow:"hidden auto",maxWidth_fallback:"700px",maxWidth:"min(700px\
 , 95vw)",minWidth:"250px",maxHeight:"10em",height:"100%",listStyle:"none",margin:0,padding:0,"& > li, & > completion-section":{padding:"1px 3px",lineHeight:1.2},
@@ -1886,9 +1886,9 @@ marginLeft:"0.5em",fontStyle:"italic"},".cm-completionIcon":{fontSize:"90%",widt
 '\u25CB'"}},".cm-completionIcon-interface":{"&:after":{content:"'\u25CC'"}},".cm-completionIcon-variable":{"&:after":{content:"'\u{1D465}'"}},".cm-completionIco\
 n-constant":{"&:after":{content:"'\u{1D436}'"}},".cm-completionIcon-type":{"&:after":{content:"'\u{1D461}'"}},".cm-completionIcon-enum":{"&:after":{content:"'\u222A'"}},
 ".cm-completionIcon-property":{"&:after":{content:"'\u25A1'"}},".cm-completionIcon-keyword":{"&:after":{content:"'\u{1F511}\uFE0E'"}},".cm-completionIcon-namesp\
-ace":{"&:after":{content:"'\u25A2'"}},".cm-completionIcon-text":{"&:after":{content:"'abc'",fontSize:"50%",verticalAlign:"middle"}}});var ln={brackets:["(","[","{","'",'"'],before:")]}:;>",stringPrefixes:[]},Ft=F.define({map(n,e){let t=e.mapPos(n,-1,le.TrackAfter);return t??void 0}}),Qo=new class extends Me{};
-Qo.startSide=1;Qo.endSide=-1;var bc=se.define({create(){return H.empty},update(n,e){if(n=n.map(e.changes),e.selection){let t=e.state.doc.lineAt(e.selection.main.
-head);n=n.update({filter:i=>i>=t.from&&i<=t.to})}for(let t of e.effects)t.is(Ft)&&(n=n.update({add:[Qo.range(t.value,t.value+1)]}));return n}});function yc(){return[
+ace":{"&:after":{content:"'\u25A2'"}},".cm-completionIcon-text":{"&:after":{content:"'abc'",fontSize:"50%",verticalAlign:"middle"}}});var ln={brackets:["(","[","{","'",'"'],before:")]}:;>",stringPrefixes:[]},Ft=F.define({map(n,e){let t=e.mapPos(n,-1,le.TrackAfter);return t??void 0}}),$o=new class extends Me{};
+$o.startSide=1;$o.endSide=-1;var bc=se.define({create(){return H.empty},update(n,e){if(n=n.map(e.changes),e.selection){let t=e.state.doc.lineAt(e.selection.main.
+head);n=n.update({filter:i=>i>=t.from&&i<=t.to})}for(let t of e.effects)t.is(Ft)&&(n=n.update({add:[$o.range(t.value,t.value+1)]}));return n}});function yc(){return[
 Jp,bc]}var _o="()[]{}<>\xAB\xBB\xBB\xAB\uFF3B\uFF3D\uFF5B\uFF5D";function xc(n){for(let e=0;e<_o.length;e+=2)if(_o.charCodeAt(e)==n)return _o.charAt(e+1);return Hs(
 n<128?n:n+1)}function kc(n,e){return n.languageDataAt("closeBrackets",e)[0]||ln}var Yp=typeof navigator=="object"&&/Android\b/.test(navigator.userAgent),Jp=D.inputHandler.
 of((n,e,t,i)=>{if((Yp?n.composing:n.compositionStarted)||n.state.readOnly)return!1;let s=n.state.selection.main;if(i.length>2||i.length==2&&Ie(pe(i,0))==1||e!=s.
@@ -1912,9 +1912,9 @@ null:n.update(o,{scrollIntoView:!0,userEvent:"input.type"})}function fc(n,e){let
 n).resolveInner(e,-1),r=i.reduce((o,l)=>Math.max(o,l.length),0);for(let o=0;o<5;o++){let l=n.sliceDoc(s.from,Math.min(s.to,s.from+t.length+r)),a=l.indexOf(t);if(!a||
 a>-1&&i.indexOf(l.slice(0,a))>-1){let c=s.firstChild;for(;c&&c.from==s.from&&c.to-c.from>t.length+a;){if(n.sliceDoc(c.to-t.length,c.to)==t)return!1;c=c.firstChild}
 return!0}let h=s.to==e&&s.parent;if(!h)break;s=h}return!1}function uc(n,e,t){let i=n.charCategorizer(e);if(i(n.sliceDoc(e-1,e))!=ue.Word)return e;for(let s of t){
-let r=e-s.length;if(n.sliceDoc(r,e)==s&&i(n.sliceDoc(r-1,r))!=ue.Word)return r}return-1}function Sc(n={}){return[Gp,ke,ie.of(n),Qp,om,Xp]}var $o=[{key:"Ctrl-Spa\
+let r=e-s.length;if(n.sliceDoc(r,e)==s&&i(n.sliceDoc(r-1,r))!=ue.Word)return r}return-1}function Sc(n={}){return[Gp,ke,ie.of(n),$p,om,Xp]}var Qo=[{key:"Ctrl-Spa\
 ce",run:Lo},{mac:"Alt-`",run:Lo},{mac:"Alt-i",run:Lo},{key:"Escape",run:Ko},{key:"ArrowDown",run:os(!0)},{key:"ArrowUp",run:os(!1)},{key:"PageDown",run:os(!0,"p\
-age")},{key:"PageUp",run:os(!1,"page")},{key:"Enter",run:jp}],om=Ne.highest(gi.computeN([ie],n=>n.facet(ie).defaultKeymap?[$o]:[]));var lm=n=>{let{state:e}=n,t=e.doc.lineAt(e.selection.main.from),i=tl(n.state,t.from);return i.line?am(n):i.block?cm(n):!1};function el(n,e){return({state:t,dispatch:i})=>{
+age")},{key:"PageUp",run:os(!1,"page")},{key:"Enter",run:jp}],om=Ne.highest(gi.computeN([ie],n=>n.facet(ie).defaultKeymap?[Qo]:[]));var lm=n=>{let{state:e}=n,t=e.doc.lineAt(e.selection.main.from),i=tl(n.state,t.from);return i.line?am(n):i.block?cm(n):!1};function el(n,e){return({state:t,dispatch:i})=>{
 if(t.readOnly)return!1;let s=n(e,t);return s?(i(t.update(s)),!0):!1}}var am=el(dm,0);var hm=el(Rc,0);var cm=el((n,e)=>Rc(n,e,um(e)),0);function tl(n,e){let t=n.languageDataAt("commentTokens",e,1);return t.length?t[0]:{}}var an=50;function fm(n,{open:e,close:t},i,s){
 let r=n.sliceDoc(i-an,i),o=n.sliceDoc(s,s+an),l=/\s*$/.exec(r)[0].length,a=/^\s*/.exec(o)[0].length,h=r.length-l;if(r.slice(h-e.length,h)==e&&o.slice(a,a+t.length)==
 t)return{open:{pos:i-l,margin:l&&1},close:{pos:s+a,margin:a&&1}};let c,f;s-i<=2*an?c=f=n.sliceDoc(i,s):(c=n.sliceDoc(i,i+an),f=n.sliceDoc(s-an,s));let u=/^\s*/.
@@ -1931,7 +1931,7 @@ token:h,indent:u,empty:d,single:!1})}c=f.to+1}if(a<1e9)for(let c=l;c<i.length;c+
 !0)}if(n!=2&&i.some(r=>r.comment<0&&(!r.empty||r.single))){let r=[];for(let{line:l,token:a,indent:h,empty:c,single:f}of i)(f||!c)&&r.push({from:l.from+h,insert:a+
 " "});let o=e.changes(r);return{changes:o,selection:e.selection.map(o,1)}}else if(n!=1&&i.some(r=>r.comment>=0)){let r=[];for(let{line:o,comment:l,token:a}of i)
 if(l>=0){let h=o.from+l,c=h+a.length;o.text[c-o.from]==" "&&c++,r.push({from:h,to:c})}return{changes:r}}return null}var Xo=ye.define(),pm=ye.define(),mm=M.define(),
-Ec=M.define({combine(n){return $e(n,{minDepth:100,newGroupDelay:500,joinToEvent:(e,t)=>t},{minDepth:Math.max,newGroupDelay:Math.min,joinToEvent:(e,t)=>(i,s)=>e(
+Ec=M.define({combine(n){return Qe(n,{minDepth:100,newGroupDelay:500,joinToEvent:(e,t)=>t},{minDepth:Math.max,newGroupDelay:Math.min,joinToEvent:(e,t)=>(i,s)=>e(
 i,s)||t(i,s)})}}),Lc=se.define({create(){return Wt.empty},update(n,e){let t=e.state.facet(Ec),i=e.annotation(Xo);if(i){let a=je.fromTransaction(e,i.selection),h=i.
 side,c=h==0?n.undone:n.done;return a?c=ds(c,c.length,t.minDepth,a):c=Fc(c,e.startState.selection),new Wt(h==0?i.rest:c,h==0?c:i.rest)}let s=e.annotation(pm);if((s==
 "full"||s=="before")&&(n=n.isolate()),e.annotation(Y.addToHistory)===!1)return e.changes.empty?n:n.addMapping(e.changes.desc);let r=je.fromTransaction(e),o=e.annotation(
@@ -1971,12 +1971,12 @@ e))}function ce(n){return n.textDirectionAt(n.state.selection.main.head)==z.LTR}
 n).resolveInner(e.head),s=t?R.closedBy:R.openedBy;for(let a=e.head;;){let h=t?i.childAfter(a):i.childBefore(a);if(!h)break;Om(n,h,s)?i=h:a=t?h.to:h.from}let r=i.
 type.prop(s),o,l;return r&&(o=t?qe(n,i.from,1):qe(n,i.to,-1))&&o.matched?l=t?o.end.to:o.end.from:l=t?i.to:i.from,k.cursor(l,t?-1:1)}var Mm=n=>Ke(n,e=>gs(n.state,
 e,!ce(n))),Tm=n=>Ke(n,e=>gs(n.state,e,ce(n)));function jc(n,e){return Ke(n,t=>{if(!t.empty)return ms(t,e);let i=n.moveVertically(t,e);return i.head!=t.head?i:n.
-moveToLineBoundary(t,e)})}var Uc=n=>jc(n,!1),Kc=n=>jc(n,!0);function Qc(n){let e=n.scrollDOM.clientHeight<n.scrollDOM.scrollHeight-2,t=0,i=0,s;if(e){for(let r of n.
+moveToLineBoundary(t,e)})}var Uc=n=>jc(n,!1),Kc=n=>jc(n,!0);function $c(n){let e=n.scrollDOM.clientHeight<n.scrollDOM.scrollHeight-2,t=0,i=0,s;if(e){for(let r of n.
 state.facet(D.scrollMargins)){let o=r(n);o?.top&&(t=Math.max(o?.top,t)),o?.bottom&&(i=Math.max(o?.bottom,i))}s=n.scrollDOM.clientHeight-t-i}else s=(n.dom.ownerDocument.
-defaultView||window).innerHeight;return{marginTop:t,marginBottom:i,selfScroll:e,height:Math.max(n.defaultLineHeight,s-5)}}function $c(n,e){let t=Qc(n),{state:i}=n,
+defaultView||window).innerHeight;return{marginTop:t,marginBottom:i,selfScroll:e,height:Math.max(n.defaultLineHeight,s-5)}}function Qc(n,e){let t=$c(n),{state:i}=n,
 s=wi(i.selection,o=>o.empty?n.moveVertically(o,e,t.height):ms(o,e));if(s.eq(i.selection))return!1;let r;if(t.selfScroll){let o=n.coordsAtPos(i.selection.main.head),
 l=n.scrollDOM.getBoundingClientRect(),a=l.top+t.marginTop,h=l.bottom-t.marginBottom;o&&o.top>a&&o.bottom<h&&(r=D.scrollIntoView(s.main.head,{y:"start",yMargin:o.
-top-a}))}return n.dispatch(Ue(i,s),{effects:r}),!0}var Cc=n=>$c(n,!1),Jo=n=>$c(n,!0);function wt(n,e,t){let i=n.lineBlockAt(e.head),s=n.moveToLineBoundary(e,t);
+top-a}))}return n.dispatch(Ue(i,s),{effects:r}),!0}var Cc=n=>Qc(n,!1),Jo=n=>Qc(n,!0);function wt(n,e,t){let i=n.lineBlockAt(e.head),s=n.moveToLineBoundary(e,t);
 if(s.head==e.head&&s.head!=(t?i.to:i.from)&&(s=n.moveToLineBoundary(e,t,!1)),!t&&s.head==i.from&&i.length){let r=/^\s*/.exec(n.state.sliceDoc(i.from,Math.min(i.
 from+100,i.to)))[0].length;r&&e.head!=i.from+r&&(s=k.cursor(i.from+r))}return s}var Dm=n=>Ke(n,e=>wt(n,e,!0)),Bm=n=>Ke(n,e=>wt(n,e,!1)),Pm=n=>Ke(n,e=>wt(n,e,!ce(
 n))),Rm=n=>Ke(n,e=>wt(n,e,ce(n))),Em=n=>Ke(n,e=>n.moveToLineBoundary(e,!1,!1)),Lm=n=>Ke(n,e=>n.moveToLineBoundary(e,!0,!1));function _m(n,e,t){let i=!1,s=wi(n.selection,
@@ -1984,11 +1984,11 @@ r=>{let o=qe(n,r.head,-1)||qe(n,r.head,1)||r.head>0&&qe(n,r.head-1,1)||r.head<n.
 head?o.end.to:o.end.from;return t?k.range(r.anchor,l):k.cursor(l)});return i?(e(Ue(n,s)),!0):!1}var Im=({state:n,dispatch:e})=>_m(n,e,!1);function Le(n,e,t){let i=wi(n.state.selection,s=>{s.undirectional&&s.head>=s.anchor!=e&&(s=k.range(s.head,s.anchor));let r=t(s);return k.range(s.anchor,r.head,r.
 goalColumn,r.bidiLevel||void 0,r.assoc)});return i.eq(n.state.selection)?!1:(n.dispatch(Ue(n.state,i)),!0)}function Gc(n,e){return Le(n,e,t=>n.moveByChar(t,e))}
 var Xc=n=>Gc(n,!ce(n)),Yc=n=>Gc(n,ce(n));function Jc(n,e){return Le(n,e,t=>n.moveByGroup(t,e))}var Nm=n=>Jc(n,!ce(n)),Fm=n=>Jc(n,ce(n));var Hm=n=>{let e=!ce(n);return Le(n,e,t=>gs(n.state,t,e))},Wm=n=>{let e=ce(n);return Le(n,e,t=>gs(n.state,t,e))};function Zc(n,e){return Le(n,e,t=>n.moveVertically(
-t,e))}var ef=n=>Zc(n,!1),tf=n=>Zc(n,!0);function nf(n,e){return Le(n,e,t=>n.moveVertically(t,e,Qc(n).height))}var Ac=n=>nf(n,!1),Oc=n=>nf(n,!0),zm=n=>Le(n,!0,e=>wt(
+t,e))}var ef=n=>Zc(n,!1),tf=n=>Zc(n,!0);function nf(n,e){return Le(n,e,t=>n.moveVertically(t,e,$c(n).height))}var Ac=n=>nf(n,!1),Oc=n=>nf(n,!0),zm=n=>Le(n,!0,e=>wt(
 n,e,!0)),Vm=n=>Le(n,!1,e=>wt(n,e,!1)),qm=n=>{let e=!ce(n);return Le(n,e,t=>wt(n,t,e))},jm=n=>{let e=ce(n);return Le(n,e,t=>wt(n,t,e))},Um=n=>Le(n,!1,e=>k.cursor(
 n.lineBlockAt(e.head).from)),Km=n=>Le(n,!0,e=>k.cursor(n.lineBlockAt(e.head).to)),Mc=({state:n,dispatch:e})=>(e(Ue(n,{anchor:0})),!0),Tc=({state:n,dispatch:e})=>(e(
 Ue(n,{anchor:n.doc.length})),!0),Dc=({state:n,dispatch:e})=>(e(Ue(n,{anchor:n.selection.main.anchor,head:0})),!0),Bc=({state:n,dispatch:e})=>(e(Ue(n,{anchor:n.selection.
-main.anchor,head:n.doc.length})),!0),Qm=({state:n,dispatch:e})=>(e(n.update({selection:{anchor:0,head:n.doc.length},userEvent:"select"})),!0),$m=({state:n,dispatch:e})=>{
+main.anchor,head:n.doc.length})),!0),$m=({state:n,dispatch:e})=>(e(n.update({selection:{anchor:0,head:n.doc.length},userEvent:"select"})),!0),Qm=({state:n,dispatch:e})=>{
 let t=bs(n).map(({from:i,to:s})=>k.undirectionalRange(i,Math.min(s+1,n.doc.length)));return e(n.update({selection:k.create(t),userEvent:"select"})),!0},Gm=({state:n,
 dispatch:e})=>{let t=wi(n.selection,i=>{let s=te(n),r=s.resolveStack(i.from,1);if(i.empty){let o=s.resolveStack(i.from,-1);o.node.from>=r.node.from&&o.node.to<=
 r.node.to&&(r=o)}for(let o=r;o;o=o.next){let{node:l}=o;if((l.from<i.from&&l.to>=i.to||l.to>i.to&&l.from<=i.from)&&o.next)return k.undirectionalRange(l.from,l.to)}
@@ -2041,12 +2041,12 @@ from+o,to:t.from+s.length,insert:l.slice(o)})}),{userEvent:"delete.dedent"})),!0
 preventDefault:!0},{mac:"Cmd-ArrowRight",run:Rm,shift:jm,preventDefault:!0},{key:"ArrowUp",run:Uc,shift:ef,preventDefault:!0},{mac:"Cmd-ArrowUp",run:Mc,shift:Dc},
 {mac:"Ctrl-ArrowUp",run:Cc,shift:Ac},{key:"ArrowDown",run:Kc,shift:tf,preventDefault:!0},{mac:"Cmd-ArrowDown",run:Tc,shift:Bc},{mac:"Ctrl-ArrowDown",run:Jo,shift:Oc},
 {key:"PageUp",run:Cc,shift:Ac},{key:"PageDown",run:Jo,shift:Oc},{key:"Home",run:Bm,shift:Vm,preventDefault:!0},{key:"Mod-Home",run:Mc,shift:Dc},{key:"End",run:Dm,
-shift:zm,preventDefault:!0},{key:"Mod-End",run:Tc,shift:Bc},{key:"Enter",run:Pc,shift:Pc},{key:"Mod-a",run:Qm},{key:"Backspace",run:Zo,shift:Zo,preventDefault:!0},
+shift:zm,preventDefault:!0},{key:"Mod-End",run:Tc,shift:Bc},{key:"Enter",run:Pc,shift:Pc},{key:"Mod-a",run:$m},{key:"Backspace",run:Zo,shift:Zo,preventDefault:!0},
 {key:"Delete",run:of,preventDefault:!0},{key:"Mod-Backspace",mac:"Alt-Backspace",run:af,preventDefault:!0},{key:"Mod-Delete",mac:"Alt-Delete",run:Zm,preventDefault:!0},
 {mac:"Mod-Backspace",run:tg,preventDefault:!0},{mac:"Mod-Delete",run:ig,preventDefault:!0}].concat(gg.map(n=>({mac:n.key,run:n.run,shift:n.shift}))),uf=[{key:"A\
 lt-ArrowLeft",mac:"Ctrl-ArrowLeft",run:Mm,shift:Hm},{key:"Alt-ArrowRight",mac:"Ctrl-ArrowRight",run:Tm,shift:Wm},{key:"Alt-ArrowUp",run:rg},{key:"Shift-Alt-Arro\
 wUp",run:lg},{key:"Alt-ArrowDown",run:og},{key:"Shift-Alt-ArrowDown",run:ag},{key:"Mod-Alt-ArrowUp",run:Xm},{key:"Mod-Alt-ArrowDown",run:Ym},{key:"Escape",run:Jm},
-{key:"Mod-Enter",run:fg},{key:"Alt-l",mac:"Ctrl-l",run:$m},{key:"Mod-i",run:Gm,preventDefault:!0},{key:"Mod-[",run:pg},{key:"Mod-]",run:dg},{key:"Mod-Alt-\\",run:ug},
+{key:"Mod-Enter",run:fg},{key:"Alt-l",mac:"Ctrl-l",run:Qm},{key:"Mod-i",run:Gm,preventDefault:!0},{key:"Mod-[",run:pg},{key:"Mod-]",run:dg},{key:"Mod-Alt-\\",run:ug},
 {key:"Shift-Mod-k",run:hg},{key:"Shift-Mod-\\",run:Im},{key:"Mod-/",run:lm},{key:"Alt-A",mac:"Ctrl-A",run:hm},{key:"Ctrl-m",mac:"Shift-Alt-m",run:mg}].concat(bg);var sl=class n{constructor(e,t,i,s,r,o,l,a,h,c=0,f){this.p=e,this.stack=t,this.state=i,this.reducePos=s,this.pos=r,this.score=o,this.buffer=l,this.bufferBase=a,
 this.curContext=h,this.lookAhead=c,this.parent=f}toString(){return`[${this.stack.filter((e,t)=>t%3==0).concat(this.state)}]@${this.pos}${this.score?"!"+this.score:
 ""}`}static start(e,t,i=0){let s=e.parser.context;return new n(e,[],t,i,i,0,[],0,s?new ys(s,s.start):null,0,null)}get context(){return this.curContext?this.curContext.
@@ -2127,7 +2127,7 @@ this.extend=!!t.extend}};function yf(n,e,t,i,s,r){let o=0,l=1<<i,{dialect:a}=t.p
 let p=n[d];if(a.allows(p)&&(e.token.value==-1||e.token.value==p||xg(p,e.token.value,s,r))){e.acceptToken(p);break}}let c=e.next,f=0,u=n[o+2];if(e.next<0&&u>f&&n[h+
 u*3-3]==65535){o=n[h+u*3-1];continue e}for(;f<u;){let d=f+u>>1,p=h+d+(d<<1),m=n[p],g=n[p+1]||65536;if(c<m)u=d;else if(c>=g)f=d+1;else{o=n[p+2],e.advance();continue e}}
 break}}function pf(n,e,t){for(let i=e,s;(s=n[i])!=65535;i++)if(s==t)return i-e;return-1}function xg(n,e,t,i){let s=pf(t,i,e);return s<0||pf(t,i,n)<s}var Oe=typeof process<
-"u"&&process.env&&/\bparse\b/.test(process.env.LOG),nl=null;function mf(n,e,t){let i=n.cursor(Q.IncludeAnonymous);for(i.moveTo(e);;)if(!(t<0?i.childBefore(e):i.
+"u"&&process.env&&/\bparse\b/.test(process.env.LOG),nl=null;function mf(n,e,t){let i=n.cursor($.IncludeAnonymous);for(i.moveTo(e);;)if(!(t<0?i.childBefore(e):i.
 childAfter(e)))for(;;){if((t<0?i.to<e:i.from>e)&&!i.type.isError)return t<0?Math.max(0,Math.min(i.to-1,e-25)):Math.min(n.length,Math.max(i.from+1,e+25));if(t<0?
 i.prevSibling():i.nextSibling())break;if(!i.parent())return t<0?0:n.length}}var hl=class{constructor(e,t){this.fragments=e,this.minRepeat=t,this.i=0,this.fragment=
 null,this.safeFrom=-1,this.safeTo=-1,this.trees=[],this.start=[],this.index=[],this.lastRepeat=null,this.lastRepeatPos=-1,this.nextFragment()}nextFragment(){let e=this.
@@ -2264,12 +2264,12 @@ ement",maxTerm:38,nodeProps:[["isolate",-4,1,2,3,19,""]],skippedNodes:[0,1,2],re
 function yl(n){let e=n.cursor().moveTo(n.from,-1);for(;/Comment/.test(e.name);)e.moveTo(e.from,-1);return e.node}function fn(n,e){let t=n.sliceString(e.from,e.to),
 i=/^([`'"\[])(.*)([`'"\]])$/.exec(t);return i?i[2]:t}function ws(n){return n&&(n.name=="Identifier"||n.name=="QuotedIdentifier")}function Ug(n,e){if(e.name=="Co\
 mpositeIdentifier"){let t=[];for(let i=e.firstChild;i;i=i.nextSibling)ws(i)&&t.push(fn(n,i));return t}return[fn(n,e)]}function Af(n,e){for(let t=[];;){if(!e||e.
-name!=".")return t;let i=yl(e);if(!ws(i))return t;t.unshift(fn(n,i)),e=yl(i)}}function Kg(n,e){let t=te(n).resolveInner(e,-1),i=$g(n.doc,t);return t.name=="Iden\
+name!=".")return t;let i=yl(e);if(!ws(i))return t;t.unshift(fn(n,i)),e=yl(i)}}function Kg(n,e){let t=te(n).resolveInner(e,-1),i=Qg(n.doc,t);return t.name=="Iden\
 tifier"||t.name=="QuotedIdentifier"||t.name=="Keyword"?{from:t.from,quoted:t.name=="QuotedIdentifier"?n.doc.sliceString(t.from,t.from+1):null,parents:Af(n.doc,yl(
-t)),aliases:i}:t.name=="."?{from:e,quoted:null,parents:Af(n.doc,t),aliases:i}:{from:e,quoted:null,parents:[],empty:!0,aliases:i}}var Qg=new Set("where group hav\
-ing order union intersect except all distinct limit offset fetch for".split(" "));function $g(n,e){let t;for(let s=e;!t;s=s.parent){if(!s)return null;s.name=="S\
+t)),aliases:i}:t.name=="."?{from:e,quoted:null,parents:Af(n.doc,t),aliases:i}:{from:e,quoted:null,parents:[],empty:!0,aliases:i}}var $g=new Set("where group hav\
+ing order union intersect except all distinct limit offset fetch for".split(" "));function Qg(n,e){let t;for(let s=e;!t;s=s.parent){if(!s)return null;s.name=="S\
 tatement"&&(t=s)}let i=null;for(let s=t.firstChild,r=!1,o=null;s;s=s.nextSibling){let l=s.name=="Keyword"?n.sliceString(s.from,s.to).toLowerCase():null,a=null;if(!r)
-r=l=="from";else if(l=="as"&&o&&ws(s.nextSibling))a=fn(n,s.nextSibling);else{if(l&&Qg.has(l))break;o&&ws(s)&&(a=fn(n,s))}a&&(i||(i=Object.create(null)),i[a]=Ug(
+r=l=="from";else if(l=="as"&&o&&ws(s.nextSibling))a=fn(n,s.nextSibling);else{if(l&&$g.has(l))break;o&&ws(s)&&(a=fn(n,s))}a&&(i||(i=Object.create(null)),i[a]=Ug(
 n,o)),o=/Identifier$/.test(s.name)?s:null}return i}function Gg(n,e,t){return t.map(i=>({...i,label:i.label[0]==n?i.label:n+i.label+e,apply:void 0}))}var Xg=/^\w*$/,
 Yg=/^[`'"\[]?\w*[`'"\]]?$/;function Of(n){return n.self&&typeof n.self.label=="string"}var xl=class n{constructor(e,t){this.idQuote=e,this.idCaseInsensitive=t,this.
 list=[],this.children=void 0}child(e){let t=this.children||(this.children=Object.create(null)),i=t[e];return i||(e&&!this.list.some(s=>s.label==e)&&this.list.push(
@@ -2435,10 +2435,10 @@ var Vf=F.define(),c0=se.define({create:()=>L.none,update(n,e){for(let t of e.eff
 L.set([L.line({class:"cm-failed"}).range(i.line(t.value).from)]):L.none}return e.docChanged?L.none:n},provide:n=>D.decorations.from(n)}),f0=D.domEventHandlers({
 beforeinput(n,e){let{from:t,to:i}=e.state.selection.main,s=n.data;if(n.inputType!=="insertText"||s===null||t===i||e.composing)return!1;n.preventDefault();let r=()=>e.
 state.update(e.state.replaceSelection(s),{userEvent:"input.type",scrollIntoView:!0});return e.state.facet(D.inputHandler).some(l=>l(e,t,i,s,r))||e.dispatch(r()),
-!0}});function Mb(n,e){let t=n.shadowRoot??n.attachShadow({mode:"open"}),i=new Jt,s=l=>Lf({dialect:l0,schema:l,upperCaseKeywords:!0}),r=se.define({create:l=>zf(
+!0}});function Bb(n,e){let t=n.shadowRoot??n.attachShadow({mode:"open"}),i=new Jt,s=l=>Lf({dialect:l0,schema:l,upperCaseKeywords:!0}),r=se.define({create:l=>zf(
 l,e.statements),update:(l,a)=>a.docChanged||a.selection?zf(a.state,e.statements):l,provide:l=>Wi.from(l)}),o=new D({root:t,parent:t,state:K.create({doc:e.text,extensions:[
 Ne.highest(gi.of(Object.entries(e.keys).map(([l,a])=>({key:l,run:a})))),Lh(),r,c0,_c(),Th(),Bh(),rc(),yc(),Sc({icons:!1}),i.of(s({})),tc(a0),h0,f0,matchMedia("(\
-max-width: 760px)").matches?D.lineWrapping:[],Ph("SELECT \u2026"),gi.of([...wc,...$o,...uf,...Hc]),D.contentAttributes.of({"aria-label":"SQL",tabindex:"0",autocapitalize:"\
+max-width: 760px)").matches?D.lineWrapping:[],Ph("SELECT \u2026"),gi.of([...wc,...Qo,...uf,...Hc]),D.contentAttributes.of({"aria-label":"SQL",tabindex:"0",autocapitalize:"\
 off",spellcheck:"false"}),D.updateListener.of(l=>{(l.docChanged||l.selectionSet)&&e.onChange(l.state.doc.toString(),l.state.selection.main.head)})]})});return{text:()=>o.
 state.doc.toString(),selection:()=>o.state.selection.main,setText:l=>o.dispatch({changes:{from:0,to:o.state.doc.length,insert:l},selection:{anchor:l.length}}),focus:()=>o.
-focus(),setSchema:l=>o.dispatch({effects:i.reconfigure(s(l))}),markErrorLine:l=>o.dispatch({effects:Vf.of(l)}),closeCompletion:()=>Ko(o),destroy:()=>o.destroy()}}export{Mb as mountEditor};
+focus(),setSchema:l=>o.dispatch({effects:i.reconfigure(s(l))}),markErrorLine:l=>o.dispatch({effects:Vf.of(l)}),closeCompletion:()=>Ko(o),destroy:()=>o.destroy()}}export{Bb as mountEditor};
