@@ -502,7 +502,7 @@ impl Node {
         self.inner.config.progress_timeout()
     }
 
-    /// Returns the time within which `peer` usually answers a request, or zero if that is unknown.
+    /// Returns the time within which `peer` usually responds to a request, or zero if that is unknown.
     pub fn latency_to(&self, peer: &Peer) -> Duration {
         self.inner.raft_node.links.latency(peer.id.0)
     }

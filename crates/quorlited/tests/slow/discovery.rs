@@ -65,9 +65,7 @@ async fn wait_for_cluster(nodes: &[TestServer]) -> String {
 
 /// Starts three nodes concurrently, restarts one, restarts all three, and then adds a fourth. `grow` is called before
 /// the fourth node starts, to make that node discoverable (e.g. by adding a DNS record).
-async fn run_cluster_lifecycle(mut machines: [Machine; 4], grow: impl FnOnce()) {
-    // An unplanned election would fail the write or the read below.
-    for machine in &mut machines {}
+async fn run_cluster_lifecycle(machines: [Machine; 4], grow: impl FnOnce()) {
     let [first, second, third, fourth] = &machines;
     let mut nodes = Vec::from([first, second, third].map(Machine::start));
     let id = wait_for_cluster(&nodes).await;

@@ -1,6 +1,6 @@
 //! Detects work that makes no progress, and reports the node and the probable cause.
 //!
-//! A node that answers heartbeats is not necessarily useful. Its fsync may hang, its disk may be full, or the network
+//! A node that responds to heartbeats is not necessarily useful. Its fsync may hang, its disk may be full, or the network
 //! may drop every packet that is larger than a heartbeat. This module therefore watches progress instead. Its findings
 //! appear in the log and in [`crate::node::status::NodeStatus::stalls`], and are the input of [`super::leadership`].
 //!

@@ -15,7 +15,7 @@
 //!
 //! A random delay alone prevents split votes only if it is much longer than an election, and with 500 ms fsyncs an
 //! election takes seconds. Two more rules keep the delay short. A node that grants a pre-vote postpones its own
-//! campaign, and a node that has just voted refuses pre-votes until that election has had time to finish.
+//! campaign, and a node that has just voted denies pre-votes until that election has had time to finish.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -255,7 +255,7 @@ impl RaftNode {
             async move { (peer.id.0, link.call(request).await) }
         };
         let mut responses: FuturesUnordered<_> = self.other_voters().into_iter().map(ask).collect();
-        // Do not wait long for an unreachable voter, because a voter that has refused may soon change its answer.
+        // Do not wait long for an unreachable voter, because a voter that has denied the pre-vote may soon grant it.
         let deadline = Instant::now() + self.timeouts.lease(2 * self.voter_latency());
         let (mut granted, mut term) = (BTreeSet::from([self.id.0]), metrics.current_term);
         while !membership::is_quorum(&metrics, |id| granted.contains(&id)) {
@@ -272,7 +272,7 @@ impl RaftNode {
         Some(term)
     }
 
-    /// Answers a pre-vote request, without waiting for openraft or the disk.
+    /// Responds to a pre-vote request, without waiting for openraft or the disk.
     pub(super) fn handle_pre_vote(&self, request: &VoteRequestMessage) -> io::Result<VoteResponseMessage> {
         let candidate = messages::required_vote(request.vote)?.leader_id.voted_for;
         let last_log = self.storage.last_position();
@@ -300,7 +300,7 @@ impl RaftNode {
         })
     }
 
-    /// Answers a vote request. While there is a live leader, only the successor that it has chosen can get a vote.
+    /// Responds to a vote request. While there is a live leader, only the successor that it has chosen can get a vote.
     pub(super) async fn handle_vote(&self, message: VoteRequestMessage) -> io::Result<VoteResponseMessage> {
         let mut request = VoteRequest::<TypeConfig>::try_from(message)?;
         if !request.leadership_transfer && self.has_live_leader() {

@@ -1,6 +1,6 @@
 //! The leader's timer: sends heartbeats, and steps down when the leader can no longer lead.
 //!
-//! openraft sends a follower its next heartbeat only after the previous one was answered, the follower answers only
+//! openraft sends a follower its next heartbeat only after the previous response, the follower responds only
 //! after its pending fsync, and openraft sends nothing while it waits for an fsync of its own. On slow disks, heartbeats
 //! can therefore be seconds apart. This module fills each gap with *keepalives*, which bypass openraft at both ends.
 //! A keepalive postpones elections and shows that the follower is alive. It never commits an entry or confirms a read.

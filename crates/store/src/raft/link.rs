@@ -1,7 +1,7 @@
 //! Keeps one control connection to each peer open, and tracks whether the peer is responding.
 //!
 //! Opening a connection takes a DNS lookup and up to five round trips, so votes, heartbeats and health checks share a
-//! connection that is already open. Its requests are pipelined and answered in any order. For example, a heartbeat that
+//! connection that is already open. Its requests are pipelined, and complete in any order. For example, a heartbeat that
 //! waits for the peer's fsync does not delay the keepalive behind it.
 //!
 //! ```text
@@ -11,7 +11,7 @@
 //! ```
 //!
 //! A request has no deadline. It fails when the connection fails, and the connection fails when the peer does not even
-//! answer a keepalive.
+//! respond to a keepalive.
 //!
 //! Invariant: a response is delivered only to the request that has its sequence number. A response to an abandoned
 //! request still updates the [`LinkStatus`].
@@ -235,14 +235,14 @@ impl LinkStatus {
         }
     }
 
-    /// Returns the time within which the peer usually answers a keepalive, or zero if it has not answered yet.
+    /// Returns the time within which the peer usually responds to a keepalive, or zero if it has not responded yet.
     pub(crate) fn latency(&self) -> Duration {
         let estimate = self.state.lock().latency;
         let latency = estimate.map_or(Duration::ZERO, |estimate| estimate.upper_bound());
         latency.min(self.timeouts.latency_max())
     }
 
-    /// Returns the smoothed round-trip time, or `None` if the peer has not answered yet.
+    /// Returns the smoothed round-trip time, or `None` if the peer has not responded yet.
     pub(crate) fn round_trip(&self) -> Option<Duration> {
         self.state.lock().latency.map(|estimate| estimate.mean())
     }
@@ -394,7 +394,7 @@ struct Connection<'a> {
 }
 
 struct PendingRequest {
-    /// When the request was sent, if the peer answers it without waiting for its disk or for other nodes.
+    /// When the request was sent, if the peer responds without waiting for its disk or for other nodes.
     timed_from: Option<Instant>,
     /// For a keepalive from the leader, its term.
     leader_term: Option<u64>,
@@ -499,7 +499,7 @@ impl<'a> Connection<'a> {
     ///
     /// # Errors
     ///
-    /// Returns `TimedOut` if the peer has not answered the keepalive either.
+    /// Returns `TimedOut` if the peer has not responded to the keepalive either.
     fn check_silence(&mut self) -> io::Result<Option<Bytes>> {
         if Instant::now() < self.next_check_at() {
             return Ok(None);

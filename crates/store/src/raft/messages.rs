@@ -123,7 +123,7 @@ pub(crate) struct TransferRequest {
     pub is_manual: bool,
 }
 
-/// A request that the receiver answers immediately, without waiting for its disk.
+/// A request that the receiver handles immediately, without waiting for its disk.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct KeepaliveRequest {
     /// The sender's term if it is the leader, and 0 if it only tests the connection.

@@ -129,7 +129,7 @@ impl RaftPeerClient {
     ///
     /// The result acknowledges none of the request's entries, so openraft does not count it toward confirming a read
     /// (invariant D8).
-    async fn answer_probe(&self, request: &AppendRequest) -> io::Result<Option<StreamAppendResult<TypeConfig>>> {
+    async fn resolve_probe(&self, request: &AppendRequest) -> io::Result<Option<StreamAppendResult<TypeConfig>>> {
         let follower = self.follower_progress(request);
         let acknowledged = follower.acknowledged.acked_index(follower.id, follower.term);
         let is_probe = |previous: &LogId| previous.index > acknowledged && !request.entries.is_empty();
@@ -196,7 +196,7 @@ impl RaftPeerClient {
         let Some(first) = input.next().await else {
             return Ok(stream::empty().boxed());
         };
-        if let Some(result) = self.answer_probe(&first).await? {
+        if let Some(result) = self.resolve_probe(&first).await? {
             return Ok(stream::iter([Ok(result)]).boxed());
         }
         let duplex = self.link.take_append_stream().await?;

@@ -158,7 +158,7 @@ impl From<RoundError> for Error {
 ///
 /// openraft matches a response to the requests in flight by log index. For example, a late acknowledgment of entry 10
 /// also counts as the response to a later request without entries, which only says that entry 10 is committed. That
-/// would confirm a read on a deposed leader. This ledger counts a response only for the request that it answers.
+/// would confirm a read on a deposed leader. This ledger counts a response only for its own request.
 #[derive(Debug, Default)]
 pub(crate) struct ConfirmationLedger {
     round: AtomicU64,

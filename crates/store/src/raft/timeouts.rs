@@ -1,6 +1,6 @@
 //! The timeouts between Raft peers, all of which derive from one setting and from the measured latency.
 //!
-//! A timeout measures silence, never the duration of work. A peer answers keepalives without waiting for its disk, and a
+//! A timeout measures silence, never the duration of work. A peer responds to keepalives without waiting for its disk, and a
 //! slow frame reports its progress ([`net::DeliveryProgress`]), so a peer that is merely busy is not silent. With `T` as
 //! the election timeout and `L` as the latency to the peer:
 //!
@@ -42,7 +42,7 @@ impl Timeouts {
         self.election * 5 / 2
     }
 
-    /// Returns how long after a request from the leader a follower refuses to vote.
+    /// Returns how long after a request from the leader a follower denies votes.
     pub(crate) fn lease(&self, latency: Duration) -> Duration {
         self.election + latency
     }

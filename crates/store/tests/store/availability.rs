@@ -189,7 +189,7 @@ async fn late_acknowledgments_do_not_confirm_a_read_on_a_deposed_leader() {
         conditions.one_way_delays.insert(route, Duration::from_millis(delay_ms));
     };
     // The first acknowledgment commits the entry, and the leader sends the new commit index. The second acknowledgment
-    // names the same entry as that request, but does not answer it.
+    // names the same entry as that request, but is not its response.
     delay(others[0], &old, 1_200);
     delay(others[1], &old, 1_300);
     let write = execute(&old, &["INSERT INTO t VALUES(1)"]);

@@ -104,7 +104,7 @@ async fn writes_survive_disk_stall_longer_than_election_timeout() {
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     cluster.network.stall.set_stalled(true);
     let mut writes = Vec::new();
-    // Keep writing for 3 seconds, during which no heartbeat is answered.
+    // Keep writing for 3 seconds, during which no heartbeat receives a response.
     let mut ticker = tokio::time::interval(Duration::from_millis(100));
     for id in 0..30 {
         ticker.tick().await;
