@@ -201,7 +201,7 @@ impl PeerClient {
             .call_idempotent(address, channel, PeerRequestKind::Describe(DescribeRequest {}), timeout)
             .await?
         {
-            PeerResponseKind::Description(description) => Ok(description),
+            PeerResponseKind::Description(description) => Ok(*description),
             other => Err(unexpected_response_error(address, other)),
         }
     }

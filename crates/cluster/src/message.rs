@@ -182,8 +182,8 @@ pub enum PeerResponseKind {
     #[prost(message, tag = "2")]
     Redirect(PeerRecord),
     /// The responding node's description.
-    #[prost(message, tag = "3")]
-    Description(NodeDescription),
+    #[prost(message, boxed, tag = "3")]
+    Description(Box<NodeDescription>),
     /// The join, notification or reservation succeeded.
     #[prost(message, tag = "4")]
     Done(Done),

@@ -256,13 +256,15 @@ impl PeerServer {
     async fn handle_unauthenticated(&self, kind: Option<PeerRequestKind>, from: SocketAddr) -> PeerResponseKind {
         let Some(PeerRequestKind::Join(join)) = kind else {
             return match self.handle_cluster_request(kind, from).await {
-                PeerResponseKind::Description(description) => PeerResponseKind::Description(NodeDescription {
-                    peer: description.peer,
-                    leader: description.leader.map(|_| PeerRecord::default()),
-                    initialized: description.initialized,
-                    cluster: description.cluster,
-                    ..NodeDescription::default()
-                }),
+                PeerResponseKind::Description(description) => {
+                    PeerResponseKind::Description(Box::new(NodeDescription {
+                        peer: description.peer,
+                        leader: description.leader.map(|_| PeerRecord::default()),
+                        initialized: description.initialized,
+                        cluster: description.cluster,
+                        ..NodeDescription::default()
+                    }))
+                }
                 response => response,
             };
         };
@@ -285,7 +287,7 @@ impl PeerServer {
                 match self.service.describe() {
                     Ok(description) => {
                         increment_counter(&counters.describe_resp);
-                        PeerResponseKind::Description(description)
+                        PeerResponseKind::Description(Box::new(description))
                     }
                     Err(error) => PeerResponseKind::rejected(error.to_string()),
                 }

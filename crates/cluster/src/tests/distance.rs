@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use net::{BoxFuture, Channel, Dial, Duplex};
 use prost::Message;
-use service::route::{NodeDescription, Peers as _};
+use service::route::Peers as _;
 use service::testing::TEST_TIMEOUT;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -101,9 +101,7 @@ impl Dial for SlowLeader {
             while let Some(frame) = requests.recv().await {
                 let request = PeerRequest::decode(frame).unwrap();
                 let response = match (request.kind, channel) {
-                    (Some(PeerRequestKind::Describe(_)), _) => {
-                        PeerResponseKind::Description(NodeDescription::default())
-                    }
+                    (Some(PeerRequestKind::Describe(_)), _) => PeerResponseKind::Description(Box::default()),
                     (Some(PeerRequestKind::Join(_)), Channel::Admission) => {
                         PeerResponseKind::Admitted(SecretRecord::generate().unwrap())
                     }

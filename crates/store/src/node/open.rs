@@ -69,11 +69,8 @@ impl Node {
         let identity = open_identity(&config, &environment)?;
         let databases = Arc::new(Databases::open(&config, environment.runner)?);
         let health = ReplicaHealth::open(&config, &databases.current())?;
-        let progress = Arc::new(NodeProgress::new(
-            health,
-            environment.clock.clone(),
-            environment.crash_guard.clone(),
-        ));
+        let (clock, crash_guard) = (environment.clock.clone(), environment.crash_guard.clone());
+        let progress = Arc::new(NodeProgress::new(health, clock, crash_guard));
         let (log, flush_thread) = open_log(&config, &environment, identity.salt, &progress)?;
         let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &progress.health);
         let mut applier = open_applier(&config, &database_recovery, environment.runner)?;

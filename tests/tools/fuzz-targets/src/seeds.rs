@@ -497,7 +497,7 @@ fn sample_peer_responses() -> impl Iterator<Item = PeerResponseKind> {
     [
         PeerResponseKind::rejected("no"),
         PeerResponseKind::Redirect(sample_peer()),
-        PeerResponseKind::Description(description),
+        PeerResponseKind::Description(Box::new(description)),
         PeerResponseKind::Head(ResponseHead {
             payload_kind: PayloadKind::Body.into(),
             fragment: Some(chunk.clone()),
