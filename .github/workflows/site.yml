@@ -1,0 +1,32 @@
+# Publishes the documentation to GitHub Pages. In the repository's settings, set the source of Pages to "GitHub Actions".
+name: Documentation site
+
+on:
+  push:
+    branches: [main]
+
+permissions:
+  contents: read
+
+concurrency: site
+
+jobs:
+  publish:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: cargo xtask site
+      - uses: actions/upload-pages-artifact@v3
+        with:
+          path: target/site/book
+      - id: deploy
+        uses: actions/deploy-pages@v4
