@@ -68,8 +68,9 @@ spec:
           ports:
             - {name: http, containerPort: 4001}
             - {name: raft, containerPort: 4002}
+          # A new or restarted node receives no traffic until it has the data.
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: "/readyz?synced_once", port: http}
             periodSeconds: 1
             timeoutSeconds: 2
           # Liveness must not depend on a leader: restarting pods makes a quorum loss worse.

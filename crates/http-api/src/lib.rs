@@ -31,6 +31,7 @@ pub mod route;
 pub mod server;
 mod stream_limits;
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -100,6 +101,8 @@ pub struct ApiState {
     pub(crate) feed_backlog_lock: tokio::sync::Mutex<()>,
     /// The TLS acceptors whose certificates `/metrics` reports, by port name.
     pub(crate) tls_ports: Vec<(&'static str, net::tls::Acceptor)>,
+    /// Whether a readiness check has found that this node has applied everything that was committed before the check.
+    pub(crate) has_synced: AtomicBool,
     is_stopping: watch::Sender<bool>,
 }
 
@@ -116,6 +119,7 @@ impl ApiState {
             live_queries: LiveQueries::default(),
             feed_backlog_lock: tokio::sync::Mutex::default(),
             tls_ports: Vec::new(),
+            has_synced: AtomicBool::new(false),
             is_stopping: watch::Sender::new(false),
         }
     }

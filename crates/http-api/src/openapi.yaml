@@ -635,8 +635,14 @@ paths:
       operationId: readyz
       parameters:
         - $ref: "#/components/parameters/noleader"
+        - name: synced_once
+          in: query
+          description: Fail until the `sync` check has passed once since the process started.
+          allowEmptyValue: true
+          schema: { type: boolean }
         - name: sync
           in: query
+          description: Wait until the node has applied everything that was committed before the request.
           allowEmptyValue: true
           schema: { type: boolean }
       responses:

@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 use std::io::ErrorKind;
 use std::ops::ControlFlow;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use common::duration;
@@ -331,9 +332,15 @@ async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Resul
     let wait = CATCH_UP_WAIT_MAX.min(CATCH_UP_WAIT_MIN + CATCH_UP_ROUND_TRIPS * started.elapsed());
     wait_for_store(service, leader.restore_index, wait.min(timeout)).await?;
     lines.push("[+]store ok".to_owned());
+    let has_synced = &request.state.has_synced;
     if request.params.has_flag("sync") {
-        wait_for_commit(service, leader.commit_index, timeout).await?;
+        wait_until_applied(service, leader.commit_index, timeout).await?;
+        has_synced.store(true, Ordering::Relaxed);
         lines.push("[+]sync ok".to_owned());
+    } else if request.params.has_flag("synced_once") && !has_synced.load(Ordering::Relaxed) {
+        // A probe is repeated, so it fails early instead of waiting for a long catch-up.
+        wait_until_applied(service, leader.commit_index, wait.min(timeout)).await?;
+        has_synced.store(true, Ordering::Relaxed);
     }
     probe_database(service.clone(), timeout)
         .await
@@ -391,11 +398,11 @@ async fn describe_leader(service: &Service, timeout: Duration) -> Result<NodeDes
     }
 }
 
-/// Waits until this node's commit index reaches `index`. If `timeout` elapses first, returns the line that `/readyz`
+/// Waits until this node has applied the entry at `index`. If `timeout` elapses first, returns the line that `/readyz`
 /// reports.
-async fn wait_for_commit(service: &Service, index: u64, timeout: Duration) -> Result<(), String> {
+async fn wait_until_applied(service: &Service, index: u64, timeout: Duration) -> Result<(), String> {
     let deadline = tokio::time::Instant::now() + timeout;
-    while service.status().is_ok_and(|status| status.committed < index) {
+    while service.status().map_err(|error| format!("[+]{error}"))?.applied.0 < index {
         if tokio::time::Instant::now() >= deadline {
             return Err(format!("[+]sync timeout waiting for index {index}"));
         }

@@ -409,3 +409,22 @@ async fn database_is_vacuumed_and_analyzed_on_a_schedule() {
     .await;
     assert!(dir.join("vacuumed").exists() && dir.join("analyzed").exists());
 }
+
+#[tokio::test]
+async fn readyz_sync_waits_until_committed_writes_are_applied() {
+    let cluster = TestCluster::form().await;
+    let [leader, second, third] = &cluster.nodes[..] else {
+        panic!("three nodes")
+    };
+    // The followers start to execute this slow write only after it has been committed.
+    let slow = "CREATE TABLE t AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<500000) \
+                SELECT count(*) FROM n";
+    let written = leader.post_text("/db/execute", &format!(r#"["{slow}"]"#)).await;
+    assert!(!written.contains("error"), "{written}");
+    let check = async |node: &TestServer, target: &str| {
+        node.wait_for(target, |response| response.status == 200).await;
+        let read = node.post_text("/db/query?level=none", r#"["SELECT * FROM t"]"#).await;
+        assert!(read.contains("[[500000]]"), "{target}: {read}");
+    };
+    tokio::join!(check(second, "/readyz?sync"), check(third, "/readyz?synced_once"));
+}

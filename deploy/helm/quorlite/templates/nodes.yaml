@@ -75,7 +75,7 @@ spec:
             - {name: raft, containerPort: 4002}
           {{- $scheme := ternary "HTTPS" "HTTP" (ne $.Values.tls.http.secretName "") }}
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
+            httpGet: {path: "/readyz?synced_once", port: http, scheme: {{ $scheme }}}
             periodSeconds: 1
             timeoutSeconds: 2
           # Liveness must not depend on a leader: restarting pods makes a quorum loss worse.
