@@ -73,6 +73,18 @@ def test_second_commit_determines_an_unknown_outcome(connect_any, proxy, observe
     assert (db.in_transaction, list_numbers(db)) == (False, [0])
 
 
+def test_commit_after_a_block_with_an_unknown_outcome_does_not_succeed(connect, proxy, observer):
+    db = connect(proxy.url, retry_timeout=0)
+    proxy.inject("lose", "COMMIT")
+    with pytest.raises(quorlite.OutcomeUnknownError), db:
+        db.execute("INSERT INTO t VALUES (1)")
+    for _ in range(2):
+        with pytest.raises(quorlite.OutcomeUnknownError, match="check the data"):
+            db.commit()
+    assert list_numbers(db) == [1]
+    db.commit()
+
+
 @pytest.mark.parametrize("has_begun", [False, True])
 def test_statement_without_a_response_releases_the_write_lock(connect, proxy, observer, quorlite_url, has_begun):
     db = connect(proxy.url, retry_timeout=0)

@@ -79,6 +79,9 @@ class Session:
         # Whether the previous call was a commit that ended its transaction without effect. With `sqlite3`, applications
         # repeat a commit that failed with "database is locked". That must not look like a success here.
         self._has_commit_failed = False
+        # Whether the previous call, e.g. the end of a `with` block, discarded a transaction that was in doubt. Another
+        # commit cannot determine its outcome, and must not look like a success either.
+        self._is_outcome_lost = False
         self._process_id = os.getpid()
 
     @property
@@ -178,6 +181,11 @@ class Session:
     def commit(self) -> Operation[None]:
         """Commits any transaction. After `OutcomeUnknownError`, another call determines the outcome."""
         self.check_open()
+        if self._is_outcome_lost:
+            raise OutcomeUnknownError(
+                "could not determine whether the previous transaction was committed; "
+                "check the data before you repeat it"
+            )
         if self._state is _State.ABORTED or self._has_commit_failed:
             yield from self.rollback()
             self._has_commit_failed = True
@@ -192,7 +200,7 @@ class Session:
     def rollback(self) -> Operation[None]:
         """Ends any transaction. It cannot commit without a COMMIT, so a failure of the request is not an error."""
         self.check_open()
-        self._has_commit_failed = False
+        self._has_commit_failed = self._is_outcome_lost = False
         if self._state is _State.IDLE:
             return
         baton = self._baton
@@ -205,6 +213,8 @@ class Session:
 
     def end_block(self, error_class: type[BaseException] | None) -> Operation[None]:
         """Ends the transaction of a `with` block that raised `error_class`, or that succeeded if it is `None`."""
+        # A block without statements must not report the outcome of an earlier block.
+        self._is_outcome_lost = False
         try:
             if error_class is None:
                 yield from self.commit()
@@ -220,6 +230,7 @@ class Session:
         return cast(int, result.rows[0][0])
 
     def _roll_back_after(self, error: BaseException) -> Operation[None]:
+        was_in_doubt = self._state is _State.IN_DOUBT
         if isinstance(error, Exception):
             yield from self._roll_back_if_open()
         elif self.in_transaction:
@@ -227,6 +238,7 @@ class Session:
             baton = self._baton
             self._forget_transaction()
             yield Spawn(_roll_back_in_background(self._client.pool, baton))
+        self._is_outcome_lost = was_in_doubt
 
     def _roll_back_if_open(self) -> Operation[None]:
         if not self.is_closed:
@@ -237,7 +249,7 @@ class Session:
 
     def _prepare_for_statement(self) -> None:
         self.check_open()
-        self._has_commit_failed = False
+        self._has_commit_failed = self._is_outcome_lost = False
         if self._state is _State.ABORTED:
             raise make_retry_error("the transaction was aborted and had no effect; roll it back and run it again")
         if self._state is _State.IN_DOUBT:
