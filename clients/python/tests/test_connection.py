@@ -138,6 +138,16 @@ def test_run_transaction_retries_only_transactions_without_effect(connect, obser
     assert (len(attempts), db.in_transaction, list_numbers(observer)) == (calls, False, [])
 
 
+def test_run_transaction_rejects_an_implicit_commit(connect, observer):
+    def work(db):
+        db.execute("INSERT INTO t VALUES (1)")
+        db.executescript("INSERT INTO t VALUES (2)")
+
+    with pytest.raises(quorlite.ProgrammingError, match="cannot commit"):
+        quorlite.run_transaction(connect(), work)
+    assert list_numbers(observer) == []
+
+
 def test_run_transaction_leaves_an_open_transaction_alone(connect, observer):
     db = connect()
     db.execute("INSERT INTO t VALUES (1)")

@@ -42,7 +42,7 @@ def run_transaction(connection: Connection, work: Callable[[Connection], T], *, 
 
     def run_once() -> T:
         connection._run(connection._session.begin_write_transaction())
-        with connection:
+        with connection, connection._session.forbid_commit():
             return work(connection)
 
     return retry(run_once, attempts)

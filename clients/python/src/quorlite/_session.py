@@ -82,6 +82,7 @@ class Session:
         # Whether the previous call, e.g. the end of a `with` block, discarded a transaction that was in doubt. Another
         # commit cannot determine its outcome, and must not look like a success either.
         self._is_outcome_lost = False
+        self._is_commit_forbidden = False
         self._process_id = os.getpid()
 
     @property
@@ -178,9 +179,22 @@ class Session:
             raise sqlite3.ProgrammingError("cannot call run_transaction() in a transaction; commit or roll back first")
         yield from self.execute("BEGIN IMMEDIATE", ())
 
+    @contextlib.contextmanager
+    def forbid_commit(self) -> Iterator[None]:
+        """Makes `commit()` fail inside the block, because a retry of the block would repeat committed writes."""
+        self._is_commit_forbidden = True
+        try:
+            yield
+        finally:
+            self._is_commit_forbidden = False
+
     def commit(self) -> Operation[None]:
         """Commits any transaction. After `OutcomeUnknownError`, another call determines the outcome."""
         self.check_open()
+        if self._is_commit_forbidden:
+            raise sqlite3.ProgrammingError(
+                "cannot commit inside run_transaction(); do not use commit(), executescript() or `with connection:`"
+            )
         if self._is_outcome_lost:
             raise OutcomeUnknownError(
                 "could not determine whether the previous transaction was committed; "

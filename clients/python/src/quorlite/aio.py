@@ -45,7 +45,8 @@ async def run_transaction(
     async def run_once() -> T:
         await connection._run(connection._session.begin_write_transaction())
         async with connection:
-            return await work(connection)
+            with connection._session.forbid_commit():
+                return await work(connection)
 
     return await retry_async(run_once, attempts)
 

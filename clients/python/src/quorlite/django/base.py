@@ -60,7 +60,7 @@ class DatabaseWrapper(sqlite.DatabaseWrapper):
         return self.connection.cursor(_FormatCursor)
 
     def is_usable(self) -> bool:
-        # The driver reconnects by itself.
+        # The driver reconnects automatically.
         return not self.connection.closed
 
 

@@ -92,7 +92,7 @@ class QuorliteDialect(SQLiteDialect):
             raise
 
     def do_ping(self, dbapi_connection: Any) -> bool:
-        # The driver reconnects by itself, so a query could only add a round trip.
+        # The driver reconnects automatically, so a query could only add a round trip.
         return not dbapi_connection.closed
 
     def is_disconnect(self, e: Exception, connection: Any, cursor: Any) -> bool:
