@@ -184,7 +184,7 @@ impl NodePool {
     }
 
     /// Returns a log index that the cluster has reached recently, to send with a new idempotency key. Returns `None` if
-    /// no recent index is known, e.g. because the user lacks the `status` permission.
+    /// no recent index is known, e.g. because the user does not have the `status` permission.
     pub fn recent_log_index(&self) -> Option<u64> {
         let (index, fetched_at) = self.nodes.borrow().log_index?;
         (fetched_at.elapsed() < LOG_INDEX_AGE_MAX).then_some(index)

@@ -304,7 +304,7 @@ pub struct ExpediteRequest {
     /// The series of the idempotency keys that the node attaches to its queued writes.
     #[prost(fixed64, tag = "1")]
     pub series_id: u64,
-    /// The execution time after which such a write is canceled, in microseconds, or `None` for no limit.
+    /// The execution timeout of such a write, in microseconds, or `None` for no limit.
     #[prost(uint64, optional, tag = "2")]
     pub execution_time_max_us: Option<u64>,
 }

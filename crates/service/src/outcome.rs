@@ -36,7 +36,7 @@ pub(crate) enum Outcome {
     /// No attempt was executed, and none will be.
     NoEffect,
     /// The log cannot report the outcome, because the key or its reply has expired or belongs to a different request.
-    /// Contains the reply that says so.
+    /// Contains the reply that reports this.
     Undeterminable(WriteReply),
 }
 

@@ -50,7 +50,7 @@ impl Schedule {
     }
 
     /// Records that the database is at `revision`, whose tag is `tag`. Returns the earliest time at which a change that
-    /// the latest backup lacks can have been made, or `None` if there is no such change.
+    /// is missing from the latest backup can have been made, or `None` if there is no such change.
     pub fn observe_revision(&mut self, revision: &Revision, tag: &str, now: SystemTime) -> Option<SystemTime> {
         // A follower can be behind the backup.
         let is_stored =

@@ -65,7 +65,7 @@ impl RequestPlanner<'_> {
         }
     }
 
-    /// Adds a statement that runs by itself.
+    /// Adds a statement that runs separately.
     pub fn add_statement(&mut self, source: &SqlSource) {
         let kind = self.classify_source(source);
         self.entries.add(&kind);

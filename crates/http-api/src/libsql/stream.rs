@@ -247,7 +247,7 @@ impl<'r> HranaStream<'r> {
             StreamRequest::GetAutocommit => {
                 // Report the state in which the client will continue. Python's `libsql` closes the stream after a
                 // SAVEPOINT that begins a transaction, which rolls the transaction back. If the driver considered the
-                // transaction open, it would omit its own BEGIN, and each later write would be committed by itself.
+                // transaction open, it would omit its own BEGIN, and each later write would be committed separately.
                 let is_autocommit = self.is_autocommit() || self.is_closed_next;
                 out.extend_from_slice(format!(",\"is_autocommit\":{is_autocommit}").as_bytes());
             }

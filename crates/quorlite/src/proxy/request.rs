@@ -42,7 +42,7 @@ static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-si
 ///
 /// The header also prevents a follower from resending the request, so that the proxy can count all attempts.
 static ATTEMPT_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt");
-/// The header that carries the number of earlier attempts, so that a node can tell which attempt is the latest.
+/// The header that carries the number of earlier attempts, so that a node can identify the latest attempt.
 static ATTEMPT_NUMBER_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt-number");
 
 /// The libSQL endpoints that run statements.

@@ -57,7 +57,7 @@ pub(super) enum Problem {
     /// The node is blocked on an entry, e.g. because the entry crashed it.
     Blocked,
     DiskStalled,
-    /// The node has paused applying entries, e.g. because it lacks disk space or an extension.
+    /// The node has paused applying entries, e.g. because its disk is full or an extension is missing.
     ApplyPaused,
     DiskFull,
     ReplicationStalled,

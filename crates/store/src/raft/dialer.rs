@@ -46,7 +46,7 @@ impl PeerDialer {
     ///
     /// # Errors
     ///
-    /// Returns the transport's error, or `HostUnreachable` if the transport does not time out by itself.
+    /// Returns the transport's error, or `HostUnreachable` if the transport has not timed out first.
     pub(crate) async fn dial(&self, peer: &Peer, channel: Channel) -> io::Result<Duplex> {
         let peer = self.addresses.resolve(peer);
         let connecting = self.transport.connect(&peer, channel);

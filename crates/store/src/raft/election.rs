@@ -10,7 +10,7 @@
 //!                                              └──────────────┴─────────────────┘
 //! ```
 //!
-//! A pre-vote asks the voters whether they would grant a vote, without raising any term. A node that was partitioned
+//! A pre-vote checks whether the voters would grant a vote, without raising any term. A node that was partitioned
 //! therefore cannot depose a healthy leader (Raft dissertation, §9.6).
 //!
 //! A random delay alone prevents split votes only if it is much longer than an election, and with 500 ms fsyncs an

@@ -5,7 +5,7 @@
 //! can therefore be seconds apart. This module fills each gap with *keepalives*, which bypass openraft at both ends.
 //! A keepalive postpones elections and shows that the follower is alive. It never commits an entry or confirms a read.
 //!
-//! An openraft leader never steps down by itself. Here it does if it has lost its quorum, if a leadership transfer makes
+//! An openraft leader never steps down unprompted. Here it does if it has lost its quorum, if a leadership transfer makes
 //! no progress, or if it was removed from the cluster. It then stops sending requests, so that the nodes that it can
 //! still reach no longer appear fresh or ready. See the Raft dissertation, §6.2.
 
@@ -111,7 +111,7 @@ impl LeaderTimer<'_> {
             return Ok(None);
         }
         // A removed leader hands over to a voter that has the entry that removed it. It receives no vote request, so it
-        // steps down by itself, after the followers have had time to learn that the entry is committed.
+        // steps down automatically, after the followers have had time to learn that the entry is committed.
         if self.removed_at.is_none() {
             self.removed_at = Some(Instant::now());
             let voters = metrics.membership_config.membership().voter_ids();

@@ -2,7 +2,7 @@
 //!
 //! A follower receives, logs and decodes an entry as a whole. An entry that a larger leader has accepted could
 //! therefore kill a small follower, and kill it again after each restart. Before the leader sends a large entry, it
-//! asks the follower for its memory limit. If the entry does not fit, the leader sends its database instead:
+//! requests the follower's memory limit. If the entry does not fit, the leader sends its database instead:
 //!
 //! ```text
 //!  append request ─► fits? ── yes ─────────────────────────────────────────────────────────► sent unchanged

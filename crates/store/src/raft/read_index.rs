@@ -157,7 +157,7 @@ impl From<RoundError> for Error {
 /// Records, for each follower, the last round in which it was sent a request that it then accepted.
 ///
 /// openraft matches a response to the requests in flight by log index. For example, a late acknowledgment of entry 10
-/// also counts as the response to a later request without entries, which only says that entry 10 is committed. That
+/// also counts as the response to a later request without entries, which only reports that entry 10 is committed. That
 /// would confirm a read on a deposed leader. This ledger counts a response only for its own request.
 #[derive(Debug, Default)]
 pub(crate) struct ConfirmationLedger {

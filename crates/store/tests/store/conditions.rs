@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout};
 /// Number of round trips that it takes to open a connection with TLS.
 const HANDSHAKE_ROUND_TRIPS: u32 = 5;
 
-/// The time after which a connection attempt across a partition fails.
+/// The timeout of a connection attempt across a partition.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The largest frame that fits in one packet.

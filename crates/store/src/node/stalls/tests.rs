@@ -1,4 +1,4 @@
-//! Tests for telling a slow disk from one that is merely busy.
+//! Tests for distinguishing a slow disk from a busy disk.
 
 use super::*;
 

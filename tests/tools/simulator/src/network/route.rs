@@ -8,7 +8,7 @@ use crate::rng::SeededRng;
 /// The largest frame that fits in a packet that a route with a wrong MTU still delivers.
 const SMALL_FRAME_BYTES_MAX: usize = 1_400;
 
-/// Linux's minimum for the time after which TCP resends a lost packet, in addition to the round trip.
+/// Linux's minimum TCP retransmission timeout, in addition to the round trip.
 const RETRANSMISSION_TIMEOUT_MIN: Duration = Duration::from_millis(200);
 
 /// The one-way network path from one machine to another.
