@@ -9,6 +9,7 @@ pub(crate) mod file;
 pub(crate) mod fork_snapshot;
 pub(crate) mod fork_vfs;
 pub(crate) mod functions;
+pub(crate) mod head;
 pub(crate) mod hooks;
 pub(crate) mod savepoints;
 pub(crate) mod scalar;

@@ -90,7 +90,7 @@ pub use crate::write::execute::{AttemptOutcome, ExecutedEntry, RetryState, Savep
 pub use crate::write::idempotency::{StoredKey, StoredReply, StoredWindow};
 pub use crate::write::script::ScriptOutcome;
 pub use crate::write::transaction::{CONFLICT_CODE, ForkStatementResult, ReplayOutcome};
-pub use crate::write::writer::DatabaseWriter;
+pub use crate::write::writer::{DatabaseWriter, PendingCommit};
 
 /// Returns the version of the bundled SQLite, such as `3.54.0`.
 pub fn version() -> &'static str {

@@ -3,7 +3,8 @@
 //! | Function | Used for | Access |
 //! | --- | --- | --- |
 //! | [`open_reader`] | queries, snapshots | read-only |
-//! | `open_writer` | apply, checkpoints | read-write, with the log entry's clock |
+//! | `open_writer` | checkpoints, WAL recovery | read-write |
+//! | `open_head_writer` | apply | commits to the head (`ffi::head`), with the log entry's clock |
 //! | `open_fork` | interactive transactions | writes go to a private copy |
 //! | `open_private` | loads, backups, offline checks | exclusive access to the file |
 //!
@@ -22,8 +23,9 @@ use crate::accounting::{CACHE_KIB_MAX, PageCacheBudget};
 use crate::error::Error;
 use crate::extensions::Extensions;
 use crate::ffi::fork_snapshot::ForkSnapshot;
+use crate::ffi::head::Head;
 use crate::ffi::vfs::{self, VfsClock};
-use crate::ffi::{fork_vfs, functions};
+use crate::ffi::{connection, fork_vfs, functions};
 use crate::limits::{self, SQLITE_LENGTH_MAX, SqlLimits};
 
 #[cfg(test)]
@@ -65,13 +67,25 @@ pub fn open_reader(path: &Path, options: &DatabaseOptions) -> Result<Connection,
     Ok(connection)
 }
 
-/// Opens the write connection, creating the database if necessary. The caller installs the hooks and loads the enabled
-/// extensions.
+/// Opens an ordinary read-write connection, creating the database if necessary. It cannot write while a [`Head`] is
+/// open, but it can run checkpoints.
 pub(crate) fn open_writer(path: &Path, options: &DatabaseOptions) -> Result<Connection, Error> {
+    open_read_write(path, options, None)
+}
+
+/// Opens the write connection, which commits to `head`. The caller installs the hooks and loads the enabled extensions.
+pub(crate) fn open_head_writer(path: &Path, options: &DatabaseOptions, head: &Arc<Head>) -> Result<Connection, Error> {
+    open_read_write(path, options, Some(head))
+}
+
+fn open_read_write(path: &Path, options: &DatabaseOptions, head: Option<&Arc<Head>>) -> Result<Connection, Error> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_CREATE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let vfs = vfs::ensure_registered(path, VfsClock::Entry)?;
     let connection = Connection::open_with_flags_and_vfs(path, flags, vfs.as_c_str())
         .map_err(Error::sqlite("open the write connection"))?;
+    if let Some(head) = head {
+        connection::attach_head(&connection, head)?;
+    }
     connection
         .busy_timeout(WRITER_BUSY_TIMEOUT)
         .map_err(Error::sqlite("set the busy timeout"))?;

@@ -15,6 +15,8 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::disk;
 use crate::error::{self, Error};
 
+pub(crate) mod index;
+
 #[cfg(test)]
 mod tests {
     mod wal_floor;

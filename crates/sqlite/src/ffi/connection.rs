@@ -2,7 +2,7 @@
 //!
 //! | Feature | Used by |
 //! | --- | --- |
-//! | passive checkpoints | the writer and the checkpointer |
+//! | passive checkpoints | the checkpointer |
 //! | hooks and counters | the writer |
 //! | the tracking allocator | the whole process |
 //! | placeholders for unknown collations | checks and transfers |
@@ -15,7 +15,7 @@ use std::ffi::{CStr, CString, c_char, c_int, c_void};
 use std::mem::{self, MaybeUninit};
 use std::ops::Range;
 use std::path::Path;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::{ptr, slice};
 
 use rusqlite::{Connection, DEFAULT_NAME, LoadExtensionGuard, ffi};
@@ -24,6 +24,7 @@ use crate::accounting;
 use crate::disk::{self, LocalFailure};
 use crate::error::{self, Error};
 use crate::ffi::file::{self, INDEX_REGION_BYTES, WalState};
+use crate::ffi::head::Head;
 
 /// Progress of a checkpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -489,6 +490,28 @@ pub(crate) fn wal_state(connection: &Connection) -> Option<WalState> {
     // SAFETY: the connection is not `Sync`, so no other thread is using it, and the file stays open as long as the
     // connection.
     unsafe { file::wal_state(database_file(connection)?) }
+}
+
+/// Makes `connection` the write connection of `head`. Must be called before the connection reads the database.
+pub(crate) fn attach_head(connection: &Connection, head: &Arc<Head>) -> Result<(), Error> {
+    // SAFETY: the connection is not `Sync`, so no other thread is using it, and the file stays open as long as the
+    // connection.
+    let is_attached = database_file(connection).is_some_and(|file| unsafe { file::attach_head(file, head.clone()) });
+    is_attached.then_some(()).ok_or_else(|| Error::NodeFailure {
+        what: "open the write connection".to_owned(),
+        message: "SQLite has already opened the WAL".to_owned(),
+    })
+}
+
+/// Fsyncs the database file. The VFS records a failure.
+pub(crate) fn sync_database_file(connection: &Connection) {
+    let Some(file) = database_file(connection) else { return };
+    // SAFETY: the file stays open as long as the connection, which no other thread is using.
+    unsafe {
+        if let Some(sync) = (*(*file).pMethods).xSync {
+            sync(file, ffi::SQLITE_SYNC_NORMAL);
+        }
+    }
 }
 
 /// Fills `buffer` from the database file, ignoring the WAL. Returns false on an error or a short read.

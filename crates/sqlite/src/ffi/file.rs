@@ -16,9 +16,10 @@
 //! * Before a checkpoint copies WAL frames into the writer's database, the number of frames is durably recorded as the
 //!   *WAL floor*. If any of those frames is later lost, the node detects the corruption at startup (invariant D7).
 //! * The WAL index is read only while SQLite has it mapped for this file, which `shm_map` and `shm_unmap` track.
+//! * The files of the write connection use a private WAL index and withhold commit checksums; see [`Head`].
 #![allow(unsafe_code)]
 
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
 use std::ffi::{c_char, c_int, c_void};
 use std::hash::{BuildHasher, RandomState};
 use std::os::unix::ffi::OsStrExt;
@@ -30,6 +31,7 @@ use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods};
 
 use crate::disk::{self, FaultAction, FileFaults, LocalFailure};
 use crate::error;
+use crate::ffi::head::Head;
 use crate::wal::{self, WalFloor};
 
 /// Size of the wrapper, [`File`], which precedes the unix VFS's file in the same allocation.
@@ -113,8 +115,10 @@ pub(super) struct OpenedFile {
     /// The directory that contains the file.
     pub(super) dir: &'static Path,
     /// Whether checkpoints through this file must raise the WAL floor. True for the database file as opened by the
-    /// writer or the checkpointer.
+    /// checkpointer.
     pub(super) maintains_floor: bool,
+    /// For a WAL, the database file of the same connection.
+    pub(super) database: Option<*mut sqlite3_file>,
     pub(super) injector: Option<Arc<dyn FileFaults>>,
 }
 
@@ -135,6 +139,9 @@ struct FileState {
     is_dir_synced: Cell<bool>,
     /// The first region of the WAL index while it is mapped, and null otherwise.
     index: Cell<*const u32>,
+    /// Set if the file belongs to the write connection.
+    head: OnceCell<Arc<Head>>,
+    is_wal: bool,
     injector: Option<Arc<dyn FileFaults>>,
 }
 
@@ -174,15 +181,18 @@ pub(super) unsafe fn inner(file: *mut sqlite3_file) -> *mut sqlite3_file {
 ///
 /// # Safety
 ///
-/// Same as [`inner`], and the inner file must be open.
+/// Same as [`inner`]. The inner file must be open, and [`OpenedFile::database`] must be an open file of this VFS.
 pub(super) unsafe fn wrap_file(file: *mut sqlite3_file, opened: OpenedFile) {
     let OpenedFile {
         path,
         temporary,
         dir,
         maintains_floor,
+        database,
         injector,
     } = opened;
+    // SAFETY: guaranteed by the caller.
+    let head = database.map(|database| unsafe { state(database) }.head.clone());
     let state = Box::into_raw(Box::new(FileState {
         path,
         _temporary: temporary,
@@ -193,6 +203,8 @@ pub(super) unsafe fn wrap_file(file: *mut sqlite3_file, opened: OpenedFile) {
         is_write_blocked: Cell::new(false),
         is_dir_synced: Cell::new(false),
         index: Cell::new(ptr::null()),
+        is_wal: head.is_some(),
+        head: head.unwrap_or_default(),
         injector,
     }));
     // SAFETY: guaranteed by the caller.
@@ -214,7 +226,22 @@ unsafe fn state<'a>(file: *mut sqlite3_file) -> &'a FileState {
     unsafe { &*(*file.cast::<File>()).state }
 }
 
-/// Reads the state of a database's WAL from shared memory.
+/// Makes the connection that owns `file` the write connection of `head`. Returns false if the file belongs to another
+/// VFS, or if the connection has already opened the WAL.
+///
+/// # Safety
+///
+/// `file` must be the open database file of a connection that no other thread is using.
+pub(super) unsafe fn attach_head(file: *mut sqlite3_file, head: Arc<Head>) -> bool {
+    // SAFETY: guaranteed by the caller. The state is accessed only if the file belongs to this VFS.
+    unsafe {
+        ptr::eq((*file).pMethods, &raw const IO_METHODS)
+            && state(file).index.get().is_null()
+            && state(file).head.set(head).is_ok()
+    }
+}
+
+/// Reads the state of a database's WAL from the WAL index, which is the private index for the write connection.
 ///
 /// Returns `None` if there is no WAL, the connection has not read it yet, or the file belongs to another VFS.
 ///
@@ -251,6 +278,11 @@ macro_rules! call {
 }
 
 impl FileState {
+    /// Returns the head if this file is the WAL of the write connection.
+    fn head_of_wal(&self) -> Option<&Arc<Head>> {
+        self.head.get().filter(|_| self.is_wal)
+    }
+
     /// Records a failed `operation` on this thread, where [`disk::check_failure`] finds it. Returns `code` unchanged.
     fn record_failure(&self, operation: &'static str, code: c_int) -> c_int {
         let error = match code & 0xff {
@@ -325,6 +357,12 @@ unsafe extern "C" fn read(file: *mut sqlite3_file, buffer: *mut c_void, length: 
     // SAFETY: `file` is open, `buffer` has `length` writable bytes.
     unsafe {
         let state = state(file);
+        if let Some(head) = state.head_of_wal()
+            && let Some(checksum) = head.read_withheld_checksum(offset as u64, length as usize)
+        {
+            buffer.cast::<[u8; 8]>().write(checksum);
+            return ffi::SQLITE_OK;
+        }
         let code = match state
             .injected_fault_action(|injector, path| injector.on_read(path, offset as u64, length as usize))
         {
@@ -350,6 +388,9 @@ unsafe extern "C" fn write(
     unsafe {
         let state = state(file);
         let data = slice::from_raw_parts(buffer.cast::<u8>(), length as usize);
+        let withheld = state.head_of_wal().and_then(|_| Head::withhold_checksum(data));
+        let data = withheld.as_ref().map_or(data, |header| header);
+        let buffer = data.as_ptr().cast();
         if state.is_write_blocked.get() {
             // Raising the WAL floor failed, and that failure has already been recorded.
             return ffi::SQLITE_IOERR_WRITE;
@@ -561,7 +602,14 @@ unsafe extern "C" fn shm_map(
 ) -> c_int {
     // SAFETY: `file` is open, `out` is writable.
     unsafe {
-        let code = call!(file, xShmMap, ffi::SQLITE_IOERR_SHMMAP, region, bytes, extend, out);
+        let code = match state(file).head.get() {
+            Some(head) => {
+                let mapped = head.map_private_region(region as usize, extend != 0);
+                *out = mapped.unwrap_or(ptr::null()).cast_mut().cast();
+                mapped.err().unwrap_or(ffi::SQLITE_OK)
+            }
+            None => call!(file, xShmMap, ffi::SQLITE_IOERR_SHMMAP, region, bytes, extend, out),
+        };
         if region == 0 && code == ffi::SQLITE_OK {
             state(file).index.set((*out).cast::<u32>());
         }
@@ -572,6 +620,9 @@ unsafe extern "C" fn shm_map(
 unsafe extern "C" fn shm_lock(file: *mut sqlite3_file, offset: c_int, count: c_int, flags: c_int) -> c_int {
     // SAFETY: `file` is open.
     unsafe {
+        if let Some(head) = state(file).head.get() {
+            return head.lock_private_index((offset, count), flags);
+        }
         let code = call!(file, xShmLock, ffi::SQLITE_IOERR_SHMLOCK, offset, count, flags);
         record_if_failed(file, "lock shared memory", code)
     }

@@ -196,7 +196,8 @@ unsafe extern "C" fn open(
     flags_out: *mut c_int,
 ) -> c_int {
     // SAFETY: SQLite provides `szOsFile` writable bytes at `target`, and the unix file starts after the wrapper. `vfs`
-    // was created by `register_vfs`, which set its `pAppData`.
+    // was created by `register_vfs`, which set its `pAppData`. When SQLite opens a WAL, the connection has already
+    // opened its database file with the same VFS.
     unsafe {
         let dir = &*(*vfs).pAppData.cast::<VfsDirectory>();
         let path = path_from_name(name);
@@ -229,6 +230,7 @@ unsafe extern "C" fn open(
         }
         let opened = file::OpenedFile {
             maintains_floor: dir.clock == VfsClock::Entry && flags & ffi::SQLITE_OPEN_MAIN_DB != 0,
+            database: (flags & ffi::SQLITE_OPEN_WAL != 0).then(|| ffi::sqlite3_database_file_object(name)),
             path,
             temporary,
             dir: &dir.path,

@@ -80,7 +80,7 @@ fn write_fixture(fixture: &Path) {
     writer.store_reply(FIXTURE_REPLY, &[1, 2, 3]).unwrap();
     writer.store_window(&fixture_window()).unwrap();
     writer.commit().unwrap().unwrap();
-    let done = writer.finish_checkpoint().unwrap().unwrap();
+    let done = writer.checkpoint().unwrap().unwrap();
     assert_eq!(done.log_frames, done.backfilled);
     fs::create_dir_all(fixture.parent().unwrap()).unwrap();
     fs::copy(&path, fixture).unwrap();

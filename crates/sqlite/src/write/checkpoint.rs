@@ -27,7 +27,8 @@ mod tests;
 ///
 /// Under a steady write load, a background checkpoint never catches up, so the WAL would never restart. A truncating
 /// checkpoint would block the writer for its whole duration. The checkpointer therefore copies most frames, and the
-/// writer copies the few remaining frames between two batches.
+/// writer pauses between two batches while the few remaining frames are copied. A checkpoint copies only published
+/// frames.
 ///
 /// A checkpoint does not wait for readers. While a reader needs the WAL, the WAL keeps growing and is fsynced along the
 /// way. Otherwise the first checkpoint after the reader finishes would need one large fsync, which would stall the Raft
@@ -63,24 +64,42 @@ impl Checkpointer {
     /// [`Error::ResourceExhausted`] if the database file cannot grow. No data is lost in that case, because the data is
     /// still in the WAL.
     pub fn backfill(&mut self) -> Result<Option<CheckpointProgress>, Error> {
-        let progress = checkpoint_passive(&self.connection)?;
+        let progress = self.finish()?;
+        // SQLite fsyncs the database file only if the checkpoint has caught up with the writer. Otherwise all pages that
+        // were copied here would be fsynced later, while the writer is paused.
+        if connection::wal_state(&self.connection).is_some_and(|wal| wal.backfilled() < wal.frames()) {
+            connection::sync_database_file(&self.connection);
+            disk::check_failure("checkpoint")?;
+        }
         if progress.is_some_and(|progress| progress.is_blocked_by_reader()) {
             self.wal.sync()?;
         }
         Ok(progress)
     }
-}
 
-/// Runs a passive checkpoint on `connection`. Returns `None` if another checkpoint is running.
-pub(crate) fn checkpoint_passive(connection: &Connection) -> Result<Option<CheckpointProgress>, Error> {
-    disk::clear_failure();
-    disk::end_transaction();
-    let result = connection::checkpoint_passive(connection);
-    disk::check_failure("checkpoint")?;
-    result.map_err(|code| Error::NodeFailure {
-        what: "checkpoint".to_owned(),
-        message: rusqlite::ffi::code_to_str(code).to_owned(),
-    })
+    /// Copies the frames that [`Self::backfill`] has not copied yet, while the writer is paused. If all frames are
+    /// copied and no reader still needs them, the next transaction restarts the WAL from its beginning. Returns `None`
+    /// if another checkpoint is running.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::backfill`].
+    pub fn finish(&mut self) -> Result<Option<CheckpointProgress>, Error> {
+        disk::clear_failure();
+        disk::end_transaction();
+        let result = connection::checkpoint_passive(&self.connection);
+        disk::check_failure("checkpoint")?;
+        result.map_err(|code| Error::NodeFailure {
+            what: "checkpoint".to_owned(),
+            message: rusqlite::ffi::code_to_str(code).to_owned(),
+        })
+    }
+
+    /// Returns whether a reader would prevent the WAL from restarting. Must be called directly after a [`Self::finish`]
+    /// that copied all frames.
+    pub fn has_wal_readers(&self) -> bool {
+        connection::has_wal_readers(&self.connection)
+    }
 }
 
 /// Number of newly written WAL bytes that triggers asynchronous writeback. Without early writeback, the fsync before a

@@ -10,6 +10,9 @@
 //!               └─ retry ──► rollback ──► begin, run, commit     entry by entry, with savepoints
 //! ```
 //!
+//! A commit is *pending* until it is published: only this connection sees it, and it does not survive a crash. See
+//! `ffi::head`.
+//!
 //! Invariants:
 //!
 //! * User data and the `sqlite_quorlite` row, which holds the applied index, are committed together (invariant D2).
@@ -23,6 +26,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+use parking_lot::Mutex;
 use protocol::request::{OutcomeKind, StatementResult, WriteCounters, WriteReply, WriteRequest};
 use protocol::rows::CellRef;
 use protocol::{Position, entry, fault};
@@ -33,7 +37,8 @@ use crate::allowlist::{self, AllowedOn};
 use crate::disk;
 use crate::error::{self, Error};
 use crate::extensions::FillRandom;
-use crate::ffi::connection::{self, CheckpointProgress};
+use crate::ffi::connection;
+use crate::ffi::head::{Commit, Head};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
 use crate::ffi::{functions, hooks, savepoints, vfs};
 use crate::integrity::{self, CheckDepth};
@@ -44,7 +49,7 @@ use crate::row_changes::EncodedGroup;
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
 use crate::wal::{self, LastClosedBy};
 use crate::write::authorizer::{self, ATTACH_UNSUPPORTED_MESSAGE};
-use crate::write::checkpoint::{self, WalFile};
+use crate::write::checkpoint::WalFile;
 use crate::write::context::{EnabledSettings, StatementFlags, WriterContext};
 use crate::write::engine::Engine;
 use crate::write::execute::{AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy};
@@ -62,6 +67,9 @@ pub struct DatabaseWriter {
     // Declared before `context` so that the connection is dropped first. Its callbacks refer to the context.
     cached_connection: CachedConnection,
     context: Arc<WriterContext>,
+    head: Arc<Head>,
+    /// Set after a commit was discarded, until the connection has been reopened.
+    needs_reopen: bool,
     options: DatabaseOptions,
     limits: SqlLimits,
     path: PathBuf,
@@ -69,8 +77,10 @@ pub struct DatabaseWriter {
     page_bytes: u64,
     /// The `sqlite_quorlite` row, including uncommitted changes.
     state: ReplicaState,
-    /// The `sqlite_quorlite` row as of the last commit.
+    /// The `sqlite_quorlite` row as of the last commit, which may be pending.
     committed: ReplicaState,
+    /// The `sqlite_quorlite` row and the settings as of the last published commit.
+    published: Arc<Mutex<(ReplicaState, EnabledSettings)>>,
     /// The settings that each entry starts with, including uncommitted changes.
     settings: EnabledSettings,
     committed_settings: EnabledSettings,
@@ -82,6 +92,41 @@ pub struct DatabaseWriter {
     last_closed: LastClosedBy,
     /// Number of committed WAL frames when the database was opened.
     wal_frames_at_open: u32,
+}
+
+/// A commit that readers and crash recovery cannot see yet.
+#[must_use = "a pending commit must be published or discarded"]
+pub struct PendingCommit {
+    head: Arc<Head>,
+    commit: Arc<Commit>,
+    state: ReplicaState,
+    settings: EnabledSettings,
+    published: Arc<Mutex<(ReplicaState, EnabledSettings)>>,
+}
+
+impl PendingCommit {
+    /// Returns the `sqlite_quorlite` row as of this commit.
+    pub fn state(&self) -> &ReplicaState {
+        &self.state
+    }
+
+    /// Returns whether foreign keys are enforced at the start of each entry after this commit.
+    pub fn enforces_foreign_keys(&self) -> bool {
+        self.settings.has(Setting::ForeignKeys)
+    }
+
+    /// Makes the commit visible to readers and to crash recovery. It is not durable until
+    /// [`DatabaseWriter::make_durable`] is called. Commits must be published in order, from any thread. This call does
+    /// not wait for the writer.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the WAL cannot be written, in which case the commit remains pending, or if it has been discarded.
+    pub fn publish(&self) -> Result<(), Error> {
+        self.head.publish(&self.commit)?;
+        *self.published.lock() = (self.state.clone(), self.settings);
+        Ok(())
+    }
 }
 
 impl DatabaseWriter {
@@ -101,16 +146,21 @@ impl DatabaseWriter {
         if last_closed == LastClosedBy::OtherProgram {
             wal::remove_floor(path)?;
         }
-        let mut connection = open::open_writer(path, options)?;
-        let state = read_or_create_system_tables(path, &connection)?;
+        let anchor = open::open_writer(path, options)?;
+        let state = read_or_create_system_tables(path, &anchor)?;
         if let Some(entry::ClusterSettings { extensions, .. }) = entry::ClusterSettings::decode_stored(&state.settings)
         {
             fault!(OwnExtensions, let extensions = options.extensions.available());
             options.extensions.set_enabled(&extensions);
         }
-        let page_bytes = connection
+        let page_bytes = anchor
             .pragma_query_value(None, "page_size", |row| row.get::<_, i64>(0))
             .map_err(Error::sqlite("read the page size"))?;
+        // The anchor runs no more statements, so free its parsed schema and its page cache.
+        open::set_pragma(&anchor, "writable_schema", "RESET")?;
+        anchor.release_memory().map_err(Error::sqlite("free the page cache"))?;
+        let head = Arc::new(Head::open(path, anchor, page_bytes as u64)?);
+        let mut connection = open::open_head_writer(path, options, &head)?;
         let context = Arc::new(WriterContext::new(options));
         install_callbacks(&mut connection, options, &context)?;
         options.extensions.log_loaded();
@@ -121,21 +171,22 @@ impl DatabaseWriter {
             references_system_table: false,
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
             context,
+            wal_frames_at_open: head.frames(),
+            head,
+            needs_reopen: false,
             options: options.clone(),
             limits: options.limits,
             path: path.to_owned(),
             wal: WalFile::for_database(path),
             page_bytes: page_bytes as u64,
             committed: state.clone(),
+            published: Arc::new(Mutex::new((state.clone(), settings))),
             state,
             durable_position: None,
             last_closed,
-            wal_frames_at_open: 0,
         };
         writer.engine().scan_schema()?;
         writer.references_system_table = writer.engine().references_system_table()?;
-        let opened = connection::wal_state(writer.cached_connection.connection());
-        writer.wal_frames_at_open = opened.map_or(u32::MAX, |wal| wal.frames());
         Ok(writer)
     }
 
@@ -167,9 +218,19 @@ impl DatabaseWriter {
         &mut self.state
     }
 
-    /// Returns the `sqlite_quorlite` row as of the last commit.
+    /// Returns the `sqlite_quorlite` row as of the last commit, which may be pending.
     pub fn committed(&self) -> &ReplicaState {
         &self.committed
+    }
+
+    /// Returns the `sqlite_quorlite` row as of the last published commit.
+    pub fn published(&self) -> ReplicaState {
+        self.published.lock().0.clone()
+    }
+
+    /// Returns the number of WAL frames that belong to pending commits, or `None` if no commit is pending.
+    pub fn pending_frames(&self) -> Option<u32> {
+        self.head.pending_frames()
     }
 
     /// Returns whether foreign keys are enforced at the start of each entry.
@@ -178,12 +239,13 @@ impl DatabaseWriter {
     }
 
     /// Enables or disables foreign key enforcement. Inside a transaction, the change commits or rolls back with the
-    /// transaction.
+    /// transaction. Outside a transaction, no commit may be pending.
     pub fn set_foreign_key_enforcement(&mut self, on: bool) -> Result<(), Error> {
         fault!(OwnForeignKeys, return Ok(()));
         self.settings = self.settings.with(Setting::ForeignKeys, on);
         if self.engine().is_rolled_back() {
             self.committed_settings = self.settings;
+            self.published.lock().1 = self.settings;
         }
         self.engine().apply_settings(self.settings)
     }
@@ -228,7 +290,8 @@ impl DatabaseWriter {
     pub fn begin(&mut self) -> Result<(), Error> {
         disk::clear_failure();
         disk::begin_transaction();
-        self.reopen_if_like_was_replaced()?;
+        self.reopen_if_needed()?;
+        self.head.observe_checkpoints();
         connection::reset_spill_count(self.cached_connection.connection());
         let engine = self.engine();
         engine.close_temp_database()?;
@@ -401,8 +464,8 @@ impl DatabaseWriter {
 
     /// Runs a VACUUM request (see [`Self::runs_outside_transaction`]), and advances the clock in [`Self::state`].
     ///
-    /// VACUUM commits on its own, before the applied index is stored. After a crash it may therefore run again, which
-    /// is harmless.
+    /// VACUUM commits and is published on its own, before the applied index is stored. After a crash it may therefore
+    /// run again, which is harmless. No commit may be pending.
     pub fn run_outside_transaction(&mut self, request: &WriteRequest) -> Result<ExecutedEntry, Error> {
         disk::clear_failure();
         self.state.advance_clock(request.clock_us);
@@ -414,6 +477,7 @@ impl DatabaseWriter {
                 rows_affected: self.state.changes,
             };
             let result = self.run_vacuum(&text.sql)?;
+            self.head.publish(&self.head.record_commit()?)?;
             match &result {
                 Err(error) if !error::is_corruption_code(error.code) => effect_hash.add_error(error.primary_code()),
                 // Corruption stays out of the hash. Otherwise a majority of corrupt replicas could outvote an intact
@@ -433,19 +497,27 @@ impl DatabaseWriter {
         })
     }
 
-    /// Writes the `sqlite_quorlite` row and commits. The commit is not guaranteed to be durable until
-    /// [`Self::make_durable`] is called.
+    /// Writes the `sqlite_quorlite` row, commits, and publishes the commit. No earlier commit may be pending. The commit
+    /// is not guaranteed to be durable until [`Self::make_durable`] is called.
     ///
     /// The inner error is a failure that SQLite detects only at commit, e.g. in a virtual table. The caller must then
     /// roll back.
     pub fn commit(&mut self) -> Result<Result<(), SqlError>, Error> {
-        self.commit_with_callback(|_| {})
+        match self.commit_pending(|_| {})? {
+            Ok(commit) => commit.publish().map(Ok),
+            Err(error) => Ok(Err(error)),
+        }
     }
 
-    /// Like [`Self::commit`], but calls `before_commit` after the transaction's last row change and before the commit
-    /// takes effect. This is the earliest time at which [`Self::take_changes`] is complete, because a virtual table can
-    /// write during COMMIT, e.g. for an FTS4 `automerge`. `before_commit` must not run SQL.
-    pub fn commit_with_callback(&mut self, before_commit: impl FnOnce(&Self)) -> Result<Result<(), SqlError>, Error> {
+    /// Like [`Self::commit`], but leaves the commit pending.
+    ///
+    /// Calls `before_commit` after the transaction's last row change and before the commit takes effect. This is the
+    /// earliest time at which [`Self::take_changes`] is complete, because a virtual table can write during COMMIT, e.g.
+    /// for an FTS4 `automerge`. `before_commit` must not run SQL.
+    pub fn commit_pending(
+        &mut self,
+        before_commit: impl FnOnce(&Self),
+    ) -> Result<Result<PendingCommit, SqlError>, Error> {
         let engine = self.engine();
         engine.run_internal_operation("write sqlite_quorlite", |cached_connection| {
             system_tables::write_state(cached_connection, &self.state)
@@ -459,27 +531,50 @@ impl DatabaseWriter {
         // write ended. Clear the recorded failure.
         disk::take_exhaustion();
         disk::check_failure("commit")?;
+        self.wal.start_writeback(self.wal_bytes())?;
+        let commit = self.head.record_commit()?;
         self.committed = self.state.clone();
         self.committed_settings = self.settings;
-        self.wal.start_writeback(self.wal_bytes())?;
-        Ok(Ok(()))
+        Ok(Ok(PendingCommit {
+            head: Arc::clone(&self.head),
+            commit,
+            state: self.state.clone(),
+            settings: self.settings,
+            published: Arc::clone(&self.published),
+        }))
     }
 
-    /// Rolls back the transaction, unless SQLite has already done so, and discards uncommitted changes to the state and
-    /// the settings.
-    pub fn rollback(&mut self) -> Result<(), Error> {
+    /// Rolls back the transaction, if one is open, and discards all pending commits. None of them may be published
+    /// concurrently or afterward. If this fails because resources are exhausted, it can be called again.
+    pub fn discard_pending_commits(&mut self) -> Result<(), Error> {
+        self.end_transaction()?;
+        self.head.discard();
+        self.needs_reopen = true;
+        (self.committed, self.committed_settings) = self.published.lock().clone();
+        self.context.callbacks.wal_frames.store(self.head.frames(), Relaxed);
+        self.rollback()
+    }
+
+    fn end_transaction(&self) -> Result<(), Error> {
         self.context.callbacks.row_changes.clear();
         // A failure may have interrupted a direct change of `sqlite_schema`.
         self.engine().set_schema_writable(false)?;
-        if !self.engine().is_rolled_back() {
-            self.engine().run_internal("ROLLBACK")?;
+        match self.engine().is_rolled_back() {
+            true => Ok(()),
+            false => self.engine().run_internal("ROLLBACK"),
         }
-        self.reopen_if_like_was_replaced()?;
-        self.engine()
-            .reload_schema(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS))?;
+    }
+
+    /// Rolls back the transaction, unless SQLite has already done so, and discards uncommitted changes to the state and
+    /// the settings. Pending commits are kept.
+    pub fn rollback(&mut self) -> Result<(), Error> {
+        self.end_transaction()?;
+        self.needs_reopen |= self.head.discard_unrecorded();
         self.state = self.committed.clone();
         self.settings = self.committed_settings;
-        Ok(())
+        self.reopen_if_needed()?;
+        self.engine()
+            .reload_schema(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS))
     }
 
     /// Fsyncs the WAL and truncates it after the last committed frame. Uncommitted frames can be left by a power loss,
@@ -490,10 +585,7 @@ impl DatabaseWriter {
     pub fn truncate_wal(&mut self) -> Result<(), Error> {
         // Sync first. Otherwise a power loss could restore the header of an older WAL that had more frames.
         self.make_durable()?;
-        let Some(committed) = connection::wal_state(self.cached_connection.connection()) else {
-            return Ok(());
-        };
-        let frames = committed.frames().max(self.wal_frames()).max(self.wal_frames_at_open);
+        let frames = self.head.frames().max(self.wal_frames()).max(self.wal_frames_at_open);
         let bytes = wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES);
         disk::clear_failure();
         if connection::truncate_wal(self.cached_connection.connection(), bytes) {
@@ -513,13 +605,13 @@ impl DatabaseWriter {
     }
 
     /// Fsyncs the WAL if necessary. Returns the position of the last entry that is now durable in the database, i.e.
-    /// the last entry committed before the fsync.
+    /// the last entry published before the fsync.
     ///
     /// # Errors
     ///
     /// Returns [`Error::NodeFailure`] or [`Error::Poisoned`]. A failed fsync is never retried (invariant D5).
     pub fn make_durable(&mut self) -> Result<Option<Position>, Error> {
-        let applied = self.committed.applied;
+        let applied = self.published.lock().0.applied;
         fault!(PurgeBeforeDurable, return Ok(applied));
         if applied.is_none() || applied > self.durable_position {
             self.wal.sync()?;
@@ -539,26 +631,10 @@ impl DatabaseWriter {
         self.context.callbacks.wal_frames.load(Relaxed)
     }
 
-    /// Checkpoints the frames that the background checkpointer has not copied yet. Must be called between batches. If
-    /// all frames are copied and no reader still needs them, the next transaction restarts the WAL from its beginning.
-    /// Returns `None` if another checkpoint is running.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::NodeFailure`]. A failed fsync is never retried (invariant D5).
-    pub fn finish_checkpoint(&mut self) -> Result<Option<CheckpointProgress>, Error> {
-        let applied = self.committed.applied;
-        let progress = checkpoint::checkpoint_passive(self.cached_connection.connection())?;
-        if progress.is_some_and(|progress| progress.log_frames > 0 && !progress.is_blocked_by_reader()) {
-            self.durable_position = self.durable_position.max(applied);
-        }
-        Ok(progress)
-    }
-
-    /// Returns whether a reader would prevent the WAL from restarting. Must be called directly after a
-    /// [`Self::finish_checkpoint`] that copied all frames.
-    pub fn has_wal_readers(&self) -> bool {
-        crate::ffi::connection::has_wal_readers(self.cached_connection.connection())
+    /// Runs a checkpoint between two transactions.
+    #[cfg(test)]
+    pub(crate) fn checkpoint(&self) -> Result<Option<connection::CheckpointProgress>, Error> {
+        crate::write::checkpoint::Checkpointer::open(&self.path, &self.options)?.finish()
     }
 
     /// Makes SQLite truncate the WAL file to the size of `frames` frames whenever the WAL restarts. This is safe
@@ -573,7 +649,7 @@ impl DatabaseWriter {
     }
 
     /// Commits a transaction that leaves the content unchanged. After a complete checkpoint, this makes SQLite restart
-    /// the WAL without waiting for the next write. Must be called between batches.
+    /// the WAL without waiting for the next write. Must be called between batches, and no commit may be pending.
     pub fn restart_wal(&mut self) -> Result<(), Error> {
         // SQLite does not write a page if a row is replaced with identical bytes, so first write a different row.
         let different = ReplicaState {
@@ -588,7 +664,7 @@ impl DatabaseWriter {
             self.commit()
         });
         if !matches!(committed, Ok(Ok(()))) {
-            self.rollback()?;
+            self.discard_pending_commits()?;
         }
         committed.map(drop)
     }
@@ -669,13 +745,13 @@ impl DatabaseWriter {
     }
 
     /// Reopens the connection if `PRAGMA case_sensitive_like` has replaced its LIKE function, which cannot be reverted
-    /// on an open connection. Must be called between transactions.
-    fn reopen_if_like_was_replaced(&mut self) -> Result<(), Error> {
-        if !self.context.has_replaced_like.load(Relaxed) {
+    /// on an open connection, or if it may have cached data from a discarded commit. Must be called between transactions.
+    fn reopen_if_needed(&mut self) -> Result<(), Error> {
+        if !self.needs_reopen && !self.context.has_replaced_like.load(Relaxed) {
             return Ok(());
         }
         let explain_failure = |error| disk::take_exhaustion_error_or("reopen the write connection", error);
-        let mut connection = open::open_writer(&self.path, &self.options).map_err(explain_failure)?;
+        let mut connection = open::open_head_writer(&self.path, &self.options, &self.head).map_err(explain_failure)?;
         install_callbacks(&mut connection, &self.options, &self.context).map_err(explain_failure)?;
         hooks::install_preupdate_hook(&connection, &self.context.callbacks);
         self.cached_connection = CachedConnection::new(connection, CACHED_STATEMENTS_MAX);
@@ -684,6 +760,7 @@ impl DatabaseWriter {
         self.engine().apply_settings(self.settings)?;
         self.engine().scan_schema()?;
         self.context.has_replaced_like.store(false, Relaxed);
+        self.needs_reopen = false;
         Ok(())
     }
 
@@ -714,6 +791,13 @@ impl DatabaseWriter {
             }
             error
         }))
+    }
+}
+
+impl Drop for DatabaseWriter {
+    fn drop(&mut self) {
+        // Release the write lock now, because a `PendingCommit` can keep the head alive.
+        self.head.close();
     }
 }
 

@@ -724,14 +724,17 @@ impl Applier {
     /// before the commit takes effect, and stay invisible to readers until [`Self::publish_changes`].
     pub(super) fn commit_with_changes(&mut self, through: u64) -> Result<Result<(), SqlError>, sqlite::Error> {
         let mut changes = self.changes.take();
-        let committed = self.database_mut().writer.commit_with_callback(|writer| {
+        let committed = self.database_mut().writer.commit_pending(|writer| {
             collect_changes(writer, changes.as_mut(), through);
             if let Some(changes) = changes.as_mut().filter(|_| writer.captures_changes()) {
                 changes.finish_batch(last_committed(writer), through);
             }
         });
         self.changes = changes;
-        committed
+        match committed? {
+            Ok(commit) => commit.publish().map(Ok),
+            Err(error) => Ok(Err(error)),
+        }
     }
 
     /// Makes the changes of the committed transaction visible to readers.

@@ -272,12 +272,9 @@ impl Checkpoints {
         if remaining <= FINISH_FRAMES_MAX
             || ((is_stuck || self.pause.is_active()) && remaining <= FORCED_FINISH_FRAMES_MAX)
         {
-            return self.finish_checkpoint(writer);
+            return self.finish_checkpoint(writer, options);
         }
-        let mut checkpointer = match self.idle_checkpointer.take() {
-            Some(checkpointer) => checkpointer,
-            None => Checkpointer::open(writer.path(), options)?,
-        };
+        let mut checkpointer = self.take_checkpointer(writer, options)?;
         if in_background {
             let thread = thread::Builder::new().name("checkpoint".to_owned());
             let running = thread.spawn(move || {
@@ -290,7 +287,7 @@ impl Checkpoints {
         let result = checkpointer.backfill()?;
         self.idle_checkpointer = Some(checkpointer);
         self.record_backfill(result);
-        self.finish_checkpoint(writer)
+        self.finish_checkpoint(writer, options)
     }
 
     /// Waits for a running backfill, and returns fresh state with the same configuration for the next database.
@@ -336,18 +333,25 @@ impl Checkpoints {
         }
     }
 
-    fn finish_checkpoint(&mut self, writer: &mut DatabaseWriter) -> Result<(), Error> {
-        let result = writer.finish_checkpoint()?;
+    fn take_checkpointer(&mut self, writer: &DatabaseWriter, options: &DatabaseOptions) -> Result<Checkpointer, Error> {
+        let idle = self.idle_checkpointer.take();
+        idle.map_or_else(|| Checkpointer::open(writer.path(), options), Ok)
+    }
+
+    fn finish_checkpoint(&mut self, writer: &mut DatabaseWriter, options: &DatabaseOptions) -> Result<(), Error> {
+        let mut checkpointer = self.take_checkpointer(writer, options)?;
+        let result = checkpointer.finish()?;
         self.close_idle_snapshots();
         self.record_backfill(result);
         writer.set_wal_size_limit(self.wal_file_frames_max())?;
         // A commit that cannot restart the WAL would append to it. New readers would then need the WAL again, so
         // overlapping readers could keep it oversized forever.
         let is_complete = result.is_some_and(|result| !result.is_blocked_by_reader());
-        if self.last_frames > self.wal_file_frames_max() && is_complete && !writer.has_wal_readers() {
+        if self.last_frames > self.wal_file_frames_max() && is_complete && !checkpointer.has_wal_readers() {
             writer.restart_wal()?;
             self.pause.end();
         }
+        self.idle_checkpointer = Some(checkpointer);
         // The next transaction restarts the WAL, unless a reader still needs it. In that case, wait for the WAL to grow
         // before trying again.
         self.back_off();

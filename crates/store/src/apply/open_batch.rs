@@ -190,7 +190,7 @@ impl Applier {
         if self.open_batch.is_none() {
             return Ok(());
         }
-        fault!(CommitBeforeQuorum, self.commit_and_begin()?);
+        fault!(PublishBeforeQuorum, self.commit_and_begin()?);
         self.database().writer.check_writable()?;
         self.database().writer.flush_large_transaction()
     }
@@ -250,7 +250,7 @@ impl Applier {
         if let Some(published) = &self.published {
             published.mispredicted_batches.fetch_add(1, Ordering::Relaxed);
         }
-        fault!(KeepOpenTransaction, self.commit_without_entries()?);
+        fault!(KeepPendingCommits, self.commit_without_entries()?);
         self.discard_open_batch()
     }
 

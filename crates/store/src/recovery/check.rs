@@ -494,8 +494,8 @@ fn check_wal(database: &Path, listener: &dyn CheckListener) -> Result<(), Error>
     if uncommitted > 0 || wal.trailing_frames > 0 {
         let text = format!(
             "the WAL ends with {uncommitted} frames of an uncommitted transaction and {} invalid or unverifiable \
-             frames, caused by a crash or by corruption; their changes will be replayed from the Raft log unless an \
-             inconsistency is reported below",
+             frames, caused by a crash, by writes that Raft had not committed, or by corruption; committed changes \
+             will be replayed from the Raft log unless an inconsistency is reported below",
             wal.trailing_frames
         );
         let torn = note_finding(CheckedComponent::Wal, text);

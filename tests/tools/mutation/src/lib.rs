@@ -80,11 +80,17 @@ pub enum Mutation {
     NoResultComparison,
     /// Row changes of rolled-back statements remain in the change feed (invariant D4).
     KeepRolledBackChanges,
-    /// The leader commits a batch in SQLite before Raft has committed its entries (invariant D1).
-    CommitBeforeQuorum,
-    /// The leader executes a batch of writes before it is replicated, and keeps the batch's changes even if Raft
-    /// commits different entries instead, e.g. after a loss of leadership (invariant D3).
-    KeepOpenTransaction,
+    /// The leader publishes its SQLite commits before Raft has committed their entries (invariant D1).
+    PublishBeforeQuorum,
+    /// A pending commit has a valid checksum in the WAL, so crash recovery keeps entries that Raft did not commit
+    /// (invariant D1).
+    NoWithheldChecksum,
+    /// The leader keeps the changes of its pending commits even if Raft commits different entries instead, e.g. after a
+    /// loss of leadership (invariant D3).
+    KeepPendingCommits,
+    /// A transaction returns results that depend on a pending commit without waiting until it is published (invariant
+    /// D14).
+    NoPageGate,
     /// The leader proposes writes without executing them first. That first execution is what enforces a write's
     /// timeout, so the writes have no timeout (invariant D13).
     ProposeWithoutExecuting,
@@ -125,8 +131,10 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("no-result-comparison", Mutation::NoResultComparison),
     ("no-final-confirmation", Mutation::NoFinalConfirmation),
     ("keep-rolled-back-changes", Mutation::KeepRolledBackChanges),
-    ("commit-before-quorum", Mutation::CommitBeforeQuorum),
-    ("keep-open-transaction", Mutation::KeepOpenTransaction),
+    ("publish-before-quorum", Mutation::PublishBeforeQuorum),
+    ("no-withheld-checksum", Mutation::NoWithheldChecksum),
+    ("keep-pending-commits", Mutation::KeepPendingCommits),
+    ("no-page-gate", Mutation::NoPageGate),
     ("propose-without-executing", Mutation::ProposeWithoutExecuting),
     (
         "quarantine-on-statement-corruption",

@@ -451,7 +451,8 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         Mutation::NoSqliteSync | Mutation::NoLoadFlush | Mutation::PurgeBeforeDurable => Some(SimFault::Snapshot),
         Mutation::IgnoreForwardKey => Some(SimFault::ConnectionReset),
         Mutation::AgeByClock => Some(SimFault::WrongClock),
-        Mutation::NoFinalConfirmation => Some(SimFault::Isolation),
+        Mutation::NoFinalConfirmation | Mutation::NoPageGate => Some(SimFault::Isolation),
+        Mutation::NoWithheldChecksum => Some(SimFault::Kill),
         Mutation::NoLogFlush
         | Mutation::AckBeforeMajority
         | Mutation::ApplyTwice
@@ -465,8 +466,8 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::LocalRandom
         | Mutation::LocalClock
         | Mutation::NoResultComparison
-        | Mutation::CommitBeforeQuorum
-        | Mutation::KeepOpenTransaction
+        | Mutation::PublishBeforeQuorum
+        | Mutation::KeepPendingCommits
         | Mutation::ProposeWithoutExecuting
         | Mutation::QuarantineOnStatementCorruption
         | Mutation::KeepRolledBackChanges => None,

@@ -48,7 +48,7 @@ fn detects_an_acknowledgment_before_quorum() {
 #[test]
 fn detects_a_sqlite_commit_before_quorum() {
     assert_detected(
-        "commit-before-quorum",
+        "publish-before-quorum",
         "1..30",
         &[
             "stopped by itself",
@@ -63,7 +63,7 @@ fn detects_a_sqlite_commit_before_quorum() {
 #[test]
 fn detects_a_leader_that_keeps_changes_of_uncommitted_entries() {
     assert_detected(
-        "keep-open-transaction",
+        "keep-pending-commits",
         "1..30",
         &["differ at index", "times", "saw write", "quarantine"],
     );

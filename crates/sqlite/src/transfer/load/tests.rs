@@ -563,8 +563,8 @@ fn rebuild_indexes_repairs_the_active_database() {
     let mut fixture = Fixture::new();
     let file = fixture.make_file(INDEXED_TABLE_SQL);
     let path = fixture.load_and_switch(&file).unwrap();
-    let mut writer = DatabaseWriter::open(&path, &fixture.options).unwrap();
-    writer.finish_checkpoint().unwrap();
+    let writer = DatabaseWriter::open(&path, &fixture.options).unwrap();
+    writer.checkpoint().unwrap();
     drop(writer);
     let mut bytes = fs::read(&path).unwrap();
     corrupt_index(&mut bytes, "row 50");

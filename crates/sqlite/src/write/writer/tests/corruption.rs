@@ -168,12 +168,12 @@ fn capture_files_after_failed_checkpoint(fail_point: FailPoint) -> Option<Databa
     };
     (1..=ENTRY_COUNT).for_each(|index| apply_entry(&mut fixture, index));
     // Faults apply only to files opened after they are installed.
-    let mut fixture = {
+    let fixture = {
         let prefix: PathBuf = fixture.dir.path().to_owned();
         disk::install_faults(prefix, Arc::new(CheckpointFault { fail_point, pages }));
         fixture.reopen()
     };
-    let done = fixture.writer.finish_checkpoint();
+    let done = fixture.writer.checkpoint();
     disk::remove_faults(fixture.dir.path());
     match done {
         Ok(_) => None,
@@ -184,8 +184,8 @@ fn capture_files_after_failed_checkpoint(fail_point: FailPoint) -> Option<Databa
 
 /// Returns the files left by a completed checkpoint.
 fn capture_files_after_checkpoint() -> DatabaseFiles {
-    let mut fixture = create_populated_database();
-    let done = fixture.writer.finish_checkpoint().unwrap().unwrap();
+    let fixture = create_populated_database();
+    let done = fixture.writer.checkpoint().unwrap().unwrap();
     assert_eq!(done.backfilled, done.log_frames);
     DatabaseFiles::capture(&fixture)
 }
@@ -283,12 +283,8 @@ fn bit_flip_in_a_checkpointed_frame_is_detected() {
 fn database_closed_by_another_program_opens() {
     let fixture = create_populated_database();
     let path = fixture.path();
-    let Fixture {
-        mut writer,
-        dir,
-        options,
-    } = fixture;
-    writer.finish_checkpoint().unwrap();
+    let Fixture { writer, dir, options } = fixture;
+    writer.checkpoint().unwrap();
     drop(writer);
     Connection::open(&path)
         .unwrap()
@@ -310,8 +306,8 @@ fn emptied_or_deleted_wal_is_detected() {
         ..capture_files_after_checkpoint()
     };
     assert_corrupt_at(empty.open_and_verify(), 0);
-    let mut fixture = create_populated_database();
-    fixture.writer.finish_checkpoint().unwrap();
+    let fixture = create_populated_database();
+    fixture.writer.checkpoint().unwrap();
     let Fixture { writer, dir, options } = fixture;
     drop(writer);
     std::fs::remove_file(dir.path().join("db.sqlite-wal")).unwrap();
@@ -377,7 +373,7 @@ fn losing_frames_above_the_wal_floor_is_not_corruption() {
     // An open reader prevents the WAL from restarting.
     let reader = rusqlite::Connection::open(fixture.path()).unwrap();
     reader.execute_batch("BEGIN; SELECT * FROM t").unwrap();
-    fixture.writer.finish_checkpoint().unwrap();
+    fixture.writer.checkpoint().unwrap();
     let frames = DatabaseFiles::capture(&fixture).frames();
     apply_entry(&mut fixture, ENTRY_COUNT + 1);
     let after = DatabaseFiles::capture(&fixture);
@@ -394,7 +390,7 @@ fn losing_frames_above_the_wal_floor_is_not_corruption() {
 #[test]
 fn old_wal_floor_is_ignored_after_a_wal_restart() {
     let mut fixture = create_populated_database();
-    fixture.writer.finish_checkpoint().unwrap();
+    fixture.writer.checkpoint().unwrap();
     let old = DatabaseFiles::capture(&fixture);
     apply_entry(&mut fixture, ENTRY_COUNT + 1);
     let new = DatabaseFiles::capture(&fixture);
@@ -410,9 +406,9 @@ fn old_wal_floor_is_ignored_after_a_wal_restart() {
 
 #[test]
 fn bit_flip_in_a_system_table_definition_is_detected() {
-    let mut fixture = create_populated_database();
+    let fixture = create_populated_database();
     assert!(!fixture.writer.engine().without_authorizer(has_corrupt_definition));
-    fixture.writer.finish_checkpoint().unwrap();
+    fixture.writer.checkpoint().unwrap();
     let path = fixture.path();
     drop(fixture.writer);
     // Closing a plain connection removes the WAL, so the page will be read from the database file.

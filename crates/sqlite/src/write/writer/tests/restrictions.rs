@@ -362,7 +362,7 @@ fn corrupt_page_in_a_committed_entry_is_a_node_failure() {
     let mut db = Fixture::new();
     db.execute("CREATE TABLE t(a)");
     db.execute("INSERT INTO t SELECT randomblob(1000) FROM json_each('[1,2,3,4,5,6,7,8,9]')");
-    db.writer.finish_checkpoint().unwrap();
+    db.writer.checkpoint().unwrap();
     let path = db.path();
     let Fixture { writer, dir, options } = db;
     drop(writer);
@@ -381,8 +381,8 @@ fn corrupt_page_in_a_committed_entry_is_a_node_failure() {
 
 #[test]
 fn corrupt_system_table_page_is_detected() {
-    let mut db = Fixture::new();
-    db.writer.finish_checkpoint().unwrap();
+    let db = Fixture::new();
+    db.writer.checkpoint().unwrap();
     let path = db.path();
     let Fixture { writer, dir, options } = db;
     drop(writer);
@@ -422,7 +422,7 @@ fn database_not_created_by_quorlite_is_rejected() {
 fn corruption_missed_by_integrity_check_is_detected() {
     let mut db = Fixture::new();
     db.execute("CREATE TABLE t(a UNIQUE)");
-    db.writer.finish_checkpoint().unwrap();
+    db.writer.checkpoint().unwrap();
     let path = db.path();
     let Fixture { writer, dir, options } = db;
     drop(writer);
@@ -668,7 +668,7 @@ fn virtual_table_cannot_expose_root_pages_to_a_write() {
 fn unreported_corruption_is_detected_before_the_commit() {
     let mut db = Fixture::new();
     db.execute("CREATE TABLE t(a)");
-    db.writer.finish_checkpoint().unwrap();
+    db.writer.checkpoint().unwrap();
     let path = db.path();
     let Fixture { writer, dir, options } = db;
     drop(writer);

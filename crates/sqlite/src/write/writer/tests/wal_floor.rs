@@ -82,7 +82,7 @@ fn checkpoint_copies_no_frames_above_the_wal_floor() {
         checkpointer.backfill().unwrap().unwrap();
         db.execute("DELETE FROM t WHERE id%3=0");
         db.execute("VACUUM");
-        db.writer.finish_checkpoint().unwrap().unwrap();
+        db.writer.checkpoint().unwrap().unwrap();
         db.execute("DROP INDEX t_x");
         if round == 3 {
             db = db.reopen();

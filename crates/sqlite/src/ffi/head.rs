@@ -1,0 +1,442 @@
+//! Separates committing a transaction from *publishing* it, which makes the commit visible and recoverable.
+//!
+//! The leader must execute a write before Raft has committed the previous one, but no reader and no crash recovery may
+//! see a write that Raft can still lose. The write connection therefore commits to the *head*, a state of the database
+//! that no other connection can see:
+//!
+//! ```text
+//!                 published commits                  pending commits
+//!  WAL          │ frame frame commit │ frame commit │ frame commit │ commit │
+//!  shared index ────────────────────────────────────┘                       │    readers, checkpoints, recovery
+//!  private index ───────────────────────────────────────────────────────────┘    the write connection
+//! ```
+//!
+//! * The write connection has a private wal-index. All other connections use the ordinary `-shm` file.
+//! * The VFS withholds the checksum of each commit frame, by writing a wrong value. SQLite's own recovery therefore
+//!   stops before the first pending commit, and the file formats are unchanged.
+//! * [`Head::publish`] writes the correct checksum, and adds the commit to the shared index. Any thread can call it,
+//!   even while the write connection is in another transaction.
+//! * [`Head::discard`] resets the private index to the published state. Later commits overwrite the discarded frames.
+//!
+//! Invariants:
+//!
+//! * The correct checksum of a commit frame never reaches the file before the commit is published. Withholding the salt
+//!   instead would not be enough, because a torn sector could combine a valid salt with the checksum.
+//! * The head holds SQLite's write lock until it is closed. Otherwise a reader that sees a half-written index header
+//!   would take that lock and run recovery.
+//! * The WAL restarts only when no commit is pending.
+//!
+//! The file formats are documented, but the order of SQLite's VFS calls is not. The tests in
+//! `write/writer/tests/pending_commits.rs` verify this module against the bundled SQLite.
+//!
+//! Source: dqlite publishes its commits in the same way; <https://sqlite.org/walformat.html>.
+#![allow(unsafe_code)]
+
+use std::collections::VecDeque;
+use std::ffi::c_int;
+use std::fs::{File, OpenOptions};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::ptr::{self, NonNull};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{io, thread};
+
+use parking_lot::Mutex;
+use protocol::fault;
+use rusqlite::{Connection, ffi};
+
+use crate::disk::{self, FileFaults};
+use crate::error::Error;
+use crate::wal::index::{IndexHeader, IndexRegion, region_number};
+use crate::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES};
+
+/// Position of the checksum in a frame header.
+const CHECKSUM_OFFSET: usize = 16;
+/// Position in a frame header of the database size, which is nonzero only in a commit frame.
+const DATABASE_SIZE_OFFSET: usize = 4;
+
+/// The first lock and the number of locks in a call to `xShmLock`.
+///
+/// Source: <https://sqlite.org/walformat.html#wal_locks>
+type LockRange = (c_int, c_int);
+const WRITE_LOCK: LockRange = (0, 1);
+/// The checkpoint lock, which recovery also takes.
+const CHECKPOINT_LOCK_OFFSET: c_int = 1;
+/// Read marks 1 to 4, which SQLite locks together only to restart the WAL.
+const RESTART_LOCK: LockRange = (4, 4);
+
+/// How long opening the head waits for another connection to release the write lock.
+const WRITE_LOCK_TIMEOUT: Duration = Duration::from_secs(5);
+const WRITE_LOCK_RETRY_DELAY: Duration = Duration::from_millis(5);
+
+/// Number of private index regions that keep their memory when the WAL restarts. They cover 64 MiB of 4 KiB pages.
+const RETAINED_REGIONS: usize = 4;
+
+/// The state of a database as its write connection sees it: the published state plus the pending commits.
+pub(crate) struct Head {
+    wal_path: PathBuf,
+    /// Closing this descriptor cannot release SQLite's POSIX locks, because SQLite does not lock the WAL file.
+    wal: File,
+    injector: Option<Arc<dyn FileFaults>>,
+    page_bytes: u64,
+    state: Mutex<State>,
+}
+
+struct State {
+    /// `None` after [`Head::close`].
+    shared: Option<SharedIndex>,
+    /// The private index. SQLite keeps pointers to the regions, so they are never removed.
+    private: Vec<PrivateRegion>,
+    published: IndexHeader,
+    /// Oldest first.
+    pending: VecDeque<Arc<Commit>>,
+}
+
+/// A commit of the write connection.
+pub(crate) struct Commit {
+    header: IndexHeader,
+}
+
+impl Head {
+    /// Creates the head of the database at `path`. `anchor` is an ordinary read-write connection that has already read
+    /// the database, and has therefore run WAL recovery. The head accesses the shared index through that connection.
+    ///
+    /// # Errors
+    ///
+    /// Fails if another connection is writing to the database, or if the WAL or its index cannot be opened.
+    pub(crate) fn open(path: &Path, anchor: Connection, page_bytes: u64) -> Result<Self, Error> {
+        let wal_path = disk::sidecar_path(path, "-wal");
+        let wal = OpenOptions::new().read(true).write(true).open(&wal_path);
+        let wal = wal.map_err(Error::io(format!("open {}", wal_path.display())))?;
+        let mut shared = SharedIndex::lock(anchor)?;
+        let map_error = |code| index_error(ffi::code_to_str(code));
+        let published = shared.map(0).map_err(map_error)?.header();
+        let mut private = Vec::new();
+        for number in 0..=region_number(published.frames()) {
+            let region = PrivateRegion::allocate().map_err(Error::io("allocate the private WAL index"))?;
+            region.get().copy_from(shared.map(number).map_err(map_error)?);
+            private.push(region);
+        }
+        Ok(Self {
+            injector: disk::injector_for(&wal_path),
+            wal_path,
+            wal,
+            page_bytes,
+            state: Mutex::new(State {
+                shared: Some(shared),
+                private,
+                published,
+                pending: VecDeque::new(),
+            }),
+        })
+    }
+
+    /// Discards the pending commits and releases the write lock. The write connection must not be used afterward.
+    pub(crate) fn close(&self) {
+        self.discard();
+        self.state.lock().shared = None;
+    }
+
+    /// Copies the progress of checkpoints to the private index. If they have copied the whole WAL, the next transaction
+    /// then restarts it. Must be called between transactions.
+    pub(crate) fn observe_checkpoints(&self) {
+        let state = self.state.lock();
+        if let Some(shared) = &state.shared {
+            state.private[0].get().set_backfilled(shared.region(0).backfilled());
+        }
+    }
+
+    /// Adds the transaction that the write connection has just committed to the pending commits.
+    ///
+    /// # Errors
+    ///
+    /// Fails if SQLite has committed more than once since the last call, because only the last commit could then be
+    /// published.
+    pub(crate) fn record_commit(&self) -> Result<Arc<Commit>, Error> {
+        let mut state = self.state.lock();
+        let header = state.private[0].get().header();
+        // The count is unchanged if the transaction modified no page.
+        if header.commit_count().wrapping_sub(state.last_recorded().commit_count()) > 1 {
+            return Err(index_error("a commit was not recorded"));
+        }
+        let commit = Arc::new(Commit { header });
+        state.pending.push_back(Arc::clone(&commit));
+        Ok(commit)
+    }
+
+    /// Makes `commit`, which must be the oldest pending commit, visible to readers and to crash recovery. Does not
+    /// fsync.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the WAL cannot be written. The commit then remains pending.
+    pub(crate) fn publish(&self, commit: &Arc<Commit>) -> Result<(), Error> {
+        let mut state = self.state.lock();
+        let is_next = state.pending.front().is_some_and(|next| Arc::ptr_eq(next, commit));
+        let Some(shared) = state.shared.as_ref().filter(|_| is_next) else {
+            return Err(index_error("the commit to publish is not the oldest pending commit"));
+        };
+        if commit.header != state.published {
+            // Write the checksum first. A checkpoint fsyncs the WAL and relies on all frames in the shared index.
+            self.write_checksum(&commit.header)?;
+            for frame in state.published.frames() + 1..=commit.header.frames() {
+                shared.region(region_number(frame)).append(frame, state.page_in(frame));
+            }
+            shared.region(0).set_header(&commit.header);
+        }
+        state.published = commit.header;
+        state.pending.pop_front();
+        Ok(())
+    }
+
+    fn write_checksum(&self, header: &IndexHeader) -> Result<(), Error> {
+        let (offset, checksum) = (self.checksum_offset(header.frames()), header.frame_checksum());
+        let written = disk::with_faults(
+            self.injector.as_deref(),
+            |faults| faults.on_write(&self.wal_path, offset, &checksum),
+            || self.wal.write_all_at(&checksum, offset),
+        );
+        written.map_err(|error| Error::io(format!("write {}", self.wal_path.display()))(error))
+    }
+
+    /// Discards all pending commits. Must be called between transactions. The write connection must then be reopened,
+    /// because its virtual tables may have cached discarded data.
+    pub(crate) fn discard(&self) {
+        let mut state = self.state.lock();
+        state.pending.clear();
+        state.private[0].get().set_header(&state.published);
+    }
+
+    /// Like [`Self::discard`], but discards only a commit for which [`Self::record_commit`] was not called, e.g. because
+    /// SQLite reported an error after it had committed. Returns whether there was such a commit.
+    pub(crate) fn discard_unrecorded(&self) -> bool {
+        let state = self.state.lock();
+        let (index, recorded) = (state.private[0].get(), state.last_recorded());
+        let has_unrecorded = index.header() != recorded;
+        if has_unrecorded {
+            index.set_header(&recorded);
+        }
+        has_unrecorded
+    }
+
+    /// Returns the number of WAL frames, including those of pending commits.
+    pub(crate) fn frames(&self) -> u32 {
+        self.state.lock().last_recorded().frames()
+    }
+
+    /// Returns the number of WAL frames that belong to pending commits, or `None` if no commit is pending.
+    pub(crate) fn pending_frames(&self) -> Option<u32> {
+        let state = self.state.lock();
+        Some(state.pending.back()?.header.frames() - state.published.frames())
+    }
+
+    fn frame_offset(&self, frame: u32) -> u64 {
+        WAL_HEADER_BYTES + u64::from(frame - 1) * (FRAME_HEADER_BYTES + self.page_bytes)
+    }
+
+    fn checksum_offset(&self, frame: u32) -> u64 {
+        self.frame_offset(frame) + CHECKSUM_OFFSET as u64
+    }
+}
+
+/// The hooks that the VFS calls for the files of the write connection.
+impl Head {
+    /// If SQLite is writing the header of a commit frame, returns the bytes to write instead of `data`.
+    pub(super) fn withhold_checksum(data: &[u8]) -> Option<[u8; FRAME_HEADER_BYTES as usize]> {
+        fault!(NoWithheldChecksum, return None);
+        // Every other write to the WAL is longer than a frame header.
+        let mut header = <[u8; FRAME_HEADER_BYTES as usize]>::try_from(data).ok()?;
+        header[CHECKSUM_OFFSET..].iter_mut().for_each(|byte| *byte = !*byte);
+        (header[DATABASE_SIZE_OFFSET..][..4] != [0; 4]).then_some(header)
+    }
+
+    /// If SQLite is reading the checksum of the last commit frame, returns the correct value.
+    ///
+    /// After a cache spill, SQLite recomputes the checksums of its transaction from that value (`walRewriteChecksums`).
+    /// With the withheld value, everything would work until a crash, and recovery would then lose durable commits.
+    pub(super) fn read_withheld_checksum(&self, offset: u64, length: usize) -> Option<[u8; 8]> {
+        let header = (length == 8).then(|| self.state.lock().last_recorded())?;
+        (header.frames() > 0 && offset == self.checksum_offset(header.frames())).then(|| header.frame_checksum())
+    }
+
+    /// Implements `xShmMap`. Returns null if the region does not exist and `extend` is false.
+    pub(super) fn map_private_region(&self, number: usize, extend: bool) -> Result<*const IndexRegion, c_int> {
+        let mut state = self.state.lock();
+        while extend && state.private.len() <= number {
+            // Extend the shared index now, so that publishing needs no disk space.
+            let next = state.private.len();
+            state.shared.as_mut().ok_or(ffi::SQLITE_IOERR_SHMMAP)?.map(next)?;
+            let region = PrivateRegion::allocate().map_err(|_| ffi::SQLITE_NOMEM)?;
+            state.private.push(region);
+        }
+        let region = state.private.get(number);
+        Ok(region.map_or(ptr::null(), |region| region.get()))
+    }
+
+    /// Implements `xShmLock`. The private index needs no locks, but a restart of the WAL concerns all readers.
+    pub(super) fn lock_private_index(&self, range: LockRange, flags: c_int) -> c_int {
+        if range.0 == CHECKPOINT_LOCK_OFFSET {
+            // A checkpoint on the write connection would copy pending frames.
+            return ffi::SQLITE_BUSY;
+        }
+        if range != RESTART_LOCK {
+            return ffi::SQLITE_OK;
+        }
+        let mut state = self.state.lock();
+        let Some(shared) = state.shared.as_ref().filter(|_| state.pending.is_empty()) else {
+            return ffi::SQLITE_BUSY;
+        };
+        if flags & ffi::SQLITE_SHM_LOCK != 0 {
+            return shared.change_lock(range, ffi::SQLITE_SHM_LOCK);
+        }
+        // SQLite has reset the private index. Reset the shared index before a reader can lock a read mark again.
+        let header = state.private[0].get().header();
+        shared.region(0).restart(&header);
+        let code = shared.change_lock(range, ffi::SQLITE_SHM_UNLOCK);
+        state.published = header;
+        (state.private.iter().skip(RETAINED_REGIONS)).for_each(PrivateRegion::release_memory);
+        code
+    }
+}
+
+impl State {
+    fn last_recorded(&self) -> IndexHeader {
+        self.pending.back().map_or(self.published, |commit| commit.header)
+    }
+
+    fn page_in(&self, frame: u32) -> u32 {
+        self.private[region_number(frame)].get().page_in(frame)
+    }
+}
+
+fn index_error(message: &str) -> Error {
+    let what = "update the WAL index";
+    let error = Error::NodeFailure {
+        what: what.to_owned(),
+        message: message.to_owned(),
+    };
+    disk::take_exhaustion_error_or(what, error)
+}
+
+/// The `-shm` file and its write lock.
+struct SharedIndex {
+    /// Keeps `file` open and `regions` mapped.
+    _anchor: Connection,
+    file: NonNull<ffi::sqlite3_file>,
+    regions: Vec<NonNull<IndexRegion>>,
+    is_locked: bool,
+}
+
+// SAFETY: the pointers belong to the connection, which can move between threads.
+unsafe impl Send for SharedIndex {}
+
+impl SharedIndex {
+    /// Takes the write lock through `anchor`, which must have opened the WAL and must not be in a transaction.
+    fn lock(anchor: Connection) -> Result<Self, Error> {
+        let mut file: *mut ffi::sqlite3_file = ptr::null_mut();
+        // SAFETY: the handle is alive, and `file` is writable.
+        unsafe {
+            let operation = ffi::SQLITE_FCNTL_FILE_POINTER;
+            ffi::sqlite3_file_control(anchor.handle(), c"main".as_ptr(), operation, (&raw mut file).cast());
+        }
+        let mut index = Self {
+            _anchor: anchor,
+            file: NonNull::new(file).ok_or_else(|| index_error("the database file is not open"))?,
+            regions: Vec::new(),
+            is_locked: false,
+        };
+        let deadline = Instant::now() + WRITE_LOCK_TIMEOUT;
+        loop {
+            match index.change_lock(WRITE_LOCK, ffi::SQLITE_SHM_LOCK) {
+                ffi::SQLITE_OK => break,
+                ffi::SQLITE_BUSY if Instant::now() < deadline => thread::sleep(WRITE_LOCK_RETRY_DELAY),
+                ffi::SQLITE_BUSY => return Err(index_error("the database is in use by another process")),
+                code => return Err(index_error(ffi::code_to_str(code))),
+            }
+        }
+        index.is_locked = true;
+        Ok(index)
+    }
+
+    /// Takes or releases exclusive locks. `action` is `SQLITE_SHM_LOCK` or `SQLITE_SHM_UNLOCK`.
+    fn change_lock(&self, (offset, count): LockRange, action: c_int) -> c_int {
+        let file = self.file.as_ptr();
+        // SAFETY: the file stays open as long as the anchor, which runs no statements and so holds no locks itself.
+        unsafe {
+            let Some(lock) = (*(*file).pMethods).xShmLock else {
+                return ffi::SQLITE_IOERR_SHMLOCK;
+            };
+            lock(file, offset, count, action | ffi::SQLITE_SHM_EXCLUSIVE)
+        }
+    }
+
+    /// Maps the regions up to `number`, extending the file if necessary, and returns region `number`.
+    fn map(&mut self, number: usize) -> Result<&IndexRegion, c_int> {
+        while self.regions.len() <= number {
+            let (file, mut region) = (self.file.as_ptr(), ptr::null_mut());
+            let (next, bytes) = (self.regions.len() as c_int, size_of::<IndexRegion>() as c_int);
+            // SAFETY: the file stays open as long as the anchor, and `region` is writable.
+            let code = unsafe {
+                let map = (*(*file).pMethods).xShmMap.ok_or(ffi::SQLITE_IOERR_SHMMAP)?;
+                map(file, next, bytes, 1, &raw mut region)
+            };
+            match NonNull::new(region.cast()) {
+                Some(region) if code == ffi::SQLITE_OK => self.regions.push(region),
+                _ => return Err(code.max(ffi::SQLITE_IOERR)),
+            }
+        }
+        Ok(self.region(number))
+    }
+
+    /// Returns a region that has been mapped, as each region of the private index has.
+    fn region(&self, number: usize) -> &IndexRegion {
+        // SAFETY: a region stays mapped as long as the anchor. It is page-aligned and consists only of atomics.
+        unsafe { self.regions[number].as_ref() }
+    }
+}
+
+impl Drop for SharedIndex {
+    fn drop(&mut self) {
+        // Closing the anchor would not release the lock while other connections of this process use the same file.
+        if self.is_locked {
+            self.change_lock(WRITE_LOCK, ffi::SQLITE_SHM_UNLOCK);
+        }
+    }
+}
+
+/// A region of the private index. It is an anonymous mapping, so that its memory can be released after a large write
+/// while SQLite still has a pointer to it.
+struct PrivateRegion(NonNull<IndexRegion>);
+
+// SAFETY: the mapping is owned by this value, and consists only of atomics.
+unsafe impl Send for PrivateRegion {}
+
+impl PrivateRegion {
+    fn allocate() -> io::Result<Self> {
+        let (access, flags) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANON);
+        // SAFETY: a new anonymous mapping affects no existing memory.
+        let mapped = unsafe { libc::mmap(ptr::null_mut(), size_of::<IndexRegion>(), access, flags, -1, 0) };
+        let region = NonNull::new(mapped.cast()).filter(|_| mapped != libc::MAP_FAILED);
+        region.map(Self).ok_or_else(io::Error::last_os_error)
+    }
+
+    fn get(&self) -> &IndexRegion {
+        // SAFETY: the mapping is page-aligned and lives as long as `self`. All zeros is a valid region.
+        unsafe { self.0.as_ref() }
+    }
+
+    /// Returns the memory to the kernel. The content is then unspecified, which is harmless, because SQLite clears a
+    /// region before it adds the first frame.
+    fn release_memory(&self) {
+        // SAFETY: the range is exactly this mapping, which stays valid. A failure only keeps the memory in use.
+        unsafe { libc::madvise(self.0.as_ptr().cast(), size_of::<IndexRegion>(), libc::MADV_DONTNEED) };
+    }
+}
+
+impl Drop for PrivateRegion {
+    fn drop(&mut self) {
+        // SAFETY: the range is exactly this mapping. Each file that maps the region keeps the head alive.
+        unsafe { libc::munmap(self.0.as_ptr().cast(), size_of::<IndexRegion>()) };
+    }
+}
