@@ -13,7 +13,8 @@
 //!                     rollback ──► reapply each entry so far in its own transaction
 //! ```
 //!
-//! On the leader, the transaction has usually been executed before Raft commits the entries; see [`open_batch`].
+//! On the leader, the entries have usually been executed and committed in SQLite before Raft commits them, and only need
+//! to be published; see [`pipeline`] and [`publisher`].
 //!
 //! This code is synchronous and single-threaded. The caller drives it, either on a thread or in the simulator.
 //!
@@ -36,7 +37,8 @@ pub mod changes;
 mod checkpoint;
 pub(crate) mod idempotency;
 pub(crate) mod load;
-pub(crate) mod open_batch;
+pub(crate) mod pipeline;
+pub(crate) mod publisher;
 pub(crate) mod recovery_hints;
 pub mod state_hash;
 pub(crate) mod thread;
@@ -44,9 +46,9 @@ pub(crate) mod transaction;
 pub mod transaction_pause;
 
 use std::path::Path;
-use std::slice;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::{mem, slice};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -65,7 +67,7 @@ use crate::apply::changes::ChangeWriter;
 use crate::apply::checkpoint::{Checkpoints, DEFAULT_THRESHOLD_FRAMES};
 use crate::apply::idempotency::{IdempotencyKeys, KeyLookup, KnownKeys};
 use crate::apply::load::{Loads, as_load};
-use crate::apply::open_batch::OpenBatch;
+use crate::apply::publisher::{ExecutedEntries, Publication, Publisher};
 use crate::apply::recovery_hints::RecoveryHints;
 use crate::apply::state_hash::{StateHash, StateHashes};
 use crate::apply::transaction_pause::TransactionPause;
@@ -102,15 +104,17 @@ pub struct Applier {
     state_hashes: Arc<StateHashes>,
     /// The effect hash ([`LastApplied::effect`]) is recorded at every log index that is a multiple of this number.
     hash_interval: u64,
-    /// Effect hashes of the current transaction, which are published when the transaction commits.
+    /// Effect hashes of the current transaction, which are published with its commit.
     pending_hashes: Vec<StateHash>,
     recovery_hints: Option<RecoveryHints>,
-    /// The entries that this node has executed as the leader before Raft committed them. `None` unless their SQLite
-    /// transaction is open.
-    open_batch: Option<OpenBatch>,
+    publisher: Arc<Publisher>,
+    /// The entries of the open transaction, if the leader is executing them before they are in the log.
+    executed_ahead: Option<ExecutedEntries>,
     /// Set when a batch has failed or been discarded, e.g. because the disk is full, and its rollback has not completed
     /// yet.
     needs_rollback: bool,
+    /// Set if that rollback must also discard the pending commits.
+    needs_discard: bool,
     /// State that is shared with the rest of the node. `None` until [`Self::set_published_state`] is called.
     published: Option<PublishedState>,
     /// Writes captured row changes to the change log.
@@ -137,7 +141,7 @@ pub enum EntryBody {
     Command(Arc<Command>),
 }
 
-/// The state as of the last entry that was applied and committed in SQLite.
+/// The state as of the last entry that was applied and published.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LastApplied {
     /// The position of the last applied entry, or `None` if no entry has been applied.
@@ -181,14 +185,26 @@ pub(crate) struct PublishedState {
     pub apply_time_max_ms: Arc<AtomicU64>,
     /// The applied index when the current database was opened. This process has executed every later entry itself.
     pub opened_at_index: Arc<AtomicU64>,
-    /// Number of batches that this node executed as the leader and then had to roll back, because Raft did not commit
-    /// exactly those entries.
+    /// Number of times that this node had to discard its pending commits, because Raft did not commit exactly their
+    /// entries.
     pub mispredicted_batches: Arc<AtomicU64>,
     /// Set when SQLite has reported corruption to a write. Cleared once a verification has been requested.
     pub has_seen_corruption: Arc<AtomicBool>,
     /// The applied index after the last transaction that ran a schema statement, such as REINDEX, or that replaced the
     /// database.
     pub schema_changed_index: Arc<AtomicU64>,
+}
+
+impl PublishedState {
+    /// If `write` is a VACUUM or a whole-database ANALYZE, records the current time for the maintenance schedule.
+    fn record_maintenance(&self, write: &WriteRequest) {
+        let [only] = &write.statements[..] else { return };
+        match only.sql.as_str() {
+            "VACUUM" => self.last_maintenance.lock().vacuum = Some(Instant::now()),
+            "ANALYZE" => self.last_maintenance.lock().analyze = Some(Instant::now()),
+            _ => {}
+        }
+    }
 }
 
 /// When this process last applied a VACUUM, and when it last applied a whole-database ANALYZE.
@@ -242,15 +258,21 @@ impl Applier {
             hash_interval: state_hash::DEFAULT_HASH_INTERVAL,
             pending_hashes: Vec::new(),
             recovery_hints: None,
-            open_batch: None,
+            publisher: Arc::default(),
+            executed_ahead: None,
             published: None,
             changes: None,
             needs_rollback: false,
+            needs_discard: false,
         })
     }
 
     pub(crate) fn set_crash_guard(&mut self, crash_guard: Arc<CrashGuard>) {
         self.crash_guard = crash_guard;
+    }
+
+    pub(crate) fn publisher(&self) -> &Arc<Publisher> {
+        &self.publisher
     }
 
     /// Sets the WAL size, in frames, that triggers a checkpoint.
@@ -278,13 +300,13 @@ impl Applier {
         self.checkpoints_in_background = true;
     }
 
-    /// Returns the state as of the last SQLite commit, which is not necessarily durable. If [`Self::replace`] has
+    /// Returns the state as of the last published commit, which is not necessarily durable. If [`Self::replace`] has
     /// failed, returns the state from before the failed replacement.
     pub fn applied(&self) -> LastApplied {
         let Some(open) = &self.open else {
             return self.applied_before_reopen.clone();
         };
-        let state = open.writer.committed();
+        let state = open.writer.published();
         LastApplied {
             position: state.applied,
             membership: (!state.membership.is_empty()).then(|| state.membership.clone()),
@@ -313,6 +335,7 @@ impl Applier {
 
     /// Registers the shared state that the applier updates after each commit.
     pub(crate) fn set_published_state(&mut self, published: PublishedState) {
+        self.publisher.set_status(published.clone());
         self.published = Some(published);
         self.publish_opened_database();
     }
@@ -327,6 +350,7 @@ impl Applier {
         }
     }
 
+    /// Publishes the state of the write connection. No commit may be pending.
     fn publish_state(&self) {
         if let Some(published) = &self.published {
             *published.applying.lock() = None;
@@ -335,10 +359,6 @@ impl Applier {
             published.enforces_foreign_keys.store(enforces, Ordering::Relaxed);
             let captures = self.database().writer.captures_changes();
             published.captures_changes.store(captures, Ordering::Relaxed);
-            let writer = &self.database().writer;
-            if let Some(at) = writer.committed().applied.filter(|_| writer.has_changed_schema()) {
-                published.schema_changed_index.store(at.index, Ordering::Relaxed);
-            }
         }
         self.publish_corruption_flag();
     }
@@ -359,7 +379,8 @@ impl Applier {
         }
     }
 
-    /// Applies `batch`, which must directly follow the last applied entry, and returns one reply per entry.
+    /// Applies `batch`, which must directly follow the last published entry, and returns one reply per entry. Any
+    /// pending commits are discarded first.
     ///
     /// On return, the entries are committed in SQLite but not necessarily fsynced. They are still durable, because they
     /// can be reapplied from the Raft log. This method can block on disk I/O, e.g. for a page cache miss or a
@@ -398,13 +419,14 @@ impl Applier {
     pub(crate) fn apply_prefix(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
         #[cfg(debug_assertions)]
         thread::notify_batch_listener(batch);
-        self.finish_rollback()?;
+        self.discard_pending_commits()?;
+        self.publisher.take_failure().map_or(Ok(()), Err)?;
+        self.database_mut().checkpoints.is_executing_ahead = false;
         let started_at = Instant::now();
         let applied = self.apply_entries(batch, replies);
         self.record_apply_time(started_at);
         if applied.is_err() {
             self.crash_guard.clear();
-            self.open_batch = None;
         }
         if applied.as_ref().is_err_and(Error::is_retryable) {
             self.rollback_for_retry()?;
@@ -417,8 +439,7 @@ impl Applier {
     }
 
     fn apply_entries(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
-        self.commit_or_discard_open_batch(batch, replies)?;
-        let mut rest = &batch[replies.len()..];
+        let mut rest = batch;
         let mut bytes = 0;
         while let Some(first) = rest.first().filter(|_| bytes < REPLIES_BYTES_MAX) {
             let missing_extension = self.options.extensions.check_none_missing().err();
@@ -451,8 +472,8 @@ impl Applier {
         self.advance_checkpoint()
     }
 
-    /// Advances the WAL checkpoint. [`Self::apply`] calls this method after each batch, and the maintenance loop calls
-    /// it so that checkpoints also finish on an idle node.
+    /// Advances the WAL checkpoint. [`Self::apply`] calls this method after each batch, the leader calls it before each
+    /// batch, and the maintenance loop calls it so that checkpoints also finish on an idle node.
     ///
     /// # Errors
     ///
@@ -460,7 +481,7 @@ impl Applier {
     /// memory only postpones the checkpoint and is not an error.
     pub fn advance_checkpoint(&mut self) -> Result<(), Error> {
         self.changes.as_ref().map_or(Ok(()), ChangeWriter::check_sync_failure)?;
-        let is_between_transactions = !self.needs_rollback && self.open_batch.is_none();
+        let is_between_transactions = !self.needs_rollback && self.executed_ahead.is_none();
         let Some(open) = self.open.as_mut().filter(|_| is_between_transactions) else {
             return Ok(());
         };
@@ -650,7 +671,7 @@ impl Applier {
     /// Records in the shared state that `entry` is being applied, and since when. Does nothing if the leader is
     /// executing the entry before Raft has committed it.
     fn publish_applying(&self, entry: &Entry) {
-        if let Some(published) = self.published.as_ref().filter(|_| self.open_batch.is_none()) {
+        if let Some(published) = self.published.as_ref().filter(|_| self.executed_ahead.is_none()) {
             let mut applying = published.applying.lock();
             if applying.is_none_or(|(index, _)| index != entry.position.index) {
                 *applying = Some((entry.position.index, Instant::now()));
@@ -721,7 +742,7 @@ impl Applier {
             }
         };
         writer.state_mut().effect = executed.effect;
-        if self.open_batch.is_none() {
+        if self.executed_ahead.is_none() {
             self.record_maintenance(write);
         }
         let reply = with_entry_index(executed.reply, entry);
@@ -781,17 +802,9 @@ impl Applier {
         }
     }
 
-    /// If `write` is a VACUUM or a whole-database ANALYZE, records the current time for the maintenance schedule. An
-    /// ANALYZE also discards the pooled forks (idle connections for interactive transactions), whose query planner
-    /// statistics are now stale.
     fn record_maintenance(&self, write: &WriteRequest) {
-        let ([only], Some(published)) = (&write.statements[..], &self.published) else {
-            return;
-        };
-        match only.sql.as_str() {
-            "VACUUM" => published.last_maintenance.lock().vacuum = Some(Instant::now()),
-            "ANALYZE" => published.last_maintenance.lock().analyze = Some(Instant::now()),
-            _ => {}
+        if let Some(published) = &self.published {
+            published.record_maintenance(write);
         }
     }
 
@@ -824,30 +837,41 @@ impl Applier {
     }
 
     fn begin_transaction(&mut self) -> Result<(), Error> {
+        self.begin_changes();
         self.database_mut().writer.begin()
     }
 
+    /// Commits and publishes a transaction whose entries Raft has committed.
     fn commit(&mut self) -> Result<CommitOutcome, Error> {
+        let publication = match self.commit_pending()? {
+            Ok(publication) => publication,
+            Err(error) => return Ok(CommitOutcome::Failed(error)),
+        };
+        self.publisher.publish(&publication)?;
+        self.publish_state();
+        Ok(CommitOutcome::Committed)
+    }
+
+    /// Commits the transaction without publishing it. After the inner error, the caller must roll back.
+    fn commit_pending(&mut self) -> Result<Result<Publication, SqlError>, Error> {
         let through = self.database().writer.state().applied.map_or(0, |at| at.index);
         self.record_effect_hash();
         let open = self.database_mut();
         open.keys.write_windows(&open.writer)?;
-        let before_us = open.writer.committed().clock_us;
-        match self.commit_with_changes(through)? {
-            Ok(()) => {
-                let open = self.database_mut();
-                open.keys.on_commit();
-                let now_us = open.writer.committed().clock_us;
-                if let Some(published) = self.published.as_ref().filter(|_| now_us < before_us) {
-                    published.clocks.warn_time_went_backward(through, before_us, now_us);
-                }
-                self.publish_state();
-                self.publish_hashes();
-                self.publish_changes(through);
-                Ok(CommitOutcome::Committed)
-            }
-            Err(error) => Ok(CommitOutcome::Failed(error)),
-        }
+        let previous_clock_us = open.writer.committed().clock_us;
+        let (commit, changes) = match self.commit_with_changes(through)? {
+            Ok(committed) => committed,
+            Err(error) => return Ok(Err(error)),
+        };
+        self.database_mut().keys.on_commit();
+        Ok(Ok(Publication {
+            commit,
+            known_keys: self.known_keys(),
+            has_changed_schema: self.database().writer.has_changed_schema(),
+            previous_clock_us,
+            hashes: (mem::take(&mut self.pending_hashes), Arc::clone(&self.state_hashes)),
+            changes,
+        }))
     }
 
     fn rollback(&mut self) -> Result<(), Error> {
@@ -863,6 +887,8 @@ impl Applier {
     /// rollback is retried before the next batch.
     fn rollback_for_retry(&mut self) -> Result<(), Error> {
         self.needs_rollback = true;
+        // A commit is pending if it could not be published.
+        self.needs_discard |= self.database().writer.pending_frames().is_some();
         match self.finish_rollback() {
             Err(error) if error.is_retryable() => Ok(()),
             result => result,
@@ -874,6 +900,13 @@ impl Applier {
             return Ok(());
         }
         self.rollback()?;
+        if self.needs_discard {
+            self.discard_pending_changes();
+            let open = self.database_mut();
+            open.writer.discard_pending_commits()?;
+            open.keys.reload(&open.writer)?;
+            self.needs_discard = false;
+        }
         self.database_mut().writer.truncate_wal()?;
         self.needs_rollback = false;
         Ok(())

@@ -110,7 +110,7 @@ pub(crate) struct RaftNode {
     pending_transfer: Mutex<Option<PendingTransfer>>,
     /// The last term whose leader reported that an operator ended it, or 0.
     manually_ended_term: AtomicU64,
-    storage: LogStorage,
+    pub(crate) storage: LogStorage,
     log_check: LogConsistencyCheck,
     random: Arc<dyn Random>,
     /// Serializes the addition of members.

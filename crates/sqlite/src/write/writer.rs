@@ -343,27 +343,6 @@ impl DatabaseWriter {
         connection::has_spilled(self.cached_connection.connection())
     }
 
-    /// Writes the remaining pages of a large transaction to the WAL, so that a full disk is detected now rather than at
-    /// commit. A small transaction needs no flush, because it fits in the space that [`disk::reserve_free_space`] keeps
-    /// free.
-    pub fn flush_large_transaction(&self) -> Result<(), Error> {
-        if !self.is_large_transaction() {
-            return Ok(());
-        }
-        self.engine()
-            .run_internal_operation("write to the WAL", |cached_connection| {
-                cached_connection.connection().cache_flush().map_err(to_sql_error)
-            })
-    }
-
-    /// Resets this thread's disk state, i.e. any recorded failure and the byte count for free space checks. Call this
-    /// before committing or rolling back a transaction if the thread has done other work since the transaction's
-    /// statements ran.
-    pub fn resume(&self) {
-        disk::clear_failure();
-        disk::begin_transaction();
-    }
-
     /// Returns the size of the database, including the changes of the current transaction, in bytes.
     pub fn file_bytes(&self) -> Result<u64, Error> {
         self.measure_pages("page_count")

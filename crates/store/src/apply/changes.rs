@@ -23,7 +23,8 @@
 //!   segments, and the write that caused them succeeds.
 //! * A failed fsync stops the node before the database is fsynced (invariant D5). It may have lost changes that readers
 //!   are already entitled to, so it cannot be turned into a gap.
-//! * Readers see only committed changes.
+//! * Readers see only published changes. A new segment starts only while no commit is pending, so all unpublished changes
+//!   are at the end of the last segment.
 //! * A snapshot from another node includes the segments that this node is missing, if the sender still has them. Those
 //!   files are stored next to the received database, and are moved into the change log only when that database becomes
 //!   current.
@@ -41,7 +42,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use protocol::changes::ChangeGroup;
 use protocol::entry::ClusterSettings;
-use sqlite::{DatabaseWriter, EncodedGroup, SqlError};
+use sqlite::{DatabaseWriter, EncodedGroup, PendingCommit, SqlError};
 use tokio::sync::watch;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
@@ -115,7 +116,7 @@ struct Segment {
     /// Index of the last entry in this segment. The file also contains later entries if the next segment was imported
     /// from a node that started it at an earlier index. Those entries must be read from the next segment.
     through: u64,
-    /// Length of the file in bytes, excluding any changes that an uncommitted transaction has written.
+    /// Length of the file in bytes, excluding any changes that have not been published.
     bytes: u64,
     /// Number of entries with changes in all earlier segments, including deleted ones.
     groups_before: u64,
@@ -225,6 +226,9 @@ impl ChangeLog {
             file: None,
             buffer: Vec::new(),
             written: 0,
+            committed: (0, 0),
+            has_pending_commits: false,
+            is_rotation_due: false,
             groups: 0,
             last_group_index: 0,
             has_lost_changes: false,
@@ -373,6 +377,7 @@ fn recover_segments(dir: &Path, applied: u64) -> io::Result<VecDeque<Segment>> {
         };
         if segment.after > applied {
             fs::remove_file(&path)?;
+            File::open(dir)?.sync_all()?;
             continue;
         }
         // Each header records where the previous segment ended, so only the last segment has to be scanned.
@@ -385,8 +390,13 @@ fn recover_segments(dir: &Path, applied: u64) -> io::Result<VecDeque<Segment>> {
     if let Some(last) = segments.back_mut() {
         let path = last.path(dir);
         let file = File::options().read(true).write(true).open(&path)?;
+        let file_bytes = last.bytes;
         recover_segment_end(last, file.try_clone()?, applied)?;
-        file.set_len(last.bytes)?;
+        if last.bytes < file_bytes {
+            // The removed changes may belong to entries that Raft never committed, so they must not reappear.
+            file.set_len(last.bytes)?;
+            file.sync_data()?;
+        }
     }
     Ok(segments)
 }
@@ -407,6 +417,27 @@ fn recover_segment_end(segment: &mut Segment, file: File, applied: u64) -> io::R
     Ok(())
 }
 
+/// The changes of one commit, which have been written to the last segment but are not visible to readers yet.
+pub(super) struct PendingChanges {
+    log: ChangeLog,
+    through: u64,
+    /// Length of the segment, including these changes.
+    bytes: u64,
+    groups: u64,
+}
+
+impl PendingChanges {
+    /// Makes the changes visible to readers.
+    pub(super) fn publish(&self) {
+        if let Some(last) = self.log.0.segments.lock().back_mut() {
+            last.through = self.through;
+            last.bytes = self.bytes;
+            last.groups += self.groups;
+        }
+        self.log.0.last_readable_index.send_replace(self.through);
+    }
+}
+
 /// The write side of a [`ChangeLog`], owned by the applier.
 pub(crate) struct ChangeWriter {
     log: ChangeLog,
@@ -418,6 +449,12 @@ pub(crate) struct ChangeWriter {
     buffer: Vec<u8>,
     /// Length of the file, including uncommitted frames.
     written: u64,
+    /// The index of the last entry and the length of the file, as of the last commit, which may be pending.
+    committed: (u64, u64),
+    /// Whether the current transaction follows a pending commit.
+    has_pending_commits: bool,
+    /// Set if the active segment is old, but could not be rotated because of pending commits.
+    is_rotation_due: bool,
     /// Number of entries with changes in the current transaction.
     groups: u64,
     /// Index of the last entry that has a complete group in the current transaction.
@@ -437,7 +474,8 @@ impl ChangeWriter {
     fn reopen(&mut self) {
         let last = self.log.0.segments.lock().back().copied();
         self.file = last.and_then(|last| File::options().write(true).open(last.path(&self.log.0.dir)).ok());
-        self.written = last.map_or(0, |last| last.bytes);
+        self.committed = last.map_or((0, 0), |last| (last.through, last.bytes));
+        self.written = self.committed.1;
     }
 
     /// Resumes capture after index `applied`. If the change log ends before that index, starts a new segment so that
@@ -528,25 +566,39 @@ impl ChangeWriter {
         self.write_buffer(before);
     }
 
-    /// Makes the written changes visible to readers after the transaction has committed.
-    fn publish(&mut self, through: u64) {
+    /// Records that the transaction has committed. Returns its changes, unless they could not be written.
+    fn commit(&mut self, through: u64) -> Option<PendingChanges> {
         let groups = std::mem::take(&mut self.groups);
         if std::mem::take(&mut self.has_lost_changes) {
-            return;
+            return None;
         }
-        if let Some(last) = self.log.0.segments.lock().back_mut() {
-            last.through = through;
-            last.bytes = self.written;
-            last.groups += groups;
+        self.committed = (through, self.written);
+        Some(PendingChanges {
+            log: self.log.clone(),
+            through,
+            bytes: self.written,
+            groups,
+        })
+    }
+
+    /// Removes everything that has not been published.
+    fn discard_pending(&mut self) {
+        let published_bytes = self.log.0.segments.lock().back().map_or(0, |last| last.bytes);
+        if self.committed.1 > published_bytes {
+            // Reopen the file, because a failed write may have closed it.
+            let written = self.written;
+            self.reopen();
+            self.written = written;
         }
-        self.log.0.last_readable_index.send_replace(through);
+        self.has_pending_commits = false;
+        self.rollback();
     }
 
     /// Removes everything that the current transaction has appended.
     fn rollback(&mut self) {
         self.buffer.clear();
         (self.groups, self.last_group_index, self.has_lost_changes) = (0, 0, false);
-        let committed = self.log.0.segments.lock().back().map_or(0, |last| last.bytes);
+        let (_, committed) = self.committed;
         if let Some(file) = &self.file
             && self.written > committed
         {
@@ -602,13 +654,14 @@ impl ChangeWriter {
     }
 
     fn try_write_buffer(&mut self, (applied, clock_us): (u64, i64)) -> io::Result<()> {
-        let last = self.log.0.segments.lock().back().copied();
         // Start a new segment if there is no open file, e.g. after a write failure. Otherwise, start a new segment only
-        // between transactions, and only if the active segment is full or does not end at the last committed entry.
-        let has_uncommitted = last.is_some_and(|last| self.written > last.bytes);
-        let can_append =
-            last.is_some_and(|last| last.through == applied && last.bytes < self.log.0.limits.segment_bytes());
-        if self.file.is_none() || !(has_uncommitted || can_append) {
+        // between transactions.
+        let has_uncommitted = self.written > self.committed.1;
+        if self.file.is_none() || (!has_uncommitted && self.needs_new_segment(applied)) {
+            if self.has_pending_commits {
+                return Err(io::Error::other("an earlier write to the change log has failed"));
+            }
+            let last = self.log.0.segments.lock().back().copied();
             self.begin_segment(last, applied, clock_us)?;
         }
         let Some(file) = &self.file else { return Ok(()) };
@@ -616,6 +669,12 @@ impl ChangeWriter {
         self.written += self.buffer.len() as u64;
         self.is_dirty = true;
         Ok(())
+    }
+
+    /// Returns whether the changes after index `applied` cannot be appended to the active segment.
+    fn needs_new_segment(&self, applied: u64) -> bool {
+        let (through, bytes) = self.committed;
+        self.file.is_none() || through != applied || bytes >= self.log.0.limits.segment_bytes() || self.is_rotation_due
     }
 
     /// Starts a new segment for the entries after index `applied`.
@@ -636,7 +695,8 @@ impl ChangeWriter {
         file.write_all_at(&segment.encode_header(last.as_ref()), 0)?;
         self.sync(&File::open(dir)?, File::sync_all)?;
         self.file = Some(file);
-        self.written = segment.bytes;
+        (self.written, self.committed) = (segment.bytes, (applied, segment.bytes));
+        self.is_rotation_due = false;
         {
             let mut segments = self.log.0.segments.lock();
             segments.retain(|known| known.after != applied);
@@ -650,7 +710,7 @@ impl ChangeWriter {
     fn discard_changes(&mut self, error: &io::Error) {
         warn!(%error, "could not write row changes; the change feed will have a gap");
         self.buffer.clear();
-        let committed = self.log.0.segments.lock().back().map_or(0, |last| last.bytes);
+        let (_, committed) = self.committed;
         if let Some(file) = self.file.take() {
             // A failure to truncate is harmless, because readers never read past the committed length.
             file.set_len(committed).ok();
@@ -720,9 +780,27 @@ impl Applier {
         }
     }
 
-    /// Commits the SQLite transaction, whose last entry is `through`. Its row changes are written to the change log
-    /// before the commit takes effect, and stay invisible to readers until [`Self::publish_changes`].
-    pub(super) fn commit_with_changes(&mut self, through: u64) -> Result<Result<(), SqlError>, sqlite::Error> {
+    /// Prepares the change log for a new transaction.
+    pub(super) fn begin_changes(&mut self) {
+        let has_pending_commits = self.has_pending_commits();
+        if let Some(changes) = &mut self.changes {
+            changes.has_pending_commits = has_pending_commits;
+        }
+    }
+
+    /// Returns whether the next transaction would start a new segment, which it cannot do while a commit is pending.
+    pub(super) fn needs_new_change_segment(&self) -> bool {
+        let writer = &self.database().writer;
+        let changes = self.changes.as_ref().filter(|_| writer.captures_changes());
+        changes.is_some_and(|changes| changes.needs_new_segment(last_committed(writer).0))
+    }
+
+    /// Commits the SQLite transaction, whose last entry is `through`, without publishing it. Its row changes are written
+    /// to the change log before the commit takes effect.
+    pub(super) fn commit_with_changes(
+        &mut self,
+        through: u64,
+    ) -> Result<Result<(PendingCommit, Option<PendingChanges>), SqlError>, sqlite::Error> {
         let mut changes = self.changes.take();
         let committed = self.database_mut().writer.commit_pending(|writer| {
             collect_changes(writer, changes.as_mut(), through);
@@ -731,18 +809,15 @@ impl Applier {
             }
         });
         self.changes = changes;
-        match committed? {
-            Ok(commit) => commit.publish().map(Ok),
-            Err(error) => Ok(Err(error)),
-        }
+        let captures_changes = self.database().writer.captures_changes();
+        let changes = self.changes.as_mut().filter(|_| captures_changes);
+        Ok(committed?.map(|commit| (commit, changes.and_then(|changes| changes.commit(through)))))
     }
 
-    /// Makes the changes of the committed transaction visible to readers.
-    pub(super) fn publish_changes(&mut self, through: u64) {
-        if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
-            && open.writer.captures_changes()
-        {
-            changes.publish(through);
+    /// Removes the changes of the current transaction and of all pending commits.
+    pub(super) fn discard_pending_changes(&mut self) {
+        if let Some(changes) = &mut self.changes {
+            changes.discard_pending();
         }
     }
 
@@ -756,11 +831,14 @@ impl Applier {
     /// Starts a new segment if the active segment is old. The active segment is never deleted, so without rotation its
     /// changes would not expire on an idle node.
     pub(crate) fn rotate_change_log_if_old(&mut self, now_us: i64) {
-        if let Some(changes) = &mut self.changes
-            && self.open_batch.is_none()
-            && let Some(last) = changes.log.segment_to_rotate(now_us)
-            && let Err(error) = changes.begin_segment(Some(last), last.through, now_us)
-        {
+        let is_pipeline_empty = !self.needs_rollback && !self.has_pending_commits();
+        let Some(changes) = &mut self.changes else { return };
+        let Some(last) = changes.log.segment_to_rotate(now_us) else {
+            return;
+        };
+        if !is_pipeline_empty {
+            changes.is_rotation_due = true;
+        } else if let Err(error) = changes.begin_segment(Some(last), last.through, now_us) {
             warn!(%error, "could not rotate the change log; old row changes are retained for now");
         }
     }
@@ -790,7 +868,7 @@ impl Applier {
             let before = (before, open.writer.committed().clock_us);
             changes.append_reset(before, index);
             changes.finish_batch(before, index);
-            changes.publish(index);
+            changes.commit(index).iter().for_each(PendingChanges::publish);
         }
     }
 }

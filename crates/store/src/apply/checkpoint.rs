@@ -11,6 +11,9 @@
 //!                            └────────────┘
 //! ```
 //!
+//! A checkpoint copies only published commits, so the leader must empty its pipeline before the second phase. Clients
+//! wait during that time, and a busy leader therefore lets the WAL grow larger between two checkpoints.
+//!
 //! Short queries leave their read snapshots open for the next query. A checkpoint cannot copy past an open snapshot, so
 //! idle snapshots are closed before each copy. They are closed again after the last copy, so that any snapshot that is
 //! open when the next transaction begins does not depend on the WAL.
@@ -60,6 +63,8 @@ const PAUSE_RETRY_WAL_FACTOR: u32 = 2;
 /// A WAL is oversized if it exceeds this multiple of the checkpoint threshold. Steady writes stay below this size, so
 /// they do not pay for growing the file again after each restart.
 const OVERSIZED_WAL_FACTOR: u32 = 8;
+/// The multiple of the checkpoint threshold at which a leader that is receiving writes starts a checkpoint.
+const BUSY_LEADER_WAL_FACTOR: u32 = 4;
 /// After a reader blocks a checkpoint, the next attempt waits until the WAL has grown by `threshold_frames /
 /// RETRY_GROWTH_DIVISOR` frames.
 const RETRY_GROWTH_DIVISOR: u32 = 2;
@@ -81,6 +86,10 @@ pub(super) struct Checkpoints {
     last_pause: Option<CheckpointProgress>,
     /// See [`crate::apply::Applier::set_disk_space_low`].
     pub(super) is_disk_space_low: bool,
+    /// Whether the latest transaction was executed by the leader before its entries were in the log.
+    pub(super) is_executing_ahead: bool,
+    /// Whether the latest call to [`Self::advance`] could not finish a checkpoint because commits were pending.
+    needs_empty_pipeline: bool,
     /// WAL size in frames when transactions were last aborted to free disk space.
     disk_abort_frames: u32,
     /// The checkpoint connection, kept for reuse while no backfill is running.
@@ -114,6 +123,8 @@ impl Checkpoints {
             pause: Arc::default(),
             last_pause: None,
             is_disk_space_low: false,
+            is_executing_ahead: false,
+            needs_empty_pipeline: false,
             disk_abort_frames: 0,
             idle_checkpointer: None,
             running_backfill: None,
@@ -155,8 +166,16 @@ impl Checkpoints {
     /// the next write may never come.
     fn should_checkpoint(&self, frames: u32) -> bool {
         let has_restarted = frames < self.last_frames;
-        (frames >= self.threshold_frames && (has_restarted || frames >= self.retry_at_frames))
-            || (frames > self.wal_file_frames_max() && frames == self.last_frames && self.is_wal_idle)
+        let is_idle = frames == self.last_frames && self.is_wal_idle;
+        let is_deferred = self.is_executing_ahead && !is_idle && !self.is_disk_space_low && self.remaining.is_none();
+        let factor = if is_deferred { BUSY_LEADER_WAL_FACTOR } else { 1 };
+        (frames >= self.threshold_frames.saturating_mul(factor) && (has_restarted || frames >= self.retry_at_frames))
+            || (frames > self.wal_file_frames_max() && is_idle)
+    }
+
+    /// Returns whether a checkpoint is waiting for the pending commits to be published.
+    pub(super) fn needs_empty_pipeline(&self) -> bool {
+        self.needs_empty_pipeline
     }
 
     fn wal_file_frames_max(&self) -> u32 {
@@ -191,6 +210,7 @@ impl Checkpoints {
         in_background: bool,
     ) -> Result<(), Error> {
         let frames = writer.wal_frames();
+        self.needs_empty_pipeline = false;
         let growth_frames_max = self.threshold_frames.saturating_mul(TRANSACTION_ABORT_WAL_FACTOR);
         if frames < self.last_frames {
             self.reset();
@@ -339,6 +359,10 @@ impl Checkpoints {
     }
 
     fn finish_checkpoint(&mut self, writer: &mut DatabaseWriter, options: &DatabaseOptions) -> Result<(), Error> {
+        if writer.pending_frames().is_some() {
+            self.needs_empty_pipeline = true;
+            return Ok(());
+        }
         let mut checkpointer = self.take_checkpointer(writer, options)?;
         let result = checkpointer.finish()?;
         self.close_idle_snapshots();

@@ -129,6 +129,15 @@ impl IdempotencyKeys {
         })
     }
 
+    /// Reloads the state after pending commits were discarded. Keeps the cached replies to the remaining entries, because
+    /// the nodes that forwarded those writes may still retry them.
+    pub(super) fn reload(&mut self, writer: &DatabaseWriter) -> Result<(), Error> {
+        self.on_rollback(writer.committed().applied.map_or(0, |at| at.index));
+        let loaded = Self::load(writer)?;
+        (self.known, self.windows) = (loaded.known, loaded.windows);
+        Ok(())
+    }
+
     /// Returns the range of stored client keys as of the last commit.
     pub(super) fn known_keys(&self) -> KnownKeys {
         self.known

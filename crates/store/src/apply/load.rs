@@ -410,11 +410,11 @@ impl Applier {
     }
 
     fn close_database(&mut self) -> Result<Checkpoints, Error> {
-        // Closing the connection rolls back its transaction.
-        if self.open_batch.take().is_some() {
-            self.pending_hashes.clear();
-            self.rollback_changes();
-        }
+        // Closing the connection rolls back its transaction, and discards its pending commits.
+        self.publisher.take_pending();
+        self.pending_hashes.clear();
+        self.discard_pending_changes();
+        (self.executed_ahead, self.needs_discard) = (None, false);
         match self.open.take() {
             Some(open) => open.checkpoints.join_and_reset(),
             None => Ok(Checkpoints::new(DEFAULT_THRESHOLD_FRAMES)),

@@ -124,7 +124,7 @@ impl Applier {
     }
 
     fn write_recovery_hints(&mut self, received: Option<Position>) -> Result<(), Error> {
-        let state = self.database().writer.committed();
+        let state = self.database().writer.published();
         let record = HintsRecord {
             membership: state.membership.clone(),
             membership_at: state.membership_at,

@@ -8,7 +8,7 @@
 //! disk. They are cleared when the database is replaced.
 //!
 //! Invariant: a hash describes the state right after the entry at its index, regardless of batch boundaries. It is
-//! visible to other nodes only after that entry has been committed in SQLite.
+//! visible to other nodes only after that entry has been published.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -154,7 +154,7 @@ impl Applier {
         }
     }
 
-    /// Publishes the hashes of the transaction that has just committed.
+    /// Publishes the hashes of an entry that has replaced the database.
     pub(super) fn publish_hashes(&mut self) {
         self.pending_hashes
             .drain(..)

@@ -20,7 +20,7 @@ mod failures;
 mod history;
 mod keys;
 mod loads;
-mod open_batch;
+mod pipeline;
 mod recorded_failures;
 mod transactions;
 
@@ -109,6 +109,13 @@ impl Fixture {
         .unwrap();
         content.hash(&mut |_| ()).unwrap().hash
     }
+}
+
+/// Applies committed entries as the state machine does: publishes those that have pending commits, and executes the rest.
+fn publish_or_apply(applier: &mut Applier, entries: &[Entry]) -> Vec<WriteReply> {
+    let (mut replies, _) = applier.publisher().publish_committed(entries);
+    replies.extend(applier.apply(&entries[replies.len()..]).unwrap());
+    replies
 }
 
 /// The state that must be identical on replicas that have applied the same entries.

@@ -25,6 +25,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::apply::Applier;
 #[cfg(debug_assertions)]
 use crate::apply::Entry;
+use crate::apply::publisher::Publisher;
 use crate::environment::Runner;
 
 /// Capacity of the job queue. Senders wait when the queue is full, which is acceptable because Raft applies only one
@@ -41,6 +42,8 @@ type Job = Box<dyn FnOnce(&mut SharedApplier) + Send>;
 #[derive(Clone)]
 pub(crate) struct Executor {
     applier: Arc<Mutex<SharedApplier>>,
+    /// The applier's pending commits, which can be published while a job is running.
+    pub publisher: Arc<Publisher>,
     /// `None` if all jobs run on the caller's thread.
     jobs: Option<mpsc::Sender<Job>>,
     /// All entries below this index are known to be durable in SQLite, so they can be purged from the log without
@@ -58,6 +61,7 @@ impl Executor {
     ///
     /// If the apply thread cannot be spawned.
     pub(crate) fn start(applier: Applier, runner: Runner) -> io::Result<Self> {
+        let publisher = Arc::clone(applier.publisher());
         let shared = Arc::new(Mutex::new(Some(Box::new(applier))));
         let jobs = match runner {
             Runner::Inline => None,
@@ -75,6 +79,7 @@ impl Executor {
         };
         Ok(Self {
             applier: shared,
+            publisher,
             jobs,
             durable_below: Arc::default(),
         })
@@ -108,7 +113,7 @@ impl Executor {
     ///
     /// If the fsync fails. The node must then stop (invariant D5).
     pub(crate) async fn make_durable(&self) -> io::Result<(Option<Position>, Option<Bytes>)> {
-        // Use a single job, so that no entry is applied between reading the membership and the position.
+        // Use a single job, so that no membership entry is applied between reading the membership and the position.
         let result = self.run(|applier| {
             let membership = applier.applied().membership;
             applier.make_durable().map(|durable| (durable, membership))

@@ -5,22 +5,23 @@
 //! still be discarded (invariant D13):
 //!
 //! ```text
-//!  requests ──► queue ──► execute a batch, and leave the SQLite transaction open
+//!  requests ──► queue ──► execute a batch, and commit it in SQLite without publishing it
 //!                           ├─ timeout, cancellation, out of memory or disk ──► error for that request; nothing is logged
-//!                           └─ propose one entry per request ──► commit ──► SQLite COMMIT ──► replies
+//!                           └─ propose one entry per request ──► Raft commits ──► publish ──► replies
 //! ```
 //!
-//! This file tracks the requests, [`batch`] executes them on the apply thread, and [`proposer`] proposes one batch at a
-//! time. Requests that arrive in the meantime form the next batch.
+//! This file tracks the requests, [`batch`] executes them on the apply thread, and [`proposer`] proposes them. The next
+//! batch is executed while the earlier batches are being replicated, so a write takes one round trip under any load.
 //!
 //! Invariants:
 //!
 //! * A request that fails with an SQL error is logged like any other. Otherwise a deposed leader could return an error
 //!   that is based on stale data. If other replicas might not reproduce the error, e.g. because SQLite reported
 //!   corruption, the entry includes the error ([`protocol::request::RecordedFailure`]).
+//! * A request fails without being logged only if it ran on a published state (invariant D14).
 //! * Each entry records the position at which the leader executed it, and has no effect at any other position
-//!   ([`Command::executed_at`]). A batch is appended atomically, so an entry that is at its position follows exactly
-//!   the entries that it followed on the leader.
+//!   ([`Command::executed_at`]). A batch is appended atomically, and only after the log ends with the previous batch,
+//!   so an entry that is at its position follows exactly the entries that it followed on the leader.
 //! * Clients take turns, so one client's backlog delays another client by at most one write. The exception is a node
 //!   that is shutting down; see [`expedite`].
 

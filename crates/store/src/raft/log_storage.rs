@@ -21,9 +21,10 @@ use net::BoxFuture;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 use parking_lot::Mutex;
+use protocol::entry::Command;
 use protocol::{Position, fault};
 use raft_log::{Log, LogRecord};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
 use crate::apply::LastApplied;
@@ -59,6 +60,8 @@ pub(crate) struct LogStorage {
     is_commit_withheld: Arc<AtomicBool>,
     metrics: Arc<StoreMetrics>,
     last_vote: Arc<Mutex<Option<SavedVote>>>,
+    /// Signals that entries have been appended or fsynced.
+    progress: watch::Sender<()>,
     /// Fault injection: a vote that is not persisted until the next append.
     #[cfg(debug_assertions)]
     late_vote: Arc<Mutex<Option<bytes::Bytes>>>,
@@ -82,6 +85,7 @@ impl LogStorage {
             database,
             metrics,
             last_vote: Arc::default(),
+            progress: watch::Sender::default(),
             #[cfg(debug_assertions)]
             late_vote: Arc::default(),
         }
@@ -103,6 +107,22 @@ impl LogStorage {
     pub(crate) fn last_position(&self) -> Option<Position> {
         let status = self.log.status();
         status.last.or(status.purged)
+    }
+
+    /// Returns a receiver that is notified whenever entries have been appended or fsynced.
+    pub(crate) fn subscribe(&self) -> watch::Receiver<()> {
+        self.progress.subscribe()
+    }
+
+    /// Returns whether the entry at `at` is `command`.
+    pub(crate) fn contains(&self, at: Position, command: &Arc<Command>) -> bool {
+        let entries = self.read_entries(at.index, at.index + 1, 0).unwrap_or_default();
+        entries.first().is_some_and(|entry| match &entry.payload {
+            EntryPayload::Normal(proposal) if position(&entry.log_id) == at => {
+                Arc::ptr_eq(proposal.command(), command) || proposal.command() == command
+            }
+            EntryPayload::Normal(_) | EntryPayload::Blank | EntryPayload::Membership(_) => false,
+        })
     }
 
     /// Returns the last commit index that openraft has saved.
@@ -284,13 +304,15 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
         }
         let index = |entry: Option<&RaftEntry>| entry.map_or(0, |entry| entry.log_id.index);
         let (first, last) = (index(entries.first()), index(entries.last()));
-        let metrics = self.metrics.clone();
+        let (metrics, progress) = (self.metrics.clone(), self.progress.clone());
         let done = Box::new(move |result: Result<(), raft_log::Error>| {
             metrics.record_flush(first, last, appended);
             callback.io_completed(result.map_err(io::Error::other));
+            progress.send_replace(());
         });
         self.log.append(records, done).map_err(io::Error::other)?;
         self.entry_cache.push(entries);
+        self.progress.send_replace(());
         Ok(())
     }
 

@@ -2,7 +2,8 @@
 //! the replies to the waiting clients.
 //!
 //! ```text
-//!  openraft ──► StateMachine ──► Batch ──► apply ──► replies to clients
+//!                                  ┌──► publish, if the leader has executed these entries ──┐
+//!  openraft ──► StateMachine ──► Batch ──► apply ───────────────────────────────────────────┴──► replies to clients
 //!                                  ▲         │
 //!                                  └─ retry ◄┘ out of disk space or memory, or a blocked entry (ApplyWait)
 //! ```
@@ -12,7 +13,8 @@
 //!
 //! Invariants:
 //!
-//! * A reply is sent only after the batch that contains its entry has committed.
+//! * A reply is sent only after the commit that contains its entry has been published.
+//! * openraft may consider an entry applied before it is published. [`NodeProgress::applied`] never does.
 //! * A local failure never becomes a write's result (invariant D4). If the failure is permanent, it is reported once,
 //!   and the node stops Raft or enters quarantine.
 //! * Entries are applied in order, exactly once (invariant D2), and with the cluster's settings (invariant D3).
@@ -31,6 +33,7 @@ use protocol::request::WriteReply;
 use sqlite::PendingGeneration;
 use tokio::time::Instant;
 
+use crate::apply::publisher::Remainder;
 use crate::apply::thread::Executor;
 use crate::apply::{self, EntryBody, LastApplied};
 use crate::config::FlagSettings;
@@ -66,6 +69,8 @@ pub(crate) struct StateMachine {
     last_delivered: Option<u64>,
     /// The last entry in the database that a resync installed. This can be ahead of `last_delivered`.
     resynced: Option<Position>,
+    /// Delivered entries that are waiting for the rest of their pending commit; see [`Remainder::Incomplete`].
+    incomplete: Batch,
 }
 
 /// The log and other dependencies that the state machine uses to apply entries after Raft has already delivered them,
@@ -94,15 +99,40 @@ impl StateMachine {
             entry_source,
             last_delivered: None,
             resynced: None,
+            incomplete: Batch::default(),
         }
     }
 
-    /// Applies a batch, unless it is empty.
+    /// Publishes or applies the entries of a batch. Leaves entries in the batch only if they are
+    /// [`Remainder::Incomplete`].
     async fn flush_batch(&self, batch: &mut Batch) -> io::Result<()> {
         if batch.entries.is_empty() {
             return Ok(());
         }
-        self.apply_batch(std::mem::take(batch)).await
+        self.check_not_stopped()?;
+        let committed = Instant::now();
+        let (replies, remainder) = self.executor.publisher.publish_committed(&batch.entries);
+        let handled_count = match remainder {
+            Remainder::Incomplete => replies.len(),
+            Remainder::Unexecuted => batch.entries.len(),
+        };
+        for entry in &batch.entries[..handled_count] {
+            self.progress.metrics.record_commit(entry.position.index);
+        }
+        batch.reply_to_clients(replies, &self.progress, committed);
+        match remainder {
+            Remainder::Incomplete => Ok(()),
+            Remainder::Unexecuted => self.apply_batch(std::mem::take(batch), committed).await,
+        }
+    }
+
+    /// Fails if the node has stopped.
+    ///
+    /// Raft learns only about the failures of its own calls. It keeps delivering entries after another failure, e.g. of
+    /// a resync, which may have left earlier entries unapplied (invariant D4).
+    fn check_not_stopped(&self) -> io::Result<()> {
+        let reason = self.progress.stopped.borrow().clone();
+        reason.map_or(Ok(()), |reason| Err(io::Error::other(reason)))
     }
 
     /// Records that Raft has delivered the entry at `index`. Stops the node if the entry was delivered twice or out of
@@ -132,7 +162,8 @@ impl StateMachine {
         let is_resynced = self.resynced.is_some_and(|resynced| index <= resynced.index);
         if is_resynced || is_left_for_restart || self.progress.health.quarantine.is_active() {
             // Do not apply the entry. Either the resynced database already includes it, or it will be applied from the
-            // log after a resync or a restart.
+            // log after a resync or a restart. The same is true of the entries that are waiting for it.
+            *batch = Batch::default();
             return Ok(());
         }
         batch.push(entry, responder);
@@ -160,19 +191,11 @@ impl StateMachine {
 
     /// Applies one batch and replies to the waiting clients. Retries with backoff while this node is out of disk space
     /// or memory, or the next entry is blocked.
-    async fn apply_batch(&self, mut batch: Batch) -> io::Result<()> {
-        let committed = Instant::now();
-        for entry in &batch.entries {
-            self.progress.metrics.record_commit(entry.position.index);
-        }
+    async fn apply_batch(&self, mut batch: Batch, committed: Instant) -> io::Result<()> {
         let wait = &self.progress.apply_wait;
         let mut backoff = RetryBackoff::new();
         loop {
-            // Raft learns only about the failures of its own calls. It keeps delivering entries after another failure,
-            // e.g. of a resync, which may have left earlier entries unapplied (invariant D4).
-            if let Some(reason) = self.progress.stopped.borrow().as_ref() {
-                return Err(io::Error::other(reason.clone()));
-            }
+            self.check_not_stopped()?;
             let failed_batch = match self.try_apply_batch(batch, committed).await? {
                 Ok(rest) => {
                     wait.record_resume();
@@ -206,13 +229,26 @@ impl StateMachine {
 
     /// Makes one attempt to apply a batch. On success, returns the entries that are not applied yet. Entries remain if
     /// the batch was ended early, e.g. because its replies became too large.
-    async fn try_apply_batch(&self, batch: Batch, committed: Instant) -> io::Result<Result<Batch, Box<FailedBatch>>> {
+    async fn try_apply_batch(
+        &self,
+        mut batch: Batch,
+        committed: Instant,
+    ) -> io::Result<Result<Batch, Box<FailedBatch>>> {
         let progress = self.progress.clone();
         let applied = self.executor.run(move |applier| {
             let mut replies = Vec::with_capacity(batch.entries.len());
             let applied = applier.apply_prefix(&batch.entries, &mut replies);
-            let applied = applied.map_err(|error| (error, applier.applied()));
-            batch.reply_to_clients(replies, applied, &progress, committed)
+            if applied.as_ref().err().is_none_or(sqlite::Error::is_retryable) {
+                batch.reply_to_clients(replies, &progress, committed);
+            }
+            match applied {
+                Ok(()) => Ok(batch),
+                Err(error) => Err(Box::new(FailedBatch {
+                    error,
+                    state: applier.applied(),
+                    rest: batch,
+                })),
+            }
         });
         applied.await
     }
@@ -275,7 +311,8 @@ impl StateMachine {
     }
 
     /// Durably makes `pending` the current database, which also ends any quarantine.
-    async fn replace_database(&self, pending: PendingGeneration) -> io::Result<()> {
+    async fn replace_database(&mut self, pending: PendingGeneration) -> io::Result<()> {
+        self.incomplete = Batch::default();
         let databases = self.databases.clone();
         let replaced = self
             .executor
@@ -371,13 +408,14 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
-        let mut batch = Batch::default();
+        let mut batch = std::mem::take(&mut self.incomplete);
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
             self.record_delivery(entry.log_id.index)?;
             self.add_entry(&mut batch, &entry, responder).await?;
         }
         self.flush_batch(&mut batch).await?;
+        self.incomplete = batch;
         // In the simulator, widen the window in which clients have their replies but openraft does not yet know that
         // the entries are applied.
         let delay = self.progress.apply_status.clocks.simulated_apply_delay();
@@ -533,35 +571,20 @@ impl Batch {
         self.entries.len() >= BATCH_ENTRIES_MAX || self.bytes >= BATCH_BYTES_MAX
     }
 
-    /// Sends the replies for the entries that SQLite has committed, and returns the remaining entries.
-    fn reply_to_clients(
-        mut self,
-        replies: Vec<WriteReply>,
-        applied: Result<(), (sqlite::Error, LastApplied)>,
-        progress: &NodeProgress,
-        committed: Instant,
-    ) -> Result<Self, Box<FailedBatch>> {
-        let done = match &applied {
-            Err((error, _)) if !error.is_retryable() => 0,
-            Ok(()) | Err(_) => replies.len(),
+    /// Sends `replies`, which belong to the first entries, and removes those entries. They must have been published.
+    fn reply_to_clients(&mut self, replies: Vec<WriteReply>, progress: &NodeProgress, committed: Instant) {
+        let done = replies.len();
+        let Some(last) = self.entries.drain(..done).next_back() else {
+            return;
         };
-        if let Some(last) = self.entries.drain(..done).next_back() {
-            progress.metrics.record_apply(done, committed);
-            progress.applied.send_replace(last.position.index);
-        }
+        self.bytes = 0;
+        progress.metrics.record_apply(done, committed);
+        progress.applied.send_replace(last.position.index);
         let applied_at = Some(Instant::now());
         for (responder, reply) in self.responders.drain(..done).zip(replies) {
             if let Some(responder) = responder {
                 responder.send(ProposalReply { reply, applied_at });
             }
-        }
-        match applied {
-            Ok(()) => Ok(self),
-            Err((error, state)) => Err(Box::new(FailedBatch {
-                error,
-                state,
-                rest: self,
-            })),
         }
     }
 }

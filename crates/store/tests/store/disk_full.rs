@@ -136,10 +136,11 @@ async fn write_too_large_for_the_leader_disk_is_discarded() {
 
 const MARKER: &str = "the row that does not fit";
 
-/// A simulated disk that has no space for a page that contains [`MARKER`], until `has_free_space` is set. The leader
-/// writes the pages of a small write only after Raft has committed it, so this stalls exactly one committed entry.
+/// A simulated disk that becomes full directly after a page that contains [`MARKER`] has been written, until
+/// `has_free_space` is set. The leader can therefore commit such a page, but can neither publish it nor write it again.
 #[derive(Default)]
 struct MarkerRejectingDisk {
+    has_seen_marker: AtomicBool,
     has_free_space: AtomicBool,
 }
 
@@ -147,7 +148,9 @@ impl FileFaults for MarkerRejectingDisk {
     fn on_write(&self, path: &Path, _offset: u64, data: &[u8]) -> FaultAction {
         let is_wal = path.to_string_lossy().ends_with("-wal");
         let has_marker = data.windows(MARKER.len()).any(|bytes| bytes == MARKER.as_bytes());
-        if is_wal && has_marker && !self.has_free_space.load(Ordering::Relaxed) {
+        let is_checksum = data.len() == 8;
+        let is_full = self.has_seen_marker.fetch_or(has_marker, Ordering::Relaxed) && (has_marker || is_checksum);
+        if is_wal && is_full && !self.has_free_space.load(Ordering::Relaxed) {
             return FaultAction::Full;
         }
         FaultAction::Proceed

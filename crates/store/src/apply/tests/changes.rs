@@ -378,3 +378,28 @@ fn rows_that_fts4_writes_during_commit_belong_to_the_committing_entry() {
     };
     assert!(group.changes.iter().any(removes_segment));
 }
+
+#[test]
+fn changes_of_a_pending_commit_are_visible_only_if_it_is_published() {
+    for restarts in [false, true] {
+        let mut fixture = CaptureFixture::new();
+        let applier = fixture.inner.applier();
+        for index in 3..=5 {
+            applier.execute_ahead(make_insert_entry(index, 1), i64::MAX).unwrap();
+            applier.commit_ahead().unwrap();
+        }
+        // A rollback must keep the changes of the pending commits.
+        applier.execute_ahead(make_insert_entry(6, 1), i64::MAX).unwrap();
+        applier.rollback_ahead().unwrap();
+        assert_eq!(fixture.log.last_index(), 2);
+        let publisher = fixture.inner.applier().publisher();
+        publisher.publish_committed(&[make_insert_entry(3, 1)]);
+        assert_eq!(fixture.items_after(2), ["3:1"]);
+        if restarts {
+            fixture.reopen();
+        }
+        fixture.apply(&[make_insert_entry(4, 2)]);
+        fixture.reopen();
+        assert_eq!(fixture.items_after(2), ["3:1", "4:2"]);
+    }
+}

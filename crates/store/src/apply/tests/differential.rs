@@ -14,7 +14,7 @@ use protocol::request::{ClientKey, KeyOrigin, RequestKind, WriteRequest};
 use sqlite::DatabaseOptions;
 
 use super::{Entry, Fixture, ReplicaState, make_write_entry, make_write_request, with_key, without_timings};
-use crate::apply::open_batch::{BatchStep, Batching};
+use crate::apply::pipeline::{BatchStep, Batching};
 use crate::apply::{Applier, EntryBody};
 
 const SEEDS: RangeInclusive<u64> = 1..=16;
@@ -222,7 +222,7 @@ fn apply_in_random_batches(entries: &[Entry], options: DatabaseOptions, plan: u6
             let count = [0, batch.len(), random_below(&mut rng, rest.len())][random_below(&mut rng, 3)];
             execute_ahead(fixture.applier(), &rest[..count]);
         }
-        let batch_replies = fixture.applier().apply(batch).unwrap();
+        let batch_replies = super::publish_or_apply(fixture.applier(), batch);
         assert_eq!(batch_replies.len(), batch.len());
         for (entry, reply) in batch.iter().zip(batch_replies) {
             replies.insert(entry.position.index, without_timings(reply));
@@ -238,18 +238,21 @@ fn apply_in_random_batches(entries: &[Entry], options: DatabaseOptions, plan: u6
     }
 }
 
-/// Executes as many of `entries` as a leader could put in one batch, and leaves the transaction open.
+/// Executes and commits as many of `entries` as a leader could put in one batch.
 fn execute_ahead(applier: &mut Applier, entries: &[Entry]) {
+    applier.discard_pending_commits().unwrap();
     for entry in entries {
         if !matches!(&entry.body, EntryBody::Command(command) if Batching::for_command(command) == Batching::Shared) {
-            return;
+            break;
         }
         match applier.execute_ahead(entry.clone(), i64::MAX).unwrap() {
             BatchStep::Executed => {}
-            BatchStep::ExecutedLast => return,
-            BatchStep::NeedsEmptyBatch => return applier.discard_open_batch().unwrap(),
+            BatchStep::EndsTransaction if applier.commit_ahead().unwrap() => {}
+            BatchStep::EndsTransaction | BatchStep::EndsBatch => break,
+            BatchStep::NeedsEmptyBatch => return applier.rollback_ahead().unwrap(),
         }
     }
+    applier.commit_ahead().unwrap();
 }
 
 fn assert_batching_is_unobservable(seed: u64, batch_max: usize, plan_count: u64) {

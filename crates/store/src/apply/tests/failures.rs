@@ -390,7 +390,7 @@ fn the_wal_stays_small_under_steady_writes() {
 }
 
 #[test]
-fn failed_rollback_of_an_open_batch_is_completed_before_the_next_batch() {
+fn failed_rollback_of_an_executed_write_is_completed_before_the_next_batch() {
     let mut faulty = FaultyFixture::new();
     faulty.apply(&[make_create_table_entry()]).unwrap();
     let disk = faulty.disk.clone();
@@ -399,10 +399,10 @@ fn failed_rollback_of_an_open_batch_is_completed_before_the_next_batch() {
     applier.execute_ahead(schema_change, i64::MAX).unwrap();
     // The rollback has to reload the schema, so failing all reads makes the rollback fail.
     disk.inject_failure("read", "", FaultAction::Fail);
-    applier.discard_open_batch().unwrap_err();
+    applier.rollback_ahead().unwrap_err();
     disk.clear_failure();
-    applier.discard_open_batch().unwrap();
-    assert_eq!(applier.next_position(1).map(|at| at.index), Some(2));
+    applier.rollback_ahead().unwrap();
+    assert_eq!(applier.last_executed().map(|at| at.index), Some(1));
     applier.execute_ahead(make_insert_entry(2, 10), i64::MAX).unwrap();
     assert_eq!(faulty.apply(&[make_insert_entry(2, 10)]).unwrap(), 1);
 }

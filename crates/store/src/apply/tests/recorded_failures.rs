@@ -14,12 +14,12 @@ fn replicate(leader: &mut Fixture, follower: &mut Fixture, write: WriteRequest) 
     let mut entry = make_write_entry(leader.next_index(), write);
     leader.applier().execute_ahead(entry.clone(), i64::MAX).unwrap();
     let command = leader.applier().mark_last_entry_if_failed().unwrap();
-    leader.applier().suspend_open_batch().unwrap();
+    leader.applier().commit_ahead().unwrap();
     let decoded = protocol::entry::Command::from_bytes(command.to_bytes()).unwrap();
     assert!(matches!(decoded.action, Some(CommandAction::Write(_))));
     entry.body = EntryBody::Command(Arc::new(decoded));
     let apply = |replica: &mut Fixture| {
-        let reply = replica.applier().apply(std::slice::from_ref(&entry)).unwrap().remove(0);
+        let reply = super::publish_or_apply(replica.applier(), std::slice::from_ref(&entry)).remove(0);
         let state = (
             error_codes(&reply),
             replica.applier().applied().effect,
@@ -49,6 +49,7 @@ fn make_corrupt_and_intact_replica() -> (Fixture, Fixture) {
         replica.execute("INSERT INTO job VALUES(1, 'new'), (2, 'done')");
         replica
     });
+    corrupt.applier = None;
     let connection = rusqlite::Connection::open(corrupt.generations.current().database()).unwrap();
     let replace = |from: &str, to: &str| {
         format!("UPDATE sqlite_schema SET sql = replace(sql, '{from}', '{to}'); PRAGMA writable_schema=RESET;")

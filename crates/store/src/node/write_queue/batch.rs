@@ -1,9 +1,13 @@
 //! Executes the next batch of the write queue, on the apply thread.
 //!
-//! An interrupt or an exhausted resource makes SQLite roll back the whole transaction, including the earlier requests
-//! of the batch. A request is therefore allowed to be slow or to fail only as the first request of a batch. For
-//! example, if the third request turns out to be slow, it is interrupted, the first two are executed again and
-//! proposed, and the third starts the next batch. A slow request ends its batch, so it is never executed twice.
+//! A batch is usually one SQLite transaction. It has several if a write must end its transaction, e.g. because the
+//! schema has deferred foreign keys.
+//!
+//! An interrupt or an exhausted resource makes SQLite roll back the whole transaction, including its earlier requests,
+//! and a slow request delays the proposal of the whole batch. A request is therefore allowed to be slow or to fail only
+//! as the first request of a batch. For example, if the third request turns out to be slow, it is interrupted, the
+//! first two are executed again and proposed, and the third starts the next batch. A slow request ends its batch, so it
+//! is never executed twice.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -14,7 +18,7 @@ use protocol::{Position, fault};
 use sqlite::Interrupt;
 use tokio::time::Instant;
 
-use crate::apply::open_batch::{BatchStep, Batching};
+use crate::apply::pipeline::{BatchStep, Batching};
 use crate::apply::{Applier, Entry, EntryBody};
 use crate::environment::crash_guard::RequestFingerprint;
 use crate::environment::{Environment, Runner};
@@ -30,9 +34,8 @@ const BATCH_TIME_MAX: Duration = Duration::from_millis(5);
 /// How long a request may delay the earlier requests of its batch.
 const SHARED_REQUEST_TIME_MAX: Duration = Duration::from_millis(50);
 
-/// Maximum size of a batch of several requests. Such a batch fits in one AppendEntries request, so that Raft commits
-/// all of its entries together.
-const BATCH_BYTES_MAX: usize = 192 * 1024;
+/// Maximum size of a batch of several requests. A commit is published only when all of its entries have been replicated.
+const BATCH_BYTES_MAX: usize = 512 * 1024;
 
 /// A request that is ready to be proposed.
 pub(super) struct BatchItem {
@@ -42,15 +45,28 @@ pub(super) struct BatchItem {
     pub submitted_at: Instant,
 }
 
+/// The requests that form one proposal, in log order.
+#[derive(Default)]
+pub(super) struct Batch {
+    pub items: Vec<BatchItem>,
+    /// Whether the next batch can be executed before this batch and all earlier ones have been applied.
+    pub allows_pipelining: bool,
+    /// Whether the batch has ended although more requests were waiting.
+    pub is_full: bool,
+    /// Number of items that precede the open transaction.
+    committed_count: usize,
+}
+
 /// Builds one batch.
 pub(super) struct BatchBuilder {
     pub queue: Arc<WriteQueue>,
     pub environment: Environment,
-    pub term: u64,
+    /// The last entry in the log, which the batch will follow.
+    pub base: Position,
     pub disk_space: Arc<DiskSpace>,
 }
 
-/// Why the transaction of a batch must be rolled back.
+/// Why the open transaction must be rolled back.
 enum BatchAbort {
     /// The last request was interrupted or needs its own transaction, and will run again.
     Preempted,
@@ -59,77 +75,93 @@ enum BatchAbort {
 }
 
 impl BatchBuilder {
-    /// Executes waiting requests, and returns them in log order. A request that has to be discarded, e.g. after a
-    /// timeout, receives its error here and is not returned. The result is empty if the first request was discarded.
+    /// Executes waiting requests. A request that has to be discarded, e.g. after a timeout, receives its error here and
+    /// is not returned. The batch is empty if the first request was discarded or needs an empty pipeline.
     ///
     /// # Errors
     ///
     /// Returns a failure of this node, as [`Applier::apply`] does. No request has had any effect.
-    pub(super) fn build(&self, applier: &mut Applier) -> Result<Vec<BatchItem>, sqlite::Error> {
+    pub(super) fn build(&self, applier: &mut Applier) -> Result<Batch, sqlite::Error> {
+        let mut batch = Batch::default();
+        if !applier.prepare_batch(self.base)? {
+            return Ok(batch);
+        }
+        if let Err(error) = self.fill_with_retries(applier, &mut batch) {
+            (self.queue.state.lock()).requeue(batch.items.iter().map(|item| item.ticket));
+            // Ignore a rollback failure, because the original error is more informative.
+            let _ = applier.discard_pending_commits();
+            return Err(error);
+        }
+        Ok(batch)
+    }
+
+    fn fill_with_retries(&self, applier: &mut Applier, batch: &mut Batch) -> Result<(), sqlite::Error> {
         let mut count_max = BATCH_ENTRIES_MAX;
         loop {
-            applier.discard_open_batch()?;
-            let mut items = Vec::new();
-            let filled = self.fill(applier, &mut items, count_max);
+            let filled = self.fill(applier, batch, count_max);
             self.environment.crash_guard.clear();
             applier.publish_corruption_flag();
-            if let Ok(None) = filled {
-                return Ok(items);
-            }
-            {
-                let mut state = self.queue.state.lock();
-                state.requeue(items.iter().map(|item| item.ticket));
-                // Fail a request only if it was alone in its batch. Otherwise the earlier requests may have used up the
-                // memory or disk space, so all requests run again.
-                match (filled, &items[..]) {
-                    (Ok(Some(BatchAbort::Failed(error))), [only]) => state.complete(only.ticket, Err(error)),
-                    (Ok(_), _) => {}
-                    (Err(error), _) => {
-                        drop(state);
-                        // Ignore a rollback failure, because the original error is more informative.
-                        let _ = applier.discard_open_batch();
-                        return Err(error);
-                    }
+            let Some(abort) = filled? else { return Ok(()) };
+            let count = batch.items.len();
+            let aborted = batch.items.split_off(batch.committed_count);
+            let mut state = self.queue.state.lock();
+            state.requeue(aborted.iter().map(|item| item.ticket));
+            // Fail a request only if it was alone in its batch. Otherwise the earlier requests may have used up the
+            // memory or disk space, so all requests of the transaction run again.
+            if let (BatchAbort::Failed(error), [only], 1) = (abort, &aborted[..], count) {
+                if applier.has_pending_commits() {
+                    // The error may depend on data that can still be lost. Run the request again on an empty pipeline.
+                    drop(state);
+                    batch.allows_pipelining = false;
+                    return applier.rollback_ahead();
                 }
+                state.complete(only.ticket, Err(error));
             }
-            count_max = items.len().saturating_sub(1);
+            drop(state);
+            applier.rollback_ahead()?;
+            count_max = count.saturating_sub(1);
         }
     }
 
-    /// Appends up to `count_max` requests to `items` and executes them. Stops at the first request that aborts the
-    /// batch.
+    /// Executes and commits requests until `batch` has `count_max` items. Stops at the first request that aborts its
+    /// transaction.
     fn fill(
         &self,
         applier: &mut Applier,
-        items: &mut Vec<BatchItem>,
+        batch: &mut Batch,
         count_max: usize,
     ) -> Result<Option<BatchAbort>, sqlite::Error> {
         let (started_at, interrupt) = (Instant::now(), applier.interrupt_handle());
-        let mut bytes = 0;
-        while items.len() < count_max
-            && let Some(position) = applier.next_position(self.term)
-            && let Some(mut item) = self.start_next_request(position, &interrupt, &mut bytes)
-        {
+        let mut bytes = batch.items.iter().map(|item| command_size(&item.command)).sum();
+        (batch.allows_pipelining, batch.is_full) = (true, true);
+        while batch.items.len() < count_max {
+            let Some(mut item) = self.start_next_request(applier, batch, &interrupt, &mut bytes) else {
+                break;
+            };
             let step = self.execute(applier, &mut item);
-            let interrupted = self.finish_running_request(position);
+            let interrupted = self.finish_running_request(item.position);
             let ticket = item.ticket;
-            items.push(item);
+            batch.allows_pipelining = Batching::for_command(&item.command) == Batching::Shared;
+            batch.items.push(item);
             // Check for an interrupt before looking at the result, because SQLite may report any error after an
             // interrupt.
             if interrupted.is_some() {
                 return Ok(interrupted);
             }
             match step {
-                Ok(BatchStep::Executed) if started_at.elapsed() < BATCH_TIME_MAX => {}
-                Ok(BatchStep::Executed | BatchStep::ExecutedLast) => break,
                 Ok(BatchStep::NeedsEmptyBatch) => return Ok(Some(BatchAbort::Preempted)),
+                Ok(BatchStep::EndsBatch) => break,
+                Ok(_) if started_at.elapsed() >= BATCH_TIME_MAX => break,
+                Ok(BatchStep::Executed) => {}
+                Ok(BatchStep::EndsTransaction) => match commit(applier, batch) {
+                    Ok(()) if batch.allows_pipelining && !applier.needs_empty_pipeline() => {}
+                    Ok(()) => break,
+                    Err(error) => return abort_unless_fatal(error.into()),
+                },
                 Err(error) => return abort_unless_fatal(error).inspect_err(|fatal| self.count_as_crash(ticket, fatal)),
             }
         }
-        match applier.suspend_open_batch() {
-            Ok(()) => Ok(None),
-            Err(error) => abort_unless_fatal(error.into()),
-        }
+        commit(applier, batch).map_or_else(|error| abort_unless_fatal(error.into()), |()| Ok(None))
     }
 
     /// Counts the failure that is about to stop this node as a crash of the running request, because the request might
@@ -142,17 +174,34 @@ impl BatchBuilder {
         self.queue.state.lock().complete(ticket, Err(stopped));
     }
 
-    /// Marks the next request as running, unless it does not fit in a batch that already has `bytes` bytes.
-    fn start_next_request(&self, position: Position, interrupt: &Interrupt, bytes: &mut usize) -> Option<BatchItem> {
+    /// Marks the next request as running, unless it cannot be added to `batch`, which already has `bytes` bytes.
+    fn start_next_request(
+        &self,
+        applier: &Applier,
+        batch: &mut Batch,
+        interrupt: &Interrupt,
+        bytes: &mut usize,
+    ) -> Option<BatchItem> {
         let mut state = self.queue.state.lock();
-        let ticket = state.peek_unexpired()?;
+        let Some(ticket) = state.peek_unexpired() else {
+            batch.is_full = false;
+            return None;
+        };
         let request = state.requests.get_mut(&ticket)?;
-        let is_first = *bytes == 0;
+        let is_first = batch.items.is_empty();
         let is_shared = Batching::for_command(&request.command) == Batching::Shared;
-        *bytes += request.bytes;
-        if !is_first && (!is_shared || *bytes > BATCH_BYTES_MAX) {
+        if !is_shared && (!is_first || applier.has_pending_commits()) {
+            batch.allows_pipelining = false;
             return None;
         }
+        *bytes += request.bytes;
+        if !is_first && *bytes > BATCH_BYTES_MAX {
+            return None;
+        }
+        let position = Position {
+            term: self.base.term,
+            index: self.base.index + 1 + batch.items.len() as u64,
+        };
         let command = Arc::make_mut(&mut request.command);
         command.executed_at = Some(position);
         command.set_clock_us(self.environment.clock.now_us());
@@ -217,7 +266,7 @@ impl BatchBuilder {
             // After an interrupt, SQLite has rolled back, and any further statement would be interrupted too.
             step if applier.interrupt_handle().is_requested() => Ok(step),
             _ if applier.file_bytes()? > bytes_before => Err(self.disk_space.full_error()),
-            _ => Ok(BatchStep::ExecutedLast),
+            _ => Ok(BatchStep::EndsBatch),
         }
     }
 
@@ -228,7 +277,7 @@ impl BatchBuilder {
             if matches!(item.command.action, Some(CommandAction::Write(_))) {
                 self.check_space_for_vacuum(applier)?;
             }
-            return Ok(BatchStep::ExecutedLast);
+            return Ok(BatchStep::EndsBatch);
         }
         let guard = &self.environment.crash_guard;
         let fingerprint = RequestFingerprint::new(&item.command);
@@ -246,7 +295,7 @@ impl BatchBuilder {
         applier.interrupt_handle().poll();
         Ok(match batching {
             Batching::Shared => step,
-            Batching::Alone | Batching::Unexecuted => BatchStep::ExecutedLast,
+            Batching::Alone | Batching::Unexecuted => BatchStep::EndsBatch,
         })
     }
 
@@ -284,6 +333,13 @@ impl BatchBuilder {
         state.requests.get_mut(&running.ticket)?.phase = Phase::Executed { index: position.index };
         None
     }
+}
+
+/// Commits the open transaction, if there is one.
+fn commit(applier: &mut Applier, batch: &mut Batch) -> Result<(), sqlite::Error> {
+    batch.allows_pipelining &= applier.commit_ahead()?;
+    batch.committed_count = batch.items.len();
+    Ok(())
 }
 
 /// Turns an error that concerns only the running request into that request's result, and returns any other error as a

@@ -1,14 +1,22 @@
-//! The proposer task, which runs one batch of the write queue at a time on the apply thread, and then proposes that
-//! batch to Raft.
+//! The proposer task, which executes batches of the write queue on the apply thread, and proposes them to Raft.
+//!
+//! ```text
+//!  wait for the base ──► execute ──► propose ──► wait until the batch is in the log ──► next batch
+//!                                                    └──► a separate task waits for the replies
+//! ```
+//!
+//! A batch's *base* is the last entry in the log. It has either been applied, or is the end of the previous batch, whose
+//! commits are still pending.
 //!
 //! While a batch is executing, the task also checks for timeouts and loss of leadership, because the apply thread
 //! cannot do so in the middle of a statement.
 
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::stream::Peekable;
 use protocol::request::WriteReply;
 use protocol::{Position, fault};
 use tokio::time::{sleep, timeout};
@@ -17,7 +25,7 @@ use crate::apply::Applier;
 use crate::error::{Error, error_chain};
 use crate::node::Inner;
 use crate::node::write_queue::Ticket;
-use crate::node::write_queue::batch::{BatchBuilder, BatchItem};
+use crate::node::write_queue::batch::{Batch, BatchBuilder, BatchItem};
 use crate::raft::proposal::Proposal;
 use crate::raft::{ProposalResults, membership};
 
@@ -28,12 +36,22 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 /// voters has responded to it.
 const LEASE_RETRY_DELAY: Duration = Duration::from_millis(10);
 
-/// The leader's term and the last index in its log. A batch is executed on the assumption that its entries will
-/// directly follow that index.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct LogEnd {
-    term: u64,
-    index: u64,
+/// The end of the previous batch, if the next batch can be executed before that batch has been applied.
+#[derive(Clone, Copy)]
+struct PipelineEnd {
+    position: Position,
+    /// See [`Batch::is_full`].
+    is_full: bool,
+}
+
+/// The outcome of proposing a batch to Raft.
+enum ProposalOutcome {
+    /// The batch may have been appended. Its results will show whether and where.
+    Accepted,
+    /// The batch was not appended, but a quorum may grant this leader a lease soon.
+    LeaseExpired,
+    /// The batch was not appended, and its results are errors.
+    Rejected,
 }
 
 /// Runs batches until the node shuts down or is dropped.
@@ -42,6 +60,7 @@ pub(in crate::node) async fn run(inner: Weak<Inner>) {
     let Some((queue, mut closing)) = inner.upgrade().map(parts) else {
         return;
     };
+    let mut pipeline_end = None;
     loop {
         tokio::select! {
             biased;
@@ -50,24 +69,74 @@ pub(in crate::node) async fn run(inner: Weak<Inner>) {
         }
         let Some(inner) = inner.upgrade() else { return };
         while queue.state.lock().peek().is_some() {
-            run_batch(&inner).await;
+            pipeline_end = run_batch(&inner, pipeline_end).await;
         }
     }
 }
 
-async fn run_batch(inner: &Arc<Inner>) {
-    let Some(end) = wait_until_log_is_applied(inner).await else {
-        return;
-    };
-    let items = execute_batch(inner, end).await;
-    if items.is_empty() {
+/// Executes and proposes one batch, and returns the new end of the pipeline.
+async fn run_batch(inner: &Arc<Inner>, pipeline_end: Option<PipelineEnd>) -> Option<PipelineEnd> {
+    let base = wait_for_base(inner, pipeline_end).await?;
+    let batch = execute_batch(inner, base).await;
+    let Some(last) = batch.items.last() else {
         // Yield explicitly so that other tasks can run. In the simulator, `Executor` runs jobs inline and never yields.
-        return tokio::task::yield_now().await;
-    }
+        tokio::task::yield_now().await;
+        return pipeline_end.filter(|_| batch.allows_pipelining);
+    };
     let delay = inner.environment.clock.simulated_apply_delay();
     if !delay.is_zero() {
         sleep(delay).await;
     }
+    if !propose(inner, &batch.items, base).await {
+        match inner.executor.run(Applier::discard_pending_commits).await {
+            Ok(Err(error)) if !error.is_retryable() => handle_node_failure(inner, &error).await,
+            // A rollback that ran out of memory or disk space is retried before the next batch.
+            Ok(_) | Err(_) => {}
+        }
+        return None;
+    }
+    // The position alone would not identify the batch. If Raft rejects a batch, a membership entry can take its index,
+    // and the next batch would then be at its own position, but follow a state on which it was never executed.
+    if !batch.allows_pipelining || !inner.raft_node.storage.contains(last.position, &last.command) {
+        return None;
+    }
+    Some(PipelineEnd {
+        position: last.position,
+        is_full: batch.is_full,
+    })
+}
+
+/// Waits until a batch can be executed, and returns the last entry in the log. Returns `None` if the waiting requests
+/// were rejected instead.
+async fn wait_for_base(inner: &Inner, pipeline_end: Option<PipelineEnd>) -> Option<Position> {
+    let mut applied = inner.raft_node.progress.applied.subscribe();
+    let mut log_progress = inner.raft_node.storage.subscribe();
+    while inner.reject_unless_leader() {
+        let applied_index = *applied.borrow_and_update();
+        let log = inner.log.status();
+        // During an fsync, the log cannot write another batch anyway, so let the batch grow. Larger batches need much
+        // less CPU time. A transaction that holds or waits for the write lock is not delayed.
+        let can_follow = |end: PipelineEnd| {
+            log.last == Some(end.position) && (log.flushed == log.last || end.is_full || inner.write_lock.is_taken())
+        };
+        if let Some(last) = log.last.filter(|last| last.term == inner.current_term())
+            && (applied_index >= last.index || pipeline_end.is_some_and(can_follow))
+        {
+            return Some(last);
+        }
+        tokio::select! {
+            biased;
+            _ = applied.changed() => {}
+            _ = log_progress.changed() => {}
+            () = sleep(CHECK_INTERVAL) => {}
+        }
+    }
+    None
+}
+
+/// Proposes a batch, and starts a task that responds to its requests. Returns false if the batch is certain not to be
+/// appended. Its requests then fail or run again.
+async fn propose(inner: &Arc<Inner>, items: &[BatchItem], base: Position) -> bool {
     let encode = |item: &BatchItem| {
         let proposal = Proposal::new(item.command.clone(), item.submitted_at);
         fault!(is_simulating_upgrade(&inner.config.dir), let proposal = proposal.with_unknown_field());
@@ -76,56 +145,56 @@ async fn run_batch(inner: &Arc<Inner>) {
     let proposals: Vec<Proposal> = items.iter().map(encode).collect();
     // Each entry takes effect only at the log position for which it was executed. Do not propose the batch if the term
     // has changed or another entry, e.g. a membership change, has been appended in the meantime.
-    let is_current = |now: LogEnd| now.term == end.term && now.index < items[0].position.index;
-    while inner.reject_unless_leader() && is_current(inner.log_end()) {
+    while inner.can_append_after(base) {
         let results = inner.raft_node.propose_batch(proposals.clone());
         let Ok(results) = timeout(inner.config.apply_timeout, results).await else {
             let mut state = inner.write_queue.state.lock();
-            items
-                .iter()
-                .for_each(|item| state.complete(item.ticket, Err(Error::EnqueueTimeout)));
-            break;
+            (items.iter()).for_each(|item| state.complete(item.ticket, Err(Error::EnqueueTimeout)));
+            return false;
         };
-        match await_results(inner, &items, results, end.term).await {
-            ProposalOutcome::Appended => return,
+        let mut results = results.peekable();
+        match wait_until_appended(inner, &mut results, base).await {
             ProposalOutcome::LeaseExpired => sleep(LEASE_RETRY_DELAY).await,
-            ProposalOutcome::Rejected => break,
+            outcome @ (ProposalOutcome::Accepted | ProposalOutcome::Rejected) => {
+                let requests = items.iter().map(|item| (item.ticket, item.position)).collect();
+                tokio::spawn(deliver_results(Arc::downgrade(inner), requests, results));
+                return matches!(outcome, ProposalOutcome::Accepted);
+            }
         }
     }
-    inner
-        .write_queue
-        .state
-        .lock()
-        .requeue(items.iter().map(|item| item.ticket));
-    match inner.executor.run(Applier::discard_open_batch).await {
-        Ok(Err(error)) if !error.is_retryable() => handle_node_failure(inner, &error).await,
-        // A rollback that ran out of memory or disk space is retried before the next batch.
-        Ok(_) | Err(_) => {}
-    }
+    (inner.write_queue.state.lock()).requeue(items.iter().map(|item| item.ticket));
+    false
 }
 
-/// Waits until this leader has applied its whole log, including the entries from earlier terms. Returns `None` if the
-/// waiting requests were rejected instead.
-async fn wait_until_log_is_applied(inner: &Inner) -> Option<LogEnd> {
-    let mut applied = inner.raft_node.progress.applied.subscribe();
-    while inner.reject_unless_leader() {
-        let end = inner.log_end();
-        if *applied.borrow_and_update() >= end.index {
-            return Some(end);
+/// Waits until Raft has rejected a proposal, or the log no longer ends with `base`, or this node is no longer the leader.
+async fn wait_until_appended(
+    inner: &Inner,
+    results: &mut Peekable<ProposalResults>,
+    base: Position,
+) -> ProposalOutcome {
+    let mut log_progress = inner.raft_node.storage.subscribe();
+    while inner.can_append_after(base) {
+        tokio::select! {
+            biased;
+            first = Pin::new(&mut *results).peek() => return match first {
+                Some(Err(Error::NotLeader { leader: None })) => ProposalOutcome::LeaseExpired,
+                Some(Err(Error::NotLeader { .. } | Error::TransferInProgress)) => ProposalOutcome::Rejected,
+                Some(_) | None => ProposalOutcome::Accepted,
+            },
+            _ = log_progress.changed() => {}
+            () = sleep(CHECK_INTERVAL) => {}
         }
-        // Check again after the applied index changes or the timeout expires.
-        let _ = timeout(CHECK_INTERVAL, applied.changed()).await;
     }
-    None
+    ProposalOutcome::Accepted
 }
 
 /// Executes a batch on the apply thread, and interrupts the running request when necessary, e.g. after a timeout.
-async fn execute_batch(inner: &Inner, end: LogEnd) -> Vec<BatchItem> {
+async fn execute_batch(inner: &Inner, base: Position) -> Batch {
     let queue = &inner.write_queue;
     let builder = BatchBuilder {
         queue: queue.clone(),
         environment: inner.environment.clone(),
-        term: end.term,
+        base,
         disk_space: inner.disk_space.clone(),
     };
     let mut built = pin!(inner.executor.run(move |applier| builder.build(applier)));
@@ -134,7 +203,7 @@ async fn execute_batch(inner: &Inner, end: LogEnd) -> Vec<BatchItem> {
             break built;
         }
         inner.reject_unless_leader();
-        let has_log_moved = inner.log_end().index > *inner.raft_node.progress.applied.borrow();
+        let has_log_moved = inner.raft_node.storage.last_position() != Some(base);
         if let Some(running) = &mut queue.state.lock().running {
             running.is_preemptible |= has_log_moved && !running.interrupt.is_requested();
             if has_log_moved || running.started_at.elapsed() >= running.time_max {
@@ -143,7 +212,7 @@ async fn execute_batch(inner: &Inner, end: LogEnd) -> Vec<BatchItem> {
         }
     };
     match built {
-        Ok(Ok(items)) => return items,
+        Ok(Ok(batch)) => return batch,
         Ok(Err(error)) if error.is_retryable() => {
             let reject = || Error::ApplyPaused(error_chain(&error));
             queue.state.lock().reject_unexecuted(reject);
@@ -154,7 +223,7 @@ async fn execute_batch(inner: &Inner, end: LogEnd) -> Vec<BatchItem> {
             queue.state.lock().reject_unexecuted(reject);
         }
     }
-    Vec::new()
+    Batch::default()
 }
 
 /// Quarantines or stops this node after a local failure, such as a disk error (invariant D4). The node then rejects the
@@ -169,62 +238,32 @@ async fn handle_node_failure(inner: &Inner, error: &sqlite::Error) {
     }
 }
 
-/// The outcome of proposing a batch to Raft.
-enum ProposalOutcome {
-    /// The batch was appended. Its requests have been completed or requeued, or another task will do so.
-    Appended,
-    /// The batch was not appended, but a quorum may grant this leader a lease soon.
-    LeaseExpired,
-    /// The batch was not appended, and its requests have failed.
-    Rejected,
-}
-
-/// Responds to the requests of a batch as Raft reports their results.
-async fn await_results(
-    inner: &Arc<Inner>,
-    items: &[BatchItem],
-    mut results: ProposalResults,
-    term: u64,
-) -> ProposalOutcome {
-    let mut outcome = ProposalOutcome::Appended;
-    let mut remaining = items.iter().map(|item| (item.ticket, item.position));
-    while remaining.len() > 0 {
-        let Ok(result) = timeout(CHECK_INTERVAL, results.next()).await else {
-            fault!(AckBeforeMajority, acknowledge_all(inner, items));
-            // A leader that is disconnected from its quorum may wait indefinitely for the results. Wait for them in a
-            // separate task, so that they do not delay other requests or a later term in which this node is the leader
-            // again.
-            if !inner.reject_unless_leader() || inner.log_end().term != term {
-                let (node, remaining): (_, Vec<_>) = (Arc::downgrade(inner), remaining.collect());
-                tokio::spawn(async move {
-                    for item in remaining {
-                        let result = results.next().await;
-                        let Some(inner) = node.upgrade() else { return };
-                        inner.deliver_result(item, result);
-                    }
-                });
-                break;
-            }
-            continue;
-        };
-        match &result {
-            Some(Err(Error::NotLeader { leader: None })) => return ProposalOutcome::LeaseExpired,
-            Some(Err(Error::NotLeader { .. } | Error::TransferInProgress)) => outcome = ProposalOutcome::Rejected,
-            Some(_) | None => {}
-        }
-        if let Some(item) = remaining.next() {
-            inner.deliver_result(item, result);
-        }
+/// Responds to the requests of a batch as Raft reports their results. A leader that is disconnected from its quorum may
+/// wait indefinitely, so this task does not keep the node alive.
+async fn deliver_results(node: Weak<Inner>, requests: Vec<(Ticket, Position)>, mut results: Peekable<ProposalResults>) {
+    fault!(
+        AckBeforeMajority,
+        acknowledge_if_slow(&node, &requests, &mut results).await
+    );
+    for request in requests {
+        let result = results.next().await;
+        let Some(inner) = node.upgrade() else { return };
+        inner.deliver_result(request, result);
     }
-    outcome
 }
 
 /// Fault injection for the simulator: acknowledges writes that are not committed yet.
 #[cfg(debug_assertions)]
-fn acknowledge_all(inner: &Inner, items: &[BatchItem]) {
-    let mut state = inner.write_queue.state.lock();
-    for item in items {
-        state.complete(item.ticket, Ok(WriteReply::default()));
+async fn acknowledge_if_slow(
+    node: &Weak<Inner>,
+    requests: &[(Ticket, Position)],
+    results: &mut Peekable<ProposalResults>,
+) {
+    if timeout(CHECK_INTERVAL, Pin::new(results).peek()).await.is_err()
+        && let Some(inner) = node.upgrade()
+    {
+        let mut state = inner.write_queue.state.lock();
+        (requests.iter()).for_each(|(ticket, _)| state.complete(*ticket, Ok(WriteReply::default())));
     }
 }
 
@@ -260,11 +299,20 @@ impl Inner {
         false
     }
 
-    fn log_end(&self) -> LogEnd {
-        self.raft_node.with_metrics(|metrics| LogEnd {
-            term: metrics.current_term,
-            index: metrics.last_log_index.unwrap_or(0),
-        })
+    fn current_term(&self) -> u64 {
+        self.raft_node.with_metrics(|metrics| metrics.current_term)
+    }
+
+    /// Returns whether the next entry that this node proposes would directly follow `base`, in the same term.
+    fn can_append_after(&self, base: Position) -> bool {
+        self.reject_unless_leader()
+            && self.current_term() == base.term
+            && self.raft_node.storage.last_position() == Some(base)
+    }
+
+    fn requeue_request(&self, ticket: Ticket) {
+        self.write_queue.state.lock().requeue([ticket].into_iter());
+        self.write_queue.submitted.notify_one();
     }
 
     /// Completes the request that was executed at `executed_at`, or requeues it if its entry had no effect.
@@ -274,10 +322,9 @@ impl Inner {
         result: Option<Result<(Position, WriteReply), Error>>,
     ) {
         let result = match result {
-            Some(Ok((position, _))) if position != executed_at => {
-                self.write_queue.state.lock().requeue([ticket].into_iter());
-                return self.write_queue.submitted.notify_one();
-            }
+            Some(Ok((position, _))) if position != executed_at => return self.requeue_request(ticket),
+            // The leader had no lease, so the entry was not appended.
+            Some(Err(Error::NotLeader { leader: None })) => return self.requeue_request(ticket),
             // Keep the log index in the reply to an abort entry. It identifies the entry that decided the transaction's
             // outcome, e.g. an earlier COMMIT.
             Some(Ok((_, reply))) if self.write_queue.state.lock().is_abort(ticket) => Ok(reply),

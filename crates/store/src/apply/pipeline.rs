@@ -1,0 +1,309 @@
+//! Executes and commits entries on the leader before they are in the log.
+//!
+//! ```text
+//!  begin ──► execute, execute … ──► commit ─┬─ Raft commits exactly these entries ──► publish
+//!    ▲                                │     └─ anything else ──► discard, and apply the log like a follower
+//!    └────────────────────────────────┘
+//! ```
+//!
+//! The commits remain *pending* in the [`Publisher`](super::publisher::Publisher), and the next transaction runs on top
+//! of them. Nothing depends on a pending commit: readers cannot see it, it does not survive a crash, and all pending
+//! commits can be discarded at any time. [`crate::node::write_queue`] decides what is executed.
+//!
+//! Some work needs an empty pipeline, i.e. no pending commits: restarting the WAL, starting a change log segment, and
+//! every command that is not [`Batching::Shared`].
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use memory::Share;
+use prost::Message;
+use protocol::entry::{Command, CommandAction, LoadFormat};
+use protocol::request::{RecordedFailure, WriteReply};
+use protocol::{Position, fault};
+use sqlite::{DatabaseWriter, Error, Interrupt, RetryState, SavepointPolicy, reply_bytes};
+use tokio::time::Instant;
+
+use crate::apply::load::{LoadOutcome, as_load};
+use crate::apply::publisher::ExecutedEntries;
+use crate::apply::{Applier, Entry, EntryBody, EntryOutcome, REPLIES_BYTES_MAX, reconfigures_connection};
+
+/// Maximum number of [`RecordedFailure`]s in an entry. Each one takes another attempt, and up to 300 bytes in the log.
+const RECORDED_FAILURES_MAX: usize = 1024;
+
+/// No transaction begins while the pending commits have this many WAL frames (16 MiB with 4 KiB pages), because a
+/// checkpoint cannot copy them.
+const PENDING_FRAMES_MAX: u32 = 4096;
+
+/// No transaction begins while the pending entries and their replies have this many bytes, or a quarter of the memory
+/// budget for writes. The memory that a request has reserved does not cover its reply, and is released if the request
+/// times out.
+const PENDING_BYTES_MAX: usize = 16 << 20;
+
+/// How the leader handles a command before it proposes the command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Batching {
+    /// The command is executed before it is proposed, in a transaction that it can share with other commands.
+    Shared,
+    /// The command is executed before it is proposed, in its own transaction, and with an empty pipeline.
+    Alone,
+    /// The command is proposed without being executed first, because it has effects that cannot be rolled back, such as
+    /// replacing the database. This is safe because the command contains no client SQL other than VACUUM, so it is
+    /// known to terminate.
+    Unexecuted,
+}
+
+/// The outcome of [`Applier::execute_ahead`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BatchStep {
+    /// The entry was executed, and the transaction can take more entries.
+    Executed,
+    /// The entry was executed, and must be the last one in its transaction.
+    EndsTransaction,
+    /// The entry was executed, and must be the last one in its batch.
+    EndsBatch,
+    /// The entry must be retried after a rollback, which would also discard the earlier entries of the transaction. The
+    /// caller must roll back, and execute the entry as the first entry of a new batch.
+    NeedsEmptyBatch,
+}
+
+impl Batching {
+    pub(crate) fn for_command(command: &Command) -> Self {
+        match &command.action {
+            Some(CommandAction::Load(load)) if load.form() == LoadFormat::Sql => Self::Alone,
+            Some(CommandAction::Load(_) | CommandAction::Chunk(_) | CommandAction::Verify(_)) => Self::Unexecuted,
+            Some(CommandAction::Write(write)) if DatabaseWriter::runs_outside_transaction(write) => Self::Unexecuted,
+            Some(action) if reconfigures_connection(action) => Self::Unexecuted,
+            Some(_) | None => Self::Shared,
+        }
+    }
+}
+
+impl Applier {
+    /// Returns a handle that interrupts [`Self::execute_ahead`] from any thread.
+    pub(crate) fn interrupt_handle(&self) -> Interrupt {
+        self.database().writer.interrupt_handle()
+    }
+
+    /// Returns the position of the last entry that was executed, whether or not it has been committed or published.
+    pub(crate) fn last_executed(&self) -> Option<Position> {
+        self.database().writer.state().applied
+    }
+
+    pub(crate) fn has_pending_commits(&self) -> bool {
+        self.publisher.last_pending_index().is_some()
+    }
+
+    /// Prepares for executing the entries that follow `base`, the last entry in the leader's log. Returns false if the
+    /// caller must first wait until the whole log has been applied.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::apply`].
+    pub(crate) fn prepare_batch(&mut self, base: Position) -> Result<bool, Error> {
+        self.finish_rollback()?;
+        if self.last_executed() != Some(base) {
+            self.discard_pending_commits()?;
+        }
+        self.database_mut().checkpoints.is_executing_ahead = true;
+        self.advance_checkpoint()?;
+        Ok(self.last_executed() == Some(base) && !self.needs_empty_pipeline())
+    }
+
+    /// Returns whether the pending commits must be published before the next transaction begins.
+    pub(crate) fn needs_empty_pipeline(&self) -> bool {
+        let open = self.database();
+        self.has_pending_commits()
+            && (open.writer.pending_frames() >= Some(PENDING_FRAMES_MAX)
+                || open.checkpoints.needs_empty_pipeline()
+                || self.needs_new_change_segment()
+                || self.publisher.pending_bytes() >= PENDING_BYTES_MAX.min(Share::Writes.limit() / 4))
+    }
+
+    /// Returns the size of the database, including uncommitted and unpublished changes, in bytes.
+    pub(crate) fn file_bytes(&self) -> Result<u64, Error> {
+        self.database().writer.file_bytes()
+    }
+
+    /// Returns the size of the database without its free pages, in bytes.
+    pub(crate) fn used_bytes(&self) -> Result<u64, Error> {
+        self.database().writer.used_bytes()
+    }
+
+    /// Executes `entry`, which is not in the log yet, with at most `memory_bytes_max` bytes of memory. Begins a
+    /// transaction if none is open.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::apply`]. After an error or an interrupt, the caller must call [`Self::rollback_ahead`].
+    pub(crate) fn execute_ahead(&mut self, mut entry: Entry, memory_bytes_max: i64) -> Result<BatchStep, Error> {
+        if entry.runs_client_sql() {
+            self.options.extensions.check_none_missing()?;
+        }
+        if self.executed_ahead.is_none() {
+            self.executed_ahead = Some(ExecutedEntries::default());
+            self.begin_transaction()?;
+        }
+        let own_limit = self.options.limits.entry_memory_max;
+        let writer = &mut self.database_mut().writer;
+        // The memory budget for apply (`Share::Apply`) limits only writes that can still be discarded. A committed
+        // entry must be applied, so it may exceed that budget.
+        let share_bytes = i64::try_from(Share::Apply.limit()).unwrap_or(i64::MAX);
+        writer.set_memory_limit(memory_bytes_max.min(own_limit).min(share_bytes));
+        writer.set_tentative(true);
+        let started_at = Instant::now();
+        let reply = self.execute_with_retries(&mut entry);
+        self.record_apply_time(started_at);
+        let writer = &mut self.database_mut().writer;
+        writer.set_tentative(false);
+        writer.set_memory_limit(own_limit);
+        let Some(reply) = reply? else {
+            return Ok(BatchStep::NeedsEmptyBatch);
+        };
+        self.record_effect_hash();
+        let is_last = self.database().writer.needs_own_transaction();
+        let executed = self.executed_ahead.get_or_insert_default();
+        executed.reply_bytes += reply_bytes(&reply);
+        if let EntryBody::Command(command) = &entry.body {
+            executed.command_bytes += command.encoded_len() + command.overhead_bytes();
+        }
+        executed.entries.push(entry);
+        executed.replies.push(reply);
+        Ok(match is_last || executed.reply_bytes >= REPLIES_BYTES_MAX {
+            true => BatchStep::EndsTransaction,
+            false => BatchStep::Executed,
+        })
+    }
+
+    /// Sets [`Command::has_error`] in the last entry of the open transaction if that entry returned an error. Returns the
+    /// entry's command, which may also have gained [`RecordedFailure`]s. The caller must propose it instead of the
+    /// original, so that the commit matches the log.
+    pub(crate) fn mark_last_entry_if_failed(&mut self) -> Option<Arc<Command>> {
+        let executed = self.executed_ahead.as_mut()?;
+        let (entry, reply) = (executed.entries.last_mut()?, executed.replies.last()?);
+        let EntryBody::Command(command) = &mut entry.body else {
+            return None;
+        };
+        let has_error = reply.error.is_some() || reply.outcomes.iter().any(|outcome| outcome.error().is_some());
+        if has_error {
+            Arc::make_mut(command).has_error = true;
+        }
+        Some(Arc::clone(command))
+    }
+
+    /// Executes `entry`, rolling back and retrying as needed, and returns its reply. Returns `None` if the rollback
+    /// would also discard earlier entries.
+    fn execute_with_retries(&mut self, entry: &mut Entry) -> Result<Option<WriteReply>, Error> {
+        if let Some(load) = as_load(entry) {
+            let (LoadOutcome::InTransaction(reply) | LoadOutcome::Replaced(reply)) = self.run_load(entry, load)?;
+            return Ok(Some(reply));
+        }
+        let has_earlier_entries = self.executed_ahead.as_ref().is_some_and(|it| !it.entries.is_empty());
+        let mut attempt = (SavepointPolicy::AsNeeded, RetryState::default());
+        loop {
+            attempt = match self.apply_entry(entry, attempt.0, attempt.1)? {
+                EntryOutcome::Applied(reply) => return Ok(Some(reply)),
+                EntryOutcome::Retry(..) if has_earlier_entries => return Ok(None),
+                EntryOutcome::Retry(savepoint_policy, retry_state) => (savepoint_policy, retry_state),
+            };
+            if let Some(failure) = attempt.1.take_unrepeatable_failure() {
+                record_failure(entry, failure)?;
+            }
+            self.rollback()?;
+            self.begin_transaction()?;
+        }
+    }
+
+    /// Commits the open transaction, if there is one, and leaves the commit pending.
+    ///
+    /// Returns false if SQLite has rejected the commit, e.g. because of a virtual table. The transaction has then been
+    /// rolled back, but its entries can still be proposed. Every node finds the responsible entry when it applies them.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::execute_ahead`].
+    pub(crate) fn commit_ahead(&mut self) -> Result<bool, Error> {
+        if self.executed_ahead.is_none() {
+            return Ok(true);
+        }
+        self.database().writer.check_writable()?;
+        let Ok(publication) = self.commit_pending()? else {
+            return self.rollback_ahead().map(|()| false);
+        };
+        let executed = self.executed_ahead.take().unwrap_or_default();
+        self.publisher.push(publication, executed);
+        Ok(true)
+    }
+
+    /// Rolls back the open transaction, if there is one, and completes any earlier rollback that failed. Pending commits
+    /// are kept.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::apply`].
+    pub(crate) fn rollback_ahead(&mut self) -> Result<(), Error> {
+        if self.executed_ahead.take().is_none() {
+            return self.finish_rollback();
+        }
+        // A runaway write may have filled the disk with uncommitted WAL frames. For a large transaction, use
+        // `finish_rollback`, which also truncates the WAL.
+        self.needs_rollback = true;
+        if self.database().writer.is_large_transaction() {
+            return self.finish_rollback();
+        }
+        self.rollback()?;
+        self.needs_rollback = false;
+        Ok(())
+    }
+
+    /// Like [`Self::rollback_ahead`], but also discards all pending commits. If Raft commits their entries after all,
+    /// the entries are executed again.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::apply`].
+    pub(crate) fn discard_pending_commits(&mut self) -> Result<(), Error> {
+        let pending = self.publisher.take_pending();
+        fault!(KeepPendingCommits, self.publish_without_entries(&pending)?);
+        if !pending.is_empty() {
+            (self.needs_rollback, self.needs_discard) = (true, true);
+            if let Some(published) = &self.published {
+                published.mispredicted_batches.fetch_add(1, Ordering::Relaxed);
+            }
+        }
+        self.rollback_ahead()
+    }
+
+    /// Returns whether a pending commit contains the final entry of a load. The load's staging file is still needed if
+    /// the commit is discarded.
+    pub(super) fn has_uncommitted_load(&self) -> bool {
+        self.publisher.has_pending_entry(|entry| as_load(entry).is_some())
+    }
+
+    /// Fault injection for the simulator: keeps the data of entries that Raft did not commit.
+    #[cfg(debug_assertions)]
+    fn publish_without_entries(&mut self, pending: &[super::publisher::Publication]) -> Result<(), Error> {
+        if pending.is_empty() {
+            return Ok(());
+        }
+        let writer = &mut self.database_mut().writer;
+        let before = writer.published();
+        writer.rollback()?;
+        pending.iter().try_for_each(|it| it.commit.publish())?;
+        writer.begin()?;
+        *writer.state_mut() = before;
+        writer.commit().map(drop)
+    }
+}
+
+/// Adds `failure` to the write in `entry`. Fails the whole write if it has too many failures.
+fn record_failure(entry: &mut Entry, failure: RecordedFailure) -> Result<(), Error> {
+    if let EntryBody::Command(command) = &mut entry.body
+        && let Some(CommandAction::Write(write)) = &mut Arc::make_mut(command).action
+        && write.recorded_failures.len() < RECORDED_FAILURES_MAX
+    {
+        write.recorded_failures.push(failure);
+        return Ok(());
+    }
+    Err(Error::Unrepeatable(failure.error))
+}

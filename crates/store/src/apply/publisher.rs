@@ -1,0 +1,183 @@
+//! Publishes SQLite commits, which makes them visible to readers, to the change feed and to crash recovery.
+//!
+//! A follower publishes each commit at once. The leader commits entries before it proposes them (see
+//! [`super::pipeline`]), so its commits wait here until Raft has committed the same entries:
+//!
+//! ```text
+//!  apply thread ──► push ──► │ 5 6 │ 7 │ 8 9 │ ──► publish_committed ◄── state machine
+//!                             pending commits
+//! ```
+//!
+//! The state machine publishes without using the apply thread. Otherwise a slow write would delay the acknowledgment of
+//! the writes before it.
+//!
+//! Invariant: a commit is published only after Raft has committed every entry in it (invariant D1).
+
+use std::collections::VecDeque;
+use std::mem;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use parking_lot::Mutex;
+use protocol::fault;
+use protocol::request::WriteReply;
+use sqlite::{Error, PendingCommit};
+
+use crate::apply::changes::PendingChanges;
+use crate::apply::idempotency::KnownKeys;
+use crate::apply::state_hash::{StateHash, StateHashes};
+use crate::apply::{Entry, EntryBody, PublishedState, as_write};
+
+/// The pending commits of a node, shared by the apply thread and the state machine.
+#[derive(Default)]
+pub(crate) struct Publisher(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    status: Option<PublishedState>,
+    /// Oldest first.
+    pending: VecDeque<(Publication, ExecutedEntries)>,
+    /// The error that prevented a commit from being published. The apply thread reports it.
+    failure: Option<Error>,
+}
+
+/// A SQLite commit, and everything that becomes visible together with it.
+pub(super) struct Publication {
+    pub commit: PendingCommit,
+    pub known_keys: KnownKeys,
+    pub has_changed_schema: bool,
+    /// The timestamp of the previous commit, in microseconds since the Unix epoch.
+    pub previous_clock_us: i64,
+    /// The effect hashes that the transaction recorded, and their destination.
+    pub hashes: (Vec<StateHash>, Arc<StateHashes>),
+    pub changes: Option<PendingChanges>,
+}
+
+/// The entries that the leader has executed in one transaction, and their replies.
+#[derive(Default)]
+pub(super) struct ExecutedEntries {
+    pub entries: Vec<Entry>,
+    pub replies: Vec<WriteReply>,
+    pub reply_bytes: usize,
+    pub command_bytes: usize,
+}
+
+/// How the committed entries that follow the published ones must be handled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Remainder {
+    /// They are the first entries of a pending commit, or there are none. Raft can commit part of a batch, but SQLite
+    /// cannot publish part of a commit. The caller must pass them again, together with the next committed entries.
+    Incomplete,
+    /// They must be applied with [`super::Applier::apply`], which discards any pending commits.
+    Unexecuted,
+}
+
+impl Publisher {
+    pub(super) fn set_status(&self, status: PublishedState) {
+        self.0.lock().status = Some(status);
+    }
+
+    /// Publishes a commit of entries that Raft has already committed. No commit may be pending.
+    pub(super) fn publish(&self, publication: &Publication) -> Result<(), Error> {
+        publication.commit.publish()?;
+        publication.announce(self.0.lock().status.as_ref());
+        Ok(())
+    }
+
+    /// Adds a commit of entries that have not been proposed yet.
+    pub(super) fn push(&self, publication: Publication, executed: ExecutedEntries) {
+        fault!(PublishBeforeQuorum, drop(publication.commit.publish()));
+        self.0.lock().pending.push_back((publication, executed));
+    }
+
+    /// Publishes the pending commits whose entries are a prefix of `committed`, which must directly follow the last
+    /// published entry. Returns the replies to those entries.
+    pub(crate) fn publish_committed(&self, committed: &[Entry]) -> (Vec<WriteReply>, Remainder) {
+        let (mut state, mut replies) = (self.0.lock(), Vec::new());
+        while replies.len() < committed.len() {
+            let rest = &committed[replies.len()..];
+            let Some((publication, executed)) = state.pending.front().filter(|_| state.failure.is_none()) else {
+                return (replies, Remainder::Unexecuted);
+            };
+            if !executed.entries.iter().zip(rest).all(is_same_entry) {
+                return (replies, Remainder::Unexecuted);
+            }
+            if executed.entries.len() > rest.len() {
+                break;
+            }
+            let published = publication.commit.publish();
+            fault!(PublishBeforeQuorum, let published = Ok(()));
+            if let Err(error) = published {
+                state.failure = Some(error);
+                return (replies, Remainder::Unexecuted);
+            }
+            publication.announce(state.status.as_ref());
+            #[cfg(debug_assertions)]
+            super::thread::notify_batch_listener(&executed.entries);
+            if let Some(status) = &state.status {
+                let writes = executed.entries.iter().filter_map(as_write);
+                writes.for_each(|write| status.record_maintenance(write));
+            }
+            replies.extend(state.pending.pop_front().into_iter().flat_map(|(_, it)| it.replies));
+        }
+        (replies, Remainder::Incomplete)
+    }
+
+    /// Removes the pending commits, so that they can no longer be published.
+    pub(super) fn take_pending(&self) -> Vec<Publication> {
+        let pending = mem::take(&mut self.0.lock().pending);
+        pending.into_iter().map(|(publication, _)| publication).collect()
+    }
+
+    pub(super) fn take_failure(&self) -> Option<Error> {
+        self.0.lock().failure.take()
+    }
+
+    /// Returns the index of the last pending entry, or `None` if no commit is pending.
+    pub(crate) fn last_pending_index(&self) -> Option<u64> {
+        let state = self.0.lock();
+        Some(state.pending.back()?.1.entries.last()?.position.index)
+    }
+
+    /// Returns the total size of the pending entries and their replies, in bytes.
+    pub(super) fn pending_bytes(&self) -> usize {
+        let state = self.0.lock();
+        (state.pending.iter().map(|(_, it)| it.command_bytes + it.reply_bytes)).sum()
+    }
+
+    /// Returns whether a pending commit contains an entry that satisfies `predicate`.
+    pub(super) fn has_pending_entry(&self, predicate: impl Fn(&Entry) -> bool) -> bool {
+        let state = self.0.lock();
+        state.pending.iter().any(|(_, it)| it.entries.iter().any(&predicate))
+    }
+}
+
+impl Publication {
+    /// Updates the rest of the node after the commit has been published.
+    fn announce(&self, status: Option<&PublishedState>) {
+        let state = self.commit.state();
+        let index = state.applied.map_or(0, |at| at.index);
+        if let Some(status) = status {
+            if state.clock_us < self.previous_clock_us {
+                (status.clocks).warn_time_went_backward(index, self.previous_clock_us, state.clock_us);
+            }
+            *status.known_keys.lock() = self.known_keys;
+            (status.enforces_foreign_keys).store(self.commit.enforces_foreign_keys(), Ordering::Relaxed);
+            if self.has_changed_schema {
+                status.schema_changed_index.store(index, Ordering::Relaxed);
+            }
+        }
+        let (hashes, destination) = &self.hashes;
+        hashes.iter().for_each(|hash| destination.record(*hash));
+        if let Some(changes) = &self.changes {
+            changes.publish();
+        }
+    }
+}
+
+fn is_same_entry((executed, committed): (&Entry, &Entry)) -> bool {
+    let (EntryBody::Command(one), EntryBody::Command(other)) = (&executed.body, &committed.body) else {
+        return false;
+    };
+    executed.position == committed.position && (Arc::ptr_eq(one, other) || one == other)
+}
