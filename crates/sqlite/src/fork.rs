@@ -14,6 +14,11 @@
 //! A fork never commits. Instead, the transaction's statements are appended to the Raft log, and every replica replays
 //! them when it applies that entry ([`DatabaseWriter::run_transaction`]).
 //!
+//! A fork can also start at the *head*, which includes the leader's pending commits (`ffi::head`). Raft may still lose
+//! those commits, so the fork tracks which of their pages it reads. The caller must withhold each result until
+//! [`ForkHandle::unpublished_read_index`] returns `None`. This is the *page gate* (invariant D14). For example, while
+//! an update of row 1 is being replicated, a transaction can read row 5000 at once, but must wait to read row 1.
+//!
 //! Invariants:
 //!
 //! * A fork produces the same results as the writer would at the same log position (invariant D3). It uses the writer's
@@ -21,9 +26,8 @@
 //! * After a node failure or a failure to read the snapshot, the fork runs no more statements. SQLite may have rolled
 //!   back the transaction, and would then run later statements in autocommit mode.
 //! * A connection on which such a failure has occurred is not reused.
-//!
-//! [`DatabaseWriter::run_transaction`]: crate::DatabaseWriter::run_transaction
 
+use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -43,6 +47,7 @@ use crate::disk;
 use crate::error::Error;
 use crate::ffi::fork_snapshot::{ForkSnapshot, SELECT_PAGE};
 use crate::ffi::fork_vfs;
+use crate::ffi::head::{Head, PendingPages};
 use crate::ffi::statement::{CachedConnection, ControlStatement, SqlError};
 use crate::ffi::vfs::{self, VfsClock};
 use crate::generations::Generation;
@@ -57,7 +62,7 @@ use crate::write::alter_column::AlterColumn;
 use crate::write::context::{EnabledSettings, StatementFlags, WriterContext};
 use crate::write::engine::Engine;
 use crate::write::transaction::{self, ForkStatementResult, TimedStatement, TransactionRun};
-use crate::write::writer;
+use crate::write::writer::{self, DatabaseWriter};
 
 mod dry_run;
 mod inline;
@@ -77,12 +82,20 @@ const SELECT_PAGE_COUNT: &str = "PRAGMA page_count";
 ///
 /// Source: <https://sqlite.org/fileformat2.html#the_database_header>
 const SCHEMA_VERSION_OFFSET: usize = 40;
+/// The bytes of the first page that change in ordinary writes: the change counter, the size, the freelist, and the
+/// SQLite version that wrote them.
+const HEADER_COUNTERS: [Range<usize>; 2] = [24..40, 92..100];
+/// A query that only makes a connection begin reading.
+const BEGIN_READ: &str = "PRAGMA schema_version";
 
 /// Options for opening a fork.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ForkOptions {
     /// Whether writes are rejected.
     pub is_read_only: bool,
+    /// Whether the fork should include the pending commits. It cannot include them if they are large or change the
+    /// schema; see [`Fork::head_index`].
+    pub starts_at_head: bool,
     /// Whether foreign keys are enforced. The caller takes this value from the cluster settings in
     /// [`ReplicaState::settings`](crate::ReplicaState::settings).
     pub foreign_keys: bool,
@@ -110,6 +123,7 @@ struct PoolState {
     open: usize,
     /// The snapshots of open forks, and when each was taken.
     snapshots: Vec<(Weak<ForkSnapshot>, Instant)>,
+    head: Weak<Head>,
 }
 
 impl ForkPool {
@@ -124,6 +138,11 @@ impl ForkPool {
             clock,
             state: Arc::default(),
         }
+    }
+
+    /// Sets the writer whose pending commits a fork can include.
+    pub fn set_writer(&self, writer: &DatabaseWriter) {
+        self.state.lock().head = Arc::downgrade(writer.head());
     }
 
     /// Opens a fork of the current state of the database.
@@ -156,7 +175,10 @@ impl ForkPool {
         let mut connection = connection.map_err(accounting::busy_if_out_of_memory)?;
         let reader = connection.reader.take().ok_or(Error::Busy)?;
         let interrupt = connection.context.interrupt.clone();
-        let (snapshot, schema_version) = take_snapshot(reader, interrupt).map_err(accounting::busy_if_out_of_memory)?;
+        let head = self.state.lock().head.upgrade();
+        let head = head.filter(|head| options.starts_at_head && head.belongs_to(&connection.generation.database()));
+        let (snapshot, schema_version) =
+            take_snapshot(reader, interrupt, head).map_err(accounting::busy_if_out_of_memory)?;
         let snapshot = Arc::new(snapshot);
         let begin_result = connection.begin_transaction(&snapshot, schema_version, options);
         begin_result.map_err(accounting::busy_if_out_of_memory)?;
@@ -308,7 +330,7 @@ impl ForkConnection {
         context.allows_savepoints.store(true, Ordering::Relaxed);
         context.is_tentative.store(true, Ordering::Relaxed);
         // Configuring the fork's connection reads the schema, so take a temporary snapshot to read it from.
-        let (snapshot, _) = take_snapshot(reader, Interrupt::default())?;
+        let (snapshot, _) = take_snapshot(reader, Interrupt::default(), None)?;
         let snapshot = Arc::new(snapshot);
         let mut connection = open::open_fork(&path, options, &snapshot)?;
         writer::install_callbacks(&mut connection, options, &context)?;
@@ -359,7 +381,12 @@ impl ForkConnection {
         let is_rolled_back = self.engine().is_rolled_back() || self.engine().run_internal("ROLLBACK").is_ok();
         self.reader = snapshot.end();
         fork_vfs::attach_snapshot(self.cached_connection.connection(), None);
-        is_rolled_back && self.reader.is_some() && !self.context.has_replaced_like.load(Ordering::Relaxed)
+        // A virtual table may have cached data that is later discarded.
+        let has_only_published_data = snapshot.unpublished_read_index().is_none() && !snapshot.is_discarded();
+        is_rolled_back
+            && has_only_published_data
+            && self.reader.is_some()
+            && !self.context.has_replaced_like.load(Ordering::Relaxed)
     }
 }
 
@@ -382,8 +409,13 @@ fn open_snapshot_reader(path: &Path) -> Result<CachedConnection, Error> {
     Ok(CachedConnection::new(connection, 4))
 }
 
-/// Begins a read transaction on `reader`. Returns the snapshot and its schema version.
-fn take_snapshot(reader: CachedConnection, interrupt: Interrupt) -> Result<(ForkSnapshot, [u8; 4]), Error> {
+/// Begins a read transaction on `reader`. Returns the snapshot and its schema version. If possible, the snapshot includes
+/// the pending commits of `head`.
+fn take_snapshot(
+    reader: CachedConnection,
+    interrupt: Interrupt,
+    head: Option<Arc<Head>>,
+) -> Result<(ForkSnapshot, [u8; 4]), Error> {
     let convert_error = |error: SqlError| {
         let source = rusqlite::Error::SqliteFailure(ffi::Error::new(error.code), Some(error.message));
         disk::take_exhaustion_error_or("take a snapshot", Error::sqlite("take a snapshot")(source))
@@ -391,6 +423,10 @@ fn take_snapshot(reader: CachedConnection, interrupt: Interrupt) -> Result<(Fork
     reader
         .run_control_statement(ControlStatement::Begin)
         .map_err(convert_error)?;
+    let pending = head.map_or(Ok(None), |head| {
+        head.pin_pending_pages(|| reader.for_each_row(BEGIN_READ, &[], |_| {}))
+    });
+    let mut pending = pending.map_err(convert_error)?;
     let number = |sql: &str| {
         let mut number = 0;
         reader
@@ -422,19 +458,36 @@ fn take_snapshot(reader: CachedConnection, interrupt: Interrupt) -> Result<(Fork
             if let [CellRef::Blob(page)] = row {
                 page_bytes = page.len();
                 schema_version.copy_from_slice(&page[SCHEMA_VERSION_OFFSET..][..4]);
+                pending.take_if(|pending| !changes_only_counters(pending, page));
             }
         })
         .map_err(convert_error)?;
+    let last_commit = pending.as_ref().map(PendingPages::last_commit);
     let snapshot = ForkSnapshot {
         reader: Mutex::new(Some(reader)),
         is_aborted: AtomicBool::new(false),
         interrupt,
         applied_index: applied,
-        content_id,
+        content_id: last_commit.map_or(content_id, |commit| commit.content_id),
         page_bytes,
-        page_count,
+        page_count: last_commit.map_or(page_count, |commit| commit.page_count().into()),
+        pending,
     };
     Ok((snapshot, schema_version))
+}
+
+/// Returns whether the pending commits have left the first page as it is in `published`, except for its counters. In
+/// particular, they have then changed neither the schema nor the `user_version`.
+fn changes_only_counters(pending: &PendingPages, published: &[u8]) -> bool {
+    if !pending.contains(1) {
+        return true;
+    }
+    let mut page = vec![0; published.len()];
+    let read = pending.read(1, 0, &mut page);
+    for range in HEADER_COUNTERS {
+        page[range.clone()].copy_from_slice(&published[range]);
+    }
+    read.is_ok() && page == published
 }
 
 /// A private, writable view of the database at one log index. Dropping it discards all changes.
@@ -454,9 +507,21 @@ pub struct Fork {
 }
 
 impl Fork {
-    /// Returns the applied index at the time the fork was opened.
+    /// Returns the index of a log entry after which the database contained everything that the fork has read.
     pub fn base_index(&self) -> u64 {
-        self.snapshot.applied_index
+        let required = self.snapshot.pending.as_ref().and_then(PendingPages::required_commit);
+        required.map_or(self.snapshot.applied_index, |commit| commit.index)
+    }
+
+    /// Returns the index of the last entry that the fork includes, which may not have been published.
+    pub fn head_index(&self) -> u64 {
+        let pending = self.snapshot.pending.as_ref();
+        pending.map_or(self.snapshot.applied_index, |it| it.last_commit().index)
+    }
+
+    /// Returns whether all entries that the fork includes have been published.
+    pub fn is_published(&self) -> bool {
+        (self.snapshot.pending.as_ref()).is_none_or(|it| it.last_commit().is_published())
     }
 
     /// Returns the snapshot's [`ReplicaState::content_id`](crate::ReplicaState::content_id).
@@ -480,9 +545,7 @@ impl Fork {
         clock_us: i64,
         seed: u64,
     ) -> Result<ForkStatementResult, ForkError> {
-        if self.snapshot.is_aborted() {
-            return Err(ForkError::Aborted);
-        }
+        self.check_snapshot()?;
         let Some(connection) = self.connection.as_ref().filter(|_| !self.has_ended) else {
             return Err(ForkError::Ended);
         };
@@ -501,6 +564,12 @@ impl Fork {
             (connection.engine().attribute_to_statement(error)).map(ForkStatementResult::ending_transaction)
         });
         let outcome = self.classify_outcome(outcome);
+        // A result that can differ between nodes may depend on the first page, e.g. that of `PRAGMA page_count`.
+        if let Some(pending) = &self.snapshot.pending
+            && outcome.as_ref().is_ok_and(|result| result.requires_unchanged)
+        {
+            pending.require_all();
+        }
         let elapsed = started_at.elapsed();
         self.execution_time += elapsed;
         if outcome.as_ref().is_ok_and(|result| !result.ended_transaction) {
@@ -544,13 +613,21 @@ impl Fork {
         Some(described)
     }
 
+    fn check_snapshot(&self) -> Result<(), ForkError> {
+        if self.snapshot.is_discarded() {
+            return Err(ForkError::Discarded);
+        }
+        match self.snapshot.is_aborted() {
+            true => Err(ForkError::Aborted),
+            false => Ok(()),
+        }
+    }
+
     /// Determines whether a statement's outcome is a result for the client, or was caused by an aborted fork or an
     /// exceeded limit. The result code cannot distinguish these cases, because SQLite may return any code after an
     /// abort or an exceeded limit.
     fn classify_outcome<T>(&self, outcome: Result<T, Error>) -> Result<T, ForkError> {
-        if self.snapshot.is_aborted() {
-            return Err(ForkError::Aborted);
-        }
+        self.check_snapshot()?;
         if let Some(message) = accounting::take_memory_error() {
             return Err(ForkError::LimitExceeded(message));
         }
@@ -625,6 +702,17 @@ impl ForkHandle {
     pub fn abort(&self) {
         self.snapshot.abort();
     }
+
+    /// Returns the index of the entry that must be published before the fork's results and errors can be revealed, or
+    /// `None` if they depend only on published data.
+    pub fn unpublished_read_index(&self) -> Option<u64> {
+        self.snapshot.unpublished_read_index()
+    }
+
+    /// Returns whether the fork includes a commit that will never be published.
+    pub fn is_discarded(&self) -> bool {
+        self.snapshot.is_discarded()
+    }
 }
 
 /// The reason why a fork can no longer run statements.
@@ -633,6 +721,11 @@ pub enum ForkError {
     /// [`ForkHandle::abort`], [`ForkPool::abort_before`] or [`ForkPool::abort_older_than`] was called.
     #[error("the transaction's database snapshot was released")]
     Aborted,
+    /// The fork includes a pending commit that has been discarded.
+    #[error(
+        "the transaction was based on writes that had not been replicated when the leader or the membership changed"
+    )]
+    Discarded,
     /// The transaction exceeded a limit.
     #[error("{0}")]
     LimitExceeded(String),

@@ -284,7 +284,9 @@ impl Applier {
     /// connections in `readers` keep open. If the interactive transactions in `forks` make the WAL grow too large,
     /// checkpoints delay new transactions through `pause`, and abort old transactions.
     pub fn set_reader_pools(&mut self, readers: Arc<ReaderPool>, forks: Arc<ForkPool>, pause: Arc<TransactionPause>) {
-        self.database_mut().checkpoints.set_reader_pools(readers, forks, pause);
+        let open = self.database_mut();
+        forks.set_writer(&open.writer);
+        open.checkpoints.set_reader_pools(readers, forks, pause);
     }
 
     /// Records whether the disk is close to its watermark. If so, checkpoints also abort short transactions that
@@ -941,6 +943,9 @@ impl OpenDatabase {
         if let Some(stored) = ClusterSettings::decode_stored(&writer.committed().settings) {
             writer.set_foreign_key_enforcement(stored.foreign_keys)?;
             writer.set_change_capture(stored.captures_changes);
+        }
+        if let Some(forks) = &checkpoints.forks {
+            forks.set_writer(&writer);
         }
         Ok(Self {
             keys: IdempotencyKeys::load(&writer)?,

@@ -55,7 +55,7 @@ use crate::node::disk_space::DiskSpace;
 use crate::node::load::LoadChecks;
 use crate::node::open::FlushThread;
 use crate::node::status::{NodeStatus, Stall};
-use crate::node::write_lock::WriteLock;
+use crate::node::write_lock::{WriteAccess, WriteLock};
 use crate::node::write_queue::{WriteOptions, WriteQueue};
 use crate::raft::transfer::TransferOrigin;
 use crate::raft::{RaftMetrics, RaftNode, control, membership};
@@ -209,7 +209,11 @@ impl Node {
     /// Proposes a command without an execution timeout, and waits until it is applied on this node.
     pub(crate) fn propose(&self, command: Command, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
         let (command, deadline) = (Arc::new(command), Instant::now() + timeout);
-        Box::pin(async move { self.submit(command, WriteOptions::default(), deadline).await.0 })
+        Box::pin(async move {
+            self.submit(command, WriteOptions::default(), deadline, WriteAccess::default())
+                .await
+                .0
+        })
     }
 
     /// Proposes this node's settings as the cluster settings, unless the cluster settings are already initialized.

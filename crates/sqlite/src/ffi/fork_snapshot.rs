@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use protocol::rows::CellRef;
 
 use crate::disk::{self, LocalFailure};
+use crate::ffi::head::PendingPages;
 use crate::ffi::statement::{CachedConnection, ControlStatement};
 use crate::interrupt::Interrupt;
 
@@ -18,7 +19,9 @@ pub(crate) struct ForkSnapshot {
     pub(crate) is_aborted: AtomicBool,
     /// Interrupts the statement that is running in the fork.
     pub(crate) interrupt: Interrupt,
-    /// The index of the last log entry that had been applied when the snapshot was taken.
+    /// For a fork of the head, the pages that replace those of the read transaction.
+    pub(crate) pending: Option<PendingPages>,
+    /// The index of the last log entry that had been published when the snapshot was taken.
     pub(crate) applied_index: u64,
     /// See [`crate::ReplicaState::content_id`].
     pub(crate) content_id: u64,
@@ -36,6 +39,18 @@ impl ForkSnapshot {
         self.page_count * self.page_bytes as u64
     }
 
+    /// Returns whether the snapshot includes a commit that has been discarded.
+    pub(crate) fn is_discarded(&self) -> bool {
+        self.pending.as_ref().is_some_and(|it| it.last_commit().is_discarded())
+    }
+
+    /// Returns the index of the entry that must be published before the data that has been read can be revealed, or
+    /// `None` if that data is published.
+    pub(crate) fn unpublished_read_index(&self) -> Option<u64> {
+        let required = self.pending.as_ref()?.required_commit()?;
+        (!required.is_published()).then_some(required.index)
+    }
+
     /// Reads from the database file at `offset` into `buffer`, and returns the number of bytes read.
     pub(crate) fn read(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, PageUnavailable> {
         let reader = self.reader.lock();
@@ -46,30 +61,56 @@ impl ForkSnapshot {
         while filled < buffer.len() && offset + (filled as u64) < self.bytes() {
             let at = offset + filled as u64;
             let (number, page_offset) = (at / self.page_bytes as u64 + 1, (at % self.page_bytes as u64) as usize);
-            let mut copied = 0;
-            let read = reader.for_each_row(SELECT_PAGE, &[CellRef::Integer(number as i64)], |row| {
-                if let [CellRef::Blob(page)] = row {
-                    copied = page.len().saturating_sub(page_offset).min(buffer.len() - filled);
-                    buffer[filled..][..copied].copy_from_slice(&page[page_offset..][..copied]);
-                }
-            });
-            let message = match read {
-                Ok(()) if copied > 0 => {
-                    filled += copied;
-                    continue;
-                }
-                Ok(()) => "the page is missing".to_owned(),
-                Err(error) => error.message,
-            };
-            disk::record_failure(LocalFailure {
-                operation: "read a snapshot page",
-                path: None,
-                message,
-                is_resource_exhausted: false,
-            });
-            return Err(PageUnavailable);
+            let length = (self.page_bytes - page_offset).min(buffer.len() - filled);
+            let read = self.read_page(reader, number as u32, page_offset, &mut buffer[filled..][..length]);
+            // Check after the read, because the frames of a discarded commit are overwritten or truncated.
+            if self.is_discarded() {
+                return Err(PageUnavailable);
+            }
+            if let Err(message) = read {
+                disk::record_failure(LocalFailure {
+                    operation: "read a snapshot page",
+                    path: None,
+                    message,
+                    is_resource_exhausted: false,
+                });
+                return Err(PageUnavailable);
+            }
+            filled += length;
         }
         Ok(filled)
+    }
+
+    /// Fills `buffer` from `offset` in page `number`.
+    fn read_page(
+        &self,
+        reader: &CachedConnection,
+        number: u32,
+        offset: usize,
+        buffer: &mut [u8],
+    ) -> Result<(), String> {
+        if let Some(pending) = self.pending.as_ref().filter(|pending| pending.contains(number)) {
+            return pending.read(number, offset, buffer).map_err(|error| error.to_string());
+        }
+        let mut is_found = false;
+        let read = reader.for_each_row(SELECT_PAGE, &[CellRef::Integer(number.into())], |row| {
+            if let [CellRef::Blob(page)] = row
+                && let Some(data) = page.get(offset..offset + buffer.len())
+            {
+                buffer.copy_from_slice(data);
+                is_found = true;
+            }
+        });
+        match read {
+            Ok(()) if is_found => Ok(()),
+            // A pending commit has extended the database by a page that it freed again, and therefore never wrote.
+            Ok(()) if self.pending.is_some() => {
+                buffer.fill(0);
+                Ok(())
+            }
+            Ok(()) => Err("the page is missing".to_owned()),
+            Err(error) => Err(error.message),
+        }
     }
 
     /// Returns whether [`Self::abort`] was called before [`Self::end`].

@@ -32,13 +32,15 @@
 //! Source: dqlite publishes its commits in the same way; <https://sqlite.org/walformat.html>.
 #![allow(unsafe_code)]
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::ffi::c_int;
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::ptr::{self, NonNull};
 use std::sync::Arc;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
@@ -73,6 +75,9 @@ const WRITE_LOCK_RETRY_DELAY: Duration = Duration::from_millis(5);
 /// Number of private index regions that keep their memory when the WAL restarts. They cover 64 MiB of 4 KiB pages.
 const RETAINED_REGIONS: usize = 4;
 
+/// Maximum number of pending frames that a fork can read. Indexing them must be fast, because it delays publishing.
+const FORK_FRAMES_MAX: u32 = 8192;
+
 /// The state of a database as its write connection sees it: the published state plus the pending commits.
 pub(crate) struct Head {
     wal_path: PathBuf,
@@ -96,6 +101,86 @@ struct State {
 /// A commit of the write connection.
 pub(crate) struct Commit {
     header: IndexHeader,
+    /// The index of the last log entry in the commit.
+    pub(crate) index: u64,
+    /// See [`crate::ReplicaState::content_id`].
+    pub(crate) content_id: u64,
+    /// Unset while the commit is pending.
+    outcome: OnceLock<Outcome>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Published,
+    Discarded,
+}
+
+impl Commit {
+    pub(crate) fn is_published(&self) -> bool {
+        self.outcome.get() == Some(&Outcome::Published)
+    }
+
+    pub(crate) fn is_discarded(&self) -> bool {
+        self.outcome.get() == Some(&Outcome::Discarded)
+    }
+
+    /// Returns the size of the database after the commit, in pages.
+    pub(crate) fn page_count(&self) -> u32 {
+        self.header.page_count()
+    }
+}
+
+/// The pages in which the head differed from the published state at one moment, and a record of which of them have been
+/// read. A read transaction on that published state must stay open, so that the WAL does not restart.
+pub(crate) struct PendingPages {
+    head: Arc<Head>,
+    /// The commits that were pending, oldest first. Never empty.
+    commits: Vec<Arc<Commit>>,
+    /// For each page, its latest frame and the position of that frame's commit in `commits`.
+    frames: BTreeMap<u32, (u32, usize)>,
+    /// The number of `commits` that must be published before the pages that were read can be revealed.
+    required_count: AtomicUsize,
+}
+
+impl PendingPages {
+    pub(crate) fn last_commit(&self) -> &Commit {
+        &self.commits[self.commits.len() - 1]
+    }
+
+    /// Returns whether a pending commit has written `page`.
+    pub(crate) fn contains(&self, page: u32) -> bool {
+        self.frames.contains_key(&page)
+    }
+
+    /// Fills `buffer` from `offset` in `page`, which must be pending. The data is invalid if [`Self::last_commit`] has
+    /// been discarded by the time that this call returns.
+    ///
+    /// Reading page 1 does not count toward [`Self::required_commit`], because that page changes whenever the database
+    /// grows. The caller must check that it has not changed in any other way.
+    pub(crate) fn read(&self, page: u32, offset: usize, buffer: &mut [u8]) -> io::Result<()> {
+        let &(frame, position) = self.frames.get(&page).ok_or(io::ErrorKind::NotFound)?;
+        if page != 1 {
+            self.required_count.fetch_max(position + 1, Ordering::Relaxed);
+        }
+        let offset = self.head.frame_offset(frame) + FRAME_HEADER_BYTES + offset as u64;
+        disk::with_faults(
+            self.head.injector.as_deref(),
+            |faults| faults.on_read(&self.head.wal_path, offset, buffer.len()),
+            || Ok(()),
+        )?;
+        self.head.wal.read_exact_at(buffer, offset)
+    }
+
+    /// Records that a result depends on the head as a whole, e.g. on the size of the database.
+    pub(crate) fn require_all(&self) {
+        self.required_count.store(self.commits.len(), Ordering::Relaxed);
+    }
+
+    /// Returns the newest commit on which anything that has been read depends.
+    pub(crate) fn required_commit(&self) -> Option<&Commit> {
+        let position = self.required_count.load(Ordering::Relaxed).checked_sub(1)?;
+        Some(&self.commits[position])
+    }
 }
 
 impl Head {
@@ -147,20 +232,26 @@ impl Head {
         }
     }
 
-    /// Adds the transaction that the write connection has just committed to the pending commits.
+    /// Adds the transaction that the write connection has just committed to the pending commits. `index` and
+    /// `content_id` describe the state after that transaction.
     ///
     /// # Errors
     ///
     /// Fails if SQLite has committed more than once since the last call, because only the last commit could then be
     /// published.
-    pub(crate) fn record_commit(&self) -> Result<Arc<Commit>, Error> {
+    pub(crate) fn record_commit(&self, index: u64, content_id: u64) -> Result<Arc<Commit>, Error> {
         let mut state = self.state.lock();
         let header = state.private[0].get().header();
         // The count is unchanged if the transaction modified no page.
         if header.commit_count().wrapping_sub(state.last_recorded().commit_count()) > 1 {
             return Err(index_error("a commit was not recorded"));
         }
-        let commit = Arc::new(Commit { header });
+        let commit = Arc::new(Commit {
+            header,
+            index,
+            content_id,
+            outcome: OnceLock::new(),
+        });
         state.pending.push_back(Arc::clone(&commit));
         Ok(commit)
     }
@@ -187,6 +278,7 @@ impl Head {
         }
         state.published = commit.header;
         state.pending.pop_front();
+        commit.outcome.get_or_init(|| Outcome::Published);
         Ok(())
     }
 
@@ -204,7 +296,9 @@ impl Head {
     /// because its virtual tables may have cached discarded data.
     pub(crate) fn discard(&self) {
         let mut state = self.state.lock();
-        state.pending.clear();
+        for commit in state.pending.drain(..) {
+            commit.outcome.get_or_init(|| Outcome::Discarded);
+        }
         state.private[0].get().set_header(&state.published);
     }
 
@@ -218,6 +312,38 @@ impl Head {
             index.set_header(&recorded);
         }
         has_unrecorded
+    }
+
+    /// Calls `begin_read`, which must begin a read transaction, and returns the pages in which the head differs from that
+    /// transaction's snapshot. Returns `None` instead if no commit is pending or the commits are too large.
+    pub(crate) fn pin_pending_pages<E>(
+        self: &Arc<Self>,
+        begin_read: impl FnOnce() -> Result<(), E>,
+    ) -> Result<Option<PendingPages>, E> {
+        let state = self.state.lock();
+        let published_frames = state.published.frames();
+        if state.pending.is_empty() || state.last_recorded().frames() - published_frames > FORK_FRAMES_MAX {
+            drop(state);
+            return begin_read().map(|()| None);
+        }
+        // The lock prevents a commit from being published before the snapshot is taken.
+        begin_read()?;
+        let (mut frames, mut first) = (BTreeMap::new(), published_frames + 1);
+        for (position, commit) in state.pending.iter().enumerate() {
+            frames.extend((first..=commit.header.frames()).map(|frame| (state.page_in(frame), (frame, position))));
+            first = commit.header.frames() + 1;
+        }
+        Ok(Some(PendingPages {
+            head: Arc::clone(self),
+            commits: state.pending.iter().cloned().collect(),
+            frames,
+            required_count: AtomicUsize::new(0),
+        }))
+    }
+
+    /// Returns whether this is the head of the database at `path`.
+    pub(crate) fn belongs_to(&self, path: &Path) -> bool {
+        self.wal_path.parent() == path.parent()
     }
 
     /// Returns the number of WAL frames, including those of pending commits.

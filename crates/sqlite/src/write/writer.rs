@@ -456,7 +456,7 @@ impl DatabaseWriter {
                 rows_affected: self.state.changes,
             };
             let result = self.run_vacuum(&text.sql)?;
-            self.head.publish(&self.head.record_commit()?)?;
+            self.head.publish(&self.record_commit()?)?;
             match &result {
                 Err(error) if !error::is_corruption_code(error.code) => effect_hash.add_error(error.primary_code()),
                 // Corruption stays out of the hash. Otherwise a majority of corrupt replicas could outvote an intact
@@ -511,7 +511,7 @@ impl DatabaseWriter {
         disk::take_exhaustion();
         disk::check_failure("commit")?;
         self.wal.start_writeback(self.wal_bytes())?;
-        let commit = self.head.record_commit()?;
+        let commit = self.record_commit()?;
         self.committed = self.state.clone();
         self.committed_settings = self.settings;
         Ok(Ok(PendingCommit {
@@ -521,6 +521,15 @@ impl DatabaseWriter {
             settings: self.settings,
             published: Arc::clone(&self.published),
         }))
+    }
+
+    fn record_commit(&self) -> Result<Arc<Commit>, Error> {
+        let index = self.state.applied.map_or(0, |at| at.index);
+        self.head.record_commit(index, self.state.content_id())
+    }
+
+    pub(crate) fn head(&self) -> &Arc<Head> {
+        &self.head
     }
 
     /// Rolls back the transaction, if one is open, and discards all pending commits. None of them may be published

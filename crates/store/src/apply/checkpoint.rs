@@ -80,7 +80,7 @@ pub(super) struct Checkpoints {
     readers: Option<Arc<ReaderPool>>,
     /// The forks (private database views) of interactive transactions. An open fork holds a read snapshot, which
     /// prevents the WAL from restarting.
-    forks: Option<Arc<ForkPool>>,
+    pub(super) forks: Option<Arc<ForkPool>>,
     pause: Arc<TransactionPause>,
     /// The progress of the checkpoint when the latest pause began, or `None` if there was none since the WAL restarted.
     last_pause: Option<CheckpointProgress>,

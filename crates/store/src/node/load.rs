@@ -27,6 +27,7 @@ use crate::apply::load::Generations;
 use crate::apply::{Applier, GenerationSwitch};
 use crate::database::{Databases, run_low_priority};
 use crate::error::Error;
+use crate::node::write_lock::WriteAccess;
 use crate::node::write_queue::WriteOptions;
 use crate::node::{Node, maintenance};
 use crate::raft::codec;
@@ -177,7 +178,9 @@ impl Node {
             ..WriteOptions::default()
         };
         let command = Arc::new(Command::new(Some(CommandAction::Load(load))));
-        self.submit(command, options, Instant::now() + timeout).await.0
+        self.submit(command, options, Instant::now() + timeout, WriteAccess::default())
+            .await
+            .0
     }
 
     /// Discards loads that have received no chunk since log entry `index`, on the assumption that their clients have

@@ -15,6 +15,8 @@
 //! * A transaction ends successfully only if its fork contained every previously acknowledged write. A fork is
 //!   normally opened after a linearizable read confirmation. The holder of the write lock skips that quorum round trip,
 //!   because its COMMIT is replayed from the log anyway. If it ends without committing a write, it confirms then.
+//! * The fork of the lock holder includes writes that are still being replicated. A response that depends on such a write
+//!   waits until the write has been published (invariant D14).
 //! * Once a transaction has ended, it rejects all statements. They never run in autocommit mode instead.
 
 mod dry_run;
@@ -52,8 +54,12 @@ const ROLLED_BACK_REASON: &str = "an earlier statement rolled back the transacti
 const LOCK_TIMEOUT_REASON: &str = "timed out waiting for the write lock";
 const READ_CONFLICT_REASON: &str = "another client changed data that the transaction had read";
 const UNCONFIRMED_REASON: &str = "its node is no longer the leader, so the data that it read may have been out of date";
+const UNREPLICATED_REASON: &str = "it read rows whose latest changes could not be replicated in time";
 const TOO_LARGE_REASON: &str = "the transaction's statements exceed 64 MiB; use smaller transactions";
 const OUTCOME_UNKNOWN_REASON: &str = "the outcome of the COMMIT is unknown";
+
+/// How often a transaction that waits for a write to be published checks whether that can still happen.
+const PUBLISH_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The concurrency mode that the client selects with BEGIN. The discriminants are part of the wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
@@ -107,6 +113,8 @@ pub struct InteractiveTransaction {
     busy_timeout_ms: Option<u32>,
     client: Option<SocketAddr>,
     lock_guard: Option<WriteLockGuard>,
+    /// The latest fork, if it included unpublished entries when it was opened.
+    head_fork: Option<ForkHandle>,
     phase: Phase,
 }
 
@@ -173,6 +181,7 @@ impl Node {
                 busy_timeout_ms: None,
                 client: None,
                 lock_guard: None,
+                head_fork: None,
                 phase: Phase::NotStarted,
             };
             if mode == TransactionMode::Write {
@@ -241,7 +250,23 @@ impl Node {
             (self.inner.raft_node.is_elected(metrics) && term == metrics.current_term).then_some((term, last.index))
         })?;
         // During a quarantine and a resync, the database lags behind what Raft considers applied.
-        (self.applied() >= index).then_some(term)
+        // It also lags while Raft has committed only part of a pending commit, which is harmless.
+        let last_pending = self.inner.executor.publisher.last_pending_index();
+        (self.applied().max(last_pending.unwrap_or(0)) >= index).then_some(term)
+    }
+
+    async fn open_fork(&self, options: ForkOptions) -> Result<Fork, Error> {
+        let forks = self.inner.databases.forks();
+        let opened = match forks.open_inline(&options) {
+            Some(opened) => opened,
+            None => run_low_priority(self.inner.environment.runner, move || forks.open(&options)).await?,
+        };
+        opened.map_err(|error| match error {
+            sqlite::Error::Busy => {
+                Error::Overloaded("too many open transactions or not enough memory; try again later")
+            }
+            error => error.into(),
+        })
     }
 
     /// Submits a COMMIT. Like any write, the COMMIT first waits for the write lock to be released, unless the
@@ -249,7 +274,7 @@ impl Node {
     async fn submit_commit(
         &self,
         mut entry: entry::TransactionCommit,
-        lock_guard: Option<&WriteLockGuard>,
+        lock_guard: Option<WriteLockGuard>,
         timeout: Duration,
     ) -> Completion {
         self.set_key_limits(entry.key.as_mut());
@@ -356,9 +381,13 @@ impl InteractiveTransaction {
                 is_read_only: self.mode == TransactionMode::Read,
                 ..node.make_active_write(statements.iter())
             };
-            let listed = node
-                .run_as_active_write(write, self.run_all(statements, kind, deadline))
-                .await;
+            let work = async {
+                let counters_before = self.counters;
+                let executed = self.run_all(statements, kind, deadline).await;
+                self.wait_for_page_gate(counters_before, timeout).await?;
+                executed
+            };
+            let listed = node.run_as_active_write(write, work).await;
             let executed = listed.unwrap_or_else(|_| Err(self.end_with_reason(REQUEST_CANCELED_REASON)));
             if matches!(self.phase, Phase::Ended(_)) {
                 self.lock_guard = None;
@@ -448,6 +477,38 @@ impl InteractiveTransaction {
         Ok(results)
     }
 
+    /// Waits until all data that the transaction has read is published, or ends the transaction. Errors must wait too,
+    /// because a conflict or a constraint violation also reveals data.
+    async fn wait_for_page_gate(&mut self, counters_before: SessionCounters, timeout: Duration) -> Result<(), Error> {
+        fault!(NoPageGate, return Ok(()));
+        let Some(fork) = self
+            .head_fork
+            .clone()
+            .filter(|it| it.unpublished_read_index().is_some())
+        else {
+            return Ok(());
+        };
+        // If this future is dropped, the transaction stays ended, and its counters reveal nothing.
+        let phase = mem::replace(&mut self.phase, Phase::Ended(REQUEST_CANCELED_REASON.to_owned()));
+        let counters = mem::replace(&mut self.counters, counters_before);
+        let deadline = Instant::now() + timeout;
+        while let Some(index) = fork.unpublished_read_index() {
+            if fork.is_discarded() || !self.node.is_active_leader() || Instant::now() >= deadline {
+                self.head_fork = None;
+                return Err(self.end_with_reason(UNREPLICATED_REASON));
+            }
+            // The loop handles every outcome.
+            let _ = self
+                .node
+                .inner
+                .raft_node
+                .wait_applied(index, PUBLISH_CHECK_INTERVAL)
+                .await;
+        }
+        (self.phase, self.counters) = (phase, counters);
+        Ok(())
+    }
+
     /// Returns whether the statements that have just run require the transaction to acquire the write lock.
     fn needs_write_lock(&self, state: &TransactionState) -> bool {
         let is_needed = match self.mode {
@@ -486,47 +547,44 @@ impl InteractiveTransaction {
         Ok(())
     }
 
-    /// Opens a fork of the latest committed content.
+    /// Opens a fork that contains every acknowledged write. For the holder of the write lock, it contains the whole log.
     async fn open_fork(
         &mut self,
         counters: SessionCounters,
         deadline: Instant,
     ) -> Result<Box<TransactionState>, Error> {
         let inner = &self.node.inner;
-        let holds_lock = self.holds_write_lock();
-        // A write that has timed out no longer delays the lock. Followers may already show it while the leader has not
-        // applied it, so the leader must have applied its whole log. Raft's metrics cannot show that, because openraft
-        // can append and commit an entry between two updates of its metrics.
-        let log_end = || inner.log.status().last.map_or(0, |last| last.index);
-        let can_skip_quorum = holds_lock && self.node.applied() >= log_end();
-        let unconfirmed_term = self.node.caught_up_leader_term().filter(|_| can_skip_quorum);
-        if unconfirmed_term.is_none() {
-            let timeout = deadline.saturating_duration_since(Instant::now());
-            self.node
-                .confirm_read(ReadRequest::new(ReadLevel::Linearizable, timeout))
-                .await?;
-        }
-        // The holder of the write lock is not delayed. The transactions that the pause waits for may need the lock, and
-        // the holder's own snapshot is released before the next write is applied.
-        if !holds_lock {
-            wait_for_transaction_pause(inner).await;
-        }
         let options = ForkOptions {
             is_read_only: self.mode == TransactionMode::Read,
+            starts_at_head: self.holds_write_lock(),
             foreign_keys: self.foreign_keys.unwrap_or_else(|| self.node.enforces_foreign_keys()),
             counters,
         };
-        let forks = inner.databases.forks();
-        let opened = match forks.open_inline(&options) {
-            Some(opened) => opened,
-            None => run_low_priority(inner.environment.runner, move || forks.open(&options)).await?,
+        // Followers may already show any entry in the log. Raft's metrics cannot report the end of the log, because
+        // openraft can append and commit an entry between two updates of its metrics.
+        let log_end = inner.log.status().last.map_or(0, |last| last.index);
+        let mut unconfirmed_term = self.node.caught_up_leader_term().filter(|_| options.starts_at_head);
+        let at_head = match unconfirmed_term {
+            Some(_) => Some(self.node.open_fork(options).await?).filter(|fork| fork.head_index() >= log_end),
+            None => None,
         };
-        let fork = opened.map_err(|error| match error {
-            sqlite::Error::Busy => {
-                Error::Overloaded("too many open transactions or not enough memory; try again later")
+        let fork = match at_head {
+            Some(fork) => fork,
+            None => {
+                unconfirmed_term = None;
+                let remaining = || deadline.saturating_duration_since(Instant::now());
+                let request = ReadRequest::new(ReadLevel::Linearizable, remaining());
+                self.node.confirm_read(request).await?;
+                // The holder of the write lock is not paused. The transactions that the pause waits for may need the
+                // lock, and the holder's own snapshot is released before the next write is executed.
+                match options.starts_at_head {
+                    true => inner.raft_node.wait_applied(log_end, remaining()).await?,
+                    false => wait_for_transaction_pause(inner).await,
+                }
+                self.node.open_fork(options).await?
             }
-            error => error.into(),
-        })?;
+        };
+        self.head_fork = (!fork.is_published()).then(|| fork.handle());
         let entry = entry::TransactionCommit {
             base: fork.content_id(),
             foreign_keys: options.foreign_keys,
@@ -584,7 +642,8 @@ impl InteractiveTransaction {
         let mut latest = self.open_fork(counters, deadline).await.inspect_err(|error| {
             self.phase = Phase::Ended(error.to_string());
         })?;
-        if latest.entry.base == state.entry.base && !state.fork.is_closed() {
+        if latest.entry.base == state.entry.base && !state.fork.is_closed() && state.fork.is_published() {
+            self.head_fork = None;
             return Ok((state, results));
         }
         latest.entry.timeout_us = state.entry.timeout_us;
@@ -644,7 +703,9 @@ impl InteractiveTransaction {
                         self.end_without_write(state, timeout).await?;
                         return Ok(CommitOutcome::Committed(index));
                     }
-                    state.entry
+                    // A content ID is unique only among published states. Without one, the reads are replayed.
+                    let base = if state.fork.is_published() { state.entry.base } else { 0 };
+                    entry::TransactionCommit { base, ..state.entry }
                 }
                 Phase::Unsent(entry) => *entry,
                 Phase::NotStarted => {
@@ -659,7 +720,7 @@ impl InteractiveTransaction {
             entry.busy_timeout_ms = self.busy_timeout_ms;
             let _running = self.begin_request();
             let lock_guard = self.lock_guard.take();
-            let (reply, command) = self.node.submit_commit(entry, lock_guard.as_ref(), timeout).await;
+            let (reply, command) = self.node.submit_commit(entry, lock_guard, timeout).await;
             let committed = to_commit_outcome(reply);
             match committed.as_ref().map_err(Error::outcome) {
                 Err(WriteOutcome::NotAppended) => {

@@ -2,9 +2,12 @@
 //! Ordinary writes, i.e. writes outside an interactive transaction, share a *gate* that the lock holder closes.
 //!
 //! ```text
-//!  BEGIN IMMEDIATE ──► queue ──► close the gate, drain in-flight writes ──► fork, statements, COMMIT ──► unlock
-//!  ordinary writes ────────────► gate ─────────────────────────────────────────────────────────────────► log
+//!  BEGIN IMMEDIATE ──► queue ──► close the gate, wait for admitted writes ──► fork, statements, COMMIT ──► unlock
+//!  ordinary writes ────────────► gate ───────────────────────────────────────────────────────────────────► log
 //! ```
+//!
+//! A write or a COMMIT keeps the lock only until it has been executed and appended to the log. The next holder's fork
+//! starts at the head, so its statements run while that entry is being replicated.
 //!
 //! As in SQLite, the holder wins: other writers wait until it ends or until they time out. Unlike in SQLite, a client
 //! can disappear without ending its transaction, so a waiting writer revokes the lock once it has expired:
@@ -93,8 +96,22 @@ pub(crate) struct RunningRequest {
     grant_id: u64,
 }
 
-/// Allows an ordinary write to be proposed. Held until the write completes.
+/// Allows an ordinary write to be proposed.
 pub(crate) type WritePermit = OwnedRwLockReadGuard<()>;
+
+/// Keeps transactions from acquiring the lock until a write has been executed and appended to the log.
+#[derive(Default)]
+pub(crate) struct WriteAccess {
+    pub permit: Option<WritePermit>,
+    /// The lock of the transaction that is committing.
+    pub lock_guard: Option<WriteLockGuard>,
+}
+
+impl WriteAccess {
+    pub(crate) fn is_granted(&self) -> bool {
+        self.permit.is_some() || self.lock_guard.as_ref().is_some_and(WriteLockGuard::is_held)
+    }
+}
 
 impl WriteLock {
     pub(crate) fn new(limits: TransactionLimits) -> Arc<Self> {
@@ -122,7 +139,7 @@ impl WriteLock {
             .await
     }
 
-    /// Acquires the lock in FIFO order, after all in-flight writes have been applied. Returns `None` if the lock is not
+    /// Acquires the lock in FIFO order, after all permits have been released. Returns `None` if the lock is not
     /// granted before `deadline`.
     pub(crate) async fn acquire(self: &Arc<Self>, deadline: Instant) -> Option<WriteLockGuard> {
         let queue_position = self

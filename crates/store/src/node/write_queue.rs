@@ -51,7 +51,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::error::Error;
 use crate::member::Peer;
-use crate::node::write_lock::{LOCK_TIMEOUT_ERROR, WriteLockGuard, busy_deadline};
+use crate::node::write_lock::{LOCK_TIMEOUT_ERROR, WriteAccess, WriteLockGuard, busy_deadline};
 use crate::node::{Inner, Node};
 use crate::raft::control;
 use crate::raft::large_entries::SMALL_COMMAND_BYTES_MAX;
@@ -151,6 +151,7 @@ struct Request {
     deadline: Instant,
     phase: Phase,
     completion: oneshot::Sender<Completion>,
+    access: WriteAccess,
     _memory: Reservation,
 }
 
@@ -302,6 +303,13 @@ impl QueueState {
         let _ = request.completion.send((result, request.command));
     }
 
+    /// Lets the next transaction acquire the write lock, as far as the request `ticket` is concerned.
+    fn release_access(&mut self, ticket: Ticket) {
+        if let Some(request) = self.requests.get_mut(&ticket) {
+            request.access = WriteAccess::default();
+        }
+    }
+
     fn is_abort(&self, ticket: Ticket) -> bool {
         let request = self.requests.get(&ticket);
         request.is_some_and(|request| matches!(request.command.action, Some(CommandAction::Abort(_))))
@@ -397,7 +405,7 @@ impl Node {
         &self,
         command: Command,
         options: WriteOptions,
-        lock_guard: Option<&WriteLockGuard>,
+        lock_guard: Option<WriteLockGuard>,
         timeout: Duration,
     ) -> Completion {
         let (command, deadline) = (Arc::new(command), Instant::now() + timeout);
@@ -406,8 +414,9 @@ impl Node {
             return (Err(self.check_not_restoring().err().unwrap_or(error)), command);
         }
         let permit = self.inner.write_lock.try_acquire_permit();
-        if permit.is_some() || lock_guard.is_some_and(WriteLockGuard::is_held) || !self.is_active_leader() {
-            return self.submit(command, options, deadline).await;
+        let access = WriteAccess { permit, lock_guard };
+        if access.is_granted() || !self.is_active_leader() {
+            return self.submit(command, options, deadline, access).await;
         }
         if !has_own_key(&command) {
             // Box the future, so that it does not enlarge the future of every write.
@@ -459,7 +468,13 @@ impl Node {
         let acquired = self.run_as_active_write(waiting, acquiring).await.flatten();
         drop(memory);
         match acquired {
-            Ok(_permit) => self.submit(command, options, deadline).await,
+            Ok(permit) => {
+                let access = WriteAccess {
+                    permit,
+                    lock_guard: None,
+                };
+                self.submit(command, options, deadline, access).await
+            }
             Err(error) => (Err(error), command),
         }
     }
@@ -468,7 +483,13 @@ impl Node {
     /// toward `deadline`.
     ///
     /// Dropping the future cancels the command, unless the command [has its own key](has_own_key).
-    pub(super) async fn submit(&self, command: Arc<Command>, options: WriteOptions, deadline: Instant) -> Completion {
+    pub(super) async fn submit(
+        &self,
+        command: Arc<Command>,
+        options: WriteOptions,
+        deadline: Instant,
+        access: WriteAccess,
+    ) -> Completion {
         let queue = &*self.inner.write_queue;
         let bytes = command_size(&command);
         let memory = match self.admit(&command, bytes, deadline).await {
@@ -490,6 +511,7 @@ impl Node {
             deadline,
             phase: Phase::Waiting,
             completion,
+            access,
             _memory: memory,
         };
         {

@@ -17,14 +17,14 @@ use crate::support::{Cluster, TIMEOUT, config, execute, execute_ok, open_with_ru
 
 const SECOND: Duration = Duration::from_secs(1);
 
-fn set_latencies(cluster: &Cluster, round_trip_ms: u64, fsync_ms: u64) {
+pub fn set_latencies(cluster: &Cluster, round_trip_ms: u64, fsync_ms: u64) {
     let mut conditions = cluster.network.conditions.lock();
     conditions.round_trip = Duration::from_millis(round_trip_ms);
     conditions.fsync_time = Duration::from_millis(fsync_ms);
 }
 
 /// Separates `nodes` from all other nodes. An empty list heals the partition.
-fn partition(cluster: &Cluster, nodes: &[&Node]) {
+pub fn partition(cluster: &Cluster, nodes: &[&Node]) {
     cluster.network.conditions.lock().partitioned = nodes.iter().map(|node| node.peer().name.clone()).collect();
 }
 

@@ -19,6 +19,7 @@ mod leadership;
 mod load;
 mod membership;
 mod network;
+mod pipeline;
 mod plain_sqlite;
 mod recovery;
 mod restarts;

@@ -12,6 +12,9 @@
 //! A cycle means that no valid order exists. For example, in write skew, `a` reads list 1 as empty and appends to list
 //! 2, while `b` reads list 2 as empty and appends to list 1. Each has an `rw` edge to the other.
 //!
+//! A transaction that did not commit may have read stale data, but only data that was committed. Each of its reads must
+//! therefore be a prefix of the list, followed by its own appends.
+//!
 //! Source: Kingsbury and Alvaro, "Elle: inferring isolation anomalies from experimental observations", 2020.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -88,6 +91,12 @@ pub fn check(transactions: &[ListTransaction], has_final_reads: bool) -> Vec<Str
             ));
         }
     }
+    violations.extend(check_uncommitted_readers(
+        transactions,
+        &appends,
+        &orders,
+        has_final_reads,
+    ));
     if has_final_reads {
         violations.extend(appends.check_lost_appends(transactions, &orders));
     }
@@ -117,6 +126,38 @@ fn committed_reads(transactions: &[ListTransaction]) -> impl Iterator<Item = (us
             ListStep::Read { .. } | ListStep::Append { .. } => None,
         })
     })
+}
+
+/// Checks that the transactions that aborted, or whose outcome is unknown, have read only committed appends.
+fn check_uncommitted_readers(
+    transactions: &[ListTransaction],
+    appends: &AppendIndex,
+    orders: &BTreeMap<u64, &[i64]>,
+    has_final_reads: bool,
+) -> Vec<String> {
+    let mut violations = Vec::new();
+    let readers = transactions.iter().enumerate();
+    for (reader, transaction) in readers.filter(|(_, it)| it.outcome != ObservedOutcome::Committed) {
+        for step in &transaction.steps {
+            let ListStep::Read { list, seen: Some(seen) } = step else {
+                continue;
+            };
+            let own = seen
+                .iter()
+                .position(|value| appends.writer_of(*list, *value) == Some(reader));
+            let seen = &seen[..own.unwrap_or(seen.len())];
+            violations.extend(appends.check_values(transactions, reader, *list, seen));
+            let order = orders.get(list).copied().unwrap_or_default();
+            // Without final reads, the known order may end before the list does.
+            if !order.starts_with(seen) && (has_final_reads || !seen.starts_with(order)) {
+                violations.push(format!(
+                    "{} did not commit, but saw list {list} as {seen:?}, which is not a prefix of {order:?}",
+                    describe_transaction(transaction)
+                ));
+            }
+        }
+    }
+    violations
 }
 
 /// Checks that a transaction sees its own appends, in order and at the end of the list.

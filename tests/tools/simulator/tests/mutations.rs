@@ -46,7 +46,7 @@ fn detects_an_acknowledgment_before_quorum() {
 }
 
 #[test]
-fn detects_a_sqlite_commit_before_quorum() {
+fn detects_a_commit_that_is_published_before_quorum() {
     assert_detected(
         "publish-before-quorum",
         "1..30",
@@ -67,6 +67,26 @@ fn detects_a_leader_that_keeps_changes_of_uncommitted_entries() {
         "1..30",
         &["differ at index", "times", "saw write", "quarantine"],
     );
+}
+
+#[test]
+fn detects_the_recovery_of_a_pending_commit() {
+    assert_detected(
+        "no-withheld-checksum",
+        "1..30",
+        &[
+            "stopped by itself",
+            "panic",
+            "does not start",
+            "differ at index",
+            "saw write",
+        ],
+    );
+}
+
+#[test]
+fn detects_a_transaction_that_read_a_lost_write() {
+    assert_detected("no-page-gate", "1..30", &["did not commit, but saw", "was rejected"]);
 }
 
 #[test]

@@ -100,6 +100,8 @@ async fn run_batch(inner: &Arc<Inner>, pipeline_end: Option<PipelineEnd>) -> Opt
     if !batch.allows_pipelining || !inner.raft_node.storage.contains(last.position, &last.command) {
         return None;
     }
+    let mut state = inner.write_queue.state.lock();
+    batch.items.iter().for_each(|item| state.release_access(item.ticket));
     Some(PipelineEnd {
         position: last.position,
         is_full: batch.is_full,

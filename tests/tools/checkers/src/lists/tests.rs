@@ -180,3 +180,19 @@ fn long_valid_history_has_no_violations() {
     }
     assert_eq!(run_checker(&history), "");
 }
+
+#[test]
+fn aborted_transaction_may_read_stale_data_but_not_a_lost_append() {
+    let check_read = |seen: &[i64]| {
+        let aborted = make_transaction(4, 7, 8, vec![append(1, 13), read(1, seen)]);
+        run_checker(&[
+            make_transaction(1, 1, 2, vec![append(1, 10)]),
+            make_transaction(2, 3, 4, vec![append(1, 11)]),
+            with_outcome(ObservedOutcome::Unknown, make_transaction(3, 5, 6, vec![append(1, 12)])),
+            with_outcome(ObservedOutcome::Rejected, aborted),
+            make_transaction(5, 9, 10, vec![read(1, &[10, 11])]),
+        ])
+    };
+    assert_eq!(check_read(&[10, 13]), "");
+    assert!(check_read(&[10, 11, 12, 13]).contains("did not commit, but saw list 1 as [10, 11, 12]"));
+}

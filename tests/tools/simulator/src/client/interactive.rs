@@ -60,12 +60,12 @@ impl SimClient {
         // operations would change which seeds detect the other mutations.
         let is_enabled =
             self.world.plan.has_all_safeguards || mutation::is_active(mutation::Mutation::NoResultComparison);
-        targets_stale_reads() || is_enabled && self.interactive_rng.one_in(INTERACTIVE_ONE_IN)
+        runs_only_lock_holders() || is_enabled && self.interactive_rng.one_in(INTERACTIVE_ONE_IN)
     }
 
     /// Runs one interactive transaction. A transfer is retried after a conflict.
     pub(super) async fn run_interactive_transaction(&mut self) {
-        if targets_stale_reads() || self.interactive_rng.one_in(3) {
+        if runs_only_lock_holders() || self.interactive_rng.one_in(3) {
             self.run_interactive_list_transaction().await;
         } else {
             self.run_transfer().await;
@@ -132,7 +132,7 @@ impl SimClient {
     async fn run_interactive_list_transaction(&mut self) {
         let (id, mut steps) = self.generate_list_transaction();
         // Nothing else lets time pass in a run that consists only of transactions, e.g. while there is no leader.
-        if targets_stale_reads() {
+        if runs_only_lock_holders() {
             tokio::time::sleep(self.interactive_rng.millis(20, 100)).await;
         }
         // A write on an isolated leader would keep the write lock until it times out, and lock out the readers.
@@ -195,7 +195,7 @@ impl SimClient {
     /// Begins a transaction in a random mode. Returns `None` on failure.
     async fn begin_transaction(&mut self) -> Option<OpenTransaction> {
         self.interactive_transactions_started += 1;
-        let mode = match targets_stale_reads() {
+        let mode = match runs_only_lock_holders() {
             true => TransactionMode::Write,
             false => *self.interactive_rng.pick(&TRANSACTION_MODES),
         };
@@ -341,6 +341,11 @@ impl SimClient {
 /// Returns whether this is a mutation run that needs many read-only transactions to expose its bug.
 fn targets_stale_reads() -> bool {
     mutation::is_active(mutation::Mutation::NoFinalConfirmation)
+}
+
+/// Returns whether this is a mutation run whose bug affects only the holder of the write lock.
+fn runs_only_lock_holders() -> bool {
+    targets_stale_reads() || mutation::is_active(mutation::Mutation::NoPageGate)
 }
 
 /// Returns the integer in the first cell of the first result, or `None` if there is no such integer.

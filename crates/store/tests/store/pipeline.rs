@@ -1,0 +1,164 @@
+//! Tests that the leader overlaps the replication of writes and transactions, and never reveals an unreplicated write.
+#![expect(clippy::unwrap_used, reason = "test helpers may panic")]
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement, StatementResult, WriteReply};
+use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
+use store::{Error, Node};
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+use crate::availability::{partition, set_latencies};
+use crate::conditions::wait;
+use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, wait_for};
+use crate::transactions::make_commit_key;
+
+const ROUND_TRIP: Duration = Duration::from_millis(100);
+/// Each row has a page of its own.
+const CREATE_TABLE: &str = "CREATE TABLE t(id INTEGER PRIMARY KEY, n, padding);
+    INSERT INTO t WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c LIMIT 100) SELECT i, 10, zeroblob(3000) FROM c";
+
+async fn form_distant_cluster() -> (Cluster, Node) {
+    let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &[CREATE_TABLE]).await;
+    set_latencies(&cluster, ROUND_TRIP.as_millis() as u64, 0);
+    (cluster, leader)
+}
+
+/// Runs `operation` four times in each of eight staggered clients. Returns how many round trips a call took on average.
+async fn measure_round_trips(operation: impl AsyncFn(u32)) -> f64 {
+    let operation = &operation;
+    let clients = (0..8).map(|client| async move {
+        wait(ROUND_TRIP * client / 8).await;
+        let started_at = Instant::now();
+        for round in 0..4 {
+            operation(1 + client * 4 + round).await;
+        }
+        started_at.elapsed()
+    });
+    let total: Duration = join_all(clients).await.into_iter().sum();
+    total.div_duration_f64(32 * ROUND_TRIP)
+}
+
+async fn begin_immediate(node: &Node) -> InteractiveTransaction {
+    let begun = node.begin_transaction(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+    begun.await.unwrap()
+}
+
+async fn run(transaction: &mut InteractiveTransaction, sql: &str) -> Result<Vec<StatementResult>, Error> {
+    (transaction.run(vec![Statement::new(sql)], RequestKind::Request, TIMEOUT)).await
+}
+
+/// Starts a write, and returns once it is in the leader's log.
+async fn start_write(leader: &Node, sql: &'static str) -> JoinHandle<Result<WriteReply, Error>> {
+    let (node, before) = (leader.clone(), leader.status().last_log.0);
+    let write = tokio::spawn(async move { execute(&node, &[sql]).await });
+    wait_for("an appended entry", || {
+        (leader.status().last_log.0 > before).then_some(())
+    })
+    .await;
+    write
+}
+
+#[tokio::test(start_paused = true)]
+async fn concurrent_writes_take_one_round_trip_for_every_schema_and_size() {
+    let (cluster, leader) = form_distant_cluster().await;
+    let large = format!("INSERT INTO t(n) VALUES('{}')", "x".repeat(100_000));
+    for (schema, sql) in [
+        ("SELECT 1", "INSERT INTO t(n) VALUES(1)"),
+        ("SELECT 1", &large),
+        ("CREATE VIRTUAL TABLE f USING fts4(body)", "INSERT INTO t(n) VALUES(1)"),
+    ] {
+        execute_ok(&leader, &[schema]).await;
+        let round_trips = measure_round_trips(async |_| drop(execute_ok(&leader, &[sql]).await)).await;
+        assert!(round_trips < 1.3, "{schema}, {} bytes: {round_trips}", sql.len());
+    }
+    cluster.assert_converged(leader.applied()).await;
+    assert_eq!(leader.status().mispredicted_batches, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn transactions_on_unrelated_rows_take_one_round_trip() {
+    let (cluster, leader) = form_distant_cluster().await;
+    let round_trips = measure_round_trips(async |id| {
+        let mut transaction = begin_immediate(&leader).await;
+        let sql = format!("UPDATE t SET n=n+1 WHERE id={id}");
+        run(&mut transaction, &sql).await.unwrap();
+        let outcome = transaction.commit(make_commit_key(&sql), TIMEOUT).await;
+        assert!(matches!(outcome, Ok(CommitOutcome::Committed(_))), "{outcome:?}");
+    });
+    let round_trips = round_trips.await;
+    assert!(round_trips < 1.3, "{round_trips}");
+    cluster.assert_converged(leader.applied()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn transactions_on_the_same_row_never_conflict() {
+    let (_cluster, leader) = form_distant_cluster().await;
+    measure_round_trips(async |id| {
+        let mut transaction = begin_immediate(&leader).await;
+        run(&mut transaction, "SELECT n FROM t WHERE id=1").await.unwrap();
+        run(&mut transaction, "UPDATE t SET n=n+1 WHERE id=1").await.unwrap();
+        let outcome = transaction.commit(make_commit_key(&id.to_string()), TIMEOUT).await;
+        assert!(matches!(outcome, Ok(CommitOutcome::Committed(_))), "{outcome:?}");
+    })
+    .await;
+    let n = query(&leader, "SELECT n FROM t WHERE id=1", ReadLevel::None).await;
+    assert_eq!(n.unwrap(), ["42"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn statement_that_depends_on_a_pending_write_waits_until_it_is_published() {
+    let (_cluster, leader) = form_distant_cluster().await;
+    let grow = "INSERT INTO t(padding) VALUES(zeroblob(10000))";
+    for (write, sql, must_wait) in [
+        ("UPDATE t SET n=11 WHERE id=1", "SELECT n FROM t WHERE id=1", true),
+        ("UPDATE t SET n=12 WHERE id=1", "SELECT n FROM t WHERE id=50", false),
+        ("INSERT INTO t(id) VALUES(500)", "INSERT INTO t(id) VALUES(500)", true),
+        (grow, "PRAGMA page_count", true),
+        (grow, "SELECT 1", false),
+        ("PRAGMA user_version=7", "PRAGMA user_version", true),
+        ("CREATE TABLE u(a)", "SELECT * FROM u", true),
+    ] {
+        let applied_before = leader.applied();
+        let pending = start_write(&leader, write).await;
+        let mut transaction = begin_immediate(&leader).await;
+        assert_eq!(
+            leader.applied(),
+            applied_before,
+            "the lock is free after `{write}` has executed"
+        );
+        run(&mut transaction, sql).await.unwrap();
+        assert_eq!(leader.applied() > applied_before, must_wait, "{write}; {sql}");
+        transaction.rollback(TIMEOUT).await.unwrap();
+        pending.await.unwrap().unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn write_that_a_failover_loses_is_never_visible() {
+    let (cluster, old) = form_distant_cluster().await;
+    partition(&cluster, &[&old]);
+    let lost = start_write(&old, "UPDATE t SET n='lost' WHERE id=1").await;
+    let mut transaction = begin_immediate(&old).await;
+    let seen = run(&mut transaction, "SELECT n FROM t WHERE id=1").await;
+    assert!(matches!(seen, Err(Error::TransactionAborted(_))), "{seen:?}");
+    let read = async || {
+        query(&old, "SELECT n FROM t WHERE id=1", ReadLevel::None)
+            .await
+            .unwrap()
+    };
+    assert_eq!(read().await, ["10"]);
+
+    let is_successor = |node: &&Node| node.is_active_leader() && node.peer() != old.peer();
+    let new = wait_for("a new leader", || cluster.nodes.iter().find(is_successor)).await;
+    let last = execute_ok(new, &["UPDATE t SET n=n+1 WHERE id=1"]).await;
+    partition(&cluster, &[]);
+    cluster.assert_converged(last.index).await;
+    assert!(lost.await.unwrap().is_err());
+    assert_eq!(read().await, ["11"]);
+    assert_eq!(old.status().mispredicted_batches, 1);
+}
