@@ -105,6 +105,16 @@ impl Applier {
         if self.last_executed() != Some(base) {
             self.discard_pending_commits()?;
         }
+        // The first entry of a term is always blank.
+        if (self.last_executed()).is_some_and(|last| last.index + 1 == base.index && last.term < base.term) {
+            let blank = Entry {
+                position: base,
+                body: EntryBody::Blank,
+            };
+            let committed = self.execute_ahead(blank, i64::MAX).and_then(|_| self.commit_ahead());
+            self.rollback_ahead()?;
+            committed?;
+        }
         self.database_mut().checkpoints.is_executing_ahead = true;
         self.advance_checkpoint()?;
         Ok(self.last_executed() == Some(base) && !self.needs_empty_pipeline())

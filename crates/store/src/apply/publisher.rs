@@ -176,8 +176,10 @@ impl Publication {
 }
 
 fn is_same_entry((executed, committed): (&Entry, &Entry)) -> bool {
-    let (EntryBody::Command(one), EntryBody::Command(other)) = (&executed.body, &committed.body) else {
-        return false;
+    let has_same_body = match (&executed.body, &committed.body) {
+        (EntryBody::Command(one), EntryBody::Command(other)) => Arc::ptr_eq(one, other) || one == other,
+        (EntryBody::Blank, EntryBody::Blank) => true,
+        _ => false,
     };
-    executed.position == committed.position && (Arc::ptr_eq(one, other) || one == other)
+    executed.position == committed.position && has_same_body
 }

@@ -6,7 +6,8 @@
 //! ```
 //!
 //! A batch's *base* is the last entry in the log. It has either been applied, or is the end of the previous batch, whose
-//! commits are still pending.
+//! commits are still pending. The first batch of a term can also follow the leader's blank entry before Raft has
+//! committed that entry, which shortens a failover by one round trip.
 //!
 //! While a batch is executing, the task also checks for timeouts and loss of leadership, because the apply thread
 //! cannot do so in the middle of a statement.
@@ -60,7 +61,7 @@ pub(in crate::node) async fn run(inner: Weak<Inner>) {
     let Some((queue, mut closing)) = inner.upgrade().map(parts) else {
         return;
     };
-    let mut pipeline_end = None;
+    let (mut pipeline_end, mut last_batch_term) = (None, 0);
     loop {
         tokio::select! {
             biased;
@@ -69,14 +70,16 @@ pub(in crate::node) async fn run(inner: Weak<Inner>) {
         }
         let Some(inner) = inner.upgrade() else { return };
         while queue.state.lock().peek().is_some() {
-            pipeline_end = run_batch(&inner, pipeline_end).await;
+            if let Some(base) = wait_for_base(&inner, pipeline_end, last_batch_term).await {
+                last_batch_term = base.term;
+                pipeline_end = run_batch(&inner, base, pipeline_end).await;
+            }
         }
     }
 }
 
 /// Executes and proposes one batch, and returns the new end of the pipeline.
-async fn run_batch(inner: &Arc<Inner>, pipeline_end: Option<PipelineEnd>) -> Option<PipelineEnd> {
-    let base = wait_for_base(inner, pipeline_end).await?;
+async fn run_batch(inner: &Arc<Inner>, base: Position, pipeline_end: Option<PipelineEnd>) -> Option<PipelineEnd> {
     let batch = execute_batch(inner, base).await;
     let Some(last) = batch.items.last() else {
         // Yield explicitly so that other tasks can run. In the simulator, `Executor` runs jobs inline and never yields.
@@ -110,7 +113,7 @@ async fn run_batch(inner: &Arc<Inner>, pipeline_end: Option<PipelineEnd>) -> Opt
 
 /// Waits until a batch can be executed, and returns the last entry in the log. Returns `None` if the waiting requests
 /// were rejected instead.
-async fn wait_for_base(inner: &Inner, pipeline_end: Option<PipelineEnd>) -> Option<Position> {
+async fn wait_for_base(inner: &Inner, pipeline_end: Option<PipelineEnd>, last_batch_term: u64) -> Option<Position> {
     let mut applied = inner.raft_node.progress.applied.subscribe();
     let mut log_progress = inner.raft_node.storage.subscribe();
     while inner.reject_unless_leader() {
@@ -121,8 +124,16 @@ async fn wait_for_base(inner: &Inner, pipeline_end: Option<PipelineEnd>) -> Opti
         let can_follow = |end: PipelineEnd| {
             log.last == Some(end.position) && (log.flushed == log.last || end.is_full || inner.write_lock.is_taken())
         };
+        let is_only_blank_unapplied = |last: Position| {
+            let is_next = last.term > last_batch_term && applied_index > 0 && applied_index + 1 == last.index;
+            is_next
+                && inner
+                    .log
+                    .position_at(applied_index)
+                    .is_some_and(|at| at.term < last.term)
+        };
         if let Some(last) = log.last.filter(|last| last.term == inner.current_term())
-            && (applied_index >= last.index || pipeline_end.is_some_and(can_follow))
+            && (applied_index >= last.index || pipeline_end.is_some_and(can_follow) || is_only_blank_unapplied(last))
         {
             return Some(last);
         }
