@@ -299,7 +299,7 @@ fn write_raft_metrics(page: &mut MetricsPage, status: &NodeStatus) {
         ("quorlite_raft_committed_index", Gauge, "Index of the last known committed entry.", status.committed),
         ("quorlite_raft_applied_index", Gauge, "Index of the last applied entry.", status.applied.0),
         ("quorlite_blocked_entry_index", Gauge, "Index of the entry that is blocked because applying it crashed this node, or 0 if none.", status.blocked_entry.unwrap_or(0)),
-        ("quorlite_mispredicted_batches_total", Counter, "Total number of write batches that this node executed as the leader and then rolled back because Raft \
+        ("quorlite_mispredicted_batches_total", Counter, "Total number of times that this node discarded writes that it had executed as the leader, because Raft \
              did not commit exactly those entries.", status.mispredicted_batches),
         ("quorlite_raft_snapshot_index", Gauge, "Index of the last snapshot.", status.snapshot.0),
         ("quorlite_raft_purged_index", Gauge, "Index of the last Raft log entry that was deleted by log compaction.", status.purged),

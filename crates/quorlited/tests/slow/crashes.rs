@@ -1,5 +1,5 @@
 //! Tests a write that crashes the node that executes it. The write must not reach the log, and a client that retries it
-//! must not be able to keep the cluster down.
+//! must not be able to keep the cluster down. Also tests what a crash leaves in the database files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -118,4 +118,27 @@ async fn crashing_write_affects_only_the_leader() {
         let rows = node.post_text("/db/query?level=linearizable", SELECT_ROWS).await;
         assert!(rows.contains("[[7]]"), "{rows}");
     }
+}
+
+#[tokio::test]
+async fn plain_sqlite_sees_only_committed_entries_in_the_files_of_a_killed_leader() {
+    let mut cluster = TestCluster::form().await;
+    let database = cluster.dir(0).join("db/1/db.sqlite");
+    let [leader, followers @ ..] = &mut cluster.nodes[..] else {
+        panic!("the cluster has no nodes");
+    };
+    let setup = r#"["CREATE TABLE t(n)", "INSERT INTO t VALUES('committed')"]"#;
+    leader.post_text("/db/execute", setup).await;
+    followers.iter().for_each(|follower| follower.send_signal("KILL"));
+    let unreplicated = r#"["INSERT INTO t VALUES('unreplicated')"]"#;
+    leader.post("/db/execute?timeout=100ms", unreplicated).await;
+    leader.send_signal("KILL");
+    leader.wait_for_exit().await;
+
+    let wal = fs::read(database.with_extension("sqlite-wal")).unwrap();
+    assert!(wal.windows(12).any(|bytes| bytes == b"unreplicated"), "the write was not executed");
+    let connection = rusqlite::Connection::open(database).unwrap();
+    let query = |sql| connection.query_row(sql, [], |row| row.get::<_, String>(0)).unwrap();
+    assert_eq!(query("SELECT group_concat(n) FROM t"), "committed");
+    assert_eq!(query("PRAGMA integrity_check"), "ok");
 }
