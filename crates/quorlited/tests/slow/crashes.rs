@@ -136,7 +136,10 @@ async fn plain_sqlite_sees_only_committed_entries_in_the_files_of_a_killed_leade
     leader.wait_for_exit().await;
 
     let wal = fs::read(database.with_extension("sqlite-wal")).unwrap();
-    assert!(wal.windows(12).any(|bytes| bytes == b"unreplicated"), "the write was not executed");
+    assert!(
+        wal.windows(12).any(|bytes| bytes == b"unreplicated"),
+        "the write was not executed"
+    );
     let connection = rusqlite::Connection::open(database).unwrap();
     let query = |sql| connection.query_row(sql, [], |row| row.get::<_, String>(0)).unwrap();
     assert_eq!(query("SELECT group_concat(n) FROM t"), "committed");

@@ -44,7 +44,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use protocol::fault;
 use rusqlite::{Connection, ffi};
 
@@ -257,20 +257,27 @@ impl Head {
     }
 
     /// Makes `commit`, which must be the oldest pending commit, visible to readers and to crash recovery. Does not
-    /// fsync.
+    /// fsync. Must not run concurrently with [`Self::discard`] or [`Self::close`].
     ///
     /// # Errors
     ///
     /// Fails if the WAL cannot be written. The commit then remains pending.
     pub(crate) fn publish(&self, commit: &Arc<Commit>) -> Result<(), Error> {
+        let is_next = |state: &State| state.pending.front().is_some_and(|next| Arc::ptr_eq(next, commit));
+        let order_error = || index_error("the commit to publish is not the oldest pending commit");
         let mut state = self.state.lock();
-        let is_next = state.pending.front().is_some_and(|next| Arc::ptr_eq(next, commit));
-        let Some(shared) = state.shared.as_ref().filter(|_| is_next) else {
-            return Err(index_error("the commit to publish is not the oldest pending commit"));
-        };
+        if !is_next(&state) {
+            return Err(order_error());
+        }
         if commit.header != state.published {
-            // Write the checksum first. A checkpoint fsyncs the WAL and relies on all frames in the shared index.
-            self.write_checksum(&commit.header)?;
+            // Write the checksum first, because a checkpoint fsyncs the WAL and relies on all frames in the shared index.
+            // Release the lock meanwhile, so that a stalled disk does not block the threads that open forks.
+            MutexGuard::unlocked(&mut state, || self.write_checksum(&commit.header))?;
+            let shared = state
+                .shared
+                .as_ref()
+                .filter(|_| is_next(&state))
+                .ok_or_else(order_error)?;
             for frame in state.published.frames() + 1..=commit.header.frames() {
                 shared.region(region_number(frame)).append(frame, state.page_in(frame));
             }

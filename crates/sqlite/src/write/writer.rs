@@ -536,10 +536,14 @@ impl DatabaseWriter {
     /// concurrently or afterward. If this fails because resources are exhausted, it can be called again.
     pub fn discard_pending_commits(&mut self) -> Result<(), Error> {
         self.end_transaction()?;
-        self.head.discard();
-        self.needs_reopen = true;
-        (self.committed, self.committed_settings) = self.published.lock().clone();
-        self.context.callbacks.wal_frames.store(self.head.frames(), Relaxed);
+        // Without a commit since the WAL last restarted, `wal_frames` must keep protecting the old frames; see
+        // `truncate_wal`.
+        if self.pending_frames().is_some() {
+            self.head.discard();
+            self.needs_reopen = true;
+            (self.committed, self.committed_settings) = self.published.lock().clone();
+            self.context.callbacks.wal_frames.store(self.head.frames(), Relaxed);
+        }
         self.rollback()
     }
 

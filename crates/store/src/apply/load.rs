@@ -30,6 +30,7 @@ use sqlite::transfer::load;
 use sqlite::transfer::staging::{self, LoadFiles, StoredLoad};
 use sqlite::{Error, Generation, PendingGeneration, ScriptOutcome, clock};
 
+use crate::apply::changes::ChangeWriter;
 use crate::apply::checkpoint::{Checkpoints, DEFAULT_THRESHOLD_FRAMES};
 use crate::apply::idempotency::KeyLookup;
 use crate::apply::{Applier, Entry, OpenDatabase, with_entry_index};
@@ -353,6 +354,8 @@ impl Applier {
     fn end_load(&mut self, index: u64, load: u64) -> Result<(), Error> {
         self.database().writer.delete_load(load)?;
         if let Some(loads) = &mut self.loads {
+            // An earlier attempt at a lower index may have been discarded.
+            loads.obsolete.retain(|(known, _)| *known != load);
             loads.obsolete.push((load, index));
         }
         Ok(())
@@ -386,6 +389,13 @@ impl Applier {
     /// changed. After any other error the applier is unusable, and the node must stop.
     pub fn replace(&mut self, switch: impl FnOnce() -> Result<GenerationSwitch, Error>) -> Result<(), Error> {
         self.applied_before_reopen = self.applied();
+        // Remove unpublished row changes first. After a crash, the new database's applied index would make them look
+        // committed. The old database may be corrupt, so it is rolled back only if it remains in use.
+        if !self.publisher.take_pending().is_empty() {
+            (self.needs_rollback, self.needs_discard) = (true, true);
+        }
+        self.discard_pending_changes();
+        self.changes.as_ref().map_or(Ok(()), ChangeWriter::check_sync_failure)?;
         let GenerationSwitch { current, previous } = switch()?;
         let checkpoints = self.close_database()?;
         // Dropping the handle deletes the previous generation's directory, unless readers are still using that
@@ -411,9 +421,7 @@ impl Applier {
 
     fn close_database(&mut self) -> Result<Checkpoints, Error> {
         // Closing the connection rolls back its transaction, and discards its pending commits.
-        self.publisher.take_pending();
         self.pending_hashes.clear();
-        self.discard_pending_changes();
         (self.executed_ahead, self.needs_discard) = (None, false);
         match self.open.take() {
             Some(open) => open.checkpoints.join_and_reset(),

@@ -14,9 +14,8 @@
 //! Invariant: a commit is published only after Raft has committed every entry in it (invariant D1).
 
 use std::collections::VecDeque;
-use std::mem;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use protocol::fault;
@@ -30,7 +29,12 @@ use crate::apply::{Entry, EntryBody, PublishedState, as_write};
 
 /// The pending commits of a node, shared by the apply thread and the state machine.
 #[derive(Default)]
-pub(crate) struct Publisher(Mutex<State>);
+pub(crate) struct Publisher {
+    /// Locked while a commit is being published, which writes to the disk.
+    state: Mutex<State>,
+    /// See [`Self::last_pending_index`]. 0 means `None`.
+    last_pending_index: AtomicU64,
+}
 
 #[derive(Default)]
 struct State {
@@ -74,26 +78,29 @@ pub(crate) enum Remainder {
 
 impl Publisher {
     pub(super) fn set_status(&self, status: PublishedState) {
-        self.0.lock().status = Some(status);
+        self.state.lock().status = Some(status);
     }
 
     /// Publishes a commit of entries that Raft has already committed. No commit may be pending.
     pub(super) fn publish(&self, publication: &Publication) -> Result<(), Error> {
         publication.commit.publish()?;
-        publication.announce(self.0.lock().status.as_ref());
+        publication.announce(self.state.lock().status.as_ref());
         Ok(())
     }
 
     /// Adds a commit of entries that have not been proposed yet.
     pub(super) fn push(&self, publication: Publication, executed: ExecutedEntries) {
         fault!(PublishBeforeQuorum, drop(publication.commit.publish()));
-        self.0.lock().pending.push_back((publication, executed));
+        let mut state = self.state.lock();
+        let last = executed.entries.last().map_or(0, |entry| entry.position.index);
+        self.last_pending_index.store(last, Ordering::Release);
+        state.pending.push_back((publication, executed));
     }
 
     /// Publishes the pending commits whose entries are a prefix of `committed`, which must directly follow the last
-    /// published entry. Returns the replies to those entries.
+    /// published entry. Returns the replies to those entries. Can block on the disk.
     pub(crate) fn publish_committed(&self, committed: &[Entry]) -> (Vec<WriteReply>, Remainder) {
-        let (mut state, mut replies) = (self.0.lock(), Vec::new());
+        let (mut state, mut replies) = (self.state.lock(), Vec::new());
         while replies.len() < committed.len() {
             let rest = &committed[replies.len()..];
             let Some((publication, executed)) = state.pending.front().filter(|_| state.failure.is_none()) else {
@@ -119,35 +126,38 @@ impl Publisher {
                 writes.for_each(|write| status.record_maintenance(write));
             }
             replies.extend(state.pending.pop_front().into_iter().flat_map(|(_, it)| it.replies));
+            if state.pending.is_empty() {
+                self.last_pending_index.store(0, Ordering::Release);
+            }
         }
         (replies, Remainder::Incomplete)
     }
 
     /// Removes the pending commits, so that they can no longer be published.
     pub(super) fn take_pending(&self) -> Vec<Publication> {
-        let pending = mem::take(&mut self.0.lock().pending);
-        pending.into_iter().map(|(publication, _)| publication).collect()
+        let mut state = self.state.lock();
+        self.last_pending_index.store(0, Ordering::Release);
+        state.pending.drain(..).map(|(publication, _)| publication).collect()
     }
 
     pub(super) fn take_failure(&self) -> Option<Error> {
-        self.0.lock().failure.take()
+        self.state.lock().failure.take()
     }
 
-    /// Returns the index of the last pending entry, or `None` if no commit is pending.
+    /// Returns the index of the last pending entry, or `None` if no commit is pending. Never blocks.
     pub(crate) fn last_pending_index(&self) -> Option<u64> {
-        let state = self.0.lock();
-        Some(state.pending.back()?.1.entries.last()?.position.index)
+        Some(self.last_pending_index.load(Ordering::Acquire)).filter(|index| *index > 0)
     }
 
     /// Returns the total size of the pending entries and their replies, in bytes.
     pub(super) fn pending_bytes(&self) -> usize {
-        let state = self.0.lock();
+        let state = self.state.lock();
         (state.pending.iter().map(|(_, it)| it.command_bytes + it.reply_bytes)).sum()
     }
 
     /// Returns whether a pending commit contains an entry that satisfies `predicate`.
     pub(super) fn has_pending_entry(&self, predicate: impl Fn(&Entry) -> bool) -> bool {
-        let state = self.0.lock();
+        let state = self.state.lock();
         state.pending.iter().any(|(_, it)| it.entries.iter().any(&predicate))
     }
 }

@@ -382,10 +382,11 @@ impl InteractiveTransaction {
                 ..node.make_active_write(statements.iter())
             };
             let work = async {
-                let counters_before = self.counters;
                 let executed = self.run_all(statements, kind, deadline).await;
-                self.wait_for_page_gate(counters_before, timeout).await?;
-                executed
+                self.wait_for_page_gate(timeout).await?;
+                let (results, counters) = executed?;
+                self.counters = counters;
+                Ok(results)
             };
             let listed = node.run_as_active_write(write, work).await;
             let executed = listed.unwrap_or_else(|_| Err(self.end_with_reason(REQUEST_CANCELED_REASON)));
@@ -418,12 +419,13 @@ impl InteractiveTransaction {
         })
     }
 
+    /// Returns the results of `statements` and the counters after them. Neither has passed the page gate yet.
     async fn run_all(
         &mut self,
         statements: Vec<Statement>,
         kind: RequestKind,
         deadline: Instant,
-    ) -> Result<Vec<StatementResult>, Error> {
+    ) -> Result<(Vec<StatementResult>, SessionCounters), Error> {
         // If this future is dropped, the transaction stays in the `Ended` phase that is stored here.
         let mut state = match mem::replace(&mut self.phase, Phase::Ended(REQUEST_CANCELED_REASON.to_owned())) {
             Phase::Open(state) => state,
@@ -466,7 +468,7 @@ impl InteractiveTransaction {
         if self.needs_write_lock(&state) {
             (state, results) = self.lock_and_rebase(state, results, sent_count, deadline).await?;
         }
-        self.counters = state.fork.counters();
+        let counters = state.fork.counters();
         if state.has_rolled_back {
             let timeout = deadline.saturating_duration_since(Instant::now());
             self.end_without_write(state, timeout).await?;
@@ -474,12 +476,12 @@ impl InteractiveTransaction {
         } else {
             self.phase = Phase::Open(state);
         }
-        Ok(results)
+        Ok((results, counters))
     }
 
     /// Waits until all data that the transaction has read is published, or ends the transaction. Errors must wait too,
     /// because a conflict or a constraint violation also reveals data.
-    async fn wait_for_page_gate(&mut self, counters_before: SessionCounters, timeout: Duration) -> Result<(), Error> {
+    async fn wait_for_page_gate(&mut self, timeout: Duration) -> Result<(), Error> {
         fault!(NoPageGate, return Ok(()));
         let Some(fork) = self
             .head_fork
@@ -488,9 +490,8 @@ impl InteractiveTransaction {
         else {
             return Ok(());
         };
-        // If this future is dropped, the transaction stays ended, and its counters reveal nothing.
+        // If this future is dropped, the transaction stays ended.
         let phase = mem::replace(&mut self.phase, Phase::Ended(REQUEST_CANCELED_REASON.to_owned()));
-        let counters = mem::replace(&mut self.counters, counters_before);
         let deadline = Instant::now() + timeout;
         while let Some(index) = fork.unpublished_read_index() {
             if fork.is_discarded() || !self.node.is_active_leader() || Instant::now() >= deadline {
@@ -505,7 +506,7 @@ impl InteractiveTransaction {
                 .wait_applied(index, PUBLISH_CHECK_INTERVAL)
                 .await;
         }
-        (self.phase, self.counters) = (phase, counters);
+        self.phase = phase;
         Ok(())
     }
 
@@ -777,7 +778,9 @@ impl InteractiveTransaction {
             .node
             .confirm_read(ReadRequest::new(ReadLevel::Linearizable, timeout))
             .await;
-        match confirmed.is_ok() && self.node.caught_up_leader_term() == unconfirmed_term {
+        let raft_node = &self.node.inner.raft_node;
+        let term = raft_node.with_metrics(|metrics| raft_node.is_elected(metrics).then_some(metrics.current_term));
+        match confirmed.is_ok() && term == unconfirmed_term {
             true => Ok(()),
             false => Err(self.end_with_reason(UNCONFIRMED_REASON)),
         }

@@ -37,7 +37,7 @@ use crate::apply::publisher::Remainder;
 use crate::apply::thread::Executor;
 use crate::apply::{self, EntryBody, LastApplied};
 use crate::config::FlagSettings;
-use crate::database::Databases;
+use crate::database::{Databases, run_blocking};
 use crate::environment::Runner;
 use crate::error::error_chain;
 use crate::health;
@@ -111,19 +111,24 @@ impl StateMachine {
         }
         self.check_not_stopped()?;
         let committed = Instant::now();
-        let (replies, remainder) = self.executor.publisher.publish_committed(&batch.entries);
-        let handled_count = match remainder {
-            Remainder::Incomplete => replies.len(),
-            Remainder::Unexecuted => batch.entries.len(),
-        };
-        for entry in &batch.entries[..handled_count] {
-            self.progress.metrics.record_commit(entry.position.index);
+        let mut remainder = Remainder::Unexecuted;
+        if self.executor.publisher.last_pending_index().is_some() {
+            let (publisher, progress) = (self.executor.publisher.clone(), self.progress.clone());
+            let mut taken = std::mem::take(batch);
+            // Publishing writes to the WAL. A stalled disk must not block the threads that send heartbeats.
+            let published = run_blocking(self.entry_source.runner, move || {
+                let (replies, remainder) = publisher.publish_committed(&taken.entries);
+                taken.record_commits(replies.len(), &progress);
+                taken.reply_to_clients(replies, &progress, committed);
+                (taken, remainder)
+            });
+            (*batch, remainder) = published.await.map_err(io::Error::other)?;
         }
-        batch.reply_to_clients(replies, &self.progress, committed);
-        match remainder {
-            Remainder::Incomplete => Ok(()),
-            Remainder::Unexecuted => self.apply_batch(std::mem::take(batch), committed).await,
+        if remainder == Remainder::Incomplete {
+            return Ok(());
         }
+        batch.record_commits(batch.entries.len(), &self.progress);
+        self.apply_batch(std::mem::take(batch), committed).await
     }
 
     /// Fails if the node has stopped.
@@ -569,6 +574,13 @@ impl Batch {
 
     fn is_full(&self) -> bool {
         self.entries.len() >= BATCH_ENTRIES_MAX || self.bytes >= BATCH_BYTES_MAX
+    }
+
+    /// Updates the latency metrics for the first `count` entries, which Raft has committed.
+    fn record_commits(&self, count: usize, progress: &NodeProgress) {
+        for entry in &self.entries[..count] {
+            progress.metrics.record_commit(entry.position.index);
+        }
     }
 
     /// Sends `replies`, which belong to the first entries, and removes those entries. They must have been published.

@@ -403,3 +403,15 @@ fn changes_of_a_pending_commit_are_visible_only_if_it_is_published() {
         assert_eq!(fixture.items_after(2), ["3:1", "4:2"]);
     }
 }
+
+#[test]
+fn changes_of_a_pending_commit_are_removed_before_the_database_is_replaced() {
+    let mut fixture = CaptureFixture::new();
+    let applier = fixture.inner.applier();
+    applier.execute_ahead(make_insert_entry(3, 1), i64::MAX).unwrap();
+    applier.commit_ahead().unwrap();
+    // Stop directly after the switch, as a crash would.
+    applier.replace(|| Err(sqlite::Error::Busy)).unwrap_err();
+    let (log, _) = ChangeLog::open(fixture.dir.clone(), CHANGE_LIMITS, 1000, std::sync::Arc::default());
+    assert_eq!(log.last_index(), 2);
+}
