@@ -132,11 +132,18 @@ impl RaftPeerClient {
     async fn resolve_probe(&self, request: &AppendRequest) -> io::Result<Option<StreamAppendResult<TypeConfig>>> {
         let follower = self.follower_progress(request);
         let acknowledged = follower.acknowledged.acked_index(follower.id, follower.term);
+        let common_entry = self.link.status.common_entry(follower.term);
+        // If the request includes the end of the follower's log, the search is complete. Otherwise openraft would send the
+        // last few entries as a probe too, and would start to pipeline only after the response.
+        let mut entry_ids = request.entries.iter().map(|entry| entry.log_id);
+        if let Some(end) = entry_ids.find(|id| id.index > acknowledged && Some(position(id)) == common_entry) {
+            follower.record_match(Some(&end))?;
+            return Ok(Some(Ok(Some(end))));
+        }
         let is_probe = |previous: &LogId| previous.index > acknowledged && !request.entries.is_empty();
         let Some(previous) = request.prev_log_id.filter(is_probe) else {
             return Ok(None);
         };
-        let common_entry = self.link.status.common_entry(follower.term);
         if common_entry.is_none_or(|common| previous.index > common.index) {
             match AppendEntriesResponse::<TypeConfig>::try_from(self.send_without_entries(request).await?)? {
                 AppendEntriesResponse::Conflict => return Ok(Some(Err(StreamAppendError::Conflict(previous)))),
