@@ -200,6 +200,66 @@ pub(crate) fn check_statement_size(sql: &str) -> Result<(), &'static str> {
     }
 }
 
+/// Upper bounds on the size of a schema, which are cheap to update for a new definition. The whole schema has to be read
+/// only once a bound exceeds its limit.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct SchemaCost {
+    bytes: usize,
+    tokens: usize,
+    /// The total stack usage of all views, which no chain of nested views can exceed.
+    view_stack_bytes: u64,
+}
+
+impl SchemaCost {
+    /// Adds the definition `sql` of an object whose type in `sqlite_schema` is `kind`.
+    pub(crate) fn add_definition(&mut self, kind: &str, sql: &str) {
+        self.bytes += sql.len();
+        // A token is at least one byte long.
+        self.tokens += sql.len();
+        if kind == "view" {
+            self.view_stack_bytes += GROUP_STACK_BYTES + estimate_cost(sql, |_| {}).stack_bytes;
+        }
+    }
+
+    /// Like [`check_schema_size`], but reads the schema only if necessary, and then tightens the bounds.
+    pub(crate) fn check_size(&mut self, connection: &Connection) -> rusqlite::Result<Result<(), &'static str>> {
+        if self.check_bounds().is_err() {
+            self.measure_size(connection)?;
+        }
+        Ok(self.check_bounds())
+    }
+
+    /// Like [`find_too_deep_view`], but reads the schema only if necessary.
+    pub(crate) fn find_too_deep_view(&self, connection: &Connection) -> rusqlite::Result<Option<String>> {
+        match self.view_stack_bytes <= NESTING_STACK_BYTES_MAX {
+            true => Ok(None),
+            false => find_too_deep_view(connection),
+        }
+    }
+
+    fn check_bounds(&self) -> Result<(), &'static str> {
+        match self.bytes <= SCHEMA_BYTES_MAX && self.tokens <= SCHEMA_TOKENS_MAX {
+            true => Ok(()),
+            false => Err(SCHEMA_TOO_LARGE_MESSAGE),
+        }
+    }
+
+    fn measure_size(&mut self, connection: &Connection) -> rusqlite::Result<()> {
+        let sum = "SELECT ifnull(sum(octet_length(sql)), 0) FROM sqlite_schema";
+        let bytes = connection.query_row(sum, [], |row| row.get::<_, i64>(0))? as usize;
+        let mut tokens = bytes;
+        if (SCHEMA_TOKENS_MAX..=SCHEMA_BYTES_MAX).contains(&bytes) {
+            tokens = 0;
+            let mut statement = connection.prepare("SELECT sql FROM sqlite_schema WHERE sql NOT NULL")?;
+            for text in statement.query_map([], |row| column_text(row, 0))? {
+                tokens += sql_syntax::tokenize(&text?).count();
+            }
+        }
+        (self.bytes, self.tokens) = (bytes, tokens);
+        Ok(())
+    }
+}
+
 /// Checks the schema against [`SCHEMA_TOKENS_MAX`] and [`SCHEMA_BYTES_MAX`]. The schema's memory usage is checked
 /// separately, by `accounting::check_schema_memory`.
 ///
@@ -208,21 +268,9 @@ pub(crate) fn check_statement_size(sql: &str) -> Result<(), &'static str> {
 /// The outer error means that the schema could not be read. The inner error means that the schema is too large, and
 /// contains the message for the client.
 pub(crate) fn check_schema_size(connection: &Connection) -> rusqlite::Result<Result<(), &'static str>> {
-    let sum = "SELECT ifnull(sum(octet_length(sql)), 0) FROM sqlite_schema";
-    let bytes = connection.query_row(sum, [], |row| row.get::<_, i64>(0))? as usize;
-    let mut tokens = 0;
-    // A token is at least one byte long, so a schema of fewer than `SCHEMA_TOKENS_MAX` bytes cannot exceed the token
-    // limit and does not need to be tokenized.
-    if (SCHEMA_TOKENS_MAX..=SCHEMA_BYTES_MAX).contains(&bytes) {
-        let mut statement = connection.prepare("SELECT sql FROM sqlite_schema WHERE sql NOT NULL")?;
-        for text in statement.query_map([], |row| column_text(row, 0))? {
-            tokens += sql_syntax::tokenize(&text?).count();
-        }
-    }
-    Ok(match bytes <= SCHEMA_BYTES_MAX && tokens <= SCHEMA_TOKENS_MAX {
-        true => Ok(()),
-        false => Err(SCHEMA_TOO_LARGE_MESSAGE),
-    })
+    let mut cost = SchemaCost::default();
+    cost.measure_size(connection)?;
+    Ok(cost.check_bounds())
 }
 
 /// Returns the name of a view whose chain of nested views is too deep, if there is one.

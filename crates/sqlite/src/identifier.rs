@@ -17,6 +17,11 @@ pub(crate) fn is_application_table(table: &str) -> bool {
     has_prefix(table, APPLICATION_TABLE_PREFIX)
 }
 
+/// Returns whether a user statement may be denied access to `table`.
+pub(crate) fn is_protected_table(table: &str) -> bool {
+    is_system_table(table) || is_application_table(table)
+}
+
 fn has_prefix(table: &str, prefix: &str) -> bool {
     table
         .get(..prefix.len())

@@ -26,6 +26,8 @@ const SELECT_ROOT_PAGES: &str =
 ///
 /// * a view or trigger whose definition contains `USING` or `NATURAL`
 /// * a view, trigger or virtual table whose definition mentions the schema table
+///
+/// `write::schema_update` looks for the same words in a new definition.
 const SELECT_UNREPORTED_READ_SOURCE: &str = "SELECT 1 FROM (SELECT type, lower(sql) AS text FROM main.sqlite_schema \
      WHERE ifnull(rootpage, 0)=0) WHERE type<>'table' AND (instr(text, 'using') OR instr(text, 'natural')) \
      OR instr(text, 'sqlite_master') OR instr(text, 'sqlite_schema')";
@@ -93,18 +95,7 @@ impl TableNames {
         // could reuse a cached statement and skip authorization.
         let connection = cached_connection.connection();
         let mut names = Self::default();
-        let mut read_root_pages = || {
-            let mut statement = connection.prepare(SELECT_ROOT_PAGES)?;
-            let mut rows = statement.raw_query();
-            while let Some(row) = rows.next()? {
-                let name = String::from_utf8_lossy(row.get_ref(1)?.as_bytes().unwrap_or_default());
-                if let (true, Ok(root_page)) = (is_selected(&name), row.get(0)) {
-                    names.by_root_page.insert(root_page, name.into_owned());
-                }
-            }
-            Ok(())
-        };
-        read_root_pages().map_err(to_sql_error)?;
+        names.reload_root_pages(cached_connection, is_selected)?;
         let hidden_read = connection
             .query_row(SELECT_UNREPORTED_READ_SOURCE, [], |_| Ok(()))
             .optional();
@@ -124,6 +115,32 @@ impl TableNames {
             names.load_view_readers(cached_connection)?;
         }
         Ok(names)
+    }
+
+    /// Looks up the ordinary tables for which `is_selected` is true. The authorizer must be disabled.
+    pub(crate) fn reload_root_pages(
+        &mut self,
+        cached_connection: &CachedConnection,
+        is_selected: impl Fn(&str) -> bool,
+    ) -> Result<(), SqlError> {
+        self.by_root_page.clear();
+        let mut read_root_pages = || {
+            let mut statement = cached_connection.connection().prepare(SELECT_ROOT_PAGES)?;
+            let mut rows = statement.raw_query();
+            while let Some(row) = rows.next()? {
+                let name = String::from_utf8_lossy(row.get_ref(1)?.as_bytes().unwrap_or_default());
+                if let (true, Ok(root_page)) = (is_selected(&name), row.get(0)) {
+                    self.by_root_page.insert(root_page, name.into_owned());
+                }
+            }
+            Ok(())
+        };
+        read_root_pages().map_err(to_sql_error)
+    }
+
+    /// Returns whether a view, a trigger or a virtual table may read tables that SQLite does not report to the authorizer.
+    pub(crate) fn schema_may_hide_tables(&self) -> bool {
+        self.schema_may_hide_tables
     }
 
     /// Finds the virtual tables whose definitions contain the name of a view, and the tables that those views open.

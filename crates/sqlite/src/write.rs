@@ -13,6 +13,8 @@ mod dump_parser;
 pub(crate) mod engine;
 pub(crate) mod execute;
 pub(crate) mod idempotency;
+mod schema_summary;
+mod schema_update;
 pub(crate) mod script;
 mod statement;
 pub(crate) mod transaction;

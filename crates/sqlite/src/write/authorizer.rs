@@ -194,6 +194,16 @@ fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<Statement
         | AuthAction::Reindex { .. } => unsplittable_ddl,
         _ => return Ok(None),
     };
+    let flags = flags.union(match request.action {
+        AuthAction::CreateTable { .. }
+        | AuthAction::CreateIndex { .. }
+        | AuthAction::CreateView { .. }
+        | AuthAction::CreateTrigger { .. } => StatementFlags::CREATES_OBJECT,
+        AuthAction::DropIndex { .. } | AuthAction::DropView { .. } | AuthAction::DropTrigger { .. } => {
+            StatementFlags::DROPS_OBJECT
+        }
+        _ => StatementFlags::default(),
+    });
     Ok(Some(if is_temp {
         flags.union(StatementFlags::TEMP)
     } else {
@@ -295,7 +305,7 @@ fn authorize_drop_table(context: &WriterContext, table: &str) -> Authorization {
         return Authorization::Ignore;
     }
     if context.is_preparing.load(Relaxed) {
-        context.add_flags(StatementFlags::DROP_TABLE);
+        context.add_flags(StatementFlags::DROP_TABLE.union(StatementFlags::DROPS_OBJECT));
         context.callbacks.dropped_table.set_table(table);
     }
     Authorization::Allow

@@ -40,6 +40,17 @@ pub(super) struct SchemaChange {
 }
 
 impl SchemaChange {
+    /// Returns the current definitions of the tables, for comparing them before and after the statement. Returns none for
+    /// an ordinary CREATE statement, which the SQL describes completely.
+    pub(super) fn read_tables(&self, engine: &Engine<'_>) -> Result<TableDefinitions, Error> {
+        let only_creates =
+            self.flags.has(StatementFlags::CREATES_OBJECT) && !self.flags.has(StatementFlags::ALTER_TABLE);
+        match only_creates && !self.is_create_table_as {
+            true => Ok(TableDefinitions::new()),
+            false => engine.read_table_definitions(self.flags),
+        }
+    }
+
     /// Returns the names and definitions of the `tables` that did not exist before the statement.
     pub(super) fn new_tables<'t>(
         &'t self,
@@ -72,14 +83,14 @@ impl Engine<'_> {
         {
             return Ok(None);
         }
-        let tables_before = self.read_table_definitions(flags)?;
-        let change = SchemaChange {
+        let mut change = SchemaChange {
             flags,
-            tables_before,
+            tables_before: TableDefinitions::new(),
             is_captured,
             is_create_table_as: is_create_table_as(sql),
             spool_bytes: row_changes.buffered_bytes(),
         };
+        change.tables_before = change.read_tables(self)?;
         if is_captured && !change.is_create_table_as {
             row_changes.add_schema_change(sql);
         }

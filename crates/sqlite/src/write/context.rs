@@ -15,6 +15,7 @@ use crate::identifier;
 use crate::interrupt::Interrupt;
 use crate::open::DatabaseOptions;
 use crate::opened_tables::TableNames;
+use crate::write::schema_summary::SchemaSummary;
 
 /// The table-valued functions for the PRAGMAs that SQLite and its virtual table modules run internally while a
 /// statement executes. A user statement must not read these functions.
@@ -115,8 +116,9 @@ pub(crate) struct WriterContext {
     /// Set if the schema has FTS3 or FTS4 tables. What these modules write at commit depends on transaction boundaries,
     /// and replicas batch entries differently, so each entry needs its own transaction.
     pub(super) has_fts3_or_fts4_tables: AtomicBool,
-    /// Whether the schema has a `DEFERRABLE INITIALLY DEFERRED` foreign key.
-    pub(super) has_deferred_foreign_keys: AtomicBool,
+    pub(super) schema: Mutex<SchemaSummary>,
+    #[cfg(test)]
+    pub(super) reload_count: AtomicU32,
     /// Whether foreign key enforcement was switched on at any point during the writer's current transaction, e.g. by a
     /// PRAGMA.
     pub(crate) has_enforced_foreign_keys: AtomicBool,
@@ -191,6 +193,10 @@ impl StatementFlags {
     pub(crate) const CREATE_TRIGGER: Self = Self(1 << 24);
     /// The statement changes a schema in which an index or a generated column uses LIKE. Set when the statement runs.
     pub(crate) const CHANGES_SCHEMA_WITH_LIKE: Self = Self(1 << 25);
+    /// The statement creates a table, an index, a view or a trigger, but not a virtual table.
+    pub(crate) const CREATES_OBJECT: Self = Self(1 << 26);
+    /// The statement drops a table, an index, a view or a trigger, but not a virtual table.
+    pub(crate) const DROPS_OBJECT: Self = Self(1 << 27);
 
     /// Returns whether all flags in `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {
@@ -241,7 +247,9 @@ impl WriterContext {
             flags: AtomicU32::new(0),
             denial_reason: Mutex::new(None),
             has_fts3_or_fts4_tables: AtomicBool::new(false),
-            has_deferred_foreign_keys: AtomicBool::new(false),
+            schema: Mutex::default(),
+            #[cfg(test)]
+            reload_count: AtomicU32::new(0),
             has_enforced_foreign_keys: AtomicBool::new(false),
             virtual_tables: Mutex::default(),
             protected_tables: Mutex::default(),
@@ -259,7 +267,7 @@ impl WriterContext {
     /// replica, but fail on a replica that applies it in a separate transaction.
     pub(crate) fn needs_own_transaction(&self) -> bool {
         self.has_fts3_or_fts4_tables.load(Relaxed)
-            || self.has_deferred_foreign_keys.load(Relaxed) && self.has_enforced_foreign_keys.load(Relaxed)
+            || self.has_enforced_foreign_keys.load(Relaxed) && self.schema.lock().has_deferred_foreign_keys
     }
 
     /// Returns whether `name` is reserved, so that the current entry may not use it for a table, view or index.

@@ -22,7 +22,6 @@ use rusqlite::{Connection, ffi};
 use sql_syntax::Setting;
 
 use crate::accounting;
-use crate::complexity;
 use crate::disk;
 use crate::error::{self, Error};
 use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError, to_sql_error};
@@ -33,21 +32,19 @@ use crate::opened_tables::TableNames;
 use crate::system_tables;
 use crate::write::authorizer;
 use crate::write::context::{EnabledSettings, MODULE_PRAGMA_TABLES, StatementFlags, VirtualTables, WriterContext};
+use crate::write::schema_summary::{self, Definition, SchemaSummary};
 
 // These queries must not rely on LIKE being case-insensitive, because a request can enable `case_sensitive_like`.
 const SELECT_VIRTUAL_TABLES: &str = "SELECT lower(name), lower(sql) FROM sqlite_schema \
                               WHERE type='table' AND lower(substr(sql, 1, 20))='create virtual table'";
 const SELECT_TABLE_NAMES: &str = "SELECT name FROM sqlite_schema WHERE type='table'";
-const SELECT_DEFERRED_FOREIGN_KEY: &str =
-    "SELECT 1 FROM sqlite_schema WHERE type='table' AND lower(sql) LIKE '%initially%deferred%' LIMIT 1";
 const SELECT_SHADOW_TABLES: &str = "SELECT lower(name) FROM pragma_table_list WHERE schema='main' AND type='shadow'";
 const SELECT_SYSTEM_TABLE_REFERENCE: &str = "SELECT 1 FROM sqlite_schema AS s, pragma_foreign_key_list(s.name, 'main') AS f \
                               WHERE s.type='table' AND (lower(substr(f.\"table\", 1, 15))='sqlite_quorlite' \
                               OR lower(substr(f.\"table\", 1, 13))='quorlite_run_') LIMIT 1";
-const SELECT_DEFINITIONS_WITH_LIKE: &str =
-    "SELECT type, sql FROM sqlite_schema WHERE type IN ('table', 'index') AND instr(lower(sql), 'like')";
-const SELECT_TEMP_DEFINITIONS_WITH_LIKE: &str =
-    "SELECT type, sql FROM sqlite_temp_schema WHERE type IN ('table', 'index') AND instr(lower(sql), 'like')";
+const SELECT_DEFINITIONS: &str =
+    "SELECT rowid, lower(type), lower(name), lower(tbl_name), lower(sql) FROM main.sqlite_schema WHERE rowid>=?1";
+const SELECT_TEMP_DEFINITIONS: &str = "SELECT type, lower(sql) FROM sqlite_temp_schema";
 const LIKE_IN_SCHEMA_MESSAGE: &str =
     "PRAGMA case_sensitive_like cannot be enabled, because an index or a generated column uses LIKE; use GLOB instead";
 /// A DELETE that matches no rows. Running it resets the connection's `changes()` to zero.
@@ -318,10 +315,13 @@ impl<'a> Engine<'a> {
     ///
     /// Without the reload, the connection could lose statistics after ALTER TABLE, or keep the statistics of a dropped
     /// index. The order in which SQLite iterates over tables would also depend on how many tables existed in the past.
+    /// [`super::schema_update`] skips the reload where it would change nothing.
     pub(crate) fn reload_schema(&self, flags: StatementFlags) -> Result<(), Error> {
         if flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS)) {
             self.context.schema_changed.store(true, Relaxed);
             self.cached_connection.clear_cache();
+            #[cfg(test)]
+            self.context.reload_count.fetch_add(1, Relaxed);
             self.run_internal("PRAGMA writable_schema=RESET")?;
             self.scan_schema()?;
         }
@@ -356,15 +356,13 @@ impl<'a> Engine<'a> {
 
     /// Returns whether an index or a generated column may use LIKE.
     pub(crate) fn schema_uses_like(&self) -> Result<bool, Error> {
-        let mut uses_like = false;
-        let temp_query = self.has_temp_database().then_some(SELECT_TEMP_DEFINITIONS_WITH_LIKE);
-        for query in temp_query.into_iter().chain([SELECT_DEFINITIONS_WITH_LIKE]) {
+        let mut uses_like = self.context.schema.lock().uses_like;
+        if self.has_temp_database() {
             self.run_internal_operation("read the schema", |cached_connection| {
-                cached_connection.for_each_row(query, &[], |row| {
-                    if let [CellRef::Text(kind), CellRef::Text(definition)] = row {
-                        let definition = String::from_utf8_lossy(definition);
-                        let has = |word| sql_syntax::contains_word(&definition, word);
-                        uses_like |= has("LIKE") && (*kind == b"index" || has("AS"));
+                cached_connection.for_each_row(SELECT_TEMP_DEFINITIONS, &[], |row| {
+                    if let [CellRef::Text(kind), CellRef::Text(sql)] = row {
+                        uses_like |=
+                            schema_summary::uses_like(&String::from_utf8_lossy(kind), &String::from_utf8_lossy(sql));
                     }
                 })
             })?;
@@ -413,7 +411,7 @@ impl<'a> Engine<'a> {
         })
     }
 
-    /// Scans the schema for virtual tables, shadow tables and deferred foreign keys, and connects the virtual tables.
+    /// Summarizes the schema, scans it for virtual tables and shadow tables, and connects the virtual tables.
     ///
     /// SQLite normally connects a virtual table on first use. The table's module prepares its own statements at that
     /// point, and the authorizer would mistake those statements for part of the user's statement.
@@ -421,9 +419,7 @@ impl<'a> Engine<'a> {
         self.context.callbacks.row_changes.invalidate_columns();
         *self.context.protected_tables.lock() =
             self.run_internal_operation("read the schema", |cached_connection| {
-                let is_protected =
-                    |name: &str| identifier::is_system_table(name) || identifier::is_application_table(name);
-                TableNames::load(cached_connection, is_protected, &MODULE_PRAGMA_TABLES)
+                TableNames::load(cached_connection, identifier::is_protected_table, &MODULE_PRAGMA_TABLES)
             })?;
         let mut found = VirtualTables::default();
         self.run_internal_operation("read the schema", |cached_connection| {
@@ -439,23 +435,23 @@ impl<'a> Engine<'a> {
         self.context
             .has_fts3_or_fts4_tables
             .store(needs_own_transaction, Relaxed);
-        let mut has_deferred_foreign_keys = false;
-        self.run_internal_operation("read the foreign keys", |cached_connection| {
-            cached_connection.for_each_row(SELECT_DEFERRED_FOREIGN_KEY, &[], |_| has_deferred_foreign_keys = true)
-        })?;
-        self.context
-            .has_deferred_foreign_keys
-            .store(has_deferred_foreign_keys, Relaxed);
+        let mut summary = SchemaSummary {
+            last_rowid: i64::MIN,
+            ..SchemaSummary::default()
+        };
+        self.for_each_definition(i64::MIN, |definition| summary.add(definition))?;
         self.without_authorizer(|cached_connection| {
             for name in found.definitions.keys() {
                 // Preparing a query connects the virtual table. Errors, e.g. from a missing module, can be ignored
                 // here, because user statements on that table will fail too.
                 let sql = format!("SELECT 1 FROM main.\"{}\"", name.replace('"', "\"\""));
-                if let Ok((Some(mut statement), _)) = cached_connection.prepare(&sql) {
-                    statement.exclude_from_cache();
+                match cached_connection.prepare(&sql) {
+                    Ok((Some(mut statement), _)) => statement.exclude_from_cache(),
+                    _ => summary.has_unconnected_virtual_table = true,
                 }
             }
         });
+        *self.context.schema.lock() = summary;
         if !found.definitions.is_empty() {
             self.run_internal_operation("read the names of tables", |cached_connection| {
                 cached_connection.for_each_row(SELECT_TABLE_NAMES, &[], |row| {
@@ -485,9 +481,37 @@ impl<'a> Engine<'a> {
         Ok(())
     }
 
+    /// Calls `on_definition` for each row of `sqlite_schema` whose rowid is at least `first_rowid`.
+    pub(super) fn for_each_definition(
+        &self,
+        first_rowid: i64,
+        mut on_definition: impl FnMut(&Definition<'_>),
+    ) -> Result<(), Error> {
+        self.run_internal_operation("read the schema", |cached_connection| {
+            cached_connection.for_each_row(SELECT_DEFINITIONS, &[CellRef::Integer(first_rowid)], |row| {
+                if let &[CellRef::Integer(rowid), kind, name, table, sql] = row {
+                    let [kind, name, table, sql] = &[kind, name, table, sql].map(|cell| match cell {
+                        CellRef::Text(text) => String::from_utf8_lossy(text),
+                        _ => "".into(),
+                    });
+                    on_definition(&Definition {
+                        rowid,
+                        kind,
+                        name,
+                        table,
+                        sql,
+                    });
+                }
+            })
+        })
+    }
+
     /// Returns whether any foreign key references a system table or a `quorlite run` table. Such a key could prevent
     /// Quorlite from deleting rows in the referenced table.
     pub(crate) fn references_system_table(&self) -> Result<bool, Error> {
+        if !self.context.schema.lock().may_reference_system_table {
+            return Ok(false);
+        }
         let mut found = false;
         self.run_internal_operation("read the foreign keys", |cached_connection| {
             cached_connection.for_each_row(SELECT_SYSTEM_TABLE_REFERENCE, &[], |_| found = true)
@@ -497,10 +521,6 @@ impl<'a> Engine<'a> {
 
     /// Checks the schema after statements with `flags` have run. Returns a statement error if the schema is now too
     /// large, or if a new view is nested too deeply.
-    ///
-    /// # Errors
-    ///
-    /// Fails if this node does not have enough memory for the schema.
     pub(crate) fn check_schema(&self, flags: StatementFlags) -> Result<Option<SqlError>, Error> {
         if !flags.has_any(
             StatementFlags::SCHEMA
@@ -511,19 +531,33 @@ impl<'a> Engine<'a> {
         }
         self.run_internal_operation("check the schema", |cached_connection| {
             let connection = cached_connection.connection();
-            if let Err(message) = complexity::check_schema_size(connection).map_err(to_sql_error)? {
+            let cost = &mut self.context.schema.lock().cost;
+            if let Err(message) = cost.check_size(connection).map_err(to_sql_error)? {
                 return Ok(Some(SqlError::new(message)));
             }
-            if !accounting::check_schema_memory(crate::ffi::connection::schema_bytes(connection)) {
-                return Err(SqlError::with_code(rusqlite::ffi::SQLITE_NOMEM, "out of memory"));
-            }
             let view = match flags.has(StatementFlags::CREATE_VIEW) {
-                true => complexity::find_too_deep_view(connection).map_err(to_sql_error)?,
+                true => cost.find_too_deep_view(connection).map_err(to_sql_error)?,
                 false => None,
             };
             let message = |view| format!("view {view} is nested too deeply: reduce the number of nested views");
             Ok(view.map(message).map(SqlError::new))
         })
+    }
+
+    /// Checks that this node has enough memory for the schema after statements with `flags` have run.
+    pub(crate) fn check_schema_memory(&self, flags: StatementFlags) -> Result<(), Error> {
+        if !flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS)) {
+            return Ok(());
+        }
+        self.run_internal_operation(
+            "check the schema",
+            |cached_connection| match accounting::check_schema_memory(crate::ffi::connection::schema_bytes(
+                cached_connection.connection(),
+            )) {
+                true => Ok(()),
+                false => Err(SqlError::with_code(ffi::SQLITE_NOMEM, "out of memory")),
+            },
+        )
     }
 
     /// Resets SQLite's own `changes()` counter to zero. Called before a statement that uses the SQL function

@@ -163,6 +163,16 @@ pub(crate) struct EntryExecutor<'a> {
     pub(crate) is_in_transaction: bool,
     /// Set if the result of any statement so far can differ between nodes.
     pub(super) is_node_local: bool,
+    pub(super) reload_point: ReloadPoint,
+}
+
+/// When the connection must be in the same state as a new connection; see [`super::schema_update`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ReloadPoint {
+    /// After each statement.
+    Statement,
+    /// At the end of the dump that is being loaded.
+    EndOfDump,
 }
 
 /// The result of a statement. Node failures are reported separately (invariant D4).
@@ -329,6 +339,7 @@ impl<'a> EntryExecutor<'a> {
             flags: StatementFlags::default(),
             is_in_transaction: false,
             is_node_local: false,
+            reload_point: ReloadPoint::Statement,
             state,
         };
         executor.set_counters(counters);
@@ -864,6 +875,10 @@ impl<'a> EntryExecutor<'a> {
         }
         if let Some(error) = self.engine.check_schema(flags)? {
             return Ok(Some(error));
+        }
+        // Measuring the memory visits the whole schema. During a dump, the memory limit of the write applies anyway.
+        if self.reload_point == ReloadPoint::Statement {
+            self.engine.check_schema_memory(flags)?;
         }
         if in_savepoint {
             return Ok(None);

@@ -29,8 +29,8 @@ use crate::write::context::StatementFlags;
 use crate::write::dump_parser::{DumpDirective, DumpParser, DumpReadError};
 use crate::write::engine::Engine;
 use crate::write::execute::{
-    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, Savepoint, SavepointPolicy,
-    UnitOutcome,
+    DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, ReloadPoint, Savepoint,
+    SavepointPolicy, UnitOutcome,
 };
 
 #[cfg(test)]
@@ -212,6 +212,7 @@ impl<'a> ScriptRun<'a> {
             self.limits,
         );
         (executor.flags, executor.is_in_transaction) = (self.flags, self.is_in_transaction);
+        executor.reload_point = ReloadPoint::EndOfDump;
         let unit = executor.run_unit(&request.statements[0], true)?;
         executor.store_counters();
         (self.flags, self.is_in_transaction) = (executor.flags, executor.is_in_transaction);
@@ -351,6 +352,9 @@ impl<'a> ScriptRun<'a> {
         if let Err(error) = self.engine.flush_virtual_tables(self.flags)? {
             return Ok(Err(error));
         }
+        self.engine.finish_dump(self.flags)?;
+        // The reload may have added statistics to the schema.
+        self.engine.check_schema_memory(self.flags)?;
         self.engine.run_internal(ENTRY_SAVEPOINT.release)?;
         Ok(Ok(()))
     }

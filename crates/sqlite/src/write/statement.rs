@@ -1,7 +1,7 @@
 //! The loop that executes the statements of a SQL string, for ordinary writes, dumps and interactive transactions.
 //!
 //! ```text
-//!  prepare ──► scope: begin ──► capture, run, reload the schema ──► scope: end ──► next statement
+//!  prepare ──► scope: begin ──► capture, run, update the schema ──► scope: end ──► next statement
 //! ```
 //!
 //! The callers differ only in what a failure rolls back, which their [`StatementScope`] determines. For example, if the
@@ -94,7 +94,7 @@ impl<'a> EntryExecutor<'a> {
         Ok((statement.map_or(Program::Empty, Program::Sqlite), flags, tail))
     }
 
-    /// Runs one statement whose text is `sql`, and captures its changes. Reloads the connection's schema afterward if
+    /// Runs one statement whose text is `sql`, and captures its changes. Updates the connection's schema afterward if
     /// the statement changed the schema or the planner statistics.
     fn run_program(
         &mut self,
@@ -140,7 +140,7 @@ impl<'a> EntryExecutor<'a> {
         }
         match schema_change {
             Some(change) if outcome.is_ok() => {
-                let tables = engine.read_table_definitions(flags)?;
+                let tables = change.read_tables(&engine)?;
                 // SQLite does not pass the new name in ALTER TABLE … RENAME to the authorizer, so check for reserved
                 // names here. Returning early is safe, because the caller's [`StatementScope`] reloads the schema when
                 // it rolls back.
@@ -162,12 +162,10 @@ impl<'a> EntryExecutor<'a> {
             outcome = Err(error.into());
         }
         self.flag_deferred_violations();
-        // SQLite does not increment the schema version when the planner statistics change. Increment it here, because
-        // other connections would otherwise keep using the old statistics.
-        if flags.has(StatementFlags::STATISTICS) && !info.is_read {
-            engine.increment_schema_version()?;
+        match outcome {
+            Ok(_) => engine.update_schema(info, self.reload_point)?,
+            Err(_) => engine.reload_after_statement(info)?,
         }
-        engine.reload_schema(flags)?;
         Ok(outcome)
     }
 

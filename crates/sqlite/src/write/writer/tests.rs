@@ -16,6 +16,7 @@ mod determinism;
 mod pending_commits;
 mod replies;
 mod restrictions;
+mod schema_updates;
 mod settings;
 mod temp_tables;
 mod wal_floor;

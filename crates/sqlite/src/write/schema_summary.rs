@@ -1,0 +1,71 @@
+//! The facts about the main schema that the writer checks around every schema statement.
+//!
+//! Querying `sqlite_schema` for each fact would make the cost of a statement grow with the number of tables. The summary
+//! is instead built whenever the schema is reloaded, and extended with the definitions that a CREATE statement adds.
+//!
+//! After a DROP in a dump, the summary still includes the dropped definitions until the dump ends; see
+//! [`super::schema_update`].
+
+use std::collections::BTreeSet;
+
+use crate::complexity::SchemaCost;
+
+/// A summary of the definitions in the main schema.
+#[derive(Default)]
+pub(super) struct SchemaSummary {
+    /// The largest rowid in `sqlite_schema`. SQLite gives a new definition a larger one.
+    pub(super) last_rowid: i64,
+    pub(super) cost: SchemaCost,
+    /// Whether an index or a generated column may use LIKE.
+    pub(super) uses_like: bool,
+    /// Whether a table may have a `DEFERRABLE INITIALLY DEFERRED` foreign key.
+    pub(super) has_deferred_foreign_keys: bool,
+    /// Whether a table may have a foreign key that references one of Quorlite's tables.
+    pub(super) may_reference_system_table: bool,
+    /// Which of SQLite's statistics tables exist, in lowercase.
+    pub(super) statistics_tables: BTreeSet<String>,
+    /// Whether a virtual table could not be connected, e.g. because its content table does not exist yet.
+    pub(super) has_unconnected_virtual_table: bool,
+    /// The lowercase names of the registered virtual table modules. Read on first use.
+    pub(super) modules: Option<BTreeSet<String>>,
+}
+
+/// A row of `sqlite_schema`. All text is lowercase.
+pub(super) struct Definition<'r> {
+    pub(super) rowid: i64,
+    /// `table`, `index`, `view` or `trigger`.
+    pub(super) kind: &'r str,
+    pub(super) name: &'r str,
+    pub(super) table: &'r str,
+    /// Empty for an index that implements a constraint.
+    pub(super) sql: &'r str,
+}
+
+impl SchemaSummary {
+    /// Adds `definition` to the summary.
+    pub(super) fn add(&mut self, definition: &Definition<'_>) {
+        let Definition { kind, name, sql, .. } = *definition;
+        self.last_rowid = self.last_rowid.max(definition.rowid);
+        self.cost.add_definition(kind, sql);
+        self.uses_like |= uses_like(kind, sql);
+        if kind != "table" {
+            return;
+        }
+        if let Some((_, foreign_keys)) = sql.split_once("references") {
+            // No form of quoting can split this part of a table's name.
+            self.may_reference_system_table |= foreign_keys.contains("quorlite");
+            let after_keyword = foreign_keys.split_once("initially");
+            self.has_deferred_foreign_keys |= after_keyword.is_some_and(|(_, rest)| rest.contains("deferred"));
+        }
+        if name.starts_with("sqlite_stat") {
+            self.statistics_tables.insert(name.to_owned());
+        }
+    }
+}
+
+/// Returns whether the lowercase definition `sql` of an object of type `kind` may use LIKE in an index or a generated
+/// column.
+pub(super) fn uses_like(kind: &str, sql: &str) -> bool {
+    let has = |word| sql_syntax::contains_word(sql, word);
+    matches!(kind, "table" | "index") && sql.contains("like") && has("LIKE") && (kind == "index" || has("AS"))
+}

@@ -1,0 +1,228 @@
+//! Brings the write connection up to date after a schema statement, without parsing the whole schema if possible.
+//!
+//! A replica that has restarted must behave like a replica that has not (invariant D3), so the connection's parsed schema
+//! must always be what a new connection would load. [`Engine::reload_schema`] guarantees that, but its cost grows with
+//! the schema: creating 1,000 objects would parse half a million definitions. The reload is unnecessary in two cases.
+//!
+//! **A CREATE statement.** SQLite loads a schema by parsing the rows of `sqlite_schema` in rowid order. CREATE appends
+//! rows, and passes them to the same parser, so the result is the same. [`Engine::needs_reload_for`] lists the exceptions.
+//! In contrast, DROP and ALTER leave traces, e.g. in the order of SQLite's hash tables.
+//!
+//! **A statement in a dump.** No replica starts in the middle of a dump. All of them begin with the same parsed schema
+//! and run the same statements, so they also have the same traces. One reload at the end of the dump removes the traces.
+//! Until then, as in SQLite, rows that the dump inserts into `sqlite_stat1` do not affect query plans.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering::Relaxed;
+
+use protocol::rows::CellRef;
+
+use crate::error::Error;
+use crate::identifier;
+use crate::write::context::StatementFlags;
+use crate::write::engine::Engine;
+use crate::write::execute::{ReloadPoint, StatementProperties};
+use crate::write::schema_summary::Definition;
+
+const SELECT_LAST_ROWID: &str = "SELECT ifnull(max(rowid), 0) FROM main.sqlite_schema";
+
+/// For each statistics table, a query that returns a row if it mentions the lowercase name `?1` or `?2`. Users can store
+/// any value in these tables, and `printf` converts a value to a name in the same way as SQLite does.
+const SELECT_STATISTICS: [(&str, &str); 2] = [
+    (
+        "sqlite_stat1",
+        "SELECT 1 FROM main.sqlite_stat1 \
+         WHERE lower(printf('%s', tbl)) IN (?1, ?2) OR lower(printf('%s', idx)) IN (?1, ?2) LIMIT 1",
+    ),
+    (
+        "sqlite_stat4",
+        "SELECT 1 FROM main.sqlite_stat4 WHERE lower(printf('%s', idx)) IN (?1, ?2) LIMIT 1",
+    ),
+];
+
+/// The table-valued functions, other than those for PRAGMAs, whose modules SQLite registers on first use.
+const LAZY_MODULES: [&str; 5] = ["carray", "json_each", "json_tree", "jsonb_each", "jsonb_tree"];
+
+/// A schema statement with any of these flags does more than create or drop one ordinary object.
+const IRREGULAR_CHANGE: StatementFlags = StatementFlags::TEMP
+    .union(StatementFlags::ALTER_TABLE)
+    .union(StatementFlags::APPLICATION_TABLES);
+
+impl Engine<'_> {
+    /// Updates the connection after a statement has succeeded. Does nothing unless the statement has changed the schema
+    /// or the planner statistics.
+    pub(super) fn update_schema(&self, info: StatementProperties, point: ReloadPoint) -> Result<(), Error> {
+        let flags = info.flags;
+        if !flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS)) {
+            return Ok(());
+        }
+        self.context.schema_changed.store(true, Relaxed);
+        let is_dump = point == ReloadPoint::EndOfDump;
+        let is_up_to_date = if info.is_explain || flags.has_any(IRREGULAR_CHANGE) {
+            false
+        } else if !flags.has(StatementFlags::SCHEMA) {
+            is_dump
+        } else if flags.has(StatementFlags::CREATES_OBJECT) {
+            !flags.has(StatementFlags::STATISTICS) && self.add_new_definitions(point)?
+        } else {
+            // DROP also deletes the object's statistics.
+            flags.has(StatementFlags::DROPS_OBJECT) && is_dump && self.forget_dropped_definitions()?
+        };
+        match is_up_to_date {
+            true => Ok(()),
+            false => self.reload_after_statement(info),
+        }
+    }
+
+    /// Reloads the schema if the statement may have changed the schema or the planner statistics.
+    pub(super) fn reload_after_statement(&self, info: StatementProperties) -> Result<(), Error> {
+        // SQLite does not increment the schema version when the planner statistics change. Increment it here, because
+        // other connections would otherwise keep using the old statistics.
+        if info.flags.has(StatementFlags::STATISTICS) && !info.is_read {
+            self.increment_schema_version()?;
+        }
+        self.reload_schema(info.flags)
+    }
+
+    /// Carries out what [`Self::update_schema`] has postponed for the statements of a dump, which had `flags`.
+    pub(super) fn finish_dump(&self, flags: StatementFlags) -> Result<(), Error> {
+        if flags.has(StatementFlags::STATISTICS) {
+            self.increment_schema_version()?;
+        }
+        self.reload_schema(flags)
+    }
+
+    /// Adds the definitions that a CREATE statement has appended to the summary. Returns false if the schema must be
+    /// reloaded instead.
+    fn add_new_definitions(&self, point: ReloadPoint) -> Result<bool, Error> {
+        self.cached_connection.clear_cache();
+        self.context.callbacks.row_changes.invalidate_columns();
+        let Some(first_rowid) = self.context.schema.lock().last_rowid.checked_add(1) else {
+            return Ok(false);
+        };
+        let mut added = Vec::new();
+        self.for_each_definition(first_rowid, |definition| {
+            let Definition {
+                kind, name, table, sql, ..
+            } = *definition;
+            added.push((definition.rowid, [kind, name, table, sql].map(str::to_owned)));
+        })?;
+        for &(rowid, [ref kind, ref name, ref table, ref sql]) in &added {
+            let definition = Definition {
+                rowid,
+                kind,
+                name,
+                table,
+                sql,
+            };
+            if self.needs_reload_for(&definition, point)? {
+                return Ok(false);
+            }
+            self.context.schema.lock().add(&definition);
+        }
+        Ok(true)
+    }
+
+    /// Returns whether the new `definition` makes this connection differ from a new connection, or changes something that
+    /// [`Self::scan_schema`] finds apart from the summary.
+    fn needs_reload_for(&self, definition: &Definition<'_>, point: ReloadPoint) -> Result<bool, Error> {
+        let Definition {
+            kind, name, table, sql, ..
+        } = *definition;
+        // After the largest rowid, SQLite does not append rows.
+        if definition.rowid == i64::MAX || self.affects_authorization(definition) {
+            return Ok(true);
+        }
+        // SQLite parses `sqlite_sequence` before the table that causes it to be created, but stores it after that table.
+        if kind == "table" && name.starts_with("sqlite_") {
+            return Ok(true);
+        }
+        // A view that has read a table-valued function remembers its columns, even after a table has taken its name.
+        if matches!(kind, "table" | "view") && self.may_hide_function(name)? {
+            return Ok(true);
+        }
+        if point == ReloadPoint::EndOfDump || !matches!(kind, "table" | "index") {
+            return Ok(false);
+        }
+        // SQLite estimates the selectivity of an index while parsing it, and again after loading the statistics. In
+        // between, it removes repeated columns from the primary key of a WITHOUT ROWID table.
+        Ok(kind == "table" && sql.contains("without") || self.may_have_statistics(name, table))
+    }
+
+    /// Returns whether `definition` may change which virtual, shadow or protected tables a statement can reach.
+    fn affects_authorization(&self, definition: &Definition<'_>) -> bool {
+        let (virtual_tables, protected_tables) =
+            (self.context.virtual_tables.lock(), self.context.protected_tables.lock());
+        let affects_hidden_reads = match protected_tables.schema_may_hide_tables() {
+            // A virtual table may read a view, whose program can change with any new object.
+            true => !virtual_tables.definitions.is_empty(),
+            false => {
+                let words = ["using", "natural", "sqlite_master", "sqlite_schema"];
+                matches!(definition.kind, "view" | "trigger") && words.iter().any(|word| definition.sql.contains(word))
+            }
+        };
+        affects_hidden_reads
+            || self.context.schema.lock().has_unconnected_virtual_table
+            || definition.sql.starts_with("create virtual table")
+            || virtual_tables.may_be_shadow_table(definition.table)
+            || identifier::is_protected_table(definition.table)
+    }
+
+    /// Returns whether the lowercase `name` may also be the name of a table-valued function.
+    fn may_hide_function(&self, name: &str) -> Result<bool, Error> {
+        if name.starts_with("pragma_") || LAZY_MODULES.contains(&name) {
+            return Ok(true);
+        }
+        if let Some(modules) = &self.context.schema.lock().modules {
+            return Ok(modules.contains(name));
+        }
+        let mut modules = BTreeSet::new();
+        self.run_internal_operation("list the virtual table modules", |cached_connection| {
+            cached_connection.for_each_row("PRAGMA module_list", &[], |row| {
+                if let [CellRef::Text(module)] = row {
+                    modules.insert(String::from_utf8_lossy(module).to_ascii_lowercase());
+                }
+            })
+        })?;
+        Ok(self.context.schema.lock().modules.insert(modules).contains(name))
+    }
+
+    /// Returns whether a new connection may load statistics for the object `name` or for its `table`. Statistics can be
+    /// older than their object, because users can insert them.
+    fn may_have_statistics(&self, name: &str, table: &str) -> bool {
+        // The names have been converted lossily, so they cannot be compared if they were not valid UTF-8.
+        let is_comparable = ![name, table].concat().contains(char::REPLACEMENT_CHARACTER);
+        let names = [name, table].map(|name| CellRef::Text(name.as_bytes()));
+        SELECT_STATISTICS.into_iter().any(|(statistics_table, query)| {
+            if !self.context.schema.lock().statistics_tables.contains(statistics_table) {
+                return false;
+            }
+            let mut is_found = !is_comparable;
+            // In a loaded file, the table can have other columns. If the cause is a node failure, the reload reports it.
+            let result =
+                self.without_authorizer(|connection| connection.for_each_row(query, &names, |_| is_found = true));
+            is_found || result.is_err()
+        })
+    }
+
+    /// Updates what a DROP statement in a dump has made invalid. Returns false if the schema must be reloaded instead.
+    fn forget_dropped_definitions(&self) -> Result<bool, Error> {
+        // Whether a dropped definition uses LIKE decides whether a later PRAGMA fails.
+        if self.context.schema.lock().uses_like || !self.context.virtual_tables.lock().definitions.is_empty() {
+            return Ok(false);
+        }
+        self.cached_connection.clear_cache();
+        self.context.callbacks.row_changes.invalidate_columns();
+        self.run_internal_operation("read the schema", |cached_connection| {
+            // With `auto_vacuum`, SQLite moves the root page of another table into the freed page.
+            (self.context.protected_tables.lock())
+                .reload_root_pages(cached_connection, identifier::is_protected_table)?;
+            cached_connection.for_each_row(SELECT_LAST_ROWID, &[], |row| {
+                if let [CellRef::Integer(rowid)] = row {
+                    self.context.schema.lock().last_rowid = *rowid;
+                }
+            })
+        })?;
+        Ok(true)
+    }
+}
