@@ -3,6 +3,9 @@
 //! The client opens one multiplexed connection per peer on first use. For example, all writes that a follower forwards
 //! share its connection to the leader, and their responses may arrive in any order.
 //!
+//! A connection to a leader stays open, because a new connection would delay a write by up to four round trips. Any other
+//! connection closes when it is idle. Otherwise, requests for `/nodes` would eventually connect every pair of nodes.
+//!
 //! The timeouts of the requests that a node makes on its own behalf derive from [`PeerClient::request_timeout`].
 //!
 //! A request that may have been delivered is retried only if repeating it is harmless (invariant D9). Every request
@@ -12,7 +15,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -44,6 +47,9 @@ const REDIRECTS_MAX: usize = 10;
 
 /// How many times the timeout for the membership change of a join can double.
 const JOIN_TIMEOUT_DOUBLINGS_MAX: u32 = 3;
+
+/// How often a connection is checked for activity. An idle connection closes after one to two intervals.
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Sends requests to other nodes; cheap to clone.
 #[derive(Clone, Debug)]
@@ -287,7 +293,11 @@ impl PeerClient {
             }
             first => first,
         };
-        result.map(|(_, result)| result.kind)
+        let (call, start) = result?;
+        if matches!(&start.kind, PeerResponseKind::Description(description) if description.is_leader) {
+            call.connection.keep_open();
+        }
+        Ok(start.kind)
     }
 
     fn next_id(&self) -> u64 {
@@ -367,6 +377,7 @@ impl PeerClient {
             return Ok((ConnectionOrigin::New, MultiplexedConnection::new(duplex)));
         }
         let connection = Arc::clone(self.lock_connections().entry(address.to_owned()).or_default());
+        let slot = Arc::downgrade(&connection);
         let mut connection = connection.lock_owned().await;
         if let Some(open) = connection.as_ref().filter(|open| open.is_open()) {
             return Ok((ConnectionOrigin::Reused, Arc::clone(open)));
@@ -381,6 +392,7 @@ impl PeerClient {
             let duplex = dialing.await.map_err(|_| timeout_error("timed out connecting"))??;
             let new = MultiplexedConnection::new(duplex);
             *connection = Some(Arc::clone(&new));
+            tokio::spawn(close_when_idle(slot, Arc::downgrade(&new)));
             // Keep the lock until the caller resumes, so that its request is sent before those that arrived later.
             io::Result::Ok((connection, new))
         });
@@ -409,6 +421,9 @@ impl PeerClient {
             .call_once((&leader.address, Channel::Service), (id, frame), deadline)
             .await
             .1?;
+        if !forwarded.is_for_transaction_owner() {
+            call.connection.keep_open();
+        }
         match start.kind {
             PeerResponseKind::Head(ResponseHead {
                 payload_kind,
@@ -487,6 +502,34 @@ impl Peers for PeerClient {
             .iter()
             .filter_map(|(address, connection)| Some((address.clone(), open(connection)?)));
         open.collect()
+    }
+}
+
+/// Removes `connection` from `slot` once it has been idle for [`IDLE_CHECK_INTERVAL`], which closes it. Returns early if
+/// the connection is dropped, or must stay open.
+async fn close_when_idle(slot: Weak<ConnectionSlot>, connection: Weak<MultiplexedConnection>) {
+    let mut frames_received = 0;
+    loop {
+        tokio::time::sleep(IDLE_CHECK_INTERVAL).await;
+        let Some(slot) = slot.upgrade() else { return };
+        // While the slot is locked, no request can start to use the connection.
+        let mut slot = slot.lock().await;
+        let is_same = |pooled: &&Arc<MultiplexedConnection>| Arc::as_ptr(pooled) == connection.as_ptr();
+        let Some(pooled) = slot.as_ref().filter(is_same) else {
+            return;
+        };
+        if pooled.stays_open.load(Ordering::Relaxed) {
+            return;
+        }
+        let before = std::mem::replace(
+            &mut frames_received,
+            pooled.pending.frames_received.load(Ordering::Relaxed),
+        );
+        // Each request that is in progress has its own reference.
+        if before == frames_received && Arc::strong_count(pooled) == 1 {
+            *slot = None;
+            return;
+        }
     }
 }
 
@@ -583,6 +626,8 @@ pub struct MultiplexedConnection {
     pending: Arc<PendingRequests>,
     delivery: DeliveryProgress,
     is_stale: AtomicBool,
+    /// Whether the peer has been the leader, so that the connection is not closed when it is idle.
+    stays_open: AtomicBool,
 }
 
 /// The requests that are waiting for a response, by ID.
@@ -639,7 +684,12 @@ impl MultiplexedConnection {
             pending,
             delivery: duplex.delivery,
             is_stale: AtomicBool::new(false),
+            stays_open: AtomicBool::new(false),
         })
+    }
+
+    fn keep_open(&self) {
+        self.stays_open.store(true, Ordering::Relaxed);
     }
 
     /// Returns whether the connection accepts new requests. The peer may already have closed it without this node

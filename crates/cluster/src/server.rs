@@ -6,9 +6,9 @@
 //! ```
 //!
 //! All requests on a connection run concurrently. Each streamed response has its own flow control window, so a client
-//! that reads a large backup slowly does not delay the writes that are forwarded on the same connection. Idle
-//! connections stay open, because a new connection costs up to four round trips. The transport detects dead peers, and
-//! limits the lifetime of unauthenticated connections.
+//! that reads a large backup slowly does not delay the writes that are forwarded on the same connection. Only the
+//! client closes an idle connection, because only the client knows that no request is on its way. The transport detects
+//! dead peers, and limits the lifetime of unauthenticated connections.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;

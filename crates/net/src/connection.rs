@@ -55,7 +55,11 @@ const TCP_USER_TIMEOUT_MAX: Duration = Duration::from_hours(24);
 
 /// Default limit on the number of authenticated connections. Further connections are closed and counted in
 /// [`ListenerCounters::conn_rejected`].
-pub const CONNECTIONS_MAX: usize = 512;
+///
+/// A read replica opens up to three connections to a voter: for control requests, for forwarded requests and for a
+/// database transfer. The limit allows for 200 replicas even if all of them reconnect after a partition, before their
+/// old connections have timed out.
+pub const CONNECTIONS_MAX: usize = 2048;
 
 /// Maximum number of unauthenticated connections, including connections that are still in the handshake.
 ///
@@ -413,7 +417,11 @@ impl ListenerState {
             Ok(()) => {}
             Err(error @ (ConnectionError::TooManyConnections | ConnectionError::Evicted)) => {
                 increment_counter(&self.counters.conn_rejected);
-                debug!(%peer, %error, "connection closed");
+                if matches!(error, ConnectionError::TooManyConnections) && self.should_warn(&error) {
+                    warn!(%peer, %error, hint = "raise the open file limit of this process", "connection rejected");
+                } else {
+                    debug!(%peer, %error, "connection closed");
+                }
             }
             // This node does not belong to a cluster, so the rejection is expected and needs no warning. For example,
             // after a member's data directory is emptied, its old cluster keeps contacting it until it rejoins.

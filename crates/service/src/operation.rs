@@ -43,6 +43,11 @@ pub struct ForwardedRequest {
 }
 
 impl ForwardedRequest {
+    /// Returns whether the operation is addressed to the node that owns a transaction, instead of to the leader.
+    pub fn is_for_transaction_owner(&self) -> bool {
+        matches!(self.operation.as_ref().map(Operation::runs_on), Some(RunsOn::Node(_)))
+    }
+
     /// Returns the size that counts toward memory limits: the encoded length plus [`Statement::overhead_bytes`].
     pub fn size(&self) -> usize {
         let overhead_bytes: usize = match &self.operation {

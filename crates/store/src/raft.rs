@@ -58,7 +58,7 @@ use crate::database::Databases;
 use crate::environment::{Environment, Random, Runner};
 use crate::error::{Error, error_chain};
 use crate::member::Role;
-use crate::member::{NodeId, Peer};
+use crate::member::{ClusterMember, NodeId, Peer};
 use crate::raft::codec::VoteMessage;
 use crate::raft::contact::LeaderContactState;
 use crate::raft::election::CampaignState;
@@ -68,7 +68,7 @@ use crate::raft::log_check::LogConsistencyCheck;
 use crate::raft::log_storage::LogStorage;
 use crate::raft::messages::StreamHeader;
 use crate::raft::progress::{ApplyRetryMode, NodeProgress};
-use crate::raft::proposal::{AppendRequest, Proposal, TypeConfig, position};
+use crate::raft::proposal::{AppendRequest, Membership, Proposal, TypeConfig, position};
 use crate::raft::read_index::{ConfirmationRounds, FollowerReadIndex, LeaderReadIndex};
 use crate::raft::state_machine::StateMachine;
 use crate::raft::timeouts::Timeouts;
@@ -185,13 +185,28 @@ impl RaftNode {
         &self.raft
     }
 
-    /// Closes the links to former members. On a follower that may be elected, opens the streams that it would then need.
-    /// Called periodically.
+    /// Returns this node and the members whose health reports it fetches.
+    pub(crate) fn polled_members(&self) -> Vec<ClusterMember> {
+        let config = self.with_metrics(|metrics| metrics.membership_config.clone());
+        let mut members = membership::members(config.membership());
+        members.retain(|member| member.peer.id == self.id || self.needs_link(config.membership(), member.peer.id.0));
+        members
+    }
+
+    /// Returns whether this node keeps a link to the node `id`. Two read replicas have none, so that the number of
+    /// connections in the cluster grows only linearly with the number of replicas.
+    fn needs_link(&self, membership: &Membership, id: u64) -> bool {
+        let is_replica = |id| membership.get_node(&id).is_some_and(|record| !record.voter);
+        membership.get_node(&id).is_some() && !(is_replica(id) && is_replica(self.id.0))
+    }
+
+    /// Closes the links that are no longer needed, e.g. to former members. On a follower that may be elected, opens the
+    /// streams that it would then need. Called periodically.
     pub(crate) fn maintain_links(&self) {
         let (config, is_elected) =
             self.with_metrics(|metrics| (metrics.membership_config.clone(), membership::is_elected(metrics)));
         let membership = config.membership();
-        self.links.close_unused(|id| membership.get_node(&id).is_some());
+        self.links.close_unused(|id| self.needs_link(membership, id));
         if !is_elected && membership.voter_ids().any(|id| id == self.id.0) {
             let links = membership.voter_ids().filter_map(|id| self.links.find(id));
             links.for_each(|link| link.open_spare_stream());

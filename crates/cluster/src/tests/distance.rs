@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use net::{BoxFuture, Channel, Dial, Duplex};
 use prost::Message;
-use service::route::Peers as _;
+use service::route::{NodeDescription, Peers as _};
 use service::testing::TEST_TIMEOUT;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -155,4 +155,58 @@ async fn dial_outlives_requests_with_a_short_timeout() {
         outcomes.push(client.describe("leader", Duration::from_secs(2)).await.is_ok());
     }
     assert_eq!(outcomes, [false, false, true]);
+}
+
+/// A transport to fake nodes that describe themselves after `delay`. The node at the address `leader` is the leader.
+#[derive(Debug)]
+struct DescribingPeers {
+    delay: Duration,
+    /// The peer of each connection has a reference until the client closes that connection.
+    open: Arc<()>,
+}
+
+impl Dial for DescribingPeers {
+    fn dial(&self, address: &str, _: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
+        let ((tx, mut requests), (responses, rx)) = (mpsc::channel::<bytes::Bytes>(8), mpsc::channel(8));
+        let (delay, open, is_leader) = (self.delay, Arc::clone(&self.open), address == "leader");
+        tokio::spawn(async move {
+            let _open = open;
+            while let Some(frame) = requests.recv().await {
+                simulate_latency(delay).await;
+                let description = Box::new(NodeDescription {
+                    is_leader,
+                    ..NodeDescription::default()
+                });
+                let id = PeerRequest::decode(frame).unwrap().id;
+                let response = PeerResponse::encode_frame(id, PeerResponseKind::Description(description));
+                responses.send(response).await.unwrap();
+            }
+        });
+        Box::pin(async { Ok(Duplex::new(tx, rx)) })
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_connections_close_except_to_the_leader() {
+    // The longer delay shows that a connection is not idle while a request is waiting.
+    for delay in [Duration::ZERO, Duration::from_secs(200)] {
+        let open = Arc::new(());
+        let count_open = || Arc::strong_count(&open) - 2;
+        let peers = DescribingPeers {
+            delay,
+            open: Arc::clone(&open),
+        };
+        let client = PeerClient::new(peers, Arc::new(RpcCounters::new(Arc::default())));
+        let timeout = Duration::from_secs(300);
+        client.describe("leader", timeout).await.unwrap();
+        for _ in 0..10 {
+            client.describe("replica", timeout).await.unwrap();
+            simulate_latency(Duration::from_secs(20)).await;
+            assert_eq!(count_open(), 2);
+        }
+        simulate_latency(Duration::from_secs(41)).await;
+        assert_eq!(count_open(), 1);
+        assert_eq!(client.connections(), [("leader".to_owned(), 0)]);
+        client.describe("replica", timeout).await.unwrap();
+    }
 }

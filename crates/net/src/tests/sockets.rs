@@ -334,11 +334,12 @@ async fn connections_over_the_limit_are_closed_and_counted() {
 
 #[tokio::test]
 async fn idle_connections_do_not_lock_out_peers() {
-    let mut listener = TestListener::open().await;
+    let connections_max = 128;
+    let mut listener = TestListener::with_connections_max(connections_max).await;
     let (member, mut remote) = listener.dial(Channel::Control).await;
     // Exceed both the unauthenticated and the authenticated connection limits.
     let mut silent = Vec::new();
-    for _ in 0..CONNECTIONS_MAX + 8 {
+    for _ in 0..connections_max + 8 {
         silent.push(TcpStream::connect(&listener.address).await.unwrap());
     }
     let newcomer = TcpTransport::new(TEST_TIMEOUT, Handle::current, NodeSecrets::default());

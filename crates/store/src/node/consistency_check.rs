@@ -10,6 +10,8 @@
 //!                            └─ this node diverged ──► quarantine ──► step down ──► resync
 //! ```
 //!
+//! A read replica fetches only the voters' hashes, because only voters decide which hash is correct.
+//!
 //! A node that is blocked on an entry steps down and resyncs in the same way, but keeps serving reads. A node that
 //! takes far longer than the other voters to apply an entry has probably diverged, and also enters quarantine.
 
@@ -123,7 +125,7 @@ impl HealthMonitor {
         if self.corruption.request_verification(inner) {
             self.verification_requested_at = None;
         }
-        let members = Node { inner: inner.clone() }.members();
+        let members = inner.raft_node.polled_members();
         let me = inner.peer.id;
         let peers: Vec<Peer> = members
             .iter()

@@ -1,4 +1,5 @@
-//! Keeps one control connection to each peer open, and tracks whether the peer is responding.
+//! Keeps one control connection to each peer open, and tracks whether the peer is responding. Read replicas have no
+//! control connections to each other.
 //!
 //! Opening a connection takes a DNS lookup and up to five round trips, so votes, heartbeats and health checks share a
 //! connection that is already open. Its requests are pipelined, and complete in any order. For example, a heartbeat that

@@ -1,10 +1,11 @@
-//! Tests that idle nodes rarely wake up.
+//! Tests that idle nodes rarely wake up, and open few connections.
 
 use std::time::Duration;
 
+use store::environment::Runner;
 use tokio::runtime::Handle;
 
-use crate::support::{Cluster, execute_ok};
+use crate::support::{Cluster, config, execute_ok, open_with_runner};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -31,4 +32,29 @@ async fn idle_single_node_rarely_wakes_up() {
 async fn idle_cluster_sleeps_between_heartbeats() {
     let parks = measure_parks_per_minute(&["a", "b", "c"]).await;
     assert!(parks <= 50 * 60, "{parks} in a minute");
+}
+
+#[tokio::test(start_paused = true)]
+async fn read_replicas_poll_the_voters_but_not_each_other() {
+    let mut cluster = Cluster::form_inline(&["a", "b", "c"]).await;
+    let leader = cluster.leader().await;
+    for name in ["r1", "r2", "r3"] {
+        let dir = tempfile::tempdir().unwrap();
+        let replica = open_with_runner(Runner::Inline, config(dir.path(), name, false), &cluster.network);
+        let replica = replica.await.unwrap();
+        leader.add_member(replica.peer().clone(), false).await.unwrap();
+        cluster.nodes.push(replica);
+        cluster.dirs.push(dir);
+    }
+    tokio::time::sleep(MINUTE).await;
+    let dialed = cluster.network.dialed.lock().clone();
+    for replica in &cluster.nodes[3..] {
+        let dialed_by_replica = dialed.iter().filter(|[from, _]| *from == replica.peer().name);
+        assert_eq!(dialed_by_replica.map(|[_, to]| to).collect::<Vec<_>>(), ["a", "b", "c"]);
+        assert_eq!(replica.status().stalls, []);
+    }
+    // The leader still receives the reports of the replicas.
+    cluster.nodes[5].request_change_capture();
+    tokio::time::sleep(MINUTE).await;
+    assert!(leader.captures_changes());
 }

@@ -1,7 +1,7 @@
 //! Test harness: clusters on an in-process network, in temporary directories, and helpers that wait for conditions.
 #![expect(clippy::expect_used, reason = "test helpers may panic")]
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -58,6 +58,8 @@ pub struct TestNetwork {
     pub apply_delay: Mutex<Duration>,
     /// The network and the disks of nodes that run inline.
     pub conditions: Arc<Mutex<Conditions>>,
+    /// The names of the dialing node and its peer, for every connection attempt so far.
+    pub dialed: Mutex<BTreeSet<[String; 2]>>,
 }
 
 impl TestNetwork {
@@ -92,6 +94,7 @@ impl Transport for TestHost {
         let fault = self.network.faults.lock().get(&peer.address).copied();
         let conditions = (self.runner == Runner::Inline).then(|| self.network.conditions.clone());
         let names = [self.name.clone(), peer.name.clone()];
+        self.network.dialed.lock().insert(names.clone());
         Box::pin(async move {
             let (to, from_here) = mpsc::channel(QUEUED_FRAMES_MAX);
             let (from_there, back) = mpsc::channel(QUEUED_FRAMES_MAX);
