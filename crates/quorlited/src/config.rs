@@ -353,6 +353,7 @@ fn build_store_config(
     config.key_bytes_max = parsed.uint("idempotency-bytes-max");
     config.changes_age_max = parsed.duration("changes-age-max");
     config.changes_bytes_max = parsed.uint("changes-bytes-max");
+    config.discards_undelivered_changes = parsed.explicit_value("changes-bytes-max").is_some();
     config.disk_watermark = parsed.uint("disk-watermark");
     config.verify_interval = parsed.duration("content-hash-interval");
     config.transactions.open_max = count_flag_value(parsed, "txn-max-open");

@@ -510,8 +510,8 @@ pub const ALL_FLAGS: &[Flag] = &[
          docs/guides/change-data-capture.md)"),
     supported_flag("changes-age-max", Duration, "24h0m0s", "retention period for row changes in the change feed (/db/changes); changes that CDC has not yet delivered \
          are kept longer"),
-    supported_flag("changes-bytes-max", Uint, "0", "maximum disk space in bytes for captured row changes; the oldest changes are deleted first; 0 means \
-         unlimited"),
+    supported_flag("changes-bytes-max", Uint, "1073741824", "maximum disk space in bytes for captured row changes; the oldest changes are deleted first, but changes \
+         that CDC has not yet delivered are deleted only if you set this flag; 0 means unlimited"),
     flag_with_support("otlp-endpoint", Text, "", "address (host:port) of the OpenTelemetry Collector", OTLP_IGNORED),
     flag_with_support("otlp-interval", Duration, "30s", "interval between OTLP metric exports", OTLP_IGNORED),
     flag_with_support("otlp-metrics-interval", Duration, "30s", "alias for -otlp-interval", OTLP_IGNORED),

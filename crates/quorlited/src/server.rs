@@ -241,6 +241,7 @@ async fn open_store(
         extensions: extensions::collect_available_extensions(config).map_err(|error| anyhow!("{error:#}"))?,
         retained_log_bytes: backups.retained_log_bytes(),
         captures_changes: !config.cdc.is_empty(),
+        delivers_changes: !config.cdc.is_empty(),
         ..config.store.clone()
     };
     let has_peers_file = settings.recovery.is_some();

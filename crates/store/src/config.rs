@@ -84,6 +84,10 @@ pub struct Config {
     pub changes_age_max: Duration,
     /// Maximum disk space for captured changes. Zero means unlimited.
     pub changes_bytes_max: u64,
+    /// Whether `changes_bytes_max` also deletes changes that CDC has not delivered. If not, the node reports a stall.
+    pub discards_undelivered_changes: bool,
+    /// Whether this node runs CDC, and therefore retains changes until they have been delivered.
+    pub delivers_changes: bool,
     /// Whether to compress the databases that this node sends to other nodes.
     pub compresses_databases: bool,
     /// Whether to shut down Raft on this node if it is removed from the cluster while it is the leader.
@@ -135,7 +139,9 @@ impl Config {
             analyze_interval: Duration::ZERO,
             captures_changes: false,
             changes_age_max: Duration::from_secs(24 * 3600),
-            changes_bytes_max: 0,
+            changes_bytes_max: 1 << 30,
+            discards_undelivered_changes: false,
+            delivers_changes: false,
             compresses_databases: false,
             stops_when_removed: false,
             reap_timeouts: ReapTimeouts::default(),

@@ -335,8 +335,7 @@ fn write_raft_metrics(page: &mut MetricsPage, status: &NodeStatus) {
         page.write_sample(name, &[("member", member)], round_trip.as_secs_f64());
     }
     let name = "quorlite_stalled";
-    let help =
-        "1 for each stall that this node observes; the cause is unreachable, replication, slow_fsync or disk_full.";
+    let help = "1 for each stall that this node observes; the cause is unreachable, replication, slow_fsync, disk_full or cdc_backlog.";
     page.begin_family(name, Gauge, help);
     for stall in &status.stalls {
         page.write_sample(name, &[("member", &stall.node), ("cause", stall.cause.name())], 1);

@@ -79,6 +79,8 @@ pub struct ChangeLimits {
     pub age_max: Duration,
     /// Maximum size on disk in bytes, or 0 for no limit.
     pub bytes_max: u64,
+    /// Whether `bytes_max` also deletes changes that CDC has not delivered.
+    pub discards_undelivered: bool,
 }
 
 impl ChangeLimits {
@@ -268,7 +270,8 @@ impl ChangeLog {
     }
 
     /// Retains changes regardless of their age until [`Self::set_delivered`] reports them as delivered. The size limit
-    /// still applies. The node fetches the other nodes' delivery index every `delivery_poll_interval`.
+    /// applies to them only with [`ChangeLimits::discards_undelivered`]. The node fetches the other nodes' delivery index
+    /// every `delivery_poll_interval`.
     pub fn retain_until_delivered(&self, delivery_poll_interval: Duration) {
         *self.0.delivery_poll_interval.lock() = Some(delivery_poll_interval);
     }
@@ -324,23 +327,37 @@ impl ChangeLog {
 
     /// Deletes the segments that exceed the retention limits.
     pub(crate) fn trim(&self, now_us: i64) {
-        let ChangeLimits { age_max, bytes_max } = self.0.limits;
-        let age_us = i64::try_from(age_max.as_micros()).unwrap_or(i64::MAX);
+        let age_us = i64::try_from(self.0.limits.age_max.as_micros()).unwrap_or(i64::MAX);
         let mut segments = self.0.segments.lock();
         while let (Some(first), Some(next)) = (segments.front(), segments.get(1)) {
-            let is_delivered = self.delivery_poll_interval().is_none() || first.through <= self.delivered();
             // The timestamp of a segment's newest change is not stored, so approximate it with the start time of the
             // next segment.
             let is_old = next.since_us < now_us.saturating_sub(age_us);
-            let is_too_large = bytes_max > 0 && segments.iter().map(|segment| segment.bytes).sum::<u64>() > bytes_max;
-            match (is_too_large, is_old && is_delivered) {
-                (true, _) if !is_delivered => {
-                    self.remove_first_segment(&mut segments, "-changes-bytes-max was reached")
-                }
-                (true, _) | (_, true) => self.remove_first_segment(&mut segments, ""),
-                (false, false) => return,
-            }
+            let is_too_large = self.exceeds_size_limit(&segments);
+            let reason = match self.awaits_delivery(first) {
+                false if is_old || is_too_large => "",
+                true if is_too_large && self.0.limits.discards_undelivered => "-changes-bytes-max was reached",
+                _ => return,
+            };
+            self.remove_first_segment(&mut segments, reason);
         }
+    }
+
+    /// Returns whether the change log exceeds its size limit because CDC has not delivered the oldest changes.
+    pub(crate) fn has_delivery_backlog(&self) -> bool {
+        let segments = self.0.segments.lock();
+        let is_retained =
+            segments.len() > 1 && !self.0.limits.discards_undelivered && self.awaits_delivery(&segments[0]);
+        is_retained && self.exceeds_size_limit(&segments)
+    }
+
+    fn awaits_delivery(&self, segment: &Segment) -> bool {
+        self.delivery_poll_interval().is_some() && segment.through > self.delivered()
+    }
+
+    fn exceeds_size_limit(&self, segments: &VecDeque<Segment>) -> bool {
+        let bytes_max = self.0.limits.bytes_max;
+        bytes_max > 0 && segments.iter().map(|segment| segment.bytes).sum::<u64>() > bytes_max
     }
 
     /// Deletes the oldest segment. If `reason` is not empty, the loss of its changes is logged as a warning.

@@ -251,10 +251,15 @@ fn open_change_log(applier: &mut Applier, config: &Config, progress: &NodeProgre
         ChangeLimits {
             age_max: config.changes_age_max,
             bytes_max: config.changes_bytes_max,
+            discards_undelivered: config.discards_undelivered_changes,
         },
         applier.applied().position.map_or(0, |at| at.index),
         progress.apply_status.cdc_delivered_index.clone(),
     );
+    if config.delivers_changes {
+        // The node applies entries and enforces the retention limits before CDC has started.
+        changes.retain_until_delivered(config.compare_interval);
+    }
     applier.set_change_writer(change_writer);
     applier.import_changes();
     changes

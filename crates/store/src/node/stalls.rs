@@ -142,6 +142,11 @@ impl StallMonitor {
         let mut add = |name: &str, cause, is_present: bool| stalls.extend(is_present.then(|| (name.to_owned(), cause)));
         add(&inner.peer.name, StallCause::SlowFsync, own.is_fsync_slow);
         add(&inner.peer.name, StallCause::DiskFull, own.is_disk_full);
+        add(
+            &inner.peer.name,
+            StallCause::CdcBacklog,
+            inner.changes.has_delivery_backlog(),
+        );
         if members.get_node(&metrics.id).is_none() {
             return stalls;
         }

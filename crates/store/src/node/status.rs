@@ -110,6 +110,8 @@ pub enum StallCause {
     SlowFsync,
     /// The node's free disk space is below the watermark.
     DiskFull,
+    /// The node retains more changes than the default size limit, because CDC has not delivered them.
+    CdcBacklog,
 }
 
 impl StallCause {
@@ -120,6 +122,7 @@ impl StallCause {
             Self::Replication => "replication",
             Self::SlowFsync => "slow_fsync",
             Self::DiskFull => "disk_full",
+            Self::CdcBacklog => "cdc_backlog",
         }
     }
 
@@ -130,6 +133,7 @@ impl StallCause {
             Self::Replication => "replication makes no progress",
             Self::SlowFsync => "fsync is slow",
             Self::DiskFull => "disk nearly full",
+            Self::CdcBacklog => "undelivered CDC changes exceed the size limit",
         }
     }
 
@@ -144,6 +148,9 @@ impl StallCause {
             }
             Self::SlowFsync => "check the node's disk; if it is this slow by design, raise -raft-heartbeat-timeout",
             Self::DiskFull => "free some disk space; while the node is the leader, writes cannot grow the database",
+            Self::CdcBacklog => {
+                "repair the CDC endpoint, or set -changes-bytes-max to raise the limit and discard changes beyond it"
+            }
         }
     }
 }

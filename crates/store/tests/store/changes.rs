@@ -1,11 +1,16 @@
-//! Tests that a Raft snapshot also transfers the row changes that are retained for the change feed.
+//! Tests the retention of row changes for the change feed, and their transfer with a Raft snapshot.
 #![expect(clippy::expect_used, reason = "test helpers may panic")]
+
+use std::time::Duration;
 
 use protocol::entry::SettingsChange;
 use store::Node;
 use store::apply::changes::reader::{ChangeItem, WithoutValues};
+use store::config::Config;
+use store::environment::Runner;
+use store::node::status::StallCause;
 
-use crate::support::{Cluster, TIMEOUT, execute_ok, reopen, wait_for};
+use crate::support::{Cluster, TIMEOUT, config, execute_ok, open_with_runner, reopen, wait_for};
 
 /// Returns the indexes of the row changes that `node` retains beyond the log index `after`, and the ranges of any gaps.
 fn read_retained_changes(node: &Node, after: u64) -> (Vec<u64>, Vec<(u64, u64)>) {
@@ -85,4 +90,54 @@ async fn snapshot_transfers_captured_changes_and_their_gaps() {
         restarted_again.changes().count_after(created).expect("countable"),
         leader.changes().count_after(created).expect("countable")
     );
+}
+
+/// Forms a single-node cluster, and writes 40 changes of 1 kB. Returns the log index that precedes the changes.
+async fn write_changes(change: impl Fn(&mut Config)) -> (Cluster, u64) {
+    let cluster = Cluster::form_with_runner(Runner::Inline, &["a"], change).await;
+    let node = cluster.leader().await;
+    node.enable_change_capture(TIMEOUT).await.expect("captured");
+    let created = execute_ok(&node, &["CREATE TABLE t(v)"]).await.index;
+    for _ in 0..40 {
+        execute_ok(&node, &["INSERT INTO t VALUES(randomblob(1000))"]).await;
+    }
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    (cluster, created)
+}
+
+#[tokio::test(start_paused = true)]
+async fn default_size_limit_keeps_undelivered_changes_and_reports_a_stall() {
+    let with_cdc = |config: &mut Config| (config.changes_bytes_max, config.delivers_changes) = (16_000, true);
+    let (mut cluster, created) = write_changes(with_cdc).await;
+    cluster.nodes.remove(0).shutdown().await;
+    cluster.network.unregister("a:4002");
+    let mut config = config(cluster.dirs[0].path(), "a", true);
+    with_cdc(&mut config);
+    let node = open_with_runner(Runner::Inline, config, &cluster.network)
+        .await
+        .unwrap();
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    let (indexes, gaps) = read_retained_changes(&node, created);
+    assert_eq!((indexes.len(), gaps), (40, Vec::new()));
+    let causes: Vec<_> = node.status().stalls.iter().map(|stall| stall.cause).collect();
+    assert_eq!(causes, [StallCause::CdcBacklog]);
+
+    node.changes().set_delivered(node.applied());
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert!(read_retained_changes(&node, created).0.len() < 16);
+    assert_eq!(node.status().stalls, []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn size_limit_deletes_changes_without_cdc_or_if_it_is_explicit() {
+    for has_cdc in [false, true] {
+        let (cluster, created) = write_changes(|config| {
+            config.changes_bytes_max = 16_000;
+            (config.delivers_changes, config.discards_undelivered_changes) = (has_cdc, has_cdc);
+        })
+        .await;
+        let (indexes, gaps) = read_retained_changes(&cluster.nodes[0], created);
+        assert!(indexes.len() < 16 && gaps.len() == 1, "{indexes:?} {gaps:?}");
+        assert_eq!(cluster.nodes[0].status().stalls, []);
+    }
 }

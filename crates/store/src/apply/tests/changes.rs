@@ -14,6 +14,7 @@ use crate::apply::changes::{ChangeLimits, ChangeLog};
 const CHANGE_LIMITS: ChangeLimits = ChangeLimits {
     age_max: Duration::from_secs(3600),
     bytes_max: 0,
+    discards_undelivered: false,
 };
 
 fn make_capture_setting_action(is_on: bool) -> CommandAction {
