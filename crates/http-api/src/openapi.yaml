@@ -215,7 +215,7 @@ paths:
       responses: &stream
         "200":
           description: >-
-            A stream of messages that continues until the node stops. See docs/guides/change-data-capture.md for the
+            A stream of messages that continues until the node stops. See docs/reference/change-data-capture.md for the
             format. If the stream cannot be opened, e.g. because the query is invalid, a JSON object with an `error` field.
           content:
             application/json: { schema: { $ref: "#/components/schemas/Results" } }

@@ -50,8 +50,12 @@ struct PageParser {
 /// -->` comment that gives the reason.
 pub fn parse_blocks(page: &str) -> Result<Vec<CommandBlock>, String> {
     let mut parser = PageParser::default();
-    let mut lines = page.lines().map(str::trim_start);
-    while let Some(line) = lines.next() {
+    let mut lines = page.lines();
+    while let Some(indented) = lines.next() {
+        let line = indented.trim_start();
+        let indentation = &indented[..indented.len() - line.len()];
+        // Inside a block, keep the indentation beyond that of the block itself, because Python needs it.
+        let mut lines = lines.by_ref().map(|line| line.strip_prefix(indentation).unwrap_or(line));
         if line == HIDDEN_COMMANDS_MARKER {
             let commands = take_until(&mut lines, "-->");
             parser.blocks.push(CommandBlock {
@@ -118,7 +122,7 @@ fn curl_command_with_fail_flag(text: &str) -> Option<String> {
 /// Returns the lines before the first line that equals `end`, and consumes that line too.
 fn take_until<'a>(lines: &mut impl Iterator<Item = &'a str>, end: &str) -> String {
     lines
-        .take_while(|line| *line != end)
+        .take_while(|line| line.trim_start() != end)
         .flat_map(|line| [line, "\n"])
         .collect()
 }
