@@ -26,7 +26,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
        quorlite run <COMMAND> [OPTIONS]",
     after_help = "Run the same command on each of several machines. Every commit is replicated to the cluster before it
 returns. If the active machine fails, a standby takes over. A crash can lose recent changes to other files; see
-docs/guides/run.md for the exact guarantees.",
+docs/reference/run.md for the exact guarantees.",
     // The subcommands inherit the connection options.
     mut_args(|arg| match arg.get_help_heading() {
         Some(CONNECTION_HEADING) => arg.global(true),
