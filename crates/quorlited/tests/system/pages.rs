@@ -67,6 +67,7 @@ pages! {
     troubleshooting "docs/operations/troubleshooting.md"
     upgrades "docs/operations/upgrades.md"
     http_api "docs/reference/http-api.md"
+    shell_reference "docs/reference/shell.md"
 }
 
 fn repository_root() -> PathBuf {
