@@ -13,7 +13,7 @@
 //! The order provides these guarantees:
 //!
 //! * HTTP is served before the store opens, so that health checks get a response during a long log replay
-//!   (docs/operations/upgrades.md, "Startup sequence").
+//!   (docs/reference/startup-and-shutdown.md, "Startup sequence").
 //! * Leadership is transferred while HTTP is still served, so requests that arrive during the transfer are forwarded to
 //!   the new leader.
 //! * Draining requests and closing the store both have timeouts, so neither can delay the exit indefinitely. With the
