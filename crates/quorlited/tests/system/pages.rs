@@ -57,6 +57,7 @@ pages! {
     access_control "docs/operations/access-control.md"
     backup_and_restore "docs/operations/backup-and-restore.md"
     clustering "docs/operations/clustering.md"
+    data_corruption "docs/operations/data-corruption.md"
     disaster_recovery "docs/operations/disaster-recovery.md"
     monitoring "docs/operations/monitoring.md"
     multi_region "docs/operations/multi-region.md"
