@@ -12,6 +12,7 @@ mod anchors;
 mod citations;
 mod code;
 mod cycles;
+mod guides;
 mod layers;
 mod sources;
 mod tree;
@@ -75,6 +76,7 @@ fn run_all_rules(tree: &Tree) -> Vec<Finding> {
     findings.extend(anchors::check(tree));
     findings.extend(citations::check(tree));
     findings.extend(cycles::check(tree));
+    findings.extend(guides::check(tree));
     findings.extend(layers::check(tree));
     findings.extend(layers::check_store_modules(tree));
     findings.extend(sources::check_module_declarations(tree));

@@ -55,7 +55,9 @@ pub fn parse_blocks(page: &str) -> Result<Vec<CommandBlock>, String> {
         let line = indented.trim_start();
         let indentation = &indented[..indented.len() - line.len()];
         // Inside a block, keep the indentation beyond that of the block itself, because Python needs it.
-        let mut lines = lines.by_ref().map(|line| line.strip_prefix(indentation).unwrap_or(line));
+        let mut lines = lines
+            .by_ref()
+            .map(|line| line.strip_prefix(indentation).unwrap_or(line));
         if line == HIDDEN_COMMANDS_MARKER {
             let commands = take_until(&mut lines, "-->");
             parser.blocks.push(CommandBlock {
