@@ -340,3 +340,14 @@ fn ignored_flags_produce_warnings() {
     assert!(warnings[2].contains("/metrics"), "{warnings:?}");
     assert!(warnings.iter().all(|warning| warning.contains("has no effect: ")));
 }
+
+#[test]
+fn only_an_explicit_changes_limit_discards_undelivered_changes() {
+    let limit = |text| {
+        let store = parse_valid_config(text).store;
+        (store.changes_bytes_max, store.discards_undelivered_changes)
+    };
+    assert_eq!(limit("d"), (1 << 30, false));
+    assert_eq!(limit("-changes-bytes-max=1073741824 d"), (1 << 30, true));
+    assert_eq!(limit("-changes-bytes-max=0 d").0, 0);
+}
