@@ -140,6 +140,7 @@ def format_plot(title, shown_titles, cases):
 def format_summary(results):
     """Returns the README's table, or None if none of its cases has been measured."""
     highlights = [("writes", "3 nodes", 1, "Durable writes"), ("writes", "3 nodes", 64, "Durable writes"),
+                  ("delay", "3 nodes", 64, "Durable writes, with network delay"),
                   ("reads", "3 nodes, `linearizable`", 64, "Linearizable point reads"),
                   ("transactions", "`BEGIN IMMEDIATE`", 8, "Transactions with `BEGIN IMMEDIATE`"),
                   ("transactions", "`BEGIN CONCURRENT`", 64, "Transactions with `BEGIN CONCURRENT`")]

@@ -42,6 +42,8 @@ class System(contextlib.ExitStack):
     """
 
     protocol = "http"
+    # Set before `start`.
+    has_deferred_key = False
 
     def __init__(self, tool, directory, delay_ms):
         super().__init__()
@@ -92,6 +94,8 @@ class SqlSystem(System):
         self.execute(f"INSERT INTO bench_read {numbers(READ_ROWS)} SELECT k, {padded_key} FROM number")
         self.execute("CREATE TABLE account (id INTEGER PRIMARY KEY, balance INTEGER NOT NULL)")
         self.execute(f"INSERT INTO account {numbers(ACCOUNTS)} SELECT k, {BALANCE} FROM number")
+        if self.has_deferred_key:
+            self.execute("CREATE TABLE card (account INTEGER REFERENCES account DEFERRABLE INITIALLY DEFERRED)")
 
     def count_rows(self):
         return self.query_integer("SELECT count(*) FROM bench_write")
@@ -116,6 +120,9 @@ class RaftCluster(SqlSystem):
             advertised = [self.delayed(node.raft_addr) for node in self.cluster.nodes]
             for node, address in zip(self.cluster.nodes, advertised):
                 node.flags = ["-raft-adv-addr", address, "-bootstrap-expect", nodes, "-join", ",".join(advertised)]
+        if self.has_deferred_key:
+            for node in self.cluster.nodes:
+                node.flags = [*node.flags, "-fk"]
         self.cluster.start(timeout_s=60)
         self.create_tables("INTEGER", "printf('%040d', k)")
         self.wait_idle()
