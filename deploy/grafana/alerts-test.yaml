@@ -15,6 +15,7 @@ tests:
       - {series: 'quorlite_blocked_entry_index{job="quorlite",instance="n1"}', values: "0x600"}
       - {series: 'quorlite_quarantined{job="quorlite",instance="n1"}', values: "0x600"}
       - {series: 'quorlite_divergence_alarms_total{job="quorlite",instance="n1"}', values: "0x600"}
+      - {series: 'quorlite_verification_age_seconds{job="quorlite",instance="n1"}', values: "86400+30x600"}
       - {series: 'quorlite_raft_follower_lag_entries{job="quorlite",instance="n1",follower="n2"}', values: "50x600"}
       - {series: 'quorlite_raft_leader_changes_total{job="quorlite",instance="n1"}', values: "1x600"}
       - {series: 'quorlite_panics_total{job="quorlite",instance="n1"}', values: "0x600"}
@@ -40,6 +41,7 @@ tests:
       - {series: 'quorlite_blocked_entry_index{job="quorlite",instance="n1"}', values: "12x600"}
       - {series: 'quorlite_stalled{job="quorlite",instance="n1",member="n2",cause="replication"}', values: "1x600"}
       - {series: 'quorlite_quarantined{job="quorlite",instance="n1"}', values: "1x600"}
+      - {series: 'quorlite_verification_age_seconds{job="quorlite",instance="n1"}', values: "259200+30x600"}
       - {series: 'quorlite_raft_follower_lag_entries{job="quorlite",instance="n1",follower="n2"}', values: "10001x600"}
       - {series: 'quorlite_write_stage_duration_seconds_bucket{job="quorlite",instance="n1",stage="flush",le="0.25"}', values: "0x600"}
       - {series: 'quorlite_write_stage_duration_seconds_bucket{job="quorlite",instance="n1",stage="flush",le="+Inf"}', values: "0+9x600"}
@@ -65,6 +67,7 @@ tests:
           - {labels: '{alertname="QuorliteDiskNearlyFull"}', value: 1}
           - {labels: '{alertname="QuorliteDiskFillingUp"}', value: 1}
           - {labels: '{alertname="QuorliteReplicaDivergence"}', value: 1}
+          - {labels: '{alertname="QuorliteVerificationOverdue"}', value: 1}
           - {labels: '{alertname="QuorliteHighReplicationLag"}', value: 1}
           - {labels: '{alertname="QuorliteHighFsyncLatency"}', value: 1}
           - {labels: '{alertname="QuorliteFrequentLeaderChanges"}', value: 1}

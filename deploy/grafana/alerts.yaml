@@ -86,6 +86,15 @@ groups:
           description: A quarantined node resyncs automatically. Check its disk and memory. If no node is quarantined, identify the diverged replica.
           runbook: docs/operations/troubleshooting.md#replica-divergence
 
+      # Three days is three times the default -content-hash-interval. Adjust it if you change that flag.
+      - alert: QuorliteVerificationOverdue
+        expr: quorlite_verification_age_seconds > 3 * 24 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not completed a verification for {{ $value | humanizeDuration }}"
+          description: Corruption or divergence on this node may go unnoticed. Check store.divergence.verification in /status.
+          runbook: docs/operations/troubleshooting.md#verification-is-overdue
+
       - alert: QuorliteHighReplicationLag
         expr: quorlite_raft_follower_lag_entries > 10000
         for: 5m

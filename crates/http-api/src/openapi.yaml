@@ -913,7 +913,7 @@ paths:
         - $ref: "#/components/parameters/timeout"
       responses:
         "200":
-          description: Each node hashes and checks its database at the returned log index, without blocking writes.
+          description: Each node hashes and checks its database from the returned log index on, without blocking writes.
           content:
             application/json:
               schema:

@@ -157,7 +157,7 @@ pub enum CommandAction {
     /// Finishes a load: imports the stored chunks into the database, or discards them.
     #[prost(message, tag = "6")]
     Load(LoadEntry),
-    /// Makes every node hash its database content at this log index, so that a consistency check can compare the
+    /// Makes every node verify one range of its database at this log index, so that a consistency check can compare the
     /// hashes. Does not modify the database.
     #[prost(message, tag = "7")]
     Verify(VerifyEntry),
@@ -257,9 +257,33 @@ pub struct AbortTransaction {
     pub key: Option<IdempotencyKey>,
 }
 
-/// The empty payload of [`CommandAction::Verify`], which starts a consistency check.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct VerifyEntry {}
+/// The payload of [`CommandAction::Verify`], which names one range of a verification pass.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct VerifyEntry {
+    /// The log index of the entry that began the pass, or 0 if this entry begins a new pass.
+    #[prost(uint64, tag = "1")]
+    pub pass_index: u64,
+    /// The log index of the entry whose range ended at `start`, or 0 if this is the first range.
+    #[prost(uint64, tag = "2")]
+    pub previous_index: u64,
+    /// Where the range starts, or `None` if this is the first range.
+    #[prost(message, optional, tag = "3")]
+    pub start: Option<RangeStart>,
+    /// The range ends at the first row with which this many bytes have been hashed.
+    #[prost(uint64, tag = "4")]
+    pub bytes_max: u64,
+}
+
+/// The position in a database at which a range of a verification starts.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct RangeStart {
+    /// The name of the table. If the table no longer exists, the range starts at the next table by name.
+    #[prost(string, tag = "1")]
+    pub table: String,
+    /// The rowid or the primary key of the last row before the range. Each value is a type byte followed by the data.
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub after_key: Vec<Bytes>,
+}
 
 /// One chunk of the data for a load (a database import). Storing the same chunk again has no effect.
 #[derive(Clone, PartialEq, Eq, prost::Message)]

@@ -78,6 +78,7 @@ pub mod node {
     pub use store::apply::state_hash::{INTACT, StateHash};
     pub use store::config::Config;
     pub use store::health::DatabaseHealth;
+    pub use store::health::verification::ProgressEstimate;
     pub use store::member::Role;
     pub use store::member::{ClusterMember, NodeId, Peer};
     pub use store::metrics::{BUCKET_BOUNDS_US, LatencyHistogram, READ_LEVELS, StoreMetrics, level_name};

@@ -14,28 +14,28 @@
 //!
 //! Only one row is in memory at a time. Fields are length-prefixed, so different contents never encode to the same
 //! bytes.
+//!
+//! [`ContentSnapshot::hash`] hashes the whole database in one snapshot. A verification uses [`range`] instead.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use protocol::Position;
 use protocol::rows::CellRef;
-use rusqlite::{Connection, ffi};
+use rusqlite::Connection;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::accounting;
 use crate::clock::MonotonicClock;
 use crate::error::Error;
-use crate::ffi::statement::{SqlError, to_sql_error};
+use crate::ffi::statement::SqlError;
 use crate::generations::Generation;
 use crate::identifier::quote_identifier;
-use crate::integrity::{self, CheckDepth, IntegrityReport};
-use crate::open::{self, DatabaseOptions};
-use crate::read::monitor::QueryCancelToken;
+use crate::open::DatabaseOptions;
 use crate::read::pool::ReaderPool;
-use crate::read::reader;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
+use crate::read_ahead::{ScanProgress, ScanScope};
 
+pub(crate) mod range;
 #[cfg(test)]
 mod tests;
 
@@ -45,10 +45,6 @@ const HASH_FORMAT_VERSION: u64 = 1;
 
 /// A value that is longer than this is hashed in place instead of being copied to the row buffer.
 const COPIED_VALUE_BYTES_MAX: usize = 1024;
-
-/// Maximum time that [`content_hash`] may keep its read transaction open. This is enough to read a few hundred
-/// gigabytes at disk speed.
-const SNAPSHOT_AGE_MAX: Duration = Duration::from_secs(600);
 
 /// The names under which SQLite exposes the rowid. If a table has a column with one of these names, that name refers to
 /// the column instead of the rowid.
@@ -67,20 +63,14 @@ const SELECT_TABLES: &str = "SELECT s.name, l.wr FROM sqlite_schema AS s JOIN pr
 /// columns.
 const SELECT_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, 'main') WHERE hidden IN (0, 3) ORDER BY cid";
 
-/// Queries for the rows of the system tables, each in a deterministic order.
-const SYSTEM_TABLE_QUERIES: [&str; 5] = [
-    "SELECT * FROM sqlite_quorlite ORDER BY id",
-    "SELECT * FROM sqlite_quorlite_keys ORDER BY idx",
-    "SELECT * FROM sqlite_quorlite_replies ORDER BY idx",
-    "SELECT * FROM sqlite_quorlite_windows ORDER BY incarnation, boot",
-    "SELECT * FROM sqlite_quorlite_loads ORDER BY id",
-];
-
-/// Query that builds the ORDER BY terms for a table's primary key. No two rows compare equal under these terms, because
-/// the terms use the same collations as the key's uniqueness constraint.
-const SELECT_PRIMARY_KEY_TERMS: &str = "SELECT format('\"%w\" COLLATE \"%w\" %s', x.name, x.coll, iif(x.\"desc\", 'DESC', 'ASC')) \
+/// Query for the name, the collation and the direction of each column of a table's primary key.
+const SELECT_PRIMARY_KEY: &str = "SELECT x.name, x.coll, x.\"desc\" \
                            FROM pragma_index_list(?1, 'main') AS l JOIN pragma_index_xinfo(l.name, 'main') AS x \
                            WHERE l.origin='pk' AND x.key ORDER BY x.seqno";
+
+/// Query for the size of the pages that are in use, in bytes.
+const SELECT_USED_BYTES: &str =
+    "SELECT (page_count-freelist_count)*page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size";
 
 /// A content hash and the log index at which it was computed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,42 +81,19 @@ pub struct SnapshotHash {
     pub hash: u64,
 }
 
-/// The result of verifying a snapshot. Replicas compare their results for the same log index.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct VerificationResult {
-    /// The content hash.
-    pub content_hash: u64,
-    /// XXH3-64 of the system tables, which contain the replica state, the idempotency keys with their stored replies,
-    /// and the loads in progress.
-    pub system_tables_hash: u64,
-    /// The result of SQLite's integrity check.
-    pub integrity: IntegrityStatus,
-}
-
-/// The result of SQLite's integrity check.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum IntegrityStatus {
-    /// All pages and indexes are valid.
-    Intact,
-    /// The database is corrupt. Contains the first problem found.
-    Corrupt(String),
-    /// The check could not complete, for the given reason. For example, a virtual table fails to open if its shadow
-    /// tables are corrupt or its module is missing on this node.
-    Unknown(String),
-}
-
 /// A read transaction that is kept open so that the database can be hashed at a fixed log index.
 pub struct ContentSnapshot {
     snapshot_guard: SnapshotGuard,
 }
 
 /// Computes a hash incrementally, one row at a time.
-struct RowHasher<'p> {
+#[derive(Default)]
+struct RowHasher {
     hasher: Xxh3,
     /// Buffers one row, because the hasher is faster with larger inputs.
     buffer: Vec<u8>,
-    rows: u64,
-    progress: &'p mut dyn FnMut(u64),
+    /// The total size of the hashed rows.
+    bytes: u64,
 }
 
 struct Table {
@@ -142,18 +109,18 @@ enum RowOrderKey {
     /// The rowid, in a table where it cannot be selected because the table has a column for every name in
     /// [`ROWID_NAMES`].
     Shadowed,
-    /// The primary key of a `WITHOUT ROWID` table, as ORDER BY terms.
-    Primary(Vec<String>),
+    /// The primary key of a `WITHOUT ROWID` table.
+    Primary(Vec<KeyColumn>),
 }
 
-/// Hashes the current content of the database that the pool `readers` is connected to. Blocks until the whole database
-/// has been read.
-pub fn content_hash(readers: &ReaderPool) -> Result<SnapshotHash, Error> {
-    let limits = SnapshotLimits {
-        age_max: SNAPSHOT_AGE_MAX,
-        cancel: QueryCancelToken::new(),
-    };
-    readers.pin_content(limits)?.hash(&mut |_| ())
+#[derive(Clone)]
+struct KeyColumn {
+    name: String,
+    /// The collation of the key's uniqueness constraint, under which no two rows compare equal.
+    collation: String,
+    is_descending: bool,
+    /// The position of the column in the rows of [`Table::select_sql`].
+    position: usize,
 }
 
 impl ReaderPool {
@@ -185,102 +152,58 @@ impl ContentSnapshot {
         self.snapshot_guard.state().applied
     }
 
-    /// Hashes the content. Blocks until the whole database has been read. Every 1,024 rows, calls `progress` with the
-    /// number of rows hashed so far.
+    /// Returns the size of the database in bytes, excluding free pages.
+    pub fn used_bytes(&self) -> Result<u64, Error> {
+        let mut bytes = 0;
+        let read = self.for_each_row(SELECT_USED_BYTES, None, |cells| {
+            if let [CellRef::Integer(used)] = cells {
+                bytes = used.unsigned_abs();
+            }
+        });
+        read.map_err(|error| self.snapshot_guard.convert_error(error))?;
+        Ok(bytes)
+    }
+
+    /// Hashes the content. Blocks until the whole database has been read.
     ///
     /// # Errors
     ///
-    /// [`Error::Interrupted`] if [`SnapshotLimits::cancel`] is triggered, [`Error::SnapshotExpired`] if the snapshot
-    /// exceeds its maximum age, and [`Error::OutOfMemory`] if a row is too large for this node.
-    pub fn hash(self, progress: &mut dyn FnMut(u64)) -> Result<SnapshotHash, Error> {
+    /// [`Error::Interrupted`] if [`SnapshotLimits::cancel`] is triggered, and [`Error::OutOfMemory`] if a row is too
+    /// large for this node.
+    pub fn hash(self, progress: &Arc<ScanProgress>) -> Result<SnapshotHash, Error> {
+        let hash = self.run_hash_scan(progress, || {
+            let mut row_hasher = RowHasher::default();
+            self.add_schema_to_hasher(&mut row_hasher)?;
+            for table in self.list_tables()? {
+                row_hasher.add_table(&table);
+                self.for_each_row(&table.select_sql(""), None, |cells| row_hasher.add_row(b'R', cells))?;
+            }
+            Ok(row_hasher.hasher.digest())
+        })?;
         Ok(SnapshotHash {
             index: self.position().map_or(0, |position| position.index),
-            hash: accounting::run_scan("hashing the database", || self.hash_content(progress))?,
+            hash,
         })
     }
 
-    /// Hashes the content and the system tables, and runs SQLite's integrity check on every page and index. Takes
-    /// several times as long as [`Self::hash`].
-    ///
-    /// # Errors
-    ///
-    /// The errors of [`Self::hash`], and [`Error::CorruptDatabase`] if corruption makes the content unreadable.
-    pub fn verify(&self) -> Result<VerificationResult, Error> {
-        let what = "verifying the database";
-        let (content_hash, system_tables_hash) = accounting::run_scan(what, || {
-            let content_hash = self.hash_content(&mut |_| ())?;
-            let system_tables_hash = self.hash_system_tables();
-            Ok((
-                content_hash,
-                system_tables_hash.map_err(|error| self.snapshot_guard.convert_error(error))?,
-            ))
-        })?;
-        Ok(VerificationResult {
-            content_hash,
-            system_tables_hash,
-            // A separate scan, because the check skips a table that needs too much memory, and a hash must not.
-            integrity: accounting::run_scan(what, || self.check_integrity())?,
+    /// Runs `scan` with a memory limit, and reports its reads to `progress`.
+    fn run_hash_scan<T>(
+        &self,
+        progress: &Arc<ScanProgress>,
+        scan: impl FnOnce() -> Result<T, SqlError>,
+    ) -> Result<T, Error> {
+        let _scan_scope = ScanScope::begin(progress);
+        accounting::run_scan("hashing the database", || {
+            scan().map_err(|error| self.snapshot_guard.convert_error(error))
         })
     }
 
-    fn hash_content(&self, progress: &mut dyn FnMut(u64)) -> Result<u64, Error> {
-        let mut row_hasher = RowHasher::new(progress);
-        self.add_content_to_hasher(&mut row_hasher)
-            .map_err(|error| self.snapshot_guard.convert_error(error))?;
-        Ok(row_hasher.hasher.digest())
-    }
-
-    fn hash_system_tables(&self) -> Result<u64, SqlError> {
-        let mut no_progress = |_| ();
-        let mut row_hasher = RowHasher::new(&mut no_progress);
-        for sql in SYSTEM_TABLE_QUERIES {
-            row_hasher.add_number(HASH_FORMAT_VERSION);
-            self.for_each_row(sql, None, |cells| row_hasher.add_row(b'M', cells))?;
-        }
-        Ok(row_hasher.hasher.digest())
-    }
-
-    /// Runs SQLite's integrity check. A check that cannot complete yields [`IntegrityStatus::Unknown`] rather than an
-    /// error, so that the content hash can still be compared with other replicas.
-    fn check_integrity(&self) -> Result<IntegrityStatus, Error> {
-        let connection = self.snapshot_guard.connection();
-        // Skip CHECK constraints. A row that violates one does not indicate corruption, because a user may have stored
-        // the row deliberately.
-        open::set_pragma(connection, "ignore_check_constraints", "ON")?;
-        match integrity::check_integrity(connection, CheckDepth::Indexes, 1) {
-            Ok(IntegrityReport {
-                corruption,
-                skip_reason,
-                ..
-            }) => Ok(match (corruption.into_iter().next(), skip_reason) {
-                (Some(problem), _) => IntegrityStatus::Corrupt(problem),
-                (None, Some(reason)) => IntegrityStatus::Unknown(reason),
-                (None, None) => IntegrityStatus::Intact,
-            }),
-            Err(error) => {
-                self.snapshot_guard.check_limits()?;
-                let error = to_sql_error(error);
-                // `SQLITE_CORRUPT` can come from a virtual table as well as from a corrupt page. Both cases count as
-                // corruption here, because the error came from the integrity check and not from a user's statement.
-                if error.primary_code() == ffi::SQLITE_CORRUPT {
-                    return Ok(IntegrityStatus::Corrupt(error.message));
-                }
-                reader::node_failure(&error).map_or(Ok(IntegrityStatus::Unknown(error.message)), Err)
-            }
-        }
-    }
-
-    fn add_content_to_hasher(&self, row_hasher: &mut RowHasher<'_>) -> Result<(), SqlError> {
+    fn add_schema_to_hasher(&self, row_hasher: &mut RowHasher) -> Result<(), SqlError> {
         row_hasher.add_number(HASH_FORMAT_VERSION);
         for pragma in ["PRAGMA user_version", "PRAGMA application_id"] {
             self.for_each_row(pragma, None, |cells| row_hasher.add_row(b'P', cells))?;
         }
-        self.for_each_row(SELECT_SCHEMA, None, |cells| row_hasher.add_row(b'S', cells))?;
-        for table in self.list_tables()? {
-            row_hasher.add_table(&table);
-            self.for_each_row(&table.select_sql(), None, |cells| row_hasher.add_row(b'R', cells))?;
-        }
-        Ok(())
+        self.for_each_row(SELECT_SCHEMA, None, |cells| row_hasher.add_row(b'S', cells))
     }
 
     fn list_tables(&self) -> Result<Vec<Table>, SqlError> {
@@ -292,16 +215,35 @@ impl ContentSnapshot {
         })?;
         found
             .into_iter()
-            .map(|(name, has_rowid)| {
-                let columns = self.query_strings(SELECT_COLUMNS, &name)?;
-                let key = if has_rowid {
-                    RowOrderKey::for_rowid(&columns)
-                } else {
-                    RowOrderKey::Primary(self.query_strings(SELECT_PRIMARY_KEY_TERMS, &name)?)
-                };
-                Ok(Table { name, columns, key })
-            })
+            .map(|(name, has_rowid)| self.describe_table(name, has_rowid))
             .collect()
+    }
+
+    fn describe_table(&self, name: String, has_rowid: bool) -> Result<Table, SqlError> {
+        let columns = self.query_strings(SELECT_COLUMNS, &name)?;
+        if has_rowid {
+            let key = RowOrderKey::for_rowid(&columns);
+            return Ok(Table { name, columns, key });
+        }
+        let mut key = Vec::new();
+        self.for_each_row(SELECT_PRIMARY_KEY, Some(&name), |cells| {
+            if let [
+                CellRef::Text(name),
+                CellRef::Text(collation),
+                CellRef::Integer(is_descending),
+            ] = cells
+                && let Some(position) = columns.iter().position(|column| column.as_bytes() == *name)
+            {
+                key.push(KeyColumn {
+                    name: columns[position].clone(),
+                    collation: String::from_utf8_lossy(collation).into_owned(),
+                    is_descending: *is_descending != 0,
+                    position,
+                });
+            }
+        })?;
+        let key = RowOrderKey::Primary(key);
+        Ok(Table { name, columns, key })
     }
 
     /// Runs `sql` with `table` as its parameter, and returns the single text column of each row.
@@ -360,33 +302,31 @@ impl RowOrderKey {
 }
 
 impl Table {
-    /// Returns a query that selects all rows in key order, regardless of which indexes exist.
-    fn select_sql(&self) -> String {
+    /// Returns a query that selects rows in key order, regardless of which indexes exist. `filter` is a WHERE clause on
+    /// the key, or empty for all rows.
+    fn select_sql(&self, filter: &str) -> String {
         let columns: Vec<String> = self.columns.iter().map(|column| quote_identifier(column)).collect();
         let (columns, name) = (columns.join(", "), quote_identifier(&self.name));
         match &self.key {
             RowOrderKey::Rowid(rowid) => {
-                format!("SELECT {rowid}, {columns} FROM main.{name} NOT INDEXED ORDER BY {rowid}")
+                format!("SELECT {rowid}, {columns} FROM main.{name} NOT INDEXED {filter} ORDER BY {rowid}")
             }
             // A table scan returns rows in rowid order.
             RowOrderKey::Shadowed => format!("SELECT {columns} FROM main.{name} NOT INDEXED"),
-            RowOrderKey::Primary(terms) => format!("SELECT {columns} FROM main.{name} ORDER BY {}", terms.join(", ")),
+            RowOrderKey::Primary(key) => {
+                let terms = key.iter().map(|column| {
+                    let (name, collation) = (quote_identifier(&column.name), quote_identifier(&column.collation));
+                    let direction = if column.is_descending { "DESC" } else { "ASC" };
+                    format!("{name} COLLATE {collation} {direction}")
+                });
+                let terms = terms.collect::<Vec<_>>().join(", ");
+                format!("SELECT {columns} FROM main.{name} {filter} ORDER BY {terms}")
+            }
         }
     }
 }
 
-impl<'p> RowHasher<'p> {
-    fn new(progress: &'p mut dyn FnMut(u64)) -> Self {
-        Self {
-            hasher: Xxh3::new(),
-            buffer: Vec::new(),
-            rows: 0,
-            progress,
-        }
-    }
-}
-
-impl RowHasher<'_> {
+impl RowHasher {
     fn add_number(&mut self, number: u64) {
         self.hasher.update(&number.to_le_bytes());
     }
@@ -408,10 +348,7 @@ impl RowHasher<'_> {
             self.encode_cell(*cell);
         }
         self.hasher.update(&self.buffer);
-        self.rows += 1;
-        if self.rows.is_multiple_of(1024) {
-            (self.progress)(self.rows);
-        }
+        self.bytes += self.buffer.len() as u64;
     }
 
     fn encode_cell(&mut self, cell: CellRef<'_>) {
@@ -436,6 +373,7 @@ impl RowHasher<'_> {
         if bytes.len() <= COPIED_VALUE_BYTES_MAX {
             self.buffer.extend_from_slice(bytes);
         } else {
+            self.bytes += (self.buffer.len() + bytes.len()) as u64;
             self.hasher.update(&self.buffer);
             self.buffer.clear();
             self.hasher.update(bytes);

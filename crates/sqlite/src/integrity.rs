@@ -8,13 +8,13 @@ use rusqlite::Connection;
 use crate::accounting;
 use crate::error;
 use crate::ffi::connection;
+use crate::read_ahead::ScanScope;
 
 /// Number of VM steps, or of checked pages, between two calls of the progress handler during an integrity check.
 pub(crate) const STEPS_PER_PROGRESS_CALLBACK: i32 = 100_000;
 
-/// Query for the quoted table names, which are needed to check one table at a time.
-const SELECT_QUOTED_TABLE_NAMES: &str =
-    "SELECT quote(name) FROM sqlite_schema WHERE type='table' AND rootpage>0 ORDER BY name";
+/// Query for the tables that are checked one at a time if the whole database cannot be checked.
+const SELECT_TABLE_NAMES: &str = "SELECT name FROM sqlite_schema WHERE type='table' AND rootpage>0 ORDER BY name";
 
 const SELECT_QUOTED_INDEX_NAMES: &str =
     "SELECT format('\"%w\"', name) FROM sqlite_schema WHERE type='index' AND rootpage>0 ORDER BY name";
@@ -29,6 +29,9 @@ const WRONG_ENTRY_COUNT_PREFIX: &str = "wrong # of entries in index ";
 /// Lower bound for `N` in `PRAGMA integrity_check(N)`, the maximum number of problems that SQLite reports. With a lower
 /// value, a few harmless problems could reach the limit, and the check would have to run a second time.
 const PROBLEM_LIMIT_MIN: usize = 100;
+
+/// The maximum number of problems that SQLite reports for a single table (`SQLITE_INTEGRITY_CHECK_ERROR_MAX`).
+const TABLE_PROBLEMS_MAX: usize = 100;
 
 /// How thorough an integrity check is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,30 +84,40 @@ pub(crate) fn check_integrity(
     depth: CheckDepth,
     corruption_max: usize,
 ) -> rusqlite::Result<IntegrityReport> {
-    let (pragma, ignored_suffixes) = match depth {
-        CheckDepth::Indexes => ("integrity_check", list_ignored_message_suffixes(connection)?),
-        CheckDepth::Pages => ("quick_check", Vec::new()),
-    };
-    let check = IntegrityCheck {
-        connection,
-        pragma,
-        ignored_suffixes,
-        corruption_max,
-    };
+    let _scan_scope = ScanScope::begin_nested();
+    let check = IntegrityCheck::new(connection, depth, corruption_max)?;
     let mut report = check.check_whole_database()?;
     if report.skip_reason.is_none() || !report.corruption.is_empty() {
         return Ok(report);
     }
     // The whole-database check fails if even one table cannot be checked. Fall back to checking the tables one by one,
     // and skip such tables.
-    let mut tables = connection.prepare(SELECT_QUOTED_TABLE_NAMES)?;
+    let mut tables = connection.prepare(SELECT_TABLE_NAMES)?;
     let tables: Vec<String> = tables.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
     for table in tables {
-        let checked = check.run_pragma(&table)?;
+        let checked = check.check_table(&table)?;
         report.corruption.extend(checked.corruption);
         report.is_out_of_memory |= checked.is_out_of_memory;
     }
     report.corruption.truncate(corruption_max);
+    Ok(report)
+}
+
+/// Like [`check_integrity`] with [`CheckDepth::Indexes`], but checks only `tables`, and stops at the first corruption.
+pub(crate) fn check_tables(connection: &Connection, tables: &[String]) -> rusqlite::Result<IntegrityReport> {
+    let mut report = IntegrityReport::default();
+    if tables.is_empty() {
+        return Ok(report);
+    }
+    let _scan_scope = ScanScope::begin_nested();
+    let check = IntegrityCheck::new(connection, CheckDepth::Indexes, 1)?;
+    for table in tables {
+        let checked = check.check_table(table)?;
+        if !checked.corruption.is_empty() {
+            return Ok(checked);
+        }
+        report.skip_reason = report.skip_reason.or(checked.skip_reason);
+    }
     Ok(report)
 }
 
@@ -150,7 +163,30 @@ struct IntegrityCheck<'c> {
     corruption_max: usize,
 }
 
-impl IntegrityCheck<'_> {
+impl<'c> IntegrityCheck<'c> {
+    fn new(connection: &'c Connection, depth: CheckDepth, corruption_max: usize) -> rusqlite::Result<Self> {
+        let (pragma, ignored_suffixes) = match depth {
+            CheckDepth::Indexes => ("integrity_check", list_ignored_message_suffixes(connection)?),
+            CheckDepth::Pages => ("quick_check", Vec::new()),
+        };
+        Ok(Self {
+            connection,
+            pragma,
+            ignored_suffixes,
+            corruption_max,
+        })
+    }
+
+    /// Checks one table and its indexes.
+    fn check_table(&self, table: &str) -> rusqlite::Result<IntegrityReport> {
+        let mut report = self.run_pragma(&format!("'{}'", table.replace('\'', "''")))?;
+        // The PRAGMA takes either a table or a problem limit, so the limit cannot be raised.
+        if report.ignored_count >= TABLE_PROBLEMS_MAX && report.skip_reason.is_none() {
+            report.skip_reason = Some(format!("too many rows of table {table} do not match its definition"));
+        }
+        Ok(report)
+    }
+
     /// Checks the whole database.
     fn check_whole_database(&self) -> rusqlite::Result<IntegrityReport> {
         let limit = self.corruption_max.max(PROBLEM_LIMIT_MIN);

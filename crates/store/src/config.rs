@@ -74,6 +74,8 @@ pub struct Config {
     /// Interval at which the leader makes every node hash its whole database and run SQLite's integrity check. Zero
     /// means only on request.
     pub verify_interval: Duration,
+    /// The size of one range of a verification, in bytes. The leader proposes at most one range per `compare_interval`.
+    pub verify_range_bytes: u64,
     /// Interval at which the leader makes all nodes run VACUUM. Zero means never.
     pub vacuum_interval: Duration,
     /// Interval at which the leader makes all nodes run ANALYZE. Zero means never.
@@ -135,6 +137,7 @@ impl Config {
             effect_hash_entries: 256,
             compare_interval: Duration::from_secs(2),
             verify_interval: Duration::from_secs(24 * 3600),
+            verify_range_bytes: 64 * 1024 * 1024,
             vacuum_interval: Duration::ZERO,
             analyze_interval: Duration::ZERO,
             captures_changes: false,

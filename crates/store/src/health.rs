@@ -7,8 +7,8 @@
 //!
 //! ```text
 //!  apply ──► effect hash every 256 entries ──────┐
-//!  Verify entry ──► content hash, metadata hash, ├─► state hashes ──► compared by all nodes ──► alarm on every node
-//!                   SQLite's integrity check ────┘                            │ node in the minority
+//!  Verify entries ──► range and content hashes,  ├─► state hashes ──► compared by all nodes ──► alarm on every node
+//!                     SQLite's integrity check ──┘                            │ node in the minority
 //!                                                                             ▼
 //!                            resume ◄── switch databases ◄── resync ◄── quarantine
 //! ```
@@ -22,41 +22,36 @@
 //! * Corruption quarantines a node only if another copy is intact. Otherwise the node raises an alarm and keeps serving.
 //! * A quarantine ends atomically with the durable switch to another database, even if the node crashes.
 //! * When hashes are compared, a node that received its database from a peer and that peer together count as one vote,
-//!   until a verification confirms the received database.
+//!   until a complete [`verification`] pass confirms the received database.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::thread;
-use std::time::Duration;
 
 use common::state_file::{self, StateFileFormat};
 use parking_lot::Mutex;
 use prost::Message;
 use protocol::entry::ExtensionId;
-use sqlite::limits::STACK_BYTES;
-use sqlite::read::scheduler::{BackgroundWork, lower_thread_priority};
-use sqlite::{ContentSnapshot, Generation, IntegrityStatus, QueryCancelToken, SnapshotLimits, VerificationResult};
-use tokio::sync::oneshot;
+use sqlite::Generation;
 use tokio::time::Instant;
-use tracing::{debug, error, info, warn};
+use tracing::{error, info, warn};
 
-use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash, StateHashes};
+use crate::apply::state_hash::{HashKind, INTACT, StateHash, StateHashes};
 use crate::config::Config;
-use crate::database::{Databases, run_blocking};
-use crate::environment::Runner;
 use crate::environment::crash_guard::RequestCrash;
-use crate::error::{Error, error_chain};
+use crate::error::Error;
 use crate::health::corruption::KnownCorruption;
+use crate::health::verification::scan::HashRequests;
+use crate::health::verification::{PassReport, ProgressEstimate, VerificationStatus, Verifier};
 use crate::member::NodeId;
 
 mod corruption;
+pub mod verification;
 #[cfg(test)]
 mod tests {
     mod health;
     mod quarantine;
-    mod verify;
 }
 
 /// The results of the consistency checks of a node's database so far.
@@ -81,13 +76,17 @@ pub struct DatabaseHealth {
     pub resyncs: u64,
     /// The latest effect hash, which covers the effects of all writes so far.
     pub effect: Option<StateHash>,
-    /// The latest content hash, which covers all user data in the database.
+    /// The content hash of the last verification pass that this process has completed. It covers all user data.
     pub content: Option<StateHash>,
     /// The hash of Quorlite's system tables from the latest verification. It covers the replica state (e.g. membership
     /// and settings), idempotency keys with their replies, and unfinished `/db/load` imports.
     pub internal_state: Option<StateHash>,
-    /// The result of SQLite's integrity check from the latest verification.
+    /// The result of SQLite's integrity check for the tables that the latest verification has checked so far.
     pub integrity_check: Option<StateHash>,
+    /// The progress and the age of the latest verification pass.
+    pub verification: VerificationStatus,
+    /// The progress of a client's request for the hash of the whole database, if one is running.
+    pub hashing: Option<ProgressEstimate>,
     /// The SQLite versions of this node and its reachable peers. There is more than one during a rolling upgrade.
     pub sqlite_versions: BTreeSet<String>,
 }
@@ -104,6 +103,8 @@ pub(crate) struct ReplicaHealth {
     pub corruption: KnownCorruption,
     pub pending_feed_reset: PendingFeedReset,
     pub state_hashes: Arc<StateHashes>,
+    pub verifier: Verifier,
+    pub hash_requests: HashRequests,
     /// Number of divergence and corruption alarms that this process has raised.
     pub alarms: AtomicU64,
     /// Number of resyncs that replaced this node's quarantined database.
@@ -111,12 +112,11 @@ pub(crate) struct ReplicaHealth {
     sqlite_version: String,
     /// Peer reports, alarm history and other state that changes rarely.
     state: Mutex<State>,
-    /// True while this node's database may be corrupt or is not yet verified, so that the node requests a cluster-wide
+    /// True while this node's database may be corrupt or may have diverged, so that the node requests a cluster-wide
     /// verification. See [`HealthReport::is_suspect`].
     is_suspect: AtomicBool,
-    is_verifying: AtomicBool,
-    /// Set once a verification at idle CPU priority has timed out. Later verifications then run at a higher priority.
-    idle_verification_timed_out: AtomicBool,
+    /// True if an operator has requested a verification while a pass was running.
+    is_pass_queued: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -163,9 +163,9 @@ pub(crate) struct HealthReport {
     /// How many times the node's process has been in quarantine, and the most recent reason. The count lets peers
     /// notice a quarantine that began and ended between two polls.
     pub quarantines: (u64, String),
-    /// True if the node requests a cluster-wide verification, e.g. because it has read corrupt pages or received its
-    /// database from a peer.
+    /// True if the node requests a cluster-wide verification, e.g. because it has read corrupt pages.
     pub is_suspect: bool,
+    pub pass: PassReport,
     /// The peer from which the node received its database. `None` if the database was built locally or a verification
     /// has confirmed it.
     pub source: Option<NodeId>,
@@ -212,7 +212,7 @@ impl ReplicaHealth {
             quarantine,
             corruption: KnownCorruption::open(&config.dir)?,
             pending_feed_reset: PendingFeedReset::open(&config.dir)?,
-            is_suspect: AtomicBool::new(origin.is_some()),
+            verifier: Verifier::open(&config.dir, current.number()),
             sqlite_version: config.sqlite_version.clone(),
             state: Mutex::new(State {
                 origin,
@@ -231,7 +231,8 @@ impl ReplicaHealth {
             state_hashes: self.state_hashes.all(),
             quarantine: self.quarantine.reason(),
             quarantines: self.quarantine.history(),
-            is_suspect: self.is_suspect.load(Ordering::Relaxed),
+            is_suspect: self.is_suspect.load(Ordering::Relaxed) || self.is_pass_queued(),
+            pass: self.verifier.report(),
             source: self.state.lock().origin.as_ref().map(|origin| origin.source),
             sqlite_version: self.sqlite_version.clone(),
             entry_memory_max: i64::MAX,
@@ -325,8 +326,8 @@ impl ReplicaHealth {
         alarms.push_back(text);
     }
 
-    /// Summarizes the health of this node's database for status reporting.
-    pub(crate) fn summary(&self) -> DatabaseHealth {
+    /// Summarizes the health of this node's database for status reporting. `now_us` is the wall-clock time.
+    pub(crate) fn summary(&self, now_us: i64) -> DatabaseHealth {
         let (quarantines, last_quarantine) = self.quarantine.history();
         let mut alarms = self.state.lock().alarms.clone();
         let last_alarm = alarms.pop_back();
@@ -351,6 +352,8 @@ impl ReplicaHealth {
             content: self.state_hashes.last(HashKind::Content),
             internal_state: self.state_hashes.last(HashKind::InternalState),
             integrity_check: self.state_hashes.last(HashKind::IntegrityCheck),
+            verification: self.verifier.status(now_us),
+            hashing: self.hash_requests.progress(),
             sqlite_versions,
         }
     }
@@ -362,26 +365,19 @@ impl ReplicaHealth {
         }
     }
 
-    /// Returns whether a verification is running on this node.
-    pub(crate) fn is_verifying(&self) -> bool {
-        self.is_verifying.load(Ordering::Acquire)
+    /// Requests another pass after the running one, without the delay that applies to automatic requests.
+    pub(crate) fn queue_pass(&self) {
+        self.is_pass_queued.store(true, Ordering::Relaxed);
     }
 
-    fn verification_priority(&self) -> BackgroundWork {
-        match self.idle_verification_timed_out.load(Ordering::Relaxed) {
-            true => BackgroundWork::Transfer,
-            false => BackgroundWork::Idle,
-        }
+    pub(crate) fn is_pass_queued(&self) -> bool {
+        self.is_pass_queued.load(Ordering::Relaxed)
     }
 
-    /// Runs future verifications at the CPU priority of database transfers instead of idle priority, and requests
-    /// another verification.
-    fn raise_verification_priority(&self) {
-        self.idle_verification_timed_out.store(true, Ordering::Relaxed);
-        self.is_suspect.store(true, Ordering::Relaxed);
-    }
-
+    /// Records that a pass has started at the beginning of the database, which satisfies all earlier requests.
     fn record_verification_start(&self) {
+        self.is_suspect.store(false, Ordering::Relaxed);
+        self.is_pass_queued.store(false, Ordering::Relaxed);
         self.state.lock().last_verification = Some(Instant::now());
     }
 
@@ -392,6 +388,7 @@ impl ReplicaHealth {
 
     /// Resets the health state after `current` has durably replaced this node's database.
     pub(crate) fn reset_after_switch(&self, current: &Generation) -> Result<(), Error> {
+        self.verifier.set_generation(current.number());
         {
             let mut state = self.state.lock();
             self.state_hashes.clear();
@@ -401,9 +398,10 @@ impl ReplicaHealth {
                 // corrupt, the next startup detects that and enters quarantine.
                 OriginStatus::Local | OriginStatus::Unusable(_) => None,
             };
-            // A received database is not independent evidence in a consistency check: it shares one vote with the node
-            // that sent it until it is verified. Request a verification now.
-            self.is_suspect.store(state.origin.is_some(), Ordering::Relaxed);
+            // A received database shares one vote with its source until it is verified. A new or lagging node waits for
+            // the next scheduled pass, because every node has to read its whole database. After a quarantine, another
+            // fault is more likely, and could be repaired automatically only with an independent vote.
+            self.is_suspect.store(self.quarantine.is_active(), Ordering::Relaxed);
         }
         // A node that is not in quarantine had no intact copy to compare with, and may have received the same corruption.
         if self.quarantine.is_active() {
@@ -433,7 +431,7 @@ impl ReplicaHealth {
 pub(crate) fn describe_hash_kind(kind: HashKind) -> &'static str {
     match kind {
         HashKind::Effect => "the effect hash",
-        HashKind::Content => "the content hash",
+        HashKind::Range | HashKind::Content => "the content hash",
         HashKind::InternalState => "the metadata hash (idempotency keys and loads)",
         HashKind::IntegrityCheck => "SQLite's integrity check",
     }
@@ -757,194 +755,8 @@ impl DatabaseOrigin {
     fn remove(self) {
         info!("the database received from another node passed verification");
         if let Err(error) = state_file::remove(&self.path) {
-            // The leftover origin file is harmless. It only causes the database to be verified again after a restart.
-            warn!(%error, "could not remove the origin file of the verified database; the database will be verified again \
-                 after a restart");
+            // The leftover origin file is harmless, because the next verification confirms the database again.
+            warn!(%error, "could not remove the origin file of the verified database");
         }
-    }
-}
-
-/// Maximum time that a verification may keep its read transaction open. The WAL cannot be reset during that time, so
-/// the WAL file keeps growing.
-const VERIFICATION_TIME_MAX: Duration = Duration::from_secs(600);
-
-/// Used instead of [`VERIFICATION_TIME_MAX`] for a verification at idle CPU priority. The limit is shorter because such
-/// a verification may get almost no CPU time on a busy node, and is then retried at a higher priority.
-const IDLE_VERIFICATION_TIME_MAX: Duration = Duration::from_secs(60);
-
-/// Starts verifying this node's database at `index`, which must be the last applied entry. Pins a snapshot (opens a
-/// read transaction), then hashes and checks the snapshot in the background while writes continue.
-///
-/// ```text
-///  …, entry, Verify ──► batch commits ──► snapshot pinned ──► next batch, …
-///                                               └──► hashed and checked on a separate thread ──► hashes stored
-/// ```
-///
-/// Invariants:
-///
-/// * The hashes describe the state immediately after the entry, regardless of batch boundaries.
-/// * Only one verification runs at a time, for at most [`VERIFICATION_TIME_MAX`], because the WAL cannot be reset while
-///   a snapshot is pinned (invariant D10).
-/// * Verifications run at idle priority until one times out. All later verifications run at the higher priority that
-///   database transfers use.
-/// * The verification thread only reads, and takes no locks that other threads wait for, because a low-priority thread
-///   may be descheduled at any time.
-pub(crate) async fn start_verification(
-    databases: &Arc<Databases>,
-    health: &Arc<ReplicaHealth>,
-    runner: Runner,
-    index: u64,
-) {
-    health.record_verification_start();
-    if health.is_verifying.swap(true, Ordering::AcqRel) {
-        // Leave `is_suspect` set, because the corruption may be newer than the running verification's snapshot.
-        info!(index, "skipping verification because the previous one is still running");
-        return;
-    }
-    health.is_suspect.store(false, Ordering::Relaxed);
-    let epoch = health.state_hashes.epoch();
-    let readers = databases.readers();
-    let priority = health.verification_priority();
-    let limits = SnapshotLimits {
-        age_max: match priority {
-            BackgroundWork::Idle => IDLE_VERIFICATION_TIME_MAX,
-            BackgroundWork::Query | BackgroundWork::Transfer => VERIFICATION_TIME_MAX,
-        },
-        cancel: QueryCancelToken::new(),
-    };
-    let pinned = run_blocking(runner, move || readers.pin_content(limits)).await;
-    let verification = Verification {
-        health: health.clone(),
-        epoch,
-        index,
-        priority,
-    };
-    match pinned {
-        Ok(Ok(content)) => verify_in_background(content, verification, runner),
-        Ok(Err(error)) => verification.finish(Err(error)),
-        Err(error) => debug!(%error, "could not start verification"),
-    }
-}
-
-/// Hashes and checks `content` on a low-priority thread, or inline in the simulator, and records the result.
-fn verify_in_background(content: ContentSnapshot, verification: Verification, runner: Runner) {
-    if runner == Runner::Inline {
-        let verified = content.verify();
-        drop(content);
-        return verification.finish(verified);
-    }
-    let priority = verification.priority;
-    let (done, verified) = oneshot::channel();
-    let thread = thread::Builder::new().name("verify".to_owned());
-    let thread = thread.stack_size(STACK_BYTES);
-    let started = thread.spawn(move || {
-        lower_thread_priority(priority);
-        let verified = content.verify();
-        // The receiver is dropped when the node stops.
-        let _ = done.send((content, verified));
-    });
-    if let Err(error) = started {
-        warn!(%error, "could not spawn verification thread");
-    }
-    tokio::spawn(async move {
-        let Ok((content, verified)) = verified.await else {
-            return;
-        };
-        let recorded = run_blocking(runner, move || {
-            drop(content);
-            verification.finish(verified);
-        });
-        if let Err(error) = recorded.await {
-            debug!(%error, "could not record verification result");
-        }
-    });
-}
-
-/// A verification in progress. Dropping it allows the next verification to start.
-struct Verification {
-    health: Arc<ReplicaHealth>,
-    /// Identifies the database that is being verified. The epoch changes when the database is replaced, and the results
-    /// of this verification are then discarded.
-    epoch: u64,
-    index: u64,
-    priority: BackgroundWork,
-}
-
-impl Verification {
-    fn finish(self, verified: Result<VerificationResult, sqlite::Error>) {
-        let index = self.index;
-        match verified {
-            Ok(verified) => {
-                // Record the integrity check result before the hashes. Otherwise a concurrent comparison could see the
-                // content hash of a corrupt database without the failed check, and count that hash as a vote against
-                // intact nodes.
-                match &verified.integrity {
-                    IntegrityStatus::Intact => {
-                        self.record_corruption(None);
-                        self.record_hash(HashKind::IntegrityCheck, INTACT);
-                    }
-                    IntegrityStatus::Corrupt(problem) => {
-                        self.record_corruption(Some(problem.clone()));
-                        self.record_hash(HashKind::IntegrityCheck, CORRUPT);
-                        warn!(index, problem, "database failed SQLite's integrity check");
-                    }
-                    // An incomplete check does not show that known corruption has been repaired.
-                    IntegrityStatus::Unknown(reason) => warn!(
-                        index,
-                        reason, "could not run SQLite's integrity check; only the content hashes will be compared"
-                    ),
-                }
-                self.record_hash(HashKind::Content, verified.content_hash);
-                self.record_hash(HashKind::InternalState, verified.system_tables_hash);
-                info!(
-                    index,
-                    content = format!("{:016x}", verified.content_hash),
-                    intact = verified.integrity == IntegrityStatus::Intact,
-                    "database verified"
-                );
-            }
-            Err(error) if error.is_corruption() => {
-                self.record_corruption(Some(error_chain(&error)));
-                self.record_hash(HashKind::IntegrityCheck, CORRUPT);
-                warn!(
-                    index,
-                    error = error_chain(&error),
-                    "verification found corrupt database pages"
-                );
-            }
-            Err(sqlite::Error::SnapshotExpired { .. }) if self.priority == BackgroundWork::Idle => {
-                info!(
-                    index,
-                    "verification timed out at idle CPU priority; retrying at higher priority"
-                );
-                self.health.raise_verification_priority();
-            }
-            // The read transaction was canceled or expired, or the disk failed. Record no result, and rely on the next
-            // verification.
-            Err(error) => warn!(index, error = error_chain(&error), "could not verify database"),
-        }
-    }
-
-    fn record_corruption(&self, problem: Option<String>) {
-        if self.health.state_hashes.epoch() != self.epoch {
-            return;
-        }
-        match problem {
-            Some(problem) => self.health.corruption.record(problem),
-            None => self.health.corruption.clear(),
-        }
-    }
-
-    fn record_hash(&self, kind: HashKind, hash: u64) {
-        let index = self.index;
-        self.health
-            .state_hashes
-            .record_in_epoch(self.epoch, StateHash { kind, index, hash });
-    }
-}
-
-impl Drop for Verification {
-    fn drop(&mut self) {
-        self.health.is_verifying.store(false, Ordering::Release);
     }
 }

@@ -46,7 +46,7 @@ use tracing::warn;
 use crate::apply::changes::ChangeLog;
 use crate::apply::thread::Executor;
 use crate::config::{Config, FlagSettings};
-use crate::database::{Databases, run_blocking, run_low_priority};
+use crate::database::{Databases, run_blocking};
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::member::{AddMemberOutcome, ClusterMember, Peer, RemovalPolicy};
@@ -169,15 +169,27 @@ impl Node {
         }
     }
 
-    /// Proposes an entry that makes every node verify its database, without blocking writes (leader only). The reply
-    /// contains the log index at which each node's database is verified.
+    /// Starts a verification pass, in which every node verifies its database without blocking writes (leader only). If a
+    /// pass is running, the new pass starts when it has ended. The reply contains a log index at or after which the new
+    /// pass starts.
     ///
-    /// Returns once verification has started on this node. The result appears in [`NodeStatus`], and a later
-    /// consistency check compares it with the other nodes' results.
+    /// The progress and the result appear in [`NodeStatus`]. The consistency check proposes the further ranges, and
+    /// compares the results of the nodes.
     pub fn verify(&self, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
-            self.propose(Command::new(Some(CommandAction::Verify(VerifyEntry {}))), timeout)
-                .await
+            let health = &self.inner.raft_node.progress.health;
+            if !health.verifier.report().wants_range {
+                let first_range = VerifyEntry {
+                    bytes_max: self.inner.config.verify_range_bytes,
+                    ..VerifyEntry::default()
+                };
+                let command = Command::new(Some(CommandAction::Verify(first_range)));
+                return self.propose(command, timeout).await;
+            }
+            // Starting over would let frequent requests prevent every pass from completing.
+            let reply = self.propose(Command::new(None), timeout).await?;
+            health.queue_pass();
+            Ok(reply)
         })
     }
 
@@ -370,7 +382,8 @@ impl Node {
         self.inner.databases.readers()
     }
 
-    /// Computes the content hash of a database snapshot in the background. This reads the entire database.
+    /// Computes the content hash of a database snapshot in the background. This reads the entire database, unless
+    /// the future is dropped.
     ///
     /// # Errors
     ///
@@ -379,8 +392,10 @@ impl Node {
     pub fn content_hash(&self) -> BoxFuture<'_, Result<sqlite::SnapshotHash, Error>> {
         Box::pin(async move {
             self.check_quarantine()?;
-            let readers = self.readers();
-            Ok(run_low_priority(self.inner.environment.runner, move || sqlite::content_hash(&readers)).await??)
+            let requests = &self.inner.raft_node.progress.health.hash_requests;
+            requests
+                .hash(&self.inner.databases, self.inner.environment.runner)
+                .await
         })
     }
 
@@ -707,7 +722,7 @@ impl Node {
             matched: membership::follower_match_indexes(&metrics, inner.peer.id),
             snapshots: inner.raft_node.progress.snapshots_taken.load(Ordering::Relaxed),
             restores: inner.raft_node.progress.snapshots_installed.load(Ordering::Relaxed),
-            health: inner.raft_node.progress.health.summary(),
+            health: inner.raft_node.progress.health.summary(applied_state.clocks.now_us()),
             clock_skews_us: applied_state.clocks.skews_us(),
             known_keys: *applied_state.known_keys.lock(),
             load_check: inner.load_checks.running(),
@@ -761,6 +776,7 @@ impl Node {
         Box::pin(async move {
             let inner = &self.inner;
             inner.raft_node.shutdown().await;
+            inner.raft_node.progress.health.verifier.cancel_range();
             inner.databases.forks().abort_before(u64::MAX);
             // Close peer streams only after Raft has stopped, so that Raft does not see the closed streams as failures.
             inner.closing.send_replace(true);

@@ -452,8 +452,8 @@ fn readiness_response(status: StatusCode, lines: &[String]) -> ApiResponse {
 /// files, so there are none to delete.
 const NOTHING_REAPED_RESPONSE: &str = "{\"snapshots_reaped\":0,\"wals_checkpointed\":0}\n";
 
-const VERIFY_NOTICE: &str = "each node hashes and checks its database at this log index while writes continue, and reports the result under \
-     store.divergence in /status; a node that differs from the majority is quarantined and resynced";
+const VERIFY_NOTICE: &str = "each node hashes and checks its database from this log index on while writes continue, and reports its \
+     progress and result under store.divergence in /status; a node that differs from the majority is quarantined and resynced";
 const RESYNC_NOTICE: &str = "this node is quarantined and serves no requests until it has resynced from another node; see store.divergence \
      in /status";
 
@@ -491,7 +491,7 @@ async fn handle_hash(request: &mut ApiRequest) -> ApiResponse {
     ApiResponse::json(json.out)
 }
 
-/// Makes all nodes hash and check their databases at the same index, and compare the results.
+/// Makes all nodes hash and check their databases range by range, and compare the results.
 async fn handle_verify(request: &mut ApiRequest) -> ApiResponse {
     let verify = Operation::Verify(VerifyRequest {});
     respond_from_leader(

@@ -347,7 +347,7 @@ fn write_health_metrics(page: &mut MetricsPage, health: &DatabaseHealth) {
     use MetricType::Gauge;
     let index = |hash: Option<StateHash>| hash.map_or(0, |hash| hash.index);
     #[rustfmt::skip]
-    let unlabeled: [(&str, MetricType, &str, u64); 7] = [
+    let unlabeled: [(&str, MetricType, &str, u64); 8] = [
         ("quorlite_database_corrupt", Gauge, "1 if this node's database failed the integrity check of the latest verification.", health.corruption.is_some().into()),
         ("quorlite_quarantined", Gauge, "1 if this node is quarantined.", health.quarantine.is_some().into()),
         ("quorlite_quarantines_total", Counter, "Total number of times that this node was quarantined because its data was corrupt or had diverged.", health.quarantines),
@@ -355,7 +355,8 @@ fn write_health_metrics(page: &mut MetricsPage, health: &DatabaseHealth) {
              different nodes, or corruption in every copy.", health.alarms),
         ("quorlite_resyncs_total", Counter, "Total number of resyncs that ended a quarantine.", health.resyncs),
         ("quorlite_effect_hash_index", Gauge, "Log index of the latest rolling hash of write effects, which is used to detect divergence.", index(health.effect)),
-        ("quorlite_content_hash_index", Gauge, "Log index of the latest hash of the whole database, which is used to detect divergence.", index(health.content)),
+        ("quorlite_content_hash_index", Gauge, "Log index at which this process last completed a verification of the whole database.", index(health.content)),
+        ("quorlite_verification_age_seconds", Gauge, "Time in seconds since this node last completed a verification, or since its first start if it has completed none.", health.verification.age.as_secs()),
     ];
     for (name, kind, help, value) in unlabeled {
         page.write_unlabeled(name, kind, help, value);

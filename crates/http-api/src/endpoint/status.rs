@@ -13,7 +13,8 @@ use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use serde_json::{Map, Value, json};
 use service::counters::{AutoBackupState, DiscoverySource, DiscoveryStatus};
 use service::node::{
-    ClusterMember, Config, DatabaseHealth, INTACT, KnownKeys, NodeStatus, Role, StateHash, panic_counts, sqlite_version,
+    ClusterMember, Config, DatabaseHealth, INTACT, KnownKeys, NodeStatus, ProgressEstimate, Role, StateHash,
+    panic_counts, sqlite_version,
 };
 use service::route::StallRecord;
 use service::{Error, Permission, Service, VERSION};
@@ -664,6 +665,7 @@ fn raft_section(state: &ApiState, status: &NodeStatus) -> Value {
 fn divergence_section(health: &DatabaseHealth) -> Value {
     let hash =
         |hash: Option<StateHash>| hash.map(|hash| json!({"index": hash.index, "hash": format!("{:016x}", hash.hash)}));
+    let verification = &health.verification;
     json!({
         "quarantined": health.quarantine.is_some(),
         "reason": health.quarantine.as_deref().unwrap_or_default(),
@@ -677,7 +679,18 @@ fn divergence_section(health: &DatabaseHealth) -> Value {
         "effect": hash(health.effect),
         "content": hash(health.content),
         "intact": health.integrity_check.map(|check| check.hash == INTACT),
+        "verification": {
+            "running": verification.running.map(describe_progress),
+            "error": verification.error.as_deref().unwrap_or_default(),
+            "last": verification.last.map(|last| json!({"index": last.index, "hash": format!("{:016x}", last.hash)})),
+            "age_seconds": verification.age.as_secs(),
+        },
+        "hashing": health.hashing.map(describe_progress),
     })
+}
+
+fn describe_progress(progress: ProgressEstimate) -> Value {
+    json!({"percent": progress.percent, "seconds_left": progress.time_left.map(|time| time.as_secs())})
 }
 
 /// Returns each node's clock skew in seconds, keyed by node ID. A positive value means that the node's clock is ahead.

@@ -7,23 +7,25 @@ use protocol::Position;
 use protocol::rows::CellRef;
 use rusqlite::Connection;
 
-use super::{ContentSnapshot, IntegrityStatus, SnapshotHash, VerificationResult, content_hash};
+use super::range::IntegrityStatus;
+use super::{ContentSnapshot, SnapshotHash};
 use crate::error::Error;
 use crate::generations::GenerationStore;
 use crate::open::DatabaseOptions;
 use crate::read::monitor::QueryCancelToken;
 use crate::read::pool::{ReaderPool, ReaderPoolOptions};
 use crate::read::snapshot::SnapshotLimits;
+use crate::read_ahead::ScanProgress;
 use crate::system_tables::{self, ReplicaState};
 
-struct Fixture {
+pub(super) struct Fixture {
     _dir: tempfile::TempDir,
     generations: GenerationStore,
     writer: Connection,
 }
 
 impl Fixture {
-    fn new(setup: &str) -> Self {
+    pub(super) fn new(setup: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let generations = GenerationStore::open(dir.path()).unwrap();
         let writer = Connection::open(generations.current().database()).unwrap();
@@ -38,7 +40,7 @@ impl Fixture {
         }
     }
 
-    fn execute_sql(&self, sql: &str) {
+    pub(super) fn execute_sql(&self, sql: &str) {
         self.writer.execute_batch(sql).unwrap();
     }
 
@@ -46,25 +48,46 @@ impl Fixture {
         self.execute_sql(&format!("UPDATE sqlite_quorlite SET term=1, idx={index}"));
     }
 
-    fn pin_snapshot(&self, cancel: &QueryCancelToken) -> ContentSnapshot {
-        let limits = SnapshotLimits {
-            age_max: Duration::from_secs(600),
-            cancel: cancel.clone(),
-        };
+    pub(super) fn pin_snapshot(&self, cancel: &QueryCancelToken) -> ContentSnapshot {
         ContentSnapshot::pin(
             self.generations.current(),
             &DatabaseOptions::default(),
             Arc::new(Instant::now),
-            limits,
+            make_limits(cancel),
         )
         .unwrap()
     }
 
     fn hash(&self) -> u64 {
         self.pin_snapshot(&QueryCancelToken::new())
-            .hash(&mut |_| ())
+            .hash(&Arc::default())
             .unwrap()
             .hash
+    }
+
+    /// Verifies the database as a single range.
+    fn verify(&self) -> VerificationResult {
+        let (snapshot, progress) = (self.pin_snapshot(&QueryCancelToken::new()), Arc::default());
+        let range = snapshot.hash_range(None, u64::MAX, &progress).unwrap();
+        VerificationResult {
+            content_hash: range.hash,
+            system_tables_hash: snapshot.hash_system_tables(&progress).unwrap(),
+            integrity: snapshot.check_range(&range, &progress).unwrap(),
+        }
+    }
+}
+
+#[derive(Debug, PartialEq)]
+struct VerificationResult {
+    content_hash: u64,
+    system_tables_hash: u64,
+    integrity: IntegrityStatus,
+}
+
+fn make_limits(cancel: &QueryCancelToken) -> SnapshotLimits {
+    SnapshotLimits {
+        age_max: Duration::from_secs(600),
+        cancel: cancel.clone(),
     }
 }
 
@@ -189,7 +212,7 @@ fn without_rowid_table_is_read_in_key_order_despite_other_indexes() {
     let content = fixture.pin_snapshot(&QueryCancelToken::new());
     for table in content.list_tables().unwrap().iter().filter(|table| table.name == "w") {
         content
-            .for_each_row(&table.select_sql(), None, |cells| {
+            .for_each_row(&table.select_sql(""), None, |cells| {
                 let [_, _, CellRef::Integer(v)] = cells else {
                     panic!("{cells:?}")
                 };
@@ -209,7 +232,7 @@ fn pinned_snapshot_ignores_later_writes() {
     fixture.execute_sql("DELETE FROM t");
     fixture.set_applied(8);
     assert_eq!(pinned.position(), Some(Position { term: 1, index: 7 }));
-    let hash = pinned.hash(&mut |_| ()).unwrap();
+    let hash = pinned.hash(&Arc::default()).unwrap();
     assert_eq!(
         hash,
         SnapshotHash {
@@ -230,9 +253,14 @@ fn content_hash_reports_the_applied_index() {
         Arc::new(Instant::now),
     );
     let hash = fixture.hash();
-    assert_eq!(content_hash(&readers).unwrap(), SnapshotHash { index: 0, hash });
+    let hash_current = || {
+        readers
+            .pin_content(make_limits(&QueryCancelToken::new()))?
+            .hash(&Arc::default())
+    };
+    assert_eq!(hash_current().unwrap(), SnapshotHash { index: 0, hash });
     fixture.set_applied(3);
-    assert_eq!(content_hash(&readers).unwrap(), SnapshotHash { index: 3, hash });
+    assert_eq!(hash_current().unwrap(), SnapshotHash { index: 3, hash });
 }
 
 #[test]
@@ -254,22 +282,29 @@ fn hashing_reports_progress_and_can_be_canceled() {
         "CREATE TABLE t(a);
          WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT 50000) INSERT INTO t SELECT i FROM n",
     );
-    let mut reported = Vec::new();
-    fixture
-        .pin_snapshot(&QueryCancelToken::new())
-        .hash(&mut |rows| reported.push(rows))
-        .unwrap();
-    assert!(reported.len() > 40 && reported.is_sorted());
+    fixture.execute_sql("PRAGMA wal_checkpoint(TRUNCATE)");
+    let (snapshot, progress) = (
+        fixture.pin_snapshot(&QueryCancelToken::new()),
+        Arc::<ScanProgress>::default(),
+    );
+    let used_bytes = snapshot.used_bytes().unwrap();
+    snapshot.hash(&progress).unwrap();
+    assert!(
+        (used_bytes * 8 / 10..=used_bytes).contains(&progress.bytes()),
+        "{progress:?} of {used_bytes}"
+    );
 
     let cancel = QueryCancelToken::new();
-    let result = fixture.pin_snapshot(&cancel).hash(&mut |_| cancel.cancel());
+    let snapshot = fixture.pin_snapshot(&cancel);
+    cancel.cancel();
+    let result = snapshot.hash(&progress);
     assert!(matches!(result, Err(Error::Interrupted)));
 }
 
 #[test]
 fn verification_hashes_system_tables_separately() {
     let fixture = Fixture::new(SCHEMA);
-    let verify = || fixture.pin_snapshot(&QueryCancelToken::new()).verify().unwrap();
+    let verify = || fixture.verify();
     let before = verify();
     assert_eq!(before.integrity, IntegrityStatus::Intact);
     assert_eq!(before.content_hash, fixture.hash());
@@ -287,7 +322,7 @@ fn verification_hashes_system_tables_separately() {
 fn verification_detects_inconsistent_index() {
     let fixture = Fixture::new("CREATE TABLE t(id INTEGER PRIMARY KEY, a); CREATE INDEX i ON t(a)");
     fixture.execute_sql("INSERT INTO t(a) VALUES('first'),('second'),('third')");
-    let intact = fixture.pin_snapshot(&QueryCancelToken::new()).verify().unwrap();
+    let intact = fixture.verify();
     let defensive = rusqlite::config::DbConfig::SQLITE_DBCONFIG_DEFENSIVE;
     fixture.writer.set_db_config(defensive, false).unwrap();
     // Remove the index from the schema while the table is updated, then restore it, so that the index no longer matches
@@ -306,7 +341,7 @@ fn verification_detects_inconsistent_index() {
          INSERT INTO sqlite_schema VALUES('index','i','t',{root},'CREATE INDEX i ON t(a)');
          PRAGMA writable_schema=RESET"
     ));
-    let verified = fixture.pin_snapshot(&QueryCancelToken::new()).verify().unwrap();
+    let verified = fixture.verify();
     assert_eq!(intact.integrity, IntegrityStatus::Intact);
     assert!(
         matches!(verified.integrity, IntegrityStatus::Corrupt(_)),
@@ -322,11 +357,11 @@ fn verify_before_and_after_corruption(corrupt_sql: &str) -> (VerificationResult,
         "CREATE VIRTUAL TABLE box USING rtree(id, low, high); INSERT INTO box VALUES(1, 2, 3);
          CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES('some words')",
     );
-    let intact = fixture.pin_snapshot(&QueryCancelToken::new()).verify().unwrap();
+    let intact = fixture.verify();
     let defensive = rusqlite::config::DbConfig::SQLITE_DBCONFIG_DEFENSIVE;
     fixture.writer.set_db_config(defensive, false).unwrap();
     fixture.execute_sql(corrupt_sql);
-    (intact, fixture.pin_snapshot(&QueryCancelToken::new()).verify().unwrap())
+    (intact, fixture.verify())
 }
 
 #[test]

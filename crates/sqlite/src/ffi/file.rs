@@ -32,6 +32,7 @@ use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods};
 use crate::disk::{self, FaultAction, FileFaults, LocalFailure};
 use crate::error;
 use crate::ffi::head::Head;
+use crate::read_ahead;
 use crate::wal::{self, WalFloor};
 
 /// Size of the wrapper, [`File`], which precedes the unix VFS's file in the same allocation.
@@ -356,6 +357,17 @@ unsafe extern "C" fn close(file: *mut sqlite3_file) -> c_int {
 unsafe extern "C" fn read(file: *mut sqlite3_file, buffer: *mut c_void, length: c_int, offset: sqlite3_int64) -> c_int {
     // SAFETY: `file` is open, `buffer` has `length` writable bytes.
     unsafe {
+        read_ahead::before_read(file.addr(), offset as u64, length as u64, |offset, chunk| {
+            let (buffer, length) = (chunk.as_mut_ptr().cast(), chunk.len() as c_int);
+            call!(
+                file,
+                xRead,
+                ffi::SQLITE_IOERR_READ,
+                buffer,
+                length,
+                offset as sqlite3_int64
+            ) == ffi::SQLITE_OK
+        });
         let state = state(file);
         if let Some(head) = state.head_of_wal()
             && let Some(checksum) = head.read_withheld_checksum(offset as u64, length as usize)

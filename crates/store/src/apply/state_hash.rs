@@ -31,18 +31,20 @@ pub struct StateHash {
     pub hash: u64,
 }
 
-/// What a [`StateHash`] covers. All kinds except `Effect` are recorded during a *verification*, in which a `Verify`
-/// entry makes every node check its whole database at the same index.
+/// What a [`StateHash`] covers. All kinds except `Effect` are recorded during a *verification*, in which `Verify`
+/// entries make every node check one range of its database after another, each at the same index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum HashKind {
     /// The effects of all entries so far. Recorded at every multiple of [`crate::config::Config::effect_hash_entries`].
     Effect,
-    /// The entire database content. Recorded during a verification.
+    /// The rows in the range that a `Verify` entry names.
+    Range,
+    /// The hashes of all ranges of a pass, which cover the entire database. Recorded at the last range.
     Content,
-    /// The replicated state other than user data: idempotency keys and loads in progress. Recorded during a
-    /// verification.
+    /// The replicated state other than user data: idempotency keys and loads in progress. Recorded at the last
+    /// range.
     InternalState,
-    /// The result of SQLite's integrity check, [`INTACT`] or [`CORRUPT`]. Recorded during a verification.
+    /// The result of SQLite's integrity checks in a pass so far, [`INTACT`] or [`CORRUPT`]. Recorded at each range.
     IntegrityCheck,
 }
 
@@ -57,6 +59,9 @@ const EFFECT_HASHES_MAX: usize = 64;
 
 /// Number of verifications whose hashes are kept.
 const VERIFICATIONS_MAX: usize = 8;
+
+/// Number of ranges whose hashes are kept. The leader proposes at most one range per comparison.
+const RANGES_MAX: usize = 16;
 
 /// The most recent hashes of a node's database.
 #[derive(Debug, Default)]
@@ -124,7 +129,8 @@ impl State {
         ring.push_back((index, hash));
         let capacity = match kind {
             HashKind::Effect => EFFECT_HASHES_MAX,
-            HashKind::Content | HashKind::InternalState | HashKind::IntegrityCheck => VERIFICATIONS_MAX,
+            HashKind::Range | HashKind::IntegrityCheck => RANGES_MAX,
+            HashKind::Content | HashKind::InternalState => VERIFICATIONS_MAX,
         };
         if ring.len() > capacity {
             ring.pop_front();

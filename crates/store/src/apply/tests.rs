@@ -107,7 +107,7 @@ impl Fixture {
             limits,
         )
         .unwrap();
-        content.hash(&mut |_| ()).unwrap().hash
+        content.hash(&Arc::default()).unwrap().hash
     }
 }
 

@@ -15,7 +15,7 @@
 //!
 //! * Only applied entries are exported, so every archived entry is committed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::ops::{ControlFlow, Range};
@@ -27,10 +27,10 @@ use bytes::Bytes;
 use net::BoxFuture;
 use prost::Message;
 use protocol::Position;
-use protocol::entry::{CommandAction, LoadFormat};
+use protocol::entry::{CommandAction, LoadFormat, VerifyEntry};
 use raft_log::Log;
 use sqlite::clock::SKEW_MAX_US;
-use sqlite::{JournalMode, LocalExtension, QueryCancelToken};
+use sqlite::{HashedRange, JournalMode, LocalExtension, QueryCancelToken};
 
 use crate::apply::state_hash::HashKind;
 use crate::apply::{Applier, Entry, EntryBody};
@@ -38,6 +38,7 @@ use crate::config::Config;
 use crate::database::{Databases, run_blocking, run_low_priority};
 use crate::environment::{Environment, Runner};
 use crate::error::Error;
+use crate::health::verification::scan;
 use crate::node::Node;
 use crate::node::backup::{self, BackupSnapshot, Revision};
 use crate::raft::codec;
@@ -76,7 +77,7 @@ impl Node {
             let state_hashes = self.inner.raft_node.progress.health.state_hashes.all();
             let content_hashes = state_hashes
                 .iter()
-                .filter(|state_hash| state_hash.kind == HashKind::Content);
+                .filter(|state_hash| state_hash.kind == HashKind::Range);
             Ok(NextSegment::Segment(ArchiveSegment {
                 version: SEGMENT_FORMAT_VERSION,
                 revision: if is_latest { revision.id } else { String::new() },
@@ -195,7 +196,7 @@ pub struct ArchiveSegment {
     /// Replaying the entries with a different release may produce different content.
     #[prost(string, tag = "6")]
     pub release: String,
-    /// Content hashes from recent verifications. Verification runs in the background and is slow, so these hashes
+    /// The hashes of recently verified ranges. Verification runs in the background and is slow, so these hashes
     /// usually refer to entries in earlier segments.
     #[prost(message, repeated, tag = "7")]
     pub content_hashes: Vec<VerifiedContent>,
@@ -460,17 +461,19 @@ const BOOT_TIMEOUT: Duration = Duration::from_secs(3600);
 ///
 /// * Entries are applied as on a running node: in log order and exactly once.
 /// * The replay stops if it diverges from the cluster. It compares the [`Revision`] after each segment that records
-///   one, and the content hash at each index where the cluster ran a verification.
+///   one, and the hash of the range that each `Verify` entry names.
 pub struct ArchiveReplay {
     databases: Arc<Databases>,
     applier: Applier,
     config: Config,
-    /// Content hashes that the replay computed at `Verify` entries, by log index. Each hash is kept until a segment
-    /// provides the cluster's hash for the same index.
-    content_hashes: BTreeMap<u64, u64>,
+    /// The ranges that the replay has hashed, by log index. Each is kept until a segment provides the cluster's hash for
+    /// the same index or a later one.
+    hashed_ranges: BTreeMap<u64, (VerifyEntry, HashedRange)>,
+    /// The log indexes of the ranges that matched the cluster's, as did all earlier ranges of their pass.
+    matched_ranges: BTreeSet<u64>,
     /// The last index at which the replay is known to match the cluster.
     last_valid_index: u64,
-    /// The last index at which the content hash matched the cluster's.
+    /// The index at which the last pass began whose ranges all matched the cluster's.
     last_verified_index: u64,
 }
 
@@ -510,7 +513,8 @@ impl ArchiveReplay {
             databases,
             applier,
             config,
-            content_hashes: BTreeMap::new(),
+            hashed_ranges: BTreeMap::new(),
+            matched_ranges: BTreeSet::new(),
             last_valid_index: base_index,
             last_verified_index: base_index,
         })
@@ -538,13 +542,17 @@ impl ArchiveReplay {
                 self.apply_batch(&mut batch)?;
                 return Ok(ReplayStop::TargetReached);
             }
-            let is_verification = matches!(entry.action(), Some(CommandAction::Verify(_)));
+            let verify = match entry.action() {
+                Some(CommandAction::Verify(verify)) => Some(verify.clone()),
+                _ => None,
+            };
             batch.push(entry);
             bytes += archived.body.len();
-            if is_verification {
+            if let Some(verify) = verify {
                 // The hash must cover exactly this index, so end the batch here.
                 self.apply_batch(&mut batch)?;
-                self.content_hashes.insert(next, self.content_hash()?);
+                let range = scan::hash_range(&self.databases, &verify)?;
+                self.hashed_ranges.insert(next, (verify, range));
             } else if batch.len() == BATCH_ENTRIES_MAX || bytes >= BATCH_BYTES_MAX {
                 self.apply_batch(&mut batch)?;
                 bytes = 0;
@@ -564,18 +572,37 @@ impl ArchiveReplay {
         Ok(())
     }
 
+    /// Compares the cluster's hash of a range with the replay's.
+    fn check_range(&mut self, verified: &VerifiedContent) -> Result<(), Error> {
+        let Some((entry, range)) = self.hashed_ranges.remove(&verified.index) else {
+            return Ok(());
+        };
+        self.hashed_ranges = self.hashed_ranges.split_off(&verified.index);
+        if range.hash != verified.hash {
+            self.last_valid_index = self.last_verified_index;
+            return Err(divergence_error(verified.index));
+        }
+        if entry.pass_index == 0 {
+            self.matched_ranges.clear();
+        }
+        if entry.previous_index == 0 || self.matched_ranges.contains(&entry.previous_index) {
+            self.matched_ranges.insert(verified.index);
+            // One matching range says nothing about the other rows.
+            if range.next.is_none() {
+                let pass_index = if entry.pass_index == 0 {
+                    verified.index
+                } else {
+                    entry.pass_index
+                };
+                self.last_verified_index = self.last_verified_index.max(pass_index);
+            }
+        }
+        Ok(())
+    }
+
     fn check_divergence(&mut self, segment: &ArchiveSegment) -> Result<(), Error> {
         for verified in &segment.content_hashes {
-            match self.content_hashes.remove(&verified.index) {
-                Some(hash) if hash == verified.hash => {
-                    self.last_verified_index = self.last_verified_index.max(verified.index)
-                }
-                Some(_) => {
-                    self.last_valid_index = self.last_verified_index;
-                    return Err(divergence_error(verified.index));
-                }
-                None => {}
-            }
+            self.check_range(verified)?;
         }
         let revision = self.revision();
         // Revisions can be compared only if the replay is at the end of the segment and the leader recorded a revision
@@ -619,7 +646,7 @@ impl ArchiveReplay {
 
     /// Computes the content hash. Blocks while it reads the entire database.
     pub fn content_hash(&self) -> Result<u64, Error> {
-        Ok(sqlite::content_hash(&self.databases.readers())?.hash)
+        Ok(scan::hash_database(&self.databases)?)
     }
 
     /// Creates a single-node cluster with the replayed content in the empty directory `dir`, and returns the content

@@ -17,12 +17,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use common::Backoff;
 use common::state_file::StateFileFormat;
 use prost::Message;
+use protocol::entry::{Command, CommandAction, VerifyEntry};
 use protocol::fault;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -32,14 +34,17 @@ use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use crate::error::error_chain;
 use crate::health::{HealthReport, describe_hash_kind};
 use crate::member::{ClusterMember, NodeId, Peer};
+use crate::node::consistency_check::coordinator::{Participant, PassAction, PassCoordinator};
 use crate::node::consistency_check::corruption::CorruptionMonitor;
 use crate::node::sqlite_versions::UpgradeMonitor;
 use crate::node::{Inner, Node, changes, extensions};
 use crate::raft::{RaftNode, control, snapshot};
 
+mod coordinator;
 mod corruption;
 #[cfg(test)]
 mod tests {
+    mod coordinator;
     mod hashes;
     mod schedule;
 }
@@ -84,6 +89,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
 /// State carried from one consistency check to the next.
 struct HealthMonitor {
     schedule: PersistentSchedule,
+    coordinator: PassCoordinator,
     upgrade: UpgradeMonitor,
     corruption: CorruptionMonitor,
     /// Diverged nodes for which an alarm has already been raised.
@@ -109,6 +115,7 @@ impl HealthMonitor {
                 Instant::now(),
                 now_us,
             ),
+            coordinator: PassCoordinator::default(),
             upgrade: UpgradeMonitor::default(),
             corruption: CorruptionMonitor::default(),
             reported: BTreeSet::new(),
@@ -153,8 +160,7 @@ impl HealthMonitor {
         extensions::enable_if_agreed(inner, &members, &reports).await;
         self.resync_if_needed(inner);
         reset_feed_if_pending(&inner.raft_node).await;
-        let is_requested = health.report().is_suspect || reports.values().any(|report| report.is_suspect);
-        self.verify_if_due(inner, is_requested).await;
+        self.advance_verification(inner, &members, &reports).await;
     }
 
     /// Logs a warning while the members run different SQLite versions, and requests a verification once the versions
@@ -274,29 +280,67 @@ impl HealthMonitor {
         }
     }
 
-    /// Starts a cluster-wide verification if this node is the leader and one is due or requested.
-    async fn verify_if_due(&mut self, inner: &Arc<Inner>, is_requested: bool) {
-        let health = &inner.raft_node.progress.health;
-        let now_us = inner.environment.clock.now_us();
+    /// If this node is the leader, proposes the next range of the running pass, or begins a pass that is due.
+    async fn advance_verification(
+        &mut self,
+        inner: &Arc<Inner>,
+        members: &[ClusterMember],
+        reports: &BTreeMap<NodeId, HealthReport>,
+    ) {
+        let (progress, now_us) = (&inner.raft_node.progress, inner.environment.clock.now_us());
+        let health = &progress.health;
+        health.verifier.set_generation(inner.databases.current().number());
+        health.verifier.observe(now_us);
         self.schedule.record_run(health.last_verification(), now_us);
         if health.quarantine.is_active() || !inner.raft_node.is_leader() {
             return;
         }
-        let is_due = self.schedule.is_due(Instant::now());
-        let is_requested = is_requested
-            && self
-                .verification_requested_at
-                .is_none_or(|at| at.elapsed() >= REQUESTED_VERIFICATION_INTERVAL_MIN);
-        if !is_due && !is_requested {
-            return;
+        let own_report = HealthReport {
+            opened_at_index: progress.apply_status.opened_at_index.load(Ordering::Relaxed),
+            ..health.report()
+        };
+        let all = [(&inner.peer.id, &own_report)].into_iter().chain(reports);
+        let is_requested = all.clone().any(|(_, report)| report.is_suspect);
+        let nodes: Vec<Participant<'_>> = all
+            .filter(|(_, report)| report.quarantine.is_none())
+            .map(|(id, report)| Participant {
+                id: *id,
+                is_voter: (members.iter()).any(|member| member.peer.id == *id && member.is_active_voter()),
+                opened_at_index: report.opened_at_index,
+                report: &report.pass,
+            })
+            .collect();
+        let bytes_max = inner.config.verify_range_bytes;
+        let entry = match self.coordinator.decide(&nodes, bytes_max, Instant::now()) {
+            PassAction::Propose(entry) => entry,
+            PassAction::Idle if self.take_request(is_requested) || self.is_pass_due(inner) => VerifyEntry {
+                bytes_max,
+                ..VerifyEntry::default()
+            },
+            PassAction::Idle | PassAction::Wait => return,
+        };
+        let (node, command) = (
+            Node { inner: inner.clone() },
+            Command::new(Some(CommandAction::Verify(entry))),
+        );
+        match node.propose(command, inner.config.progress_timeout()).await {
+            Ok(reply) => self.coordinator.record_entry(reply.index),
+            Err(error) => warn!(%error, "could not propose the next range of a verification; will retry"),
         }
-        if is_requested {
+    }
+
+    /// Returns whether a node's request for a verification is granted now, and if so, starts the delay for the next one.
+    fn take_request(&mut self, is_requested: bool) -> bool {
+        let is_recent = |at: Instant| at.elapsed() < REQUESTED_VERIFICATION_INTERVAL_MIN;
+        let is_granted = is_requested && !self.verification_requested_at.is_some_and(is_recent);
+        if is_granted {
             self.verification_requested_at = Some(Instant::now());
         }
-        let node = Node { inner: inner.clone() };
-        if let Err(error) = node.verify(inner.config.progress_timeout()).await {
-            warn!(%error, "could not start a cluster-wide database verification");
-        }
+        is_granted
+    }
+
+    fn is_pass_due(&self, inner: &Inner) -> bool {
+        self.schedule.is_due(Instant::now()) || inner.raft_node.progress.health.is_pass_queued()
     }
 }
 
@@ -529,8 +573,8 @@ fn compare_hashes(quorum_view: &QuorumView, reports: &BTreeMap<NodeId, Vec<State
     result
 }
 
-/// Returns the nodes whose content hash and internal state hash both matched the majority in a verification, each with
-/// the index of the latest such verification.
+/// Returns the nodes whose content hash and internal state hash both matched the majority in a complete pass, each
+/// with the index at which the latest such pass ended.
 fn confirmed_nodes(quorum_view: &QuorumView, points: &BTreeMap<HashPoint, NodesByHash>) -> BTreeMap<NodeId, u64> {
     let majority = |point| points.get(&point).and_then(|hashes| quorum_view.majority(hashes));
     let verified = points.keys().filter(|(kind, _)| *kind == HashKind::Content);
@@ -572,7 +616,7 @@ fn exclude_corrupt_nodes(
             }
             continue;
         }
-        for kind in [HashKind::Content, HashKind::InternalState] {
+        for kind in [HashKind::Range, HashKind::Content, HashKind::InternalState] {
             remove_hashes_of_nodes(points, (kind, point.1), &failed);
         }
         for node in failed {

@@ -355,6 +355,7 @@ impl From<StateHashesResponse> for HealthReport {
             let kind = match message.kind() {
                 StateHashKind::Unknown => return None,
                 StateHashKind::Effect => HashKind::Effect,
+                StateHashKind::Range => HashKind::Range,
                 StateHashKind::Content => HashKind::Content,
                 StateHashKind::InternalState => HashKind::InternalState,
                 StateHashKind::Check => HashKind::IntegrityCheck,
@@ -370,6 +371,7 @@ impl From<StateHashesResponse> for HealthReport {
             quarantine: Some(response.quarantine).filter(|reason| !reason.is_empty()),
             quarantines: (response.quarantines, response.last_quarantine),
             is_suspect: response.is_suspect,
+            pass: response.pass.unwrap_or_default(),
             source: Some(NodeId(response.source)).filter(|source| source.0 != 0),
             clock_offset_us: None,
             extensions: response.extensions.map(|set| set.extensions),
@@ -392,6 +394,7 @@ pub(crate) fn to_state_hashes_response(report: HealthReport, clock_us: i64) -> S
     let message = |state_hash: &StateHash| {
         let kind = match state_hash.kind {
             HashKind::Effect => StateHashKind::Effect,
+            HashKind::Range => StateHashKind::Range,
             HashKind::Content => StateHashKind::Content,
             HashKind::InternalState => StateHashKind::InternalState,
             HashKind::IntegrityCheck => StateHashKind::Check,
@@ -406,6 +409,7 @@ pub(crate) fn to_state_hashes_response(report: HealthReport, clock_us: i64) -> S
         state_hashes: report.state_hashes.iter().map(message).collect(),
         quarantine: report.quarantine.unwrap_or_default(),
         is_suspect: report.is_suspect,
+        pass: Some(report.pass),
         quarantines: report.quarantines.0,
         last_quarantine: report.quarantines.1,
         source: report.source.map_or(0, |source| source.0),

@@ -17,6 +17,7 @@ use protocol::entry::ExtensionSet;
 use crate::apply::changes::transfer::ChangesChunk;
 use crate::environment::crash_guard::RequestCrash;
 use crate::health::Fitness;
+use crate::health::verification::PassReport;
 use crate::raft::codec::{self, VoteMessage};
 use crate::raft::proposal::{LogId, TypeConfig, Vote, log_id, position};
 
@@ -267,6 +268,8 @@ pub(crate) struct StateHashesResponse {
     pub opened_at_index: u64,
     #[prost(message, optional, tag = "25")]
     pub fitness: Option<Fitness>,
+    #[prost(message, optional, tag = "13")]
+    pub pass: Option<PassReport>,
 }
 
 /// A hash of the database's state at one index, to be compared between nodes.
@@ -291,6 +294,7 @@ pub(crate) enum StateHashKind {
     Content = 2,
     InternalState = 3,
     Check = 4,
+    Range = 5,
 }
 
 /// The response to a leadership transfer.

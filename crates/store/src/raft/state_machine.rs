@@ -28,7 +28,7 @@ use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use protocol::Position;
-use protocol::entry::CommandAction;
+use protocol::entry::{CommandAction, VerifyEntry};
 use protocol::request::WriteReply;
 use sqlite::PendingGeneration;
 use tokio::time::Instant;
@@ -40,7 +40,7 @@ use crate::config::FlagSettings;
 use crate::database::{Databases, run_blocking};
 use crate::environment::Runner;
 use crate::error::error_chain;
-use crate::health;
+use crate::health::verification::scan;
 use crate::member::NodeId;
 use crate::raft::log_storage::LogStorage;
 use crate::raft::progress::{ApplyRetryMode, NodeProgress, RetryBackoff};
@@ -172,15 +172,27 @@ impl StateMachine {
             return Ok(());
         }
         batch.push(entry, responder);
-        let (verifies, changes_settings) = (requests_verification(entry), is_settings_change(entry));
-        if verifies || changes_settings || batch.is_full() {
+        let (verify, changes_settings) = (as_verify_entry(entry), is_settings_change(entry));
+        if verify.is_some() || changes_settings || batch.is_full() {
             self.flush_batch(batch).await?;
         }
         if changes_settings {
             self.warn_ignored_flags().await?;
         }
-        if verifies && *self.progress.applied.borrow() == index {
-            health::start_verification(&self.databases, &self.progress.health, self.entry_source.runner, index).await;
+        match verify.filter(|_| *self.progress.applied.borrow() == index) {
+            Some(verify) => self.start_verification(verify, index).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Starts verifying the range that `entry` names. `index` is its index, and must be the last applied one.
+    async fn start_verification(&self, entry: &VerifyEntry, index: u64) -> io::Result<()> {
+        let (health, clocks) = (&self.progress.health, &self.progress.apply_status.clocks);
+        let stored = decode_membership(self.executor.run(|applier| applier.applied().membership).await?)?;
+        // A new node skips the passes from before it joined. It would miss ranges, which all nodes would have to repeat.
+        match stored.membership().get_node(&self.entry_source.id.0) {
+            Some(_) => scan::start_range(&self.databases, health, clocks, self.entry_source.runner, entry, index).await,
+            None => health.verifier.skip_entry(index),
         }
         Ok(())
     }
@@ -529,8 +541,11 @@ fn is_settings_change(entry: &RaftEntry) -> bool {
     matches!(command_action(entry), Some(CommandAction::Settings(_)))
 }
 
-fn requests_verification(entry: &RaftEntry) -> bool {
-    matches!(command_action(entry), Some(CommandAction::Verify(_)))
+fn as_verify_entry(entry: &RaftEntry) -> Option<&VerifyEntry> {
+    let Some(CommandAction::Verify(verify)) = command_action(entry) else {
+        return None;
+    };
+    Some(verify)
 }
 
 /// Returns the action of `entry`, or `None` if the entry is not a command, is empty, or is not at the log position for

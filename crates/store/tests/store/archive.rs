@@ -13,6 +13,7 @@ use store::{Error, Node};
 
 use crate::load::{append_chunks, load_bytes, make_database_file, split_into_chunks};
 use crate::support::{Cluster, TIMEOUT, execute_ok, wait_for};
+use crate::verification::{form_cluster, wait_for_pass};
 
 /// The size limit of an archive segment. It is small enough that the tests produce several segments.
 const SEGMENT_BYTES: usize = 20_000;
@@ -207,6 +208,32 @@ async fn replay_is_checked_against_verified_content_hashes() {
         "{failed:?}"
     );
     assert_eq!(replay.last_valid_index(), verified[0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn replay_is_checked_against_each_range_of_a_pass() {
+    let (cluster, node) = form_cluster(&["a"]).await;
+    let (base_index, bytes) = take_base_backup(&node).expect("a copy");
+    let (mut passes, mut segments) = (Vec::new(), Vec::<ArchiveSegment>::new());
+    for _ in 0..2 {
+        let index = node.verify(TIMEOUT).await.expect("verification started").index;
+        wait_for_pass(&cluster, index).await;
+        passes.push(index);
+        execute_ok(&node, &["UPDATE t SET v=randomblob(1000)"]).await;
+        let archived = segments.last().map_or(base_index, |segment| segment.range().1);
+        segments.extend(read_segments_after(&node, archived).await);
+    }
+    let (_dir, mut replay) = begin_replay(&bytes);
+    for segment in &segments {
+        replay.apply(segment, RecoveryTarget::End).expect("the same");
+    }
+    // The earlier ranges of the second pass match, but only the first pass shows that all rows were correct.
+    let hashes = segments.iter_mut().flat_map(|segment| &mut segment.content_hashes);
+    hashes.for_each(|content| content.hash ^= u64::from(content.index == passes[1] + 4));
+    let (_dir, mut replay) = begin_replay(&bytes);
+    let is_failed = |segment| replay.apply(segment, RecoveryTarget::End).is_err();
+    assert!(segments.iter().any(is_failed));
+    assert_eq!(replay.last_valid_index(), passes[0]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -278,7 +278,8 @@ async fn diverged_leader_and_its_copy_do_not_outvote_third_node() {
     wait_for("a database", || (copy.status().restores == 1).then_some(())).await;
 
     // Node a received its database from the leader, so their matching hashes count only once in the comparison. There
-    // is no majority, and no node is quarantined, even after the verification that node a requests.
+    // is no majority, and no node is quarantined, even after a verification.
+    diverged.verify(TIMEOUT).await.expect("verification started");
     for node in &cluster.nodes {
         wait_for("a verification", || node.status().health.content).await;
         let alarm = wait_for("an alarm", || {

@@ -28,5 +28,6 @@ mod statement_corruption;
 mod support;
 mod transactions;
 mod upgrades;
+mod verification;
 mod wal_restart;
 mod write_queue;

@@ -27,7 +27,7 @@ use crate::conditions::{Conditions, relay_frames, wait};
 use crate::disk_stalls::{Stall, StallingDisk};
 
 /// How long a test waits for a condition before it fails. On a busy machine, a verification at idle CPU priority may
-/// get no CPU time for a minute before it is retried at a higher priority.
+/// get no CPU time for a while before it is retried at a higher priority.
 pub const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub const POLL_INTERVAL: Duration = Duration::from_millis(5);

@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
-use crate::content_hash::{self, ContentSnapshot, IntegrityStatus};
+use crate::content_hash::ContentSnapshot;
+use crate::content_hash::range::IntegrityStatus;
 use crate::ffi::connection;
 use crate::generations::{Generation, GenerationStore};
 use crate::integrity::{CheckDepth, check_integrity};
@@ -74,10 +75,11 @@ fn load_foreign_database() -> (tempfile::TempDir, GenerationStore) {
     (dir, generations)
 }
 
-fn verify_generation(generation: &Generation) -> content_hash::VerificationResult {
+fn verify_generation(generation: &Generation) -> (u64, IntegrityStatus) {
     let clock = Arc::new(Instant::now);
     let content = ContentSnapshot::pin(generation, &DatabaseOptions::default(), clock, snapshot_limits()).unwrap();
-    content.verify().unwrap()
+    let range = content.hash_range(None, u64::MAX, &Arc::default()).unwrap();
+    (range.hash, content.check_range(&range, &Arc::default()).unwrap())
 }
 
 #[test]
@@ -86,7 +88,7 @@ fn foreign_database_can_be_loaded_hashed_and_dumped() {
     let generation = generations.current();
     let found = verify_generation(generation);
     assert!(
-        matches!(&found.integrity, IntegrityStatus::Unknown(reason) if reason.contains("icu")),
+        matches!(&found.1, IntegrityStatus::Unknown(reason) if reason.contains("icu")),
         "{found:?}"
     );
     assert_eq!(found, verify_generation(generation));

@@ -33,15 +33,13 @@ impl CorruptionMonitor {
     /// unrelated verification was requested recently.
     pub(super) fn request_verification(&mut self, inner: &Inner) -> bool {
         let (health, status) = (&inner.raft_node.progress.health, &inner.raft_node.progress.apply_status);
-        // The running verification may have started before the corruption or its repair.
-        if health.is_verifying() {
-            return false;
-        }
         let is_known = health.corruption.problem().is_some();
         let changed_index = status.schema_changed_index.load(Ordering::Relaxed);
         let change = Some((health.state_hashes.epoch(), changed_index));
-        let last_check = health.state_hashes.last(HashKind::IntegrityCheck);
-        if is_known && self.verified_change != change && last_check.is_none_or(|check| check.index < changed_index) {
+        // A pass that began before the change may have checked the affected table too early.
+        let is_change_verified = health.state_hashes.last(HashKind::IntegrityCheck).is_some()
+            && health.verifier.report().pass_index >= changed_index;
+        if is_known && self.verified_change != change && !is_change_verified {
             self.verified_change = change;
             health.request_verification("the corrupt database may have been repaired");
             return true;

@@ -355,7 +355,7 @@ fn hash_content(generations: &GenerationStore) -> u64 {
         Arc::new(Instant::now),
         limits,
     );
-    content.unwrap().hash(&mut |_| ()).unwrap().hash
+    content.unwrap().hash(&Arc::default()).unwrap().hash
 }
 
 fn arbitrary_value() -> impl Strategy<Value = Value> {

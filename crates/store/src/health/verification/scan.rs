@@ -1,0 +1,377 @@
+//! Runs the scans that hash a database in the background: one range for a `Verify` entry, or the whole database for a
+//! client.
+//!
+//! ```text
+//!  …, entry, Verify ──► batch commits ──► snapshot pinned ──► next batch, …
+//!                                               └──► hashed and checked on a separate thread ──► hashes stored
+//! ```
+//!
+//! Invariants:
+//!
+//! * The hashes describe the state immediately after the entry, regardless of batch boundaries.
+//! * A scan has no deadline. It ends early only if it is canceled.
+//! * A range runs at idle CPU priority. If that starves it, it starts again at the priority of database transfers, and
+//!   the rest of the pass keeps that priority.
+//! * The verification thread only reads, and takes no locks that other threads wait for, because a low-priority thread
+//!   may be descheduled at any time.
+
+use std::pin::pin;
+use std::sync::{Arc, Weak};
+use std::thread;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use protocol::entry::VerifyEntry;
+use sqlite::limits::STACK_BYTES;
+use sqlite::read::scheduler::{BackgroundWork, lower_thread_priority};
+use sqlite::{ContentSnapshot, IntegrityStatus, QueryCancelToken, ScanProgress, SnapshotHash, SnapshotLimits};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout};
+use tracing::{debug, info, warn};
+
+use super::{ChainLink, PROGRESS_LOG_INTERVAL, ProgressEstimate, RANGE_ATTEMPTS_MAX, RangeJob, RangeResult};
+use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
+use crate::database::{Databases, run_blocking, run_low_priority};
+use crate::environment::{ClockMonitor, Runner};
+use crate::error::{Error, error_chain};
+use crate::health::ReplicaHealth;
+
+/// A scan at idle priority counts as starved if it makes fewer than [`IDLE_READS_MIN`] reads in this interval.
+const STARVATION_INTERVAL: Duration = Duration::from_secs(10);
+
+/// With 4 KiB pages, this is 1 MB/s, at which a pass over 100 GB would take several days.
+const IDLE_READS_MIN: u64 = 2_500;
+
+/// Opens a snapshot for a scan, and returns it with the size of the database in bytes.
+fn pin_snapshot(databases: &Databases, cancel: &QueryCancelToken) -> Result<(ContentSnapshot, u64), sqlite::Error> {
+    let snapshot = databases.readers().pin_content(SnapshotLimits {
+        age_max: Duration::MAX,
+        cancel: cancel.clone(),
+    })?;
+    let bytes = snapshot.used_bytes()?;
+    Ok((snapshot, bytes))
+}
+
+/// Starts verifying the range that `entry` names. `index` is the index of that entry, which must be the last applied
+/// entry. Returns once the snapshot is pinned.
+pub(crate) async fn start_range(
+    databases: &Arc<Databases>,
+    health: &Arc<ReplicaHealth>,
+    clocks: &Arc<ClockMonitor>,
+    runner: Runner,
+    entry: &VerifyEntry,
+    index: u64,
+) {
+    let verifier = &health.verifier;
+    verifier.set_generation(databases.current().number());
+    let Some(job) = verifier.begin_range(entry, index, clocks.now_us()) else {
+        return;
+    };
+    if entry.previous_index == 0 && job.previous.is_some() {
+        health.record_verification_start();
+    }
+    let scan = Arc::new(RangeScan {
+        health: health.clone(),
+        clocks: clocks.clone(),
+        epoch: health.state_hashes.epoch(),
+        job,
+    });
+    // A thread cannot raise its own priority, and a starved thread would be slow to hand over its snapshot. A scan at
+    // idle priority therefore needs a second snapshot at the same index for the thread that may replace it.
+    let uses_idle_priority = runner == Runner::Threads && !verifier.state.lock().is_starved;
+    let (databases, [idle_cancel, cancel]) = (databases.clone(), scan.job.cancel_tokens.clone());
+    let pinned = run_blocking(runner, move || {
+        let idle = uses_idle_priority.then(|| pin_snapshot(&databases, &idle_cancel));
+        Ok((
+            idle.transpose()?.map(|(idle, _)| idle),
+            pin_snapshot(&databases, &cancel)?,
+        ))
+    });
+    let (idle, (snapshot, bytes)) = match pinned.await {
+        Ok(Ok(pinned)) => pinned,
+        Ok(Err(error)) => return scan.finish(Err(error)),
+        Err(error) => return debug!(%error, "could not start verification"),
+    };
+    verifier.update_pass(&scan.job, |pass| pass.database_bytes = bytes);
+    if runner == Runner::Inline {
+        scan.save_attempt();
+        let result = scan.job.scan(&snapshot);
+        drop(snapshot);
+        return scan.finish(result);
+    }
+    tokio::spawn(async move {
+        if let Err(error) = scan.run_in_background(idle, snapshot).await {
+            warn!(%error, "could not verify database");
+        }
+    });
+}
+
+impl RangeJob {
+    fn scan(&self, snapshot: &ContentSnapshot) -> Result<RangeResult, sqlite::Error> {
+        let range = snapshot.hash_range(self.entry.start.as_ref(), self.entry.bytes_max, &self.progress)?;
+        let is_in_pass = self.previous.is_some();
+        let is_last = is_in_pass && range.next.is_none();
+        Ok(RangeResult {
+            system_tables_hash: is_last
+                .then(|| snapshot.hash_system_tables(&self.progress))
+                .transpose()?,
+            integrity: is_in_pass
+                .then(|| snapshot.check_range(&range, &self.progress))
+                .transpose()?,
+            hash: range.hash,
+            next: range.next,
+        })
+    }
+}
+
+/// A snapshot and the result of scanning it. The scan's thread returns the snapshot, because closing it takes locks.
+type ScannedSnapshot = (ContentSnapshot, Result<RangeResult, sqlite::Error>);
+
+/// A running range. Dropping it reports the range as ended.
+struct RangeScan {
+    health: Arc<ReplicaHealth>,
+    clocks: Arc<ClockMonitor>,
+    /// Identifies the database that is being verified. The epoch changes when the database is replaced, and the hashes
+    /// of this scan are then discarded.
+    epoch: u64,
+    job: RangeJob,
+}
+
+impl RangeScan {
+    /// Scans `idle` at idle priority if it is given, and `snapshot` if not or if that scan is starved. Records the result.
+    async fn run_in_background(
+        self: Arc<Self>,
+        idle: Option<ContentSnapshot>,
+        snapshot: ContentSnapshot,
+    ) -> Result<(), Error> {
+        let scan = self.clone();
+        run_blocking(Runner::Threads, move || scan.save_attempt()).await?;
+        let scanned_at_idle = match idle {
+            Some(idle) => self.scan_unless_starved(idle).await?,
+            None => None,
+        };
+        let (unused, (scanned, result)) = match scanned_at_idle {
+            Some(scanned) => (Some(snapshot), scanned),
+            None => (None, self.scan_on_thread(snapshot, BackgroundWork::Transfer).await?),
+        };
+        run_blocking(Runner::Threads, move || {
+            drop((unused, scanned));
+            self.finish(result);
+        })
+        .await
+    }
+
+    async fn scan_unless_starved(&self, snapshot: ContentSnapshot) -> Result<Option<ScannedSnapshot>, Error> {
+        let mut scanned = pin!(self.scan_on_thread(snapshot, BackgroundWork::Idle));
+        loop {
+            let reads_before = self.job.progress.reads();
+            if let Ok(scanned) = timeout(STARVATION_INTERVAL, &mut scanned).await {
+                return scanned.map(Some);
+            }
+            if self.job.progress.reads() - reads_before < IDLE_READS_MIN {
+                let index = self.job.index;
+                info!(
+                    index,
+                    "verification is too slow at idle CPU priority; retrying at higher priority"
+                );
+                self.job.cancel_tokens[0].cancel();
+                self.health.verifier.state.lock().is_starved = true;
+                return Ok(None);
+            }
+        }
+    }
+
+    async fn scan_on_thread(
+        &self,
+        snapshot: ContentSnapshot,
+        priority: BackgroundWork,
+    ) -> Result<ScannedSnapshot, Error> {
+        let (job, (done, scanned)) = (self.job.clone(), oneshot::channel());
+        let thread = thread::Builder::new().name("verify".to_owned()).stack_size(STACK_BYTES);
+        let started = thread.spawn(move || {
+            lower_thread_priority(priority);
+            let result = job.scan(&snapshot);
+            // The receiver is dropped if this thread was starved, or when the node stops.
+            let _ = done.send((snapshot, result));
+        });
+        started.map_err(Error::io("could not spawn verification thread".to_owned()))?;
+        (scanned.await).map_err(|_| Error::Stopped("the verification thread has panicked".to_owned()))
+    }
+
+    /// Saves the number of attempts before the scan starts, because the scan may crash the process.
+    fn save_attempt(&self) {
+        if self.job.previous.is_some() && self.health.verifier.is_running(&self.job) {
+            self.health.verifier.save();
+        }
+    }
+
+    fn finish(&self, result: Result<RangeResult, sqlite::Error>) {
+        let (index, verifier) = (self.job.index, &self.health.verifier);
+        if !verifier.is_running(&self.job) {
+            return debug!(index, "verification of a range was canceled");
+        }
+        match result {
+            Ok(result) => self.record_result(&result),
+            Err(error) => {
+                let (is_corruption, error) = (error.is_corruption(), error_chain(&error));
+                if is_corruption {
+                    warn!(index, error, "verification found corrupt database pages");
+                    self.health.corruption.record(error.clone());
+                    self.record_hash(HashKind::IntegrityCheck, CORRUPT);
+                } else {
+                    warn!(index, error, "could not verify database");
+                }
+                verifier.update_pass(&self.job, |pass| {
+                    // Another attempt would fail on the same page.
+                    pass.attempts = if is_corruption {
+                        RANGE_ATTEMPTS_MAX
+                    } else {
+                        pass.attempts
+                    };
+                    pass.error = error;
+                });
+            }
+        }
+        verifier.save();
+    }
+
+    fn record_result(&self, result: &RangeResult) {
+        let index = self.job.index;
+        match &result.integrity {
+            Some(IntegrityStatus::Corrupt(problem)) => {
+                warn!(index, problem, "database failed SQLite's integrity check");
+                self.health.corruption.record(problem.clone());
+            }
+            Some(IntegrityStatus::Unknown(reason)) => warn!(
+                index,
+                reason, "could not run SQLite's integrity check; only the content hashes will be compared"
+            ),
+            Some(IntegrityStatus::Intact) | None => {}
+        }
+        let link = self
+            .health
+            .verifier
+            .extend_chain(&self.job, result, self.clocks.now_us());
+        // Record the integrity check result before the hashes. Otherwise a concurrent comparison could see the hash of a
+        // corrupt database without the failed check, and count that hash as a vote against intact nodes.
+        if let Some(link) = &link {
+            self.record_integrity(link, result);
+        }
+        self.record_hash(HashKind::Range, result.hash);
+        if let (Some(link), Some(system_tables_hash)) = (link, result.system_tables_hash) {
+            self.record_hash(HashKind::InternalState, system_tables_hash);
+            self.record_hash(HashKind::Content, link.hash);
+            let intact = !link.is_corrupt && !link.has_unchecked_table;
+            info!(
+                index,
+                content = format!("{:016x}", link.hash),
+                intact,
+                "database verified"
+            );
+        }
+    }
+
+    /// Records the result of the integrity checks of the pass so far.
+    fn record_integrity(&self, link: &ChainLink, result: &RangeResult) {
+        if link.is_corrupt {
+            return self.record_hash(HashKind::IntegrityCheck, CORRUPT);
+        }
+        // Only a check of every table shows that known corruption has been repaired.
+        if link.has_unchecked_table {
+            return;
+        }
+        if result.next.is_none() {
+            self.health.corruption.clear();
+        }
+        if self.health.corruption.problem().is_none() {
+            self.record_hash(HashKind::IntegrityCheck, INTACT);
+        }
+    }
+
+    fn record_hash(&self, kind: HashKind, hash: u64) {
+        let index = self.job.index;
+        (self.health.state_hashes).record_in_epoch(self.epoch, StateHash { kind, index, hash });
+    }
+}
+
+impl Drop for RangeScan {
+    fn drop(&mut self) {
+        self.health.verifier.end_range(&self.job);
+    }
+}
+
+/// The scans that hash the whole database for clients.
+#[derive(Debug, Default)]
+pub(crate) struct HashRequests(Mutex<Vec<Weak<HashRequest>>>);
+
+/// A scan of the whole database. Dropping it cancels the scan.
+#[derive(Debug)]
+struct HashRequest {
+    progress: Arc<ScanProgress>,
+    cancel: QueryCancelToken,
+    database_bytes: u64,
+    started_at: Instant,
+}
+
+impl HashRequests {
+    /// Hashes the whole database in one snapshot. Dropping the future cancels the scan.
+    pub(crate) async fn hash(&self, databases: &Arc<Databases>, runner: Runner) -> Result<SnapshotHash, Error> {
+        let (databases, cancel) = (databases.clone(), QueryCancelToken::new());
+        let token = cancel.clone();
+        let (snapshot, database_bytes) = run_blocking(runner, move || pin_snapshot(&databases, &token)).await??;
+        let request = Arc::new(HashRequest {
+            progress: Arc::default(),
+            cancel,
+            database_bytes,
+            started_at: Instant::now(),
+        });
+        {
+            let mut requests = self.0.lock();
+            requests.retain(|request| request.strong_count() > 0);
+            requests.push(Arc::downgrade(&request));
+        }
+        let progress = request.progress.clone();
+        let mut hashed = pin!(run_low_priority(runner, move || snapshot.hash(&progress)));
+        loop {
+            if let Ok(hashed) = timeout(PROGRESS_LOG_INTERVAL, &mut hashed).await {
+                return Ok(hashed??);
+            }
+            let ProgressEstimate { percent, time_left } = request.estimate();
+            info!(
+                percent,
+                seconds_left = time_left.map(|time| time.as_secs()),
+                "hashing database"
+            );
+        }
+    }
+
+    /// Returns the progress of the oldest running scan.
+    pub(crate) fn progress(&self) -> Option<ProgressEstimate> {
+        let request = self.0.lock().iter().find_map(Weak::upgrade)?;
+        Some(request.estimate())
+    }
+}
+
+impl HashRequest {
+    fn estimate(&self) -> ProgressEstimate {
+        ProgressEstimate::new(self.progress.bytes(), self.database_bytes, self.started_at.elapsed())
+    }
+}
+
+impl Drop for HashRequest {
+    fn drop(&mut self) {
+        self.cancel.cancel();
+    }
+}
+
+/// Hashes the whole database on the calling thread.
+pub(crate) fn hash_database(databases: &Databases) -> Result<u64, sqlite::Error> {
+    let (snapshot, _) = pin_snapshot(databases, &QueryCancelToken::new())?;
+    Ok(snapshot.hash(&Arc::default())?.hash)
+}
+
+/// Hashes the range that `entry` names on the calling thread.
+pub(crate) fn hash_range(databases: &Databases, entry: &VerifyEntry) -> Result<sqlite::HashedRange, sqlite::Error> {
+    let (snapshot, _) = pin_snapshot(databases, &QueryCancelToken::new())?;
+    snapshot.hash_range(entry.start.as_ref(), entry.bytes_max, &Arc::default())
+}
