@@ -1,8 +1,9 @@
 //! Implements the `.doctor` command and the table that `.nodes` prints. `.doctor` fetches the status of every node,
-//! compares the nodes, and prints each problem with a suggested fix.
+//! compares the nodes, and prints each problem with a suggested fix. It reports the result of the last verification,
+//! but does not start one, because that would make every node read its whole database.
 
 use std::collections::BTreeMap;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, RequestTimeout, StatusCode};
 use crate::shell::import;
@@ -20,9 +21,9 @@ const LAG_ENTRIES_MAX: u64 = 10_000;
 /// A node's free disk space is reported as low when it is less than this multiple of the node's write threshold (the
 /// amount of free space below which the node rejects writes).
 const LOW_DISK_WRITE_THRESHOLD_MULTIPLE: u64 = 16;
-/// Maximum number of attempts to fetch content hashes at the same log index on all nodes. Hashes at different indexes
-/// are not comparable.
-const HASH_FETCH_ATTEMPTS_MAX: usize = 5;
+/// A node is reported if it has not completed a verification for this long. The `QuorliteVerificationOverdue` alert has
+/// the same threshold.
+const VERIFICATION_AGE_SECONDS_MAX: u64 = 3 * 24 * 3600;
 
 /// The status that a node reports.
 #[derive(Debug, Default, Clone, PartialEq)]
@@ -49,8 +50,30 @@ struct NodeStatus {
     stalls: Vec<Stall>,
     /// Offset of the node's clock from the local clock. The offset is positive if the node's clock is ahead.
     clock_offset_ms: Option<f64>,
-    /// A log index, and the hash of the node's content at that index.
-    hash: Option<(u64, String)>,
+    verification: Verification,
+}
+
+/// `store.divergence.verification` in a node's status.
+#[derive(Debug, Default, Clone, PartialEq, Eq, serde::Deserialize)]
+#[serde(default)]
+struct Verification {
+    running: Option<VerificationProgress>,
+    error: String,
+    last: Option<CompletedVerification>,
+    age_seconds: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
+struct VerificationProgress {
+    percent: u64,
+    seconds_left: Option<u64>,
+}
+
+/// Hashes are comparable only if they have the same log index.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
+struct CompletedVerification {
+    index: u64,
+    hash: String,
 }
 
 /// An element of `store.stalls` in a node's status.
@@ -69,8 +92,10 @@ pub fn check_cluster_health(session: &mut Session, _argument: &str) -> Result<()
     for node in nodes.iter_mut().filter(|node| node.error.is_none()) {
         node.clock_offset_ms = measure_clock_offset(&session.client, &node.url);
     }
-    fetch_hashes(&session.client, &mut nodes);
     print_node_table(session, &nodes)?;
+    for line in describe_verification(&nodes) {
+        session.print(&line)?;
+    }
     let mut findings = diagnose_cluster(&nodes);
     // Also report tables left behind by an unfinished `.import`. Ignore errors from this query: it fails if there is no
     // leader, and `diagnose_cluster` has already reported that problem.
@@ -184,6 +209,7 @@ fn fetch_status(client: &ApiClient, node: &mut NodeStatus) -> Result<(), ClientE
             .clone_into(&mut node.quarantine_reason);
     }
     (divergence["corruption"].as_str().unwrap_or_default()).clone_into(&mut node.corruption);
+    node.verification = serde_json::from_value(divergence["verification"].clone()).unwrap_or_default();
     if node.is_leader {
         let url = format!("{}/status?key=auto_backups", node.url);
         node.is_backup_overdue = client.fetch(&OutgoingRequest::get(&url))?.json()?["overdue"] == true;
@@ -210,27 +236,57 @@ fn measure_clock_offset(client: &ApiClient, url: &str) -> Option<f64> {
     Some((response["results"][0]["values"][0][0].as_f64()? - middle) * 1e3)
 }
 
-/// Fetches each node's content hash. Any write can change the hash, so hashes are comparable only at the same log
-/// index. This function retries until all nodes report the same index, and clears the hashes if that does not happen
-/// within [`HASH_FETCH_ATTEMPTS_MAX`] attempts.
-fn fetch_hashes(client: &ApiClient, nodes: &mut [NodeStatus]) {
-    for _ in 0..HASH_FETCH_ATTEMPTS_MAX {
-        for node in nodes.iter_mut().filter(|node| node.error.is_none()) {
-            node.hash = fetch_hash(client, &node.url);
-        }
-        let mut indexes: Vec<u64> = nodes.iter().filter_map(|node| Some(node.hash.as_ref()?.0)).collect();
-        indexes.dedup();
-        if indexes.len() < 2 {
-            return;
-        }
-    }
-    nodes.iter_mut().for_each(|node| node.hash = None);
+/// Describes the last comparison of the nodes' data, and the one that is running.
+fn describe_verification(nodes: &[NodeStatus]) -> Vec<String> {
+    let completed = nodes
+        .iter()
+        .filter_map(|node| Some((node, node.verification.last.as_ref()?)));
+    let mut lines = vec![match completed.clone().max_by_key(|(_, last)| last.index) {
+        Some((node, latest)) => format!(
+            "Last comparison of the data: {} ago, at log index {}. {} of {} nodes completed it.",
+            format_seconds(node.verification.age_seconds),
+            latest.index,
+            completed.filter(|(_, last)| last.index == latest.index).count(),
+            nodes.len()
+        ),
+        None => "The data has not been compared yet. To start a comparison, send a POST request to /quorlite/verify."
+            .to_owned(),
+    }];
+    let running = nodes.iter().filter_map(|node| node.verification.running.as_ref());
+    lines.extend(running.min_by_key(|progress| progress.percent).map(|progress| {
+        let left = progress
+            .seconds_left
+            .map(|left| format!(", about {} left", format_seconds(left)));
+        format!(
+            "A comparison is running: {}% done{}.",
+            progress.percent,
+            left.unwrap_or_default()
+        )
+    }));
+    lines
 }
 
-fn fetch_hash(client: &ApiClient, url: &str) -> Option<(u64, String)> {
-    let url = format!("{url}/quorlite/hash");
-    let response = client.fetch(&OutgoingRequest::get(&url)).ok()?.json().ok()?;
-    Some((response["index"].as_u64()?, response["hash"].as_str()?.to_owned()))
+fn format_seconds(seconds: u64) -> String {
+    common::duration::format_duration(Duration::from_secs(seconds))
+}
+
+/// Returns a finding if the node's last verification failed or is too old.
+fn check_verification(node: &NodeStatus) -> Option<String> {
+    let (id, verification) = (&node.id, &node.verification);
+    let problem = if !verification.error.is_empty() {
+        format!(
+            "Node {id} did not complete its last verification: {}",
+            verification.error
+        )
+    } else if verification.age_seconds > VERIFICATION_AGE_SECONDS_MAX && verification.running.is_none() {
+        let days = verification.age_seconds / (24 * 3600);
+        format!("Node {id} has not completed a verification for {days} days")
+    } else {
+        return None;
+    };
+    Some(format!(
+        "{problem}. Check its log, and send a POST request to /quorlite/verify."
+    ))
 }
 
 /// Returns a description of each problem in the cluster, together with a suggested fix.
@@ -283,6 +339,7 @@ fn diagnose_cluster(nodes: &[NodeStatus]) -> Vec<String> {
     }
     found.extend(describe_stalls(nodes));
     found.extend(nodes.iter().filter_map(check_disk_space));
+    found.extend(nodes.iter().filter_map(check_verification));
     found.extend(check_fault_tolerance(nodes));
     found.extend(find_differences_between_nodes(nodes));
     found
@@ -372,12 +429,16 @@ fn find_differences_between_nodes(nodes: &[NodeStatus]) -> Vec<String> {
             skew / 1e3
         ));
     }
-    let hashes: Vec<&(u64, String)> = alive.iter().filter_map(|node| node.hash.as_ref()).collect();
-    if hashes.windows(2).any(|pair| pair[0].1 != pair[1].1) {
-        let hint = "Send a POST request to /quorlite/verify to identify and repair the diverged nodes";
+    let completed = alive.iter().filter_map(|node| node.verification.last.as_ref());
+    let mut hashes: Vec<(u64, &str)> = completed.map(|last| (last.index, last.hash.as_str())).collect();
+    hashes.sort_unstable();
+    if let Some(pair) = hashes
+        .windows(2)
+        .rfind(|pair| pair[0].0 == pair[1].0 && pair[0].1 != pair[1].1)
+    {
         found.push(format!(
-            "The nodes have different data at log index {}. {hint}.",
-            hashes[0].0
+            "The nodes had different data at log index {}. Run `.status store.divergence` to see the last alarm.",
+            pair[0].0
         ));
     }
     found

@@ -11,9 +11,37 @@ fn healthy_node(id: &str) -> NodeStatus {
         is_ready: true,
         applied_index: 100_000,
         clock_offset_ms: Some(0.0),
-        hash: Some((100_000, "aa".to_owned())),
+        verification: make_verification(100_000, "aa"),
         ..NodeStatus::default()
     }
+}
+
+fn make_verification(index: u64, hash: &str) -> Verification {
+    let hash = hash.to_owned();
+    Verification {
+        last: Some(CompletedVerification { index, hash }),
+        age_seconds: 90,
+        ..Verification::default()
+    }
+}
+
+#[test]
+fn last_comparison_is_described_with_its_age() {
+    let mut nodes = [healthy_node("1"), healthy_node("2"), healthy_node("3")];
+    nodes[2].verification = make_verification(5, "bb");
+    nodes[2].verification.running = Some(VerificationProgress {
+        percent: 40,
+        seconds_left: Some(30),
+    });
+    assert_eq!(
+        describe_verification(&nodes),
+        [
+            "Last comparison of the data: 1m30s ago, at log index 100000. 2 of 3 nodes completed it.",
+            "A comparison is running: 40% done, about 30s left."
+        ]
+    );
+    assert_eq!(diagnose_cluster(&nodes), Vec::<String>::new());
+    assert!(describe_verification(&[NodeStatus::default()])[0].contains("has not been compared"));
 }
 
 #[test]
@@ -65,7 +93,15 @@ fn each_problem_is_reported_with_a_fix() {
         (change(|node| node.version = "v2".to_owned()), "v2 on 3"),
         (change(|node| node.clock_offset_ms = Some(-2500.0)), "differ by 2.5 s"),
         (
-            change(|node| node.hash = Some((100_000, "bb".to_owned()))),
+            change(|node| node.verification.age_seconds = 400_000),
+            "Node 3 has not completed a verification for 4 days",
+        ),
+        (
+            change(|node| node.verification.error = "out of memory".to_owned()),
+            "Node 3 did not complete its last verification: out of memory",
+        ),
+        (
+            change(|node| node.verification = make_verification(100_000, "bb")),
             "different data at log index 100000",
         ),
     ] {
