@@ -10,6 +10,7 @@ import { consoleUrl, NodeTable } from "./nodes";
 import { type Point, averageStages } from "./points";
 import {
   lagOf, localId, isStatusDenied, isLeader, leader, hasPermission, members, metrics, earlierMetrics, offlineSince, points, status, catchUpSeconds,
+  type ScanProgress,
 } from "./state";
 
 export function currentHealth(): HealthSummary {
@@ -227,6 +228,19 @@ function StatusDetails() {
   );
 }
 
+function describeScan(name: string, { percent, seconds_left }: ScanProgress): string {
+  return `${name} ${percent}% done${seconds_left === null ? "" : `, about ${formatDuration(seconds_left)} left`}`;
+}
+
+/** Describes the running scans of the database, or else the last consistency check. */
+function describeVerification(): string {
+  const { verification, hashing } = status.value?.store.divergence ?? {};
+  const hash = hashing ? ` · ${describeScan("hashing", hashing)}` : "";
+  if (verification?.running) return ` · ${describeScan("consistency check", verification.running)}${hash}`;
+  if (verification?.error) return ` · consistency check incomplete: ${verification.error}${hash}`;
+  return verification?.last ? ` · consistency checked ${formatDuration(verification.age_seconds)} ago${hash}` : hash;
+}
+
 export function ClusterPage() {
   const current = status.value;
   const raft = current?.store.raft;
@@ -240,6 +254,7 @@ export function ClusterPage() {
             <h2>{localId.value}</h2>
             <span class="soft">
               up {formatDuration(parseDurationSeconds(current.node.uptime))} · HTTP {current.cluster?.api_addr} · Raft {current.store.addr} · term {raft?.term}
+              {describeVerification()}
             </span>
           </div>
           <Charts />

@@ -45,13 +45,27 @@ export interface Status {
     dir?: string;
     leader?: { node_id: string; addr: string };
     raft?: { state: string; term: number; commit_index: number; applied_index: number; purged_index: number; applying_index: number; apply_duration: string };
-    divergence?: { quarantined: boolean; reason: string; alarms: number; last_alarm: string; corruption?: string };
+    divergence?: { quarantined: boolean; reason: string; alarms: number; last_alarm: string; corruption?: string; verification?: Verification; hashing?: ScanProgress | null };
     stalls?: Stall[];
     sqlite3?: Record<string, unknown>;
   };
   auto_backups?: Record<string, unknown>;
   last_backup_time?: string;
   [section: string]: unknown;
+}
+
+/** The estimated progress of a scan of the database. */
+export interface ScanProgress {
+  percent: number;
+  seconds_left: number | null;
+}
+
+/** The state of the consistency check on one node. */
+export interface Verification {
+  running: ScanProgress | null;
+  error: string;
+  last: { index: number; hash: string } | null;
+  age_seconds: number;
 }
 
 /** The authenticated user and their permissions. */
