@@ -31,7 +31,7 @@ pub struct Corruption {
     /// The directory name of the affected database generation, or `None` if it is not yet known. A node starts a new
     /// generation whenever it replaces its database.
     pub generation: Option<OsString>,
-    /// Only hashes taken after this log index can prove that the database is healthy. `u64::MAX` if the index is not
+    /// Only hashes and verification passes that began after this log index can prove that the database is healthy. `u64::MAX` if the index is not
     /// yet known.
     pub through_index: u64,
 }
@@ -56,7 +56,7 @@ impl Corruption {
             affects_results: true,
             is_diverging: false,
             generation: read_current_generation(dir),
-            through_index: 0,
+            through_index: u64::MAX,
         }
     }
 
@@ -71,7 +71,8 @@ impl Corruption {
             self.generation = active_generation(status);
         }
         if self.through_index == u64::MAX {
-            self.through_index = status.applied.0;
+            // A pass continues after a restart, and may have verified the affected rows before the fault.
+            self.through_index = status.applied.0.max(status.health.verification.pass_index);
         }
         self.generation != active_generation(status)
             || healthy.is_some_and(|healthy| self.matches_healthy_node(status, healthy))
@@ -82,13 +83,18 @@ impl Corruption {
     fn matches_healthy_node(&self, status: &NodeStatus, healthy: &NodeStatus) -> bool {
         let (mine, theirs) = (&status.health, &healthy.health);
         let is_recent = |mark: Option<StateHash>| mark.is_some_and(|mark| mark.index > self.through_index);
-        let is_intact = mine.integrity_check.is_some_and(|check| check.hash == INTACT);
+        let pass_index = mine.verification.pass_index;
+        let verified = mine
+            .content
+            .filter(|mark| mark.index >= pass_index && pass_index > self.through_index);
+        let is_intact = verified.is_some_and(|verified| {
+            (mine.integrity_check).is_some_and(|check| (check.index, check.hash) == (verified.index, INTACT))
+        });
         mine.effect == theirs.effect
             && mine.content == theirs.content
             && mine.internal_state == theirs.internal_state
             && mine.integrity_check == theirs.integrity_check
             && is_recent(mine.effect)
-            && is_recent(mine.content)
             && is_intact
     }
 }

@@ -68,6 +68,8 @@ const EXPECTED_EVENTS: &[&str] = &[
     "max snapshots per process",
     "transfer",
     "verifications",
+    "verifications in several ranges",
+    "verifications continued after a restart",
     "writes canceled",
     "writes timed out",
     "wrong clock",

@@ -614,6 +614,10 @@ impl Machine {
         config.effect_hash_entries = world.plan.effect_hash_entries;
         config.compare_interval = Duration::from_millis(world.plan.compare_interval_ms);
         config.verify_interval = Duration::from_millis(world.plan.verify_interval_ms);
+        // The final checks have a deadline, so they verify the database in one range.
+        if world.fault_phase_elapsed() < world.plan.fault_phase {
+            config.verify_range_bytes = world.plan.verify_range_bytes;
+        }
         config.transactions.uses_write_lock = world.plan.uses_write_lock;
         config.log.segment_bytes = world.plan.segment_bytes;
         config.disk_watermark = 0; // Ignore the free space on the real disk.

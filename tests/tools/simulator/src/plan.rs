@@ -224,6 +224,8 @@ pub struct SimPlan {
     /// Interval at which the leader starts a verification, in which every node hashes its full content, in
     /// milliseconds. Zero disables automatic verifications.
     pub verify_interval_ms: u64,
+    /// The size of one range of a verification. With the smaller sizes, faults interrupt a pass between its ranges.
+    pub verify_range_bytes: u64,
 }
 
 impl SimPlan {
@@ -305,6 +307,7 @@ impl SimPlan {
             } else {
                 0
             },
+            verify_range_bytes: *SeededRng::new(seed, "ranges").pick(&[4 << 10, 16 << 10, 64 << 20]),
         }
     }
 }

@@ -22,7 +22,6 @@ use cluster::secret::SecretRecord;
 use inspect::ObservedState;
 use parking_lot::Mutex;
 use protocol::request::{RequestKind, Statement};
-use store::health::DatabaseHealth;
 use store::member::Peer;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -496,10 +495,10 @@ impl World {
                 self.inspect_nodes();
                 let running = self.machines.iter().filter_map(Machine::running);
                 let found = running.map(|running| {
-                    let DatabaseHealth {
-                        quarantine, content, ..
-                    } = running.node.status().health;
-                    content.filter(|mark| quarantine.is_none() && mark.index >= reply.index)
+                    let health = running.node.status().health;
+                    let pass_index = health.verification.pass_index;
+                    let is_recent = health.quarantine.is_none() && pass_index >= reply.index;
+                    health.content.filter(|mark| is_recent && mark.index >= pass_index)
                 });
                 let found: Vec<_> = found.collect();
                 let is_same = found.windows(2).all(|pair| pair[0].is_some() && pair[0] == pair[1]);

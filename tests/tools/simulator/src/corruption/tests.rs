@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use store::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use store::health::DatabaseHealth;
+use store::health::verification::VerificationStatus;
 use store::member::Role;
 use store::member::{NodeId, Peer};
 use store::node::status::{ExtensionStatus, KnownKeys, NodeStatus};
@@ -23,6 +24,10 @@ fn make_status(generation: u64, hashes: Option<(u64, u64, u64)>) -> NodeStatus {
         content: mark(HashKind::Content, hash, index),
         internal_state: mark(HashKind::InternalState, 6, index),
         integrity_check: mark(HashKind::IntegrityCheck, check, index),
+        verification: VerificationStatus {
+            pass_index: index,
+            ..VerificationStatus::default()
+        },
         ..DatabaseHealth::default()
     });
     NodeStatus {
@@ -93,9 +98,17 @@ fn active_divergence_carries_over_to_a_new_generation() {
 #[test]
 fn recent_hashes_matching_a_healthy_node_count_as_repaired() {
     let healthy = make_status(9, Some((101, 7, INTACT)));
-    assert!(make_corruption(false).is_repaired(&make_status(3, Some((101, 7, INTACT))), Some(&healthy)));
-    assert!(!make_corruption(false).is_repaired(&make_status(3, Some((101, 8, INTACT))), Some(&healthy)));
-    assert!(!make_corruption(false).is_repaired(&make_status(3, Some((101, 7, CORRUPT))), Some(&healthy)));
+    let is_repaired = |status: &NodeStatus, healthy: &NodeStatus| {
+        let mut corruption = make_corruption(false);
+        assert!(!corruption.is_repaired(&make_status(3, None), Some(healthy)));
+        corruption.is_repaired(status, Some(healthy))
+    };
+    assert!(is_repaired(&make_status(3, Some((101, 7, INTACT))), &healthy));
+    assert!(!is_repaired(&make_status(3, Some((101, 8, INTACT))), &healthy));
+    assert!(!is_repaired(&make_status(3, Some((101, 7, CORRUPT))), &healthy));
     let early = make_status(9, Some((100, 7, INTACT)));
-    assert!(!make_corruption(false).is_repaired(&make_status(3, Some((100, 7, INTACT))), Some(&early)));
+    assert!(!is_repaired(&make_status(3, Some((100, 7, INTACT))), &early));
+    let mut begun_early = make_status(3, Some((101, 7, INTACT)));
+    begun_early.health.verification.pass_index = 90;
+    assert!(!is_repaired(&begun_early, &healthy));
 }

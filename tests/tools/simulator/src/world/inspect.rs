@@ -38,6 +38,8 @@ pub(super) struct ObservedState {
     resyncs: u64,
     /// The index of the last verification.
     verified_index: u64,
+    /// The index at which the last unfinished verification began, and the process in which it was first seen.
+    unfinished_pass: Option<(u64, String)>,
     /// Remaining polls for which the machine counts as a recent leader.
     leader_polls_left: u64,
 }
@@ -233,9 +235,26 @@ impl World {
             self.record_corruption();
         }
         let verified = health.content.map_or(0, |mark| mark.index);
-        self.counts
-            .add_amount("verifications", u64::from(verified > observed.verified_index));
+        self.count_verifications(health, observed, process);
         (observed.quarantines, observed.resyncs, observed.verified_index) =
             (health.quarantines, health.resyncs, verified);
+    }
+
+    fn count_verifications(&self, health: &DatabaseHealth, observed: &mut ObservedState, process: &str) {
+        let pass_index = health.verification.pass_index;
+        if let Some(content) = health.content.filter(|mark| mark.index > observed.verified_index) {
+            self.counts.add("verifications");
+            if content.index > pass_index {
+                self.counts.add("verifications in several ranges");
+            }
+            let earlier = observed.unfinished_pass.take();
+            if earlier.is_some_and(|(index, first)| index == pass_index && first != process && content.index > index) {
+                self.counts.add("verifications continued after a restart");
+            }
+        }
+        let is_known = (observed.unfinished_pass.as_ref()).is_some_and(|(index, _)| *index == pass_index);
+        if health.verification.running.is_some() && !is_known {
+            observed.unfinished_pass = Some((pass_index, process.to_owned()));
+        }
     }
 }
