@@ -81,6 +81,7 @@ pub mod node {
     pub use store::health::verification::ProgressEstimate;
     pub use store::member::Role;
     pub use store::member::{ClusterMember, NodeId, Peer};
+    pub use store::metrics::jobs::JobStatus;
     pub use store::metrics::{BUCKET_BOUNDS_US, LatencyHistogram, READ_LEVELS, StoreMetrics, level_name};
     pub use store::node::status::{KnownKeys, NodeStatus};
     pub use store::node::write_queue::ActiveWrite;

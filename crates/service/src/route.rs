@@ -381,7 +381,9 @@ impl Backend {
             }
         }
         let operation = forwarded.operation.as_ref();
-        let execution_time = match bytes > SLOW_REQUEST_BYTES_MIN {
+        // The leader may have to vacuum a whole backup, or validate a whole loaded file, before it responds.
+        let reads_whole_database = matches!(operation, Some(Operation::Backup(_) | Operation::Load(_)));
+        let execution_time = match bytes > SLOW_REQUEST_BYTES_MIN || reads_whole_database {
             true => Some(EXECUTION_WAIT_MAX),
             false => operation.and_then(|operation| operation.execution_time_max(&self.node)),
         };

@@ -28,11 +28,13 @@ use protocol::request::{IdempotencyKey, WriteReply};
 use protocol::rows::RowEncoder;
 use sqlite::{JournalMode, QueryCancelToken};
 use store::error::error_chain;
+use store::metrics::jobs::{Job, JobKind, JobPhase};
 use store::node::archive::ArchiveReplay;
 use store::node::backup::{BackupChunk, BackupKind, BackupSnapshot, Revision};
 use store::node::{ReadRequest, load};
 use store::{Node, environment};
 use tokio::runtime::Handle;
+use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::{mpsc, oneshot};
 use tracing::{info, warn};
 
@@ -54,6 +56,9 @@ const VACUUM_SPACE_FACTOR: u64 = 2;
 /// How long a follower may take to catch up with the leader before it forwards the backup request to the leader
 /// instead.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How often a backup that is waiting for its client checks whether the node has canceled it.
+const CANCEL_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Delay before retrying a chunk of a load.
 const LOAD_CHUNK_RETRY_DELAY: Duration = Duration::from_millis(20);
@@ -238,6 +243,7 @@ async fn stream_backup(
         };
         let mut sink = BackupSink {
             tx,
+            cancel: cancel_token,
             begun: Some((started_tx, backup.revision.clone())),
             buffer: Vec::with_capacity(CHUNK_BYTES),
         };
@@ -298,6 +304,7 @@ fn stop_if_disconnected(written: io::Result<()>) -> ControlFlow<()> {
 /// The sending half of a backup's body, owned by the backup thread.
 struct BackupSink {
     tx: mpsc::Sender<BodyChunk>,
+    cancel: QueryCancelToken,
     /// The channel on which `stream_backup` waits for the backup to start, and the database revision that is sent on
     /// that channel when the first chunk is ready. If the backup fails before its first chunk, the error is sent
     /// instead of the revision. `None` once the channel has been used.
@@ -306,29 +313,32 @@ struct BackupSink {
 }
 
 impl BackupSink {
-    fn send(&mut self, chunk: BodyChunk) -> io::Result<()> {
+    fn send(&mut self, mut chunk: BodyChunk) -> io::Result<()> {
         if let Some((begun, revision)) = self.begun.take() {
             // Ignore a failure here. It means that the client has disconnected, in which case sending the chunk below
             // fails too.
             begun.send(Ok(revision)).ok();
         }
-        self.tx
-            .blocking_send(chunk)
-            .map_err(|_| io::ErrorKind::BrokenPipe.into())
+        // Do not wait indefinitely, because a client that has stopped reading would keep the snapshot open.
+        loop {
+            chunk = match Handle::current().block_on(self.tx.send_timeout(chunk, CANCEL_POLL_INTERVAL)) {
+                Ok(()) => return Ok(()),
+                Err(SendTimeoutError::Timeout(unsent)) if !self.cancel.is_cancelled() => unsent,
+                Err(_) => return Err(io::ErrorKind::BrokenPipe.into()),
+            };
+        }
     }
 
     fn finish_body(mut self, result: Result<(), sqlite::Error>) {
+        let result = result.and_then(|()| self.send_buffer().map_err(|_| sqlite::Error::Interrupted));
         match (result, self.begun.take()) {
-            (Ok(()), begun) => {
-                self.begun = begun;
-                // An error means that the client has disconnected.
-                self.send_buffer().ok();
-            }
+            (Ok(()), _) => {}
             (Err(error), Some((begun, _))) => drop(begun.send(Err(error))),
             (Err(error), None) => {
                 let reason = error_chain(&error);
                 info!(reason, "backup failed while streaming");
-                self.send(Err(TruncatedBody(reason))).ok();
+                // The snapshot has been released, so wait for the client even if the backup was canceled.
+                self.tx.blocking_send(Err(TruncatedBody(reason))).ok();
             }
         }
     }
@@ -483,6 +493,8 @@ impl Service {
             },
             load_id: self.backend()?.node.generate_load_id(),
             bytes: 0,
+            job: self.backend()?.node.begin_job(JobKind::Restore),
+            expected_bytes: 0,
             timings: false,
             db_timeout_us: 0,
         })
@@ -500,6 +512,8 @@ impl Service {
             service: self.clone(),
             caller: caller.clone(),
             boot,
+            job: self.backend()?.node.begin_job(JobKind::Restore),
+            expected_bytes: 0,
         })
     }
 
@@ -536,6 +550,9 @@ pub struct LoadUpload {
     load_id: u64,
     /// Total size of the chunks stored so far.
     bytes: u64,
+    job: Job,
+    /// The size of the whole upload for progress reports, or 0 if it is unknown.
+    pub expected_bytes: u64,
     /// Whether to report the load's execution time.
     pub timings: bool,
     /// Maximum execution time of a SQL dump in microseconds, or 0 for no limit.
@@ -553,6 +570,7 @@ impl LoadUpload {
     pub async fn append_chunk(&mut self, chunk: Bytes) -> Result<(), Error> {
         let deadline = Instant::now() + self.caller.timeout;
         let offset = self.bytes;
+        self.job.set_progress(JobPhase::Copying, offset, self.expected_bytes);
         self.bytes += chunk.len() as u64;
         loop {
             let operation = Operation::LoadChunk(entry::LoadChunk {
@@ -594,6 +612,7 @@ impl LoadUpload {
         key: Option<IdempotencyKey>,
         timeout: Duration,
     ) -> Result<Served<WriteReply>, Error> {
+        self.job.set_progress(JobPhase::Installing, 0, 0);
         let request = operation::FinishLoadRequest {
             load_id: self.load_id,
             bytes: self.bytes,
@@ -626,11 +645,16 @@ pub struct BootUpload {
     service: Service,
     caller: Caller,
     boot: load::PendingBoot,
+    job: Job,
+    /// The size of the whole upload for progress reports, or 0 if it is unknown.
+    pub expected_bytes: u64,
 }
 
 impl BootUpload {
     /// Appends `bytes` to the file on a blocking thread.
     pub async fn write(self, bytes: Bytes) -> Result<Self, Error> {
+        self.job
+            .set_progress(JobPhase::Copying, self.boot.upload.bytes(), self.expected_bytes);
         let written = tokio::task::spawn_blocking(move || {
             let mut boot = self;
             boot.boot.upload.write(&bytes).map(|()| boot)
@@ -648,6 +672,7 @@ impl BootUpload {
     ///
     /// Returns [`FailureKind::InvalidDatabase`] if the file is not a database that this node can use.
     pub async fn finish(self) -> Result<(), Error> {
+        self.job.set_progress(JobPhase::Installing, 0, 0);
         let booted = self.service.backend()?.node.boot(self.boot, self.caller.timeout).await;
         let booted = booted.map_err(Error::from);
         self.service.audit(&self.caller, "boot", &booted);

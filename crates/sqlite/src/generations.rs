@@ -8,6 +8,7 @@
 //!  db/current        the number of the current generation
 //!  db/7/db.sqlite    the current database, with its -wal and -shm
 //!  db/8/db.sqlite    a database being built, or an old database that still has readers
+//!  db/incoming-ID    the part of another node's database that has been received so far
 //!  db/corrupt-5      a database that could not be opened, kept for inspection
 //!  db/scratch-0      temporary backup files, or an old database being deleted
 //!
@@ -253,6 +254,16 @@ impl Generation {
 }
 
 impl PendingGeneration {
+    /// Returns the parent directory of all generations.
+    pub(crate) fn db_dir(&self) -> &Path {
+        self.generation.db_dir()
+    }
+
+    /// Returns how the node deletes large files.
+    pub(crate) fn remover(&self) -> FileRemover {
+        self.generation.inner.remover
+    }
+
     /// Returns the new generation's directory.
     pub fn dir(&self) -> &Path {
         self.generation.dir()

@@ -83,10 +83,9 @@ pub use crate::read::snapshot::SnapshotLimits;
 pub use crate::read_ahead::ScanProgress;
 pub use crate::row_changes::EncodedGroup;
 pub use crate::system_tables::ReplicaState;
-pub use crate::transfer::dump::Dump;
-pub use crate::transfer::stream::{
-    DatabaseReceiver, DatabaseStream, JournalMode, PendingLoad, StreamDigest, StreamSummary,
-};
+pub use crate::transfer::dump::{Dump, DumpProgress};
+pub use crate::transfer::receiver::{DatabaseReceiver, StreamDigest, StreamSummary};
+pub use crate::transfer::stream::{DatabaseStream, JournalMode, PendingLoad};
 pub use crate::values::{reply_bytes, result_bytes};
 pub use crate::write::checkpoint::Checkpointer;
 pub use crate::write::execute::{AttemptOutcome, ExecutedEntry, RetryState, SavepointPolicy};

@@ -2,6 +2,7 @@
 
 pub(crate) mod dump;
 pub mod load;
+pub(crate) mod receiver;
 pub mod staging;
 pub(crate) mod stream;
 pub(crate) mod strip;

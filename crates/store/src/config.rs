@@ -63,6 +63,9 @@ pub struct Config {
     pub slow_apply_time_min: Duration,
     /// Minimum free disk space, in bytes. With less free space, writes that grow the database are rejected.
     pub disk_watermark: u64,
+    /// Upper limit on the disk space that transfers, backups and slow reads may use, in bytes. Zero means that they are
+    /// limited only by the free space.
+    pub disk_budget: u64,
     /// Maximum age of a read transaction. Older reads are canceled, so that they cannot prevent WAL checkpoints
     /// indefinitely (invariant D10).
     pub read_age_max: Duration,
@@ -133,6 +136,7 @@ impl Config {
             apply_timeout: Duration::from_secs(10),
             slow_apply_time_min: Duration::from_secs(5 * 60),
             disk_watermark: 64 * 1024 * 1024,
+            disk_budget: 0,
             read_age_max: Duration::from_secs(60),
             effect_hash_entries: 256,
             compare_interval: Duration::from_secs(2),

@@ -5,6 +5,9 @@
 //! After that switch, the readers open the new file and apply reopens its writer. The old directory is deleted when its
 //! last user is dropped.
 
+pub(crate) mod budget;
+pub(crate) mod spill;
+
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -19,8 +22,10 @@ use crate::apply::GenerationSwitch;
 use crate::apply::transaction_pause::TransactionPause;
 use crate::config::Config;
 use crate::config::EXTENSIONS_DIR;
+use crate::database::budget::DiskBudget;
 use crate::environment::Runner;
 use crate::error::Error;
+use crate::metrics::jobs::Jobs;
 
 /// Maximum number of idle read connections. Each one retains its page cache.
 const READERS_IDLE_MAX: usize = 4;
@@ -39,6 +44,10 @@ pub struct Databases {
     transaction_pause: Arc<TransactionPause>,
     options: DatabaseOptions,
     compresses_transfers: bool,
+    /// The disk space that readers of whole databases and slow clients may use.
+    pub(crate) budget: Arc<DiskBudget>,
+    /// The transfers, backups and restores that are running.
+    pub(crate) jobs: Jobs,
 }
 
 impl Databases {
@@ -73,6 +82,8 @@ impl Databases {
         );
         let readers = Arc::new(readers);
         Ok(Self {
+            budget: Arc::new(DiskBudget::new(generations.current().db_dir(), config)),
+            jobs: Jobs::default(),
             generations: Mutex::new(generations),
             forks: Arc::new(ForkPool::new(
                 readers.clone(),

@@ -27,6 +27,7 @@ mod raft;
 pub mod recovery;
 pub mod supervisor;
 
+pub use crate::database::spill::SpillFile;
 pub use crate::error::Error;
 pub use crate::node::Node;
 pub use crate::raft::large_entries::SMALL_COMMAND_BYTES_MAX;

@@ -8,6 +8,8 @@
 //!
 //! All metrics are atomics, so recording never blocks. Metrics are only reported, and never affect the node's behavior.
 
+pub mod jobs;
+
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -74,6 +76,10 @@ pub struct StoreMetrics {
     pub reaps_failed: AtomicU64,
     /// Number of times that this node, as the leader, withheld an entry from a follower with too little memory.
     pub entries_withheld: AtomicU64,
+    /// Number of bytes of database files that this node has sent to other nodes, before compression.
+    pub transfer_sent_bytes: AtomicU64,
+    /// Number of interrupted database transfers to this node that continued where they had stopped.
+    pub transfers_resumed: AtomicU64,
     started: Instant,
     flushes: Box<[FlushTime]>,
 }
@@ -105,6 +111,8 @@ impl Default for StoreMetrics {
             nodes_reaped: AtomicU64::new(0),
             reaps_failed: AtomicU64::new(0),
             entries_withheld: AtomicU64::new(0),
+            transfer_sent_bytes: AtomicU64::new(0),
+            transfers_resumed: AtomicU64::new(0),
             started: Instant::now(),
             flushes: (0..FLUSH_TIME_SLOTS).map(|_| FlushTime::default()).collect(),
         }

@@ -22,6 +22,7 @@ mod leadership;
 pub mod load;
 mod maintenance;
 mod open;
+mod retention;
 mod sqlite_versions;
 mod stalls;
 pub mod status;
@@ -46,11 +47,13 @@ use tracing::warn;
 use crate::apply::changes::ChangeLog;
 use crate::apply::thread::Executor;
 use crate::config::{Config, FlagSettings};
+use crate::database::spill::SpillFile;
 use crate::database::{Databases, run_blocking};
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::member::{AddMemberOutcome, ClusterMember, Peer, RemovalPolicy};
 use crate::metrics;
+use crate::metrics::jobs::{Job, JobKind};
 use crate::node::disk_space::DiskSpace;
 use crate::node::load::LoadChecks;
 use crate::node::open::FlushThread;
@@ -633,6 +636,16 @@ impl Node {
         self.inner.disk_space.headroom_bytes()
     }
 
+    /// Creates a temporary file that buffers a response for a slow client.
+    pub fn create_spill_file(&self) -> std::io::Result<SpillFile> {
+        SpillFile::create(self.inner.databases.budget.claim_irrevocably())
+    }
+
+    /// Lists long-running work in [`NodeStatus::jobs`] until the returned handle is dropped.
+    pub fn begin_job(&self, kind: JobKind) -> Job {
+        self.inner.databases.jobs.begin(kind, None)
+    }
+
     /// Fails with [`Error::Quarantined`] if this node must not serve reads or accept writes.
     pub fn check_quarantine(&self) -> Result<(), Error> {
         match self.inner.raft_node.progress.health.quarantine.reason() {
@@ -725,6 +738,8 @@ impl Node {
             health: inner.raft_node.progress.health.summary(applied_state.clocks.now_us()),
             clock_skews_us: applied_state.clocks.skews_us(),
             known_keys: *applied_state.known_keys.lock(),
+            jobs: inner.databases.jobs.list(),
+            disk_budget: inner.databases.budget.status(),
             load_check: inner.load_checks.running(),
             extensions: extensions::status(inner),
             enforces_foreign_keys: applied_state.enforces_foreign_keys.load(Ordering::Relaxed),
@@ -749,8 +764,8 @@ impl Node {
     }
 
     /// Takes a snapshot: makes the applied entries durable in SQLite, and purges them from the log except for the last
-    /// `trailing` entries (by default, the configured number). Returns `false` if nothing was applied since the last
-    /// snapshot.
+    /// `trailing` entries (by default, the configured number). Entries that a running database transfer needs are kept.
+    /// Returns `false` if nothing was applied since the last snapshot.
     pub fn take_snapshot(&self, trailing: Option<u64>) -> BoxFuture<'_, Result<bool, Error>> {
         Box::pin(async move { maintenance::snapshot_and_purge_log(&self.inner, trailing).await })
     }
@@ -780,6 +795,7 @@ impl Node {
             inner.databases.forks().abort_before(u64::MAX);
             // Close peer streams only after Raft has stopped, so that Raft does not see the closed streams as failures.
             inner.closing.send_replace(true);
+            inner.raft_node.progress.outgoing.discard_all();
             if let Err(error) = inner.executor.make_durable().await {
                 warn!(%error, "could not make the database durable; the log will be replayed at the next startup");
             }

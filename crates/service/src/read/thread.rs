@@ -10,10 +10,9 @@
 //! fast as the client accepts it. If the result does not fit in the file, the snapshot stays open while the file is
 //! sent.
 
-use std::io::{self, Read, Seek, Write};
+use std::io;
 use std::mem;
 use std::ops::ControlFlow;
-use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -25,8 +24,8 @@ use futures_util::Stream;
 use memory::Share;
 use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use sqlite::read::scheduler;
-use sqlite::{QueryCancelToken, QueryOptions, TemporaryFile, disk};
-use store::Node;
+use sqlite::{QueryCancelToken, QueryOptions};
+use store::{Node, SpillFile};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::{SendTimeoutError, TrySendError};
 use tokio::sync::{mpsc, oneshot};
@@ -217,7 +216,7 @@ enum SenderState {
     Spilling {
         tx: mpsc::Sender<BodyChunk>,
         last_permit: mpsc::OwnedPermit<BodyChunk>,
-        spill_file: SpillFile,
+        spill_file: SpilledChunks,
     },
     /// The response is finished, or the client has disconnected.
     Ended,
@@ -234,8 +233,8 @@ impl BodySender {
             SenderState::NotStarted(start) => Self::start_streaming(start, chunk),
             SenderState::Streaming { tx, last_permit } => match self.send(&tx, chunk) {
                 Ok(()) => SenderState::Streaming { tx, last_permit },
-                Err(Some(chunk)) => match SpillFile::new(&self.node, self.spill_bytes_max()) {
-                    Ok(spill_file) => self.spill_chunk(&chunk, tx, last_permit, spill_file),
+                Err(Some(chunk)) => match SpilledChunks::new(&self.node, self.spill_bytes_max()) {
+                    Ok(spill_file) => self.spill_chunk(chunk, tx, last_permit, spill_file),
                     Err(error) => end_with_error(last_permit, spill_error(error)),
                 },
                 // The client has disconnected.
@@ -245,7 +244,7 @@ impl BodySender {
                 tx,
                 last_permit,
                 spill_file,
-            } => self.spill_chunk(&chunk, tx, last_permit, spill_file),
+            } => self.spill_chunk(chunk, tx, last_permit, spill_file),
             SenderState::Ended => SenderState::Ended,
         };
         // Let the client consume a large chunk before producing the next, to bound memory use.
@@ -279,8 +278,8 @@ impl BodySender {
                 mut spill_file,
             } => {
                 self.service.reads().spilled.fetch_add(1, Ordering::Relaxed);
-                let written = spill_file.write(&rest).map_err(spill_error);
-                let sent = written.and_then(|()| self.send_spill_file(&tx, spill_file));
+                spill_file.push(rest);
+                let sent = self.send_spill_file(&tx, spill_file);
                 drop(registration);
                 if let Err(error) = sent {
                     last_permit.send(Err(error));
@@ -379,14 +378,12 @@ impl BodySender {
     /// normal streaming. The read keeps its snapshot open during that time.
     fn spill_chunk(
         &mut self,
-        chunk: &[u8],
+        chunk: Bytes,
         tx: mpsc::Sender<BodyChunk>,
         last_permit: mpsc::OwnedPermit<BodyChunk>,
-        mut spill_file: SpillFile,
+        mut spill_file: SpilledChunks,
     ) -> SenderState {
-        if let Err(error) = spill_file.write(chunk) {
-            return end_with_error(last_permit, spill_error(error));
-        }
+        spill_file.push(chunk);
         if !spill_file.is_full() {
             return SenderState::Spilling {
                 tx,
@@ -412,7 +409,7 @@ impl BodySender {
     }
 
     /// Sends the spill file's contents at the client's pace.
-    fn send_spill_file(&self, tx: &mpsc::Sender<BodyChunk>, spill_file: SpillFile) -> Result<(), TruncatedBody> {
+    fn send_spill_file(&self, tx: &mpsc::Sender<BodyChunk>, spill_file: SpilledChunks) -> Result<(), TruncatedBody> {
         let is_sent = spill_file.send(|chunk| {
             let is_large = chunk.len() >= LARGE_CHUNK_BYTES_MIN;
             let sent = tx.send_timeout(Ok(chunk), self.stall_timeout);
@@ -471,42 +468,45 @@ impl Drop for CancelOnDrop {
     }
 }
 
-/// A temporary file that buffers the rest of a response for a slow client.
+/// Size of the length prefix of a chunk in [`SpilledChunks`].
+const LENGTH_BYTES: usize = 8;
+
+/// Buffers the rest of a response for a slow client in a [`SpillFile`].
 ///
-/// The file is unlinked, so it disappears when it is closed. It is created in the database directory, because the node
-/// monitors the free space of that disk. Each chunk is stored with a length prefix so that it is sent with its original
-/// boundaries: the receiver decodes each chunk independently, so a row must not span two chunks.
-struct SpillFile {
-    file: TemporaryFile,
-    dir: PathBuf,
-    bytes_left: u64,
+/// Each chunk is stored with a length prefix so that it is sent with its original boundaries: the receiver decodes each
+/// chunk independently, so a row must not span two chunks.
+struct SpilledChunks {
+    file: SpillFile,
+    /// The offset at which the last complete chunk ends.
+    end: u64,
+    bytes_max: u64,
+    /// A chunk that could not be written, e.g. because the disk budget is exhausted. It follows the chunks in the file.
+    overflow: Option<Bytes>,
 }
 
-impl SpillFile {
-    /// Creates an empty spill file. The file may grow beyond `bytes_max` by at most one chunk.
+impl SpilledChunks {
+    /// Creates an empty buffer. The file may grow beyond `bytes_max` by at most one chunk.
     fn new(node: &Node, bytes_max: u64) -> io::Result<Self> {
-        let dir = node.database_dir();
-        let file = sqlite::create_unlinked_file(&dir)?;
         Ok(Self {
-            file,
-            dir,
-            bytes_left: bytes_max,
+            file: node.create_spill_file()?,
+            end: 0,
+            bytes_max,
+            overflow: None,
         })
     }
 
-    /// Appends a chunk. Fails if the disk is nearly full.
-    fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
-        if !disk::try_claim_space(&self.dir, chunk.len() as u64) {
-            return Err(io::ErrorKind::StorageFull.into());
+    /// Appends a chunk. The buffer must not be full.
+    fn push(&mut self, chunk: Bytes) {
+        let length = (chunk.len() as u64).to_le_bytes();
+        match self.file.append(&length).and_then(|()| self.file.append(&chunk)) {
+            Ok(()) => self.end = self.file.bytes(),
+            Err(_) => self.overflow = Some(chunk),
         }
-        self.bytes_left = self.bytes_left.saturating_sub(chunk.len() as u64);
-        self.file.write_all(&(chunk.len() as u64).to_le_bytes())?;
-        self.file.write_all(chunk)
     }
 
-    /// Returns whether the file has reached its capacity.
+    /// Returns whether the buffer has reached its capacity.
     fn is_full(&self) -> bool {
-        self.bytes_left == 0
+        self.overflow.is_some() || self.end >= self.bytes_max
     }
 
     /// Passes each stored chunk to `send`, and stops early if `send` returns false. Returns whether all chunks were
@@ -515,20 +515,19 @@ impl SpillFile {
     /// # Errors
     ///
     /// Fails on an I/O error, or if a chunk does not fit in memory.
-    fn send(mut self, mut send: impl FnMut(Bytes) -> bool) -> io::Result<bool> {
-        let end = self.file.stream_position()?;
-        self.file.rewind()?;
-        while self.file.stream_position()? < end {
-            let mut length = [0; 8];
-            self.file.read_exact(&mut length)?;
-            let length = usize::try_from(u64::from_le_bytes(length)).unwrap_or(usize::MAX);
-            let memory = Share::Results.reserve(length).map_err(io::Error::other)?;
-            let mut chunk = vec![0; length];
-            self.file.read_exact(&mut chunk)?;
+    fn send(self, mut send: impl FnMut(Bytes) -> bool) -> io::Result<bool> {
+        let mut offset = 0;
+        while offset < self.end {
+            let length = self.file.read(offset, LENGTH_BYTES)?.try_into();
+            let length = u64::from_le_bytes(length.map_err(|_| io::ErrorKind::UnexpectedEof)?);
+            let chunk_bytes = usize::try_from(length).unwrap_or(usize::MAX);
+            let memory = Share::Results.reserve(chunk_bytes).map_err(io::Error::other)?;
+            let chunk = self.file.read(offset + LENGTH_BYTES as u64, chunk_bytes)?;
+            offset += LENGTH_BYTES as u64 + length;
             if !send(memory.into_bytes(chunk)) {
                 return Ok(false);
             }
         }
-        Ok(true)
+        Ok(self.overflow.is_none_or(send))
     }
 }

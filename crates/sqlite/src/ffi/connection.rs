@@ -192,6 +192,44 @@ pub(crate) fn reset_spill_count(connection: &Connection) {
     read_counter(connection, ffi::SQLITE_DBSTATUS_CACHE_SPILL, 1);
 }
 
+/// Returns the number of pages that the connection has read from its files. A page that was evicted from the page cache
+/// and read again counts twice.
+pub(crate) fn pages_read(connection: &Connection) -> u64 {
+    read_counter(connection, ffi::SQLITE_DBSTATUS_CACHE_MISS, 0) as u64
+}
+
+/// Runs `work`, and passes [`pages_read`] to `should_continue` about every `steps` VM steps. The running statement is
+/// interrupted if that returns false. Replaces any progress handler of the connection.
+pub(crate) fn with_page_progress<T>(
+    connection: &Connection,
+    steps: c_int,
+    should_continue: &mut dyn FnMut(u64) -> bool,
+    work: impl FnOnce() -> T,
+) -> T {
+    struct Handler<'h>(&'h Connection, &'h mut dyn FnMut(u64) -> bool);
+    struct Uninstall<'c>(&'c Connection);
+
+    impl Drop for Uninstall<'_> {
+        fn drop(&mut self) {
+            // SAFETY: the handle is alive, and a null callback removes the handler.
+            unsafe { ffi::sqlite3_progress_handler(self.0.handle(), 0, None, ptr::null_mut()) };
+        }
+    }
+
+    unsafe extern "C" fn on_progress(handler: *mut c_void) -> c_int {
+        // SAFETY: the pointer refers to the `Handler` below, which nothing else accesses while it is installed.
+        let Handler(connection, should_continue) = unsafe { &mut *handler.cast::<Handler<'_>>() };
+        c_int::from(!should_continue(pages_read(connection)))
+    }
+
+    let mut handler = Handler(connection, should_continue);
+    let _uninstall = Uninstall(connection);
+    // SAFETY: the handle is alive, and `_uninstall` removes the callback before `handler` is dropped. The callback only
+    // reads a counter, so it does not modify the connection.
+    unsafe { ffi::sqlite3_progress_handler(connection.handle(), steps, Some(on_progress), (&raw mut handler).cast()) };
+    work()
+}
+
 fn read_counter(connection: &Connection, status_counter: c_int, reset_flag: c_int) -> usize {
     let (mut current, mut highest) = (0, 0);
     // SAFETY: the handle is alive and both out pointers are valid.

@@ -1,7 +1,7 @@
 //! Long-lived read transactions for streaming, dumping and hashing a database.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use protocol::rows::CellRef;
 use rusqlite::Connection;
@@ -38,7 +38,8 @@ const CACHED_STATEMENTS_MAX: usize = 2;
 /// Limits on how long a snapshot stays open.
 #[derive(Clone, Debug)]
 pub struct SnapshotLimits {
-    /// The maximum age of the snapshot.
+    /// The maximum age of the snapshot. With [`Duration::MAX`], the caller must limit the growth of the WAL through
+    /// `cancel`.
     pub age_max: Duration,
     /// Cancels the work that uses the snapshot.
     pub cancel: QueryCancelToken,
@@ -74,8 +75,6 @@ pub(crate) struct SnapshotGuard {
     monitor: Arc<QueryMonitor>,
     state: ReplicaState,
     age_max: Duration,
-    /// The time at which the snapshot reaches half of `age_max`.
-    half_expired_at: Option<Instant>,
     /// Number of WAL frames that are known to have been checkpointed before the snapshot was taken.
     checkpointed_frames: u32,
     /// Prevents the database's directory from being deleted.
@@ -113,7 +112,6 @@ impl SnapshotGuard {
             monitor,
             state,
             age_max: limits.age_max,
-            half_expired_at: now.checked_add(limits.age_max / 2),
             checkpointed_frames: unchanged.map_or(0, |wal| wal.backfilled()),
             _generation: generation.clone(),
         })
@@ -137,18 +135,6 @@ impl SnapshotGuard {
     pub(crate) fn pages_in_wal(&self) -> Option<Vec<u32>> {
         let wal = connection::wal_state(self.connection())?;
         connection::pages_in_wal(self.connection(), self.checkpointed_frames..wal.frames())
-    }
-
-    /// Returns the current number of WAL frames, or `None` if it is unknown. The number only grows while the snapshot
-    /// prevents the WAL from restarting.
-    pub(crate) fn wal_frames(&self) -> Option<u32> {
-        connection::wal_state(self.connection()).map(|wal| wal.frames())
-    }
-
-    /// Returns whether the snapshot has reached half of its maximum age.
-    pub(crate) fn is_half_expired(&self) -> bool {
-        self.half_expired_at
-            .is_some_and(|half_expired_at| self.monitor.now() >= half_expired_at)
     }
 
     /// Fills `buffer` directly from the database file. Returns `false` if the read was incomplete. The caller should

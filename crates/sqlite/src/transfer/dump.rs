@@ -22,18 +22,22 @@
 //! * No value contains a raw line break, because SQLite's shell and Git convert CR LF to LF.
 
 use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use protocol::rows::CellRef;
 
 use crate::accounting;
 use crate::clock::MonotonicClock;
 use crate::error::Error;
+use crate::ffi::connection;
 use crate::ffi::statement::{CachedStatement, SqlError};
 use crate::generations::Generation;
 use crate::identifier::quote_identifier;
 use crate::open::DatabaseOptions;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::system_tables::ReplicaState;
+use crate::transfer::strip;
 use crate::write::script::defines_virtual_table;
 
 #[cfg(test)]
@@ -75,6 +79,27 @@ pub struct Dump {
     snapshot_guard: SnapshotGuard,
     /// The requested tables and views. Empty means all.
     requested: Vec<String>,
+    progress: Arc<DumpProgress>,
+}
+
+/// How much of the database a [`Dump`] has read. The size of the output is not known in advance.
+#[derive(Debug)]
+pub struct DumpProgress {
+    page_size: u64,
+    page_count: u64,
+    pages_read: AtomicU64,
+}
+
+impl DumpProgress {
+    /// Returns the size of the database in bytes. A dump does not read indexes and free pages, so it can end earlier.
+    pub fn total_bytes(&self) -> u64 {
+        self.page_count * self.page_size
+    }
+
+    /// Returns the number of bytes of the database that the dump has read.
+    pub fn read_bytes(&self) -> u64 {
+        self.pages_read.load(Ordering::Relaxed).min(self.page_count) * self.page_size
+    }
 }
 
 impl Dump {
@@ -89,10 +114,22 @@ impl Dump {
         limits: SnapshotLimits,
         tables: &[String],
     ) -> Result<Self, Error> {
+        let snapshot_guard = SnapshotGuard::take(generation, options, clock, limits)?;
+        let progress = DumpProgress {
+            page_size: strip::query_number(snapshot_guard.connection(), "PRAGMA page_size")?,
+            page_count: strip::query_number(snapshot_guard.connection(), "PRAGMA page_count")?,
+            pages_read: AtomicU64::new(0),
+        };
         Ok(Self {
-            snapshot_guard: SnapshotGuard::take(generation, options, clock, limits)?,
+            snapshot_guard,
             requested: tables.to_vec(),
+            progress: Arc::new(progress),
         })
+    }
+
+    /// Returns the progress, which [`Self::write`] updates before each call to its sink.
+    pub fn progress(&self) -> Arc<DumpProgress> {
+        self.progress.clone()
     }
 
     /// Returns the replica state stored in this snapshot.
@@ -111,6 +148,7 @@ impl Dump {
         let mut writer = DumpWriter {
             buffer: Vec::with_capacity(CHUNK_BYTES),
             snapshot_guard: &self.snapshot_guard,
+            progress: &self.progress,
             sink,
         };
         accounting::run_scan("dumping the database", || {
@@ -326,6 +364,7 @@ impl Table {
 struct DumpWriter<'s> {
     buffer: Vec<u8>,
     snapshot_guard: &'s SnapshotGuard,
+    progress: &'s DumpProgress,
     sink: &'s mut dyn FnMut(&[u8]) -> ControlFlow<()>,
 }
 
@@ -340,6 +379,8 @@ impl DumpWriter<'_> {
     }
 
     fn flush(&mut self) -> Result<(), DumpError> {
+        let pages_read = connection::pages_read(self.snapshot_guard.connection());
+        self.progress.pages_read.store(pages_read, Ordering::Relaxed);
         if (self.sink)(&self.buffer).is_break() {
             return Err(DumpError::Aborted(Error::Interrupted));
         }

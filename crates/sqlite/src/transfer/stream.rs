@@ -1,46 +1,27 @@
-//! Streams a whole database as bytes, and reconstructs it on the receiver.
+//! Streams a whole database as bytes, for another node or a backup.
 //!
-//! * [`DatabaseStream`] reads the pages of one snapshot, for another node or a backup.
-//! * [`DatabaseReceiver`] writes the received bytes, verifies them, and produces a database that the node can switch
-//!   to.
-//! * `SnapshotGuard` keeps the snapshot open. Dumps and content hashes use it too.
+//! [`DatabaseStream`] reads the pages of one snapshot, either in order or at any offset. The open snapshot prevents the
+//! WAL from restarting, so the caller must limit how much the WAL grows in the meantime.
 //!
-//! An open snapshot prevents the WAL from restarting, so a slow receiver could make the WAL grow without bound. The
-//! sender can then *spill*: it copies the rest of the stream to a temporary file at disk speed, releases the snapshot,
-//! and continues from that file.
-//!
-//! ```text
-//!  sender:    pin ──► page, page, page … ──► digest        (the snapshot is released after the last page)
-//!
-//!  receiver:  write ──► db/8/db.sqlite ──finish(digest)──► fsynced, verified ──► GenerationStore::switch
-//! ```
-//!
-//! Invariants:
-//!
-//! * The bytes come from a single snapshot. They represent the database at the log position
-//!   [`DatabaseStream::position`], which is read in the same transaction.
-//! * A received database is used only if its length and XXH3 hash match the sender's and it passes `PRAGMA quick_check`
-//!   (invariant D7).
+//! Invariant: the bytes come from a single snapshot. They represent the database at the log position
+//! [`DatabaseStream::position`], which is read in the same transaction.
 
 use std::fs::File;
-use std::io::{Read, Seek, Write};
+use std::io::Write;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use protocol::Position;
-use xxhash_rust::xxh3::Xxh3;
 
 use crate::accounting;
 use crate::clock::MonotonicClock;
-use crate::disk::{self, IncrementalSync, ScratchDir, TemporaryFile, create_unlinked_file};
+use crate::disk::{IncrementalSync, ScratchDir, TemporaryFile};
 use crate::error::Error;
-use crate::ffi::connection;
-use crate::generations::{Generation, PendingGeneration};
-use crate::integrity::{self, CheckDepth};
+use crate::generations::Generation;
 use crate::open::{self, DatabaseOptions};
 use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits, read_page};
-use crate::system_tables::{self, ReplicaState};
+use crate::system_tables::ReplicaState;
 use crate::transfer::staging::{self, LoadFileGuard, StoredLoad};
 use crate::transfer::strip::{self, StrippedPages};
 
@@ -57,15 +38,10 @@ const LOCK_BYTE_OFFSET: u64 = 1 << 30;
 /// VM steps between cancellation checks during a VACUUM.
 const STEPS_PER_CANCEL_CHECK: i32 = 10_000;
 
-/// Size of the buffer used to copy the rest of a snapshot to a temporary file.
-const SPILL_BUFFER_BYTES: usize = 1 << 20;
+/// Size of the buffer used to copy a snapshot to a temporary file for VACUUM.
+const COPY_BUFFER_BYTES: usize = 1 << 20;
 
-/// WAL size at which [`DatabaseStream::should_spill`] returns true, regardless of how much of the stream remains. The
-/// limit exists because the first checkpoint after the snapshot is released has to copy the whole accumulated WAL and
-/// fsync it in one step.
-const PINNED_WAL_BYTES_MAX: u64 = 64 << 20;
-
-/// A database snapshot that is read sequentially as a byte stream.
+/// A database snapshot that is read as a byte stream.
 ///
 /// The database is never copied into memory. Its file is never opened outside SQLite either, because closing that
 /// descriptor would release SQLite's locks. Most pages are read from the database file in large runs through SQLite's
@@ -78,9 +54,6 @@ pub struct DatabaseStream {
     page_count: u64,
     /// Number of bytes read so far.
     offset: u64,
-    /// Hashes the bytes read so far, for [`Self::digest`]. `None` for a stream from [`Self::pin_stripped`], which has
-    /// no digest.
-    hasher: Option<Xxh3>,
     pending_loads: Vec<PendingLoad>,
 }
 
@@ -88,8 +61,8 @@ pub struct DatabaseStream {
 enum StreamSource {
     /// The open snapshot.
     Pinned(Box<PageReader>),
-    /// An unlinked temporary file that contains the rest of the stream.
-    Spilled(TemporaryFile),
+    /// An unlinked temporary file that contains the vacuumed database.
+    Vacuumed(TemporaryFile),
     /// The whole stream has been read.
     Drained,
 }
@@ -113,15 +86,6 @@ impl JournalMode {
     }
 }
 
-/// The length and hash of a complete stream.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StreamDigest {
-    /// Length in bytes.
-    pub bytes: u64,
-    /// XXH3-64 of the stream.
-    pub hash: u64,
-}
-
 impl DatabaseStream {
     /// Takes a snapshot of the database for streaming.
     pub fn pin(
@@ -141,13 +105,11 @@ impl DatabaseStream {
             pending_loads.push(PendingLoad { load, file, _guard });
         }
         let mut stream = Self::from_snapshot(snapshot_guard, None, page_count, journal)?;
-        stream.hasher = Some(Xxh3::new());
         stream.pending_loads = pending_loads;
         Ok(stream)
     }
 
-    /// Takes a snapshot for streaming as a plain SQLite database, without the internal tables. The stream has no
-    /// [`Self::digest`].
+    /// Takes a snapshot for streaming as a plain SQLite database, without the internal tables.
     ///
     /// This creates temporary files in the `db` directory. They are as large as the internal tables and the schema, or
     /// as large as the whole database if it uses `auto_vacuum`. The temporary files are unlinked before this returns.
@@ -194,7 +156,6 @@ impl DatabaseStream {
             page_size: page_size as usize,
             page_count,
             offset: 0,
-            hasher: None,
             pending_loads: Vec::new(),
         })
     }
@@ -202,6 +163,12 @@ impl DatabaseStream {
     /// Returns the staging files of the loads that are in progress in this snapshot.
     pub fn pending_loads(&self) -> &[PendingLoad] {
         &self.pending_loads
+    }
+
+    /// Removes the [`Self::pending_loads`] from the stream and returns them. They remain readable after the stream is
+    /// dropped.
+    pub fn take_pending_loads(&mut self) -> Vec<PendingLoad> {
+        std::mem::take(&mut self.pending_loads)
     }
 
     /// Returns the position of the last applied entry in this snapshot.
@@ -242,64 +209,17 @@ impl DatabaseStream {
     /// After [`Error::SnapshotExpired`] or [`Error::Interrupted`], the stream cannot be continued.
     pub fn read_chunk(&mut self, buffer: &mut [u8]) -> Result<usize, Error> {
         let filled = self.fill_buffer(buffer)?;
-        if let Some(hasher) = &mut self.hasher {
-            hasher.update(&buffer[..filled]);
-        }
         if self.offset == self.bytes() {
             self.source = StreamSource::Drained;
         }
         Ok(filled)
     }
 
-    /// Returns the stream's length and hash, or `None` if the stream has not been read completely. Always returns
-    /// `None` for a stream from [`Self::pin_stripped`].
-    pub fn digest(&self) -> Option<StreamDigest> {
-        let hasher = self.hasher.as_ref().filter(|_| self.offset == self.bytes())?;
-        Some(StreamDigest {
-            bytes: self.offset,
-            hash: hasher.digest(),
-        })
-    }
-
-    /// Returns whether calling [`Self::spill`] is now cheaper than keeping the snapshot open, which prevents the WAL
-    /// from restarting. This is the case once any of these is true:
-    /// * The WAL is at least as large as the rest of the stream.
-    /// * The WAL has reached 64 MiB.
-    /// * The snapshot has reached half of its maximum age.
-    ///
-    /// A slow receiver therefore causes no extra I/O while there are few writes, and it cannot make the WAL grow much.
-    pub fn should_spill(&self) -> bool {
-        let StreamSource::Pinned(pages) = &self.source else {
-            return false;
-        };
-        let threshold = PINNED_WAL_BYTES_MAX.min(self.bytes() - self.offset);
-        let wal_bytes = pages
-            .snapshot_guard
-            .wal_frames()
-            .map(|frames| u64::from(frames) * self.page_size as u64);
-        pages.snapshot_guard.is_half_expired() || wal_bytes.is_none_or(|wal_bytes| wal_bytes >= threshold)
-    }
-
-    /// Copies the rest of the stream to an unlinked file in `dir` at disk speed, and releases the snapshot. Later reads
-    /// continue from that file. Does nothing if the snapshot has already been released.
-    ///
-    /// # Errors
-    ///
-    /// Fails like [`Self::read_chunk`], or with [`Error::Io`]. After an I/O error the snapshot is still open, so the
-    /// caller can keep reading or retry the spill.
-    pub fn spill(&mut self, dir: &Path) -> Result<(), Error> {
-        if !self.is_pinned() {
-            return Ok(());
-        }
-        let what = || format!("copy a database snapshot to a temporary file in {}", dir.display());
-        let mut file = create_unlinked_file(dir).map_err(Error::io(what()))?;
-        let resume_at = self.offset;
-        let copied = self.copy_remaining_bytes(&mut file, &what());
-        self.offset = resume_at;
-        copied?;
-        file.rewind().map_err(Error::io(what()))?;
-        self.source = StreamSource::Spilled(file);
-        Ok(())
+    /// Like [`Self::read_chunk`], but reads at `offset`, and keeps the snapshot open after the last byte. Do not use
+    /// both methods on one stream.
+    pub fn read_at(&mut self, offset: u64, buffer: &mut [u8]) -> Result<usize, Error> {
+        self.offset = offset.min(self.bytes());
+        self.fill_buffer(buffer)
     }
 
     /// Vacuums the snapshot into an unlinked file in `dir`, and streams that file instead. The result has no free pages
@@ -350,12 +270,12 @@ impl DatabaseStream {
             .len();
         self.offset = 0;
         self.page_count = bytes / self.page_size as u64;
-        self.source = StreamSource::Spilled(file);
+        self.source = StreamSource::Vacuumed(file);
         Ok(())
     }
 
     fn copy_remaining_bytes(&mut self, file: &mut File, what: &str) -> Result<(), Error> {
-        let mut buffer = vec![0; SPILL_BUFFER_BYTES];
+        let mut buffer = vec![0; COPY_BUFFER_BYTES];
         let mut incremental_sync = IncrementalSync::default();
         loop {
             let filled = self.fill_buffer(&mut buffer)?;
@@ -375,8 +295,8 @@ impl DatabaseStream {
         while filled < wanted {
             let read = match &mut self.source {
                 StreamSource::Pinned(pages) => pages.read(self.offset, &mut buffer[filled..wanted])?,
-                StreamSource::Spilled(file) => file
-                    .read(&mut buffer[filled..wanted])
+                StreamSource::Vacuumed(file) => file
+                    .read_at(&mut buffer[filled..wanted], self.offset)
                     .map_err(Error::io("read the temporary copy of a database snapshot"))?,
                 StreamSource::Drained => 0,
             };
@@ -495,109 +415,4 @@ impl PageReader {
         self.page_number = number;
         Ok(())
     }
-}
-
-/// A database that is being received.
-pub struct DatabaseReceiver {
-    pending: PendingGeneration,
-    file: File,
-    incremental_sync: IncrementalSync,
-    bytes: u64,
-    hasher: Xxh3,
-}
-
-/// The digest and log position that the sender reports for a stream. The receiver verifies the received database
-/// against them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StreamSummary {
-    /// The sender's [`DatabaseStream::digest`].
-    pub digest: StreamDigest,
-    /// The sender's [`DatabaseStream::position`].
-    pub position: Option<Position>,
-}
-
-impl DatabaseReceiver {
-    /// Starts receiving a database into the generation `pending`, which must be empty.
-    pub fn new(pending: PendingGeneration) -> Result<Self, Error> {
-        let path = pending.database();
-        let file = File::create_new(&path).map_err(Error::io(format!("create {}", path.display())))?;
-        Ok(Self {
-            pending,
-            file,
-            incremental_sync: IncrementalSync::default(),
-            bytes: 0,
-            hasher: Xxh3::new(),
-        })
-    }
-
-    /// Returns the number of bytes received so far.
-    pub fn bytes(&self) -> u64 {
-        self.bytes
-    }
-
-    /// Appends the next bytes of the stream. Blocks on the disk. After an error, the transfer cannot be continued.
-    pub fn write(&mut self, chunk: &[u8]) -> Result<(), Error> {
-        self.file
-            .write_all(chunk)
-            .and_then(|()| self.incremental_sync.record_write(&self.file, chunk.len()))
-            .map_err(Error::io("write a received database"))?;
-        self.hasher.update(chunk);
-        self.bytes += chunk.len() as u64;
-        Ok(())
-    }
-
-    /// Verifies that the received database is intact and matches what was sent, and fsyncs it. The node can then switch
-    /// to it.
-    ///
-    /// Blocks while it reads the whole database. On failure, the received database is deleted.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::Transfer`] if the database is corrupt or differs from `sent`.
-    pub fn finish(self, sent: StreamSummary, options: &DatabaseOptions) -> Result<PendingGeneration, Error> {
-        let digest = StreamDigest {
-            bytes: self.bytes,
-            hash: self.hasher.digest(),
-        };
-        if digest != sent.digest {
-            let StreamDigest { bytes, hash } = sent.digest;
-            return Err(Error::Transfer(format!(
-                "received {} bytes with hash {:016x}, but {bytes} bytes with hash {hash:016x} were sent",
-                digest.bytes, digest.hash
-            )));
-        }
-        self.file.sync_all().map_err(Error::io("fsync a received database"))?;
-        drop(self.file);
-        let database = self.pending.database();
-        verify_database(&database, sent.position, options)?;
-        for suffix in ["-wal", "-shm"] {
-            disk::remove_if_exists(&disk::sidecar_path(&database, suffix))?;
-        }
-        Ok(self.pending)
-    }
-}
-
-/// Runs `PRAGMA quick_check` on the whole file, and verifies that its applied position is `position`.
-fn verify_database(database: &Path, position: Option<Position>, options: &DatabaseOptions) -> Result<(), Error> {
-    let (connection, checked) = accounting::run_scan("checking the received database", || {
-        let connection = open::open_reader(database, options)?;
-        connection::use_placeholder_collations(&connection);
-        open::set_pragma(&connection, "ignore_check_constraints", "ON")?;
-        let checked = integrity::check_integrity(&connection, CheckDepth::Pages, 1)
-            .map_err(Error::sqlite("check a received database"))?;
-        Ok((connection, checked))
-    })?;
-    if let Some(problem) = checked.corruption.into_iter().next() {
-        return Err(Error::Transfer(problem));
-    }
-    let found = system_tables::read_state(&connection)?.applied;
-    if found != position {
-        let text =
-            |at: Option<Position>| at.map_or_else(|| "no entries".to_owned(), |at| format!("entries through {at}"));
-        let (found, sent) = (text(found), text(position));
-        return Err(Error::Transfer(format!(
-            "the received database contains {found}, but the sender reported {sent}"
-        )));
-    }
-    Ok(())
 }

@@ -1,27 +1,31 @@
 //! Streams backups from a consistent snapshot of the local database, and identifies database revisions.
 //!
-//! An open snapshot prevents SQLite from resetting the WAL, so a slow client must not keep the snapshot open. If a
-//! backup takes too long (see [`SPILL_DELAY`]), the rest of the backup is spilled to an anonymous temporary file at
-//! disk speed. The snapshot is then released, and the client is served from that file.
+//! A backup has no deadline. Its open snapshot prevents SQLite from resetting the WAL, so the growth of the WAL counts
+//! toward the node's [disk budget](crate::database::budget). Once the WAL has grown too much, the rest of the backup is
+//! spilled to a temporary file at disk speed. The snapshot is then released, and the client is served from that file.
 //!
 //! SQLite files are sent in large chunks without copying, and each buffer is reused once its chunk has been sent.
 
 use std::fmt::Write;
-use std::io::{Read, Seek, Write as _};
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use net::BoxFuture;
 use parking_lot::Mutex;
 use protocol::Position;
-use sqlite::{DatabaseStream, Dump, Generation, JournalMode, QueryCancelToken, SnapshotLimits, TemporaryFile};
+use sqlite::{DatabaseStream, Dump, Generation, JournalMode, QueryCancelToken, SnapshotLimits};
+use tokio::time::Instant;
+use tracing::debug;
 
 use crate::apply::LastApplied;
 use crate::database::Databases;
+use crate::database::budget::DiskClaim;
+use crate::database::spill::SpillFile;
 use crate::error::Error;
+use crate::metrics::jobs::{Job, JobKind, JobPhase};
 use crate::node::Node;
 use crate::raft::{codec, membership};
 
@@ -33,15 +37,11 @@ const FILE_CHUNK_BYTES: usize = 256 * 1024;
 /// whose databases are tiny, test backups that span several chunks with writes in between.
 const FIRST_CHUNK_BYTES: usize = 32 * 1024;
 
-/// Chunk size for reading a spilled SQL dump.
-const DUMP_CHUNK_BYTES: usize = 64 * 1024;
+/// Chunk size for reading a spilled backup.
+const SPILLED_CHUNK_BYTES: usize = 64 * 1024;
 
-/// How long a backup may run before its remaining data is spilled to a temporary file. A backup in SQLite file format
-/// is spilled only if `DatabaseStream::should_spill` also reports that keeping the snapshot open has become expensive.
-const SPILL_DELAY: Duration = Duration::from_secs(5);
-
-/// Maximum lifetime of a backup's snapshot. The limit is high because dumping a large database as SQL is slow.
-const SNAPSHOT_AGE_MAX: Duration = Duration::from_secs(3600);
+/// While a backup is being spilled, the client receives one chunk per interval, so that it does not time out.
+const TRICKLE_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Node {
     /// Streams a backup of the local database to `sink`. This call blocks, so do not make it on an async worker thread.
@@ -51,6 +51,9 @@ impl Node {
     /// Returns [`sqlite::Error::Interrupted`] if `sink` returns `ControlFlow::Break` or `cancel` is triggered. For
     /// [`BackupKind::Archive`], returns [`sqlite::Error::LoadInProgress`] while a `/db/load` import is in progress,
     /// because the backup would not include the chunks that the import has staged so far.
+    ///
+    /// If the backup exceeds the disk budget, the node triggers `cancel` itself, and the error is
+    /// [`sqlite::Error::ResourceExhausted`]. A `sink` that can block should therefore watch `cancel` too.
     pub fn backup(
         &self,
         kind: &BackupKind,
@@ -133,16 +136,26 @@ pub struct BackupSnapshot {
     /// The database revision that the backup contains.
     pub revision: Revision,
     source: SnapshotSource,
-    generation: Generation,
+    claim: DiskClaim,
+    job: Job,
 }
 
 impl BackupSnapshot {
     /// Streams the backup to `sink`. This call blocks. See [`Node::backup`] for errors.
     pub fn write(self, sink: BackupSink<'_>) -> Result<(), sqlite::Error> {
-        match self.source {
-            SnapshotSource::Database(database) => stream_file(*database, self.generation.db_dir(), sink),
-            SnapshotSource::Text(dump) => stream_dump(*dump, self.generation.db_dir(), sink),
-        }
+        let mut output = BackupOutput {
+            sink,
+            claim: &self.claim,
+            job: &self.job,
+            spill: Spill::NotNeeded,
+        };
+        let written = match self.source {
+            SnapshotSource::Database(database) => stream_file(*database, &mut output),
+            SnapshotSource::Text(dump) => stream_dump(*dump, &mut output),
+        };
+        self.claim.release_wal();
+        let sent = written.and_then(|()| output.send_spilled_data());
+        sent.map_err(|error| self.claim.explain_error(error))
     }
 }
 
@@ -157,16 +170,45 @@ pub(crate) fn open_snapshot(
     kind: &BackupKind,
     cancel: &QueryCancelToken,
 ) -> Result<BackupSnapshot, sqlite::Error> {
-    let (generation, options) = (databases.current(), databases.options());
+    let generation = databases.current();
+    let claim = databases.budget.claim(cancel.clone());
+    claim.pin_wal(&generation);
+    let job = match kind {
+        BackupKind::Sql(_) => databases.jobs.begin(JobKind::Dump, None),
+        BackupKind::File(_) | BackupKind::Compact | BackupKind::Archive => databases.jobs.begin(JobKind::Backup, None),
+    };
+    let source = pin_source(databases, &generation, kind, cancel).map_err(|error| claim.explain_error(error))?;
+    let state = match &source {
+        SnapshotSource::Database(database) => database.state(),
+        SnapshotSource::Text(dump) => dump.state(),
+    };
+    if *kind == BackupKind::Compact {
+        claim.release_wal();
+    }
+    Ok(BackupSnapshot {
+        revision: Revision::from_state(state, generation.number()),
+        source,
+        claim,
+        job,
+    })
+}
+
+fn pin_source(
+    databases: &Databases,
+    generation: &Generation,
+    kind: &BackupKind,
+    cancel: &QueryCancelToken,
+) -> Result<SnapshotSource, sqlite::Error> {
+    let options = databases.options();
     let limits = SnapshotLimits {
-        age_max: SNAPSHOT_AGE_MAX,
+        age_max: Duration::MAX,
         cancel: cancel.clone(),
     };
     let pin = |journal| {
         let clock = databases.clock();
-        DatabaseStream::pin_stripped(&generation, options, clock, limits.clone(), journal)
+        DatabaseStream::pin_stripped(generation, options, clock, limits.clone(), journal)
     };
-    let source = match kind {
+    Ok(match kind {
         BackupKind::File(journal) => SnapshotSource::Database(Box::new(pin(*journal)?)),
         BackupKind::Compact => {
             let mut database = pin(JournalMode::Rollback)?;
@@ -174,32 +216,107 @@ pub(crate) fn open_snapshot(
             SnapshotSource::Database(Box::new(database))
         }
         BackupKind::Sql(tables) => {
-            let dump = Dump::pin(&generation, options, databases.clock(), limits.clone(), tables)?;
+            let dump = Dump::pin(generation, options, databases.clock(), limits.clone(), tables)?;
             SnapshotSource::Text(Box::new(dump))
         }
         BackupKind::Archive => {
             let clock = databases.clock();
-            let database = DatabaseStream::pin(&generation, options, clock, limits.clone(), JournalMode::Wal)?;
+            let database = DatabaseStream::pin(generation, options, clock, limits.clone(), JournalMode::Wal)?;
             if !database.pending_loads().is_empty() {
                 return Err(sqlite::Error::LoadInProgress);
             }
             SnapshotSource::Database(Box::new(database))
         }
-    };
-    let state = match &source {
-        SnapshotSource::Database(database) => database.state(),
-        SnapshotSource::Text(dump) => dump.state(),
-    };
-    Ok(BackupSnapshot {
-        revision: Revision::from_state(state, generation.number()),
-        source,
-        generation,
     })
 }
 
-/// Streams a SQLite file. If keeping the snapshot open becomes expensive, spills the remainder to a file in `dir`.
-fn stream_file(mut database: DatabaseStream, dir: &Path, sink: BackupSink<'_>) -> Result<(), sqlite::Error> {
-    let started = Instant::now();
+/// Passes a backup to its sink, either directly or through a spill file.
+struct BackupOutput<'o> {
+    sink: BackupSink<'o>,
+    claim: &'o DiskClaim,
+    job: &'o Job,
+    spill: Spill,
+}
+
+enum Spill {
+    NotNeeded,
+    Active {
+        file: SpillFile,
+        /// Number of bytes of the file that the sink has received.
+        sent_bytes: u64,
+        sent_at: Instant,
+    },
+    /// The spill file could not be written. The backup continues from its snapshot at the pace of the sink.
+    Failed,
+}
+
+impl BackupOutput<'_> {
+    /// Accepts the next chunk, after which `read_bytes` of the database's `total_bytes` have been read.
+    fn push(&mut self, chunk: BackupChunk<'_>, read_bytes: u64, total_bytes: u64) -> Result<(), sqlite::Error> {
+        self.job.set_progress(JobPhase::Copying, read_bytes, total_bytes);
+        if matches!(self.spill, Spill::NotNeeded) && self.claim.should_spill(total_bytes - read_bytes) {
+            self.spill = SpillFile::create(self.claim.clone()).map_or(Spill::Failed, |file| Spill::Active {
+                file,
+                sent_bytes: 0,
+                sent_at: Instant::now(),
+            });
+        }
+        if let Spill::Active { file, sent_at, .. } = &mut self.spill {
+            match file.append(chunk.as_ref()) {
+                Ok(()) if sent_at.elapsed() < TRICKLE_INTERVAL => return Ok(()),
+                Ok(()) => return self.send_spilled_chunk().map(drop),
+                Err(error) => debug!(%error, "could not spill a backup; continuing from the snapshot"),
+            }
+            self.send_spilled_data()?;
+            self.spill = Spill::Failed;
+        }
+        send_chunk(self.sink, chunk)
+    }
+
+    /// Sends the rest of the spill file, if there is one.
+    fn send_spilled_data(&mut self) -> Result<(), sqlite::Error> {
+        while let Some((sent_bytes, total_bytes)) = self.send_spilled_chunk()? {
+            self.job.set_progress(JobPhase::Sending, sent_bytes, total_bytes);
+        }
+        Ok(())
+    }
+
+    /// Sends the next chunk of the spill file. Returns how many bytes of the file have been sent and the file's size,
+    /// or
+    /// `None` if there was nothing to send.
+    fn send_spilled_chunk(&mut self) -> Result<Option<(u64, u64)>, sqlite::Error> {
+        let Spill::Active {
+            file,
+            sent_bytes,
+            sent_at,
+        } = &mut self.spill
+        else {
+            return Ok(None);
+        };
+        if self.claim.is_revoked() {
+            return Err(sqlite::Error::Interrupted);
+        }
+        let chunk = file.read(*sent_bytes, SPILLED_CHUNK_BYTES);
+        let chunk = chunk.map_err(sqlite::Error::io("read the temporary copy of a backup"))?;
+        if chunk.is_empty() {
+            return Ok(None);
+        }
+        *sent_bytes += chunk.len() as u64;
+        send_chunk(self.sink, BackupChunk::Large(chunk.into()))?;
+        *sent_at = Instant::now();
+        Ok(Some((*sent_bytes, file.bytes())))
+    }
+}
+
+fn send_chunk(sink: BackupSink<'_>, chunk: BackupChunk<'_>) -> Result<(), sqlite::Error> {
+    match sink(chunk) {
+        ControlFlow::Continue(()) => Ok(()),
+        ControlFlow::Break(()) => Err(sqlite::Error::Interrupted),
+    }
+}
+
+fn stream_file(mut database: DatabaseStream, output: &mut BackupOutput<'_>) -> Result<(), sqlite::Error> {
+    let mut read_bytes = 0;
     let buffer_pool = Arc::<BufferPool>::default();
     let mut chunk_bytes = FIRST_CHUNK_BYTES;
     loop {
@@ -214,12 +331,8 @@ fn stream_file(mut database: DatabaseStream, dir: &Path, sink: BackupSink<'_>) -
             filled,
             buffer_pool: Arc::clone(&buffer_pool),
         });
-        if sink(BackupChunk::Large(chunk)).is_break() {
-            return Err(sqlite::Error::Interrupted);
-        }
-        if started.elapsed() > SPILL_DELAY && database.should_spill() {
-            database.spill(dir)?;
-        }
+        read_bytes += filled as u64;
+        output.push(BackupChunk::Large(chunk), read_bytes, database.bytes())?;
     }
 }
 
@@ -254,48 +367,17 @@ impl Drop for ChunkBuffer {
     }
 }
 
-/// Streams a SQL dump. If the client is slow, spills the remainder to a file in `dir` and streams it from there.
-fn stream_dump(dump: Dump, dir: &Path, sink: BackupSink<'_>) -> Result<(), sqlite::Error> {
-    let started = Instant::now();
-    let what = || format!("write the SQL dump to a temporary file in {}", dir.display());
-    let mut spill_file: Option<TemporaryFile> = None;
-    let mut failed = None;
-    let result = dump.write(&mut |chunk| {
-        if spill_file.is_none() && started.elapsed() <= SPILL_DELAY {
-            return sink(BackupChunk::Small(chunk));
-        }
-        match append_to_spill_file(&mut spill_file, dir, chunk) {
+fn stream_dump(dump: Dump, output: &mut BackupOutput<'_>) -> Result<(), sqlite::Error> {
+    let progress = dump.progress();
+    let mut pushed = Ok(());
+    let written = dump.write(&mut |chunk| {
+        pushed = output.push(BackupChunk::Small(chunk), progress.read_bytes(), progress.total_bytes());
+        match pushed {
             Ok(()) => ControlFlow::Continue(()),
-            Err(error) => {
-                failed = Some(sqlite::Error::io(what())(error));
-                ControlFlow::Break(())
-            }
+            Err(_) => ControlFlow::Break(()),
         }
     });
-    if let Some(failed) = failed {
-        return Err(failed);
-    }
-    result?;
-    let Some(mut spilled) = spill_file else { return Ok(()) };
-    let mut buffer = vec![0; DUMP_CHUNK_BYTES];
-    spilled.rewind().map_err(sqlite::Error::io(what()))?;
-    loop {
-        let filled = spilled.read(&mut buffer).map_err(sqlite::Error::io(what()))?;
-        if filled == 0 {
-            return Ok(());
-        }
-        if sink(BackupChunk::Small(&buffer[..filled])).is_break() {
-            return Err(sqlite::Error::Interrupted);
-        }
-    }
-}
-
-fn append_to_spill_file(spill_file: &mut Option<TemporaryFile>, dir: &Path, chunk: &[u8]) -> std::io::Result<()> {
-    let spilled = match spill_file {
-        Some(spilled) => spilled,
-        None => spill_file.insert(sqlite::create_unlinked_file(dir)?),
-    };
-    spilled.write_all(chunk)
+    pushed.and(written)
 }
 
 /// Identifies a version of the database content. Comparing two revisions does not read the database, which makes it

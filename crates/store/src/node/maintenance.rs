@@ -19,7 +19,7 @@ use crate::error::{Error, error_chain};
 use crate::node::consistency_check::PersistentSchedule;
 use crate::node::leadership::LeadershipRule;
 use crate::node::stalls::StallMonitor;
-use crate::node::{Inner, Node, changes};
+use crate::node::{Inner, Node, changes, retention};
 use crate::raft::proposal::LogId;
 use crate::raft::{RaftMetrics, RaftNode, membership};
 
@@ -53,9 +53,6 @@ const SNAPSHOT_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// interactive transaction runs.
 const FORKS_TRIM_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Factor by which the log may exceed its usual length for a follower that is slow or is receiving a snapshot.
-const SLOW_FOLLOWER_LOG_RETENTION_FACTOR: u64 = 32;
-
 /// Timeout for taking a snapshot, which at worst requires one fdatasync on a slow disk.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -75,7 +72,13 @@ pub(crate) async fn run(inner: Weak<Inner>) {
     let mut observed = ObservedCluster::default();
     let (mut snapshot_checked, mut forks_trimmed) = (Instant::now(), Instant::now());
     let (mut stalls, mut leadership) = (StallMonitor::new(), LeadershipRule::new());
-    let [mut snapshots, mut membership_changes, mut expiries, mut transfers] = <[TaskSlot; 4]>::default();
+    let [
+        mut snapshots,
+        mut membership_changes,
+        mut expiries,
+        mut transfers,
+        mut purges,
+    ] = <[TaskSlot; 5]>::default();
     loop {
         let is_polling = observed.has_membership_change || stalls.is_timing_fsync();
         // `changed` returns immediately if entries were applied since the last iteration.
@@ -94,6 +97,9 @@ pub(crate) async fn run(inner: Weak<Inner>) {
             inner.disk_space.update();
         }
         let metrics = inner.raft_node.metrics();
+        retention::review(&inner, &metrics);
+        purges.spawn_if_idle(|| retention::catch_up_on_purges(inner.clone()));
+        inner.databases.jobs.log_progress();
         leadership.assess(&inner, &metrics, stalls.observe(&inner, &metrics));
         if let Some(transfer) = transfers
             .is_idle()
@@ -252,7 +258,6 @@ async fn checkpoint_and_snapshot(inner: Arc<Inner>, can_snapshot: bool) {
         return;
     }
     finish_checkpoints(&inner).await;
-    limit_log_retention_for_slow_followers(&inner);
     if can_snapshot
         && is_snapshot_due(&inner)
         && let Err(error) = snapshot_and_purge_log(&inner, None).await
@@ -308,58 +313,19 @@ async fn finish_checkpoints(inner: &Inner) {
 }
 
 /// Returns whether enough entries have been applied since the last snapshot to take a new one.
-///
-/// While a follower is receiving the database, the threshold is raised. This delays the log purge, so that the follower
-/// can catch up from the log afterward. The increase is bounded to keep a slow follower from filling the disk.
 fn is_snapshot_due(inner: &Inner) -> bool {
     let progress = &inner.raft_node.progress;
     let (_, last) = *progress.last_snapshot.borrow();
     let entries = progress.applied.borrow().saturating_sub(last);
-    let factor = if progress.is_transferring() {
-        SLOW_FOLLOWER_LOG_RETENTION_FACTOR
-    } else {
-        1
-    };
     let bytes_max = (2 * TRAILING_BYTES_MAX).saturating_add(inner.config.retained_log_bytes);
     // Large entries make the log big long before the entry threshold is reached, so snapshot earlier.
-    let is_log_large = inner.log.status().disk_bytes > bytes_max.saturating_mul(factor);
+    let is_log_large = inner.log.status().disk_bytes > bytes_max;
     let entries_min = if is_log_large {
         inner.config.snapshot_entries / 32
     } else {
         inner.config.snapshot_entries
     };
-    entries >= entries_min.saturating_mul(factor)
-}
-
-/// Stops retaining the log for followers that are too slow. Those followers receive a snapshot instead.
-///
-/// Raft postpones a purge while any of the affected entries is being sent to a follower. A follower that never catches
-/// up would postpone the purge forever.
-fn limit_log_retention_for_slow_followers(inner: &Inner) {
-    let progress = &inner.raft_node.progress;
-    let purge_target = progress.purge_through.load(Ordering::Relaxed);
-    let purged = inner.log.status().purged.map_or(0, |at| at.index);
-    let from = retention_cutoff(purge_target, purged, inner.config.snapshot_entries);
-    if from > 0 && progress.retain_from() == 0 {
-        warn!(
-            purge_target,
-            purged,
-            "a slow follower is preventing the log from being purged; the follower will receive a snapshot \
-                 instead"
-        );
-    }
-    progress.set_retain_from(from);
-}
-
-/// Returns the index below which entries are no longer retained for slow followers. Returns 0 if the number of entries
-/// waiting to be purged is still within the limit.
-fn retention_cutoff(purge_target: u64, purged: u64, snapshot_entries: u64) -> u64 {
-    let unpurged = purge_target.saturating_sub(purged);
-    if unpurged > snapshot_entries.saturating_mul(SLOW_FOLLOWER_LOG_RETENTION_FACTOR) {
-        purge_target
-    } else {
-        0
-    }
+    entries >= entries_min
 }
 
 /// See [`crate::node::Node::take_snapshot`].
@@ -371,15 +337,12 @@ pub(crate) async fn snapshot_and_purge_log(inner: &Arc<Inner>, trailing: Option<
     let index = take_snapshot(inner, applied).await?;
     debug!(index, "took snapshot");
     let retained_entries = trailing.unwrap_or_else(|| trailing_entry_count(&inner.config, &inner.log.status()));
-    if index > retained_entries {
-        let through = index - retained_entries;
-        inner
-            .raft_node
-            .progress
-            .purge_through
-            .fetch_max(through, Ordering::Relaxed);
-        inner.raft_node.trigger_purge(through).await?;
+    let outgoing = &inner.raft_node.progress.outgoing;
+    if trailing.is_some() {
+        outgoing.stop_retaining_for_catch_up();
     }
+    outgoing.request_purge(index.saturating_sub(retained_entries));
+    retention::purge_log(inner).await?;
     Ok(true)
 }
 

@@ -409,6 +409,7 @@ async fn start_raft(parts: RaftParts<'_>) -> Result<Arc<RaftNode>, Error> {
     let network = NetworkFactory {
         links: links.clone(),
         runner: environment.runner,
+        random: environment.random.clone(),
         progress: progress.clone(),
         databases: databases.clone(),
     };

@@ -147,6 +147,8 @@ impl StallMonitor {
             StallCause::CdcBacklog,
             inner.changes.has_delivery_backlog(),
         );
+        let is_over_budget = inner.databases.budget.was_exceeded_recently();
+        add(&inner.peer.name, StallCause::DiskBudget, is_over_budget);
         if members.get_node(&metrics.id).is_none() {
             return stalls;
         }

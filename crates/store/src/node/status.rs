@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use crate::health::DatabaseHealth;
 use crate::member::{ClusterMember, Peer, Role};
+use crate::metrics::jobs::JobStatus;
 use crate::node::load::LoadCheck;
 
 pub use crate::apply::idempotency::KnownKeys;
+pub use crate::database::budget::DiskBudgetStatus;
 pub use crate::node::extensions::ExtensionStatus;
 
 /// A point-in-time view of a node's state.
@@ -76,6 +78,10 @@ pub struct NodeStatus {
     pub clock_skews_us: Vec<(String, i64)>,
     /// The range of idempotency keys that are still stored.
     pub known_keys: KnownKeys,
+    /// The transfers, backups and restores that are running on this node, oldest first.
+    pub jobs: Vec<JobStatus>,
+    /// The disk space that transfers, backups and slow reads are using, and may use.
+    pub disk_budget: DiskBudgetStatus,
     /// The file validation for a load or boot that is running on this node, if any.
     pub load_check: Option<LoadCheck>,
     /// The cluster's enabled extensions and this node's available extensions.
@@ -112,6 +118,8 @@ pub enum StallCause {
     DiskFull,
     /// The node retains more changes than the default size limit, because CDC has not delivered them.
     CdcBacklog,
+    /// The node has recently canceled a transfer or a backup that exceeded its disk budget.
+    DiskBudget,
 }
 
 impl StallCause {
@@ -123,6 +131,7 @@ impl StallCause {
             Self::SlowFsync => "slow_fsync",
             Self::DiskFull => "disk_full",
             Self::CdcBacklog => "cdc_backlog",
+            Self::DiskBudget => "disk_budget",
         }
     }
 
@@ -134,6 +143,7 @@ impl StallCause {
             Self::SlowFsync => "fsync is slow",
             Self::DiskFull => "disk nearly full",
             Self::CdcBacklog => "undelivered CDC changes exceed the size limit",
+            Self::DiskBudget => "disk budget is too small for a transfer or backup",
         }
     }
 
@@ -150,6 +160,9 @@ impl StallCause {
             Self::DiskFull => "free some disk space; while the node is the leader, writes cannot grow the database",
             Self::CdcBacklog => {
                 "repair the CDC endpoint, or set -changes-bytes-max to raise the limit and discard changes beyond it"
+            }
+            Self::DiskBudget => {
+                "free some disk space, raise -disk-budget if it is set, reduce the write rate, or use a faster link"
             }
         }
     }

@@ -80,7 +80,7 @@ async fn serve_channel(raft_node: Arc<RaftNode>, channel: Channel, mut duplex: D
             serve_control(&raft_node, header.from, duplex).await
         }
         Channel::Append => serve_appends(&raft_node, header.from, duplex).await,
-        Channel::Bulk => snapshot::serve(&raft_node, duplex).await,
+        Channel::Bulk => snapshot::serve(&raft_node, NodeId(header.from), duplex).await,
         Channel::Service | Channel::Admission => Err(messages::invalid_data(
             "peer opened a Raft stream on a channel that is not used for Raft",
         )),

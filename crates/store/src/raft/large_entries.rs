@@ -23,8 +23,8 @@ use tracing::warn;
 use crate::raft::control;
 use crate::raft::messages::AppendResponseKind;
 use crate::raft::network::RaftPeerClient;
-use crate::raft::proposal::{AppendRequest, EntryPayload, LogId, SnapshotMeta};
-use crate::raft::snapshot::{Snapshot, SnapshotData};
+use crate::raft::proposal::{AppendRequest, EntryPayload, LogId};
+use crate::raft::snapshot::outgoing::CopyRequirement;
 
 /// Every node has enough memory for a command of this size, so it can be sent without asking for the node's limit.
 pub const SMALL_COMMAND_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -99,14 +99,8 @@ impl LargeEntryFilter {
                 last.index
             )));
         }
-        let snapshot = Snapshot {
-            meta: SnapshotMeta {
-                last_log_id: Some(last),
-                ..SnapshotMeta::default()
-            },
-            snapshot: SnapshotData::Local(self.client.databases.clone()),
-        };
+        let requirement = CopyRequirement::Includes(last.index);
         // If the follower has seen a higher term, it also rejects the append request that follows.
-        self.client.send_snapshot(request.vote, snapshot).await.map(drop)
+        self.client.send_snapshot(request.vote, requirement).await.map(drop)
     }
 }

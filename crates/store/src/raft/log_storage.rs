@@ -125,6 +125,11 @@ impl LogStorage {
         })
     }
 
+    /// Returns the index of the last purged entry, or 0 if no entry has been purged.
+    pub(crate) fn purged_index(&self) -> u64 {
+        self.log.status().purged.map_or(0, |at| at.index)
+    }
+
     /// Returns the last commit index that openraft has saved.
     pub(crate) fn committed(&self) -> Option<u64> {
         self.log.status().committed.map(|at| at.index)

@@ -308,7 +308,7 @@ pub(crate) struct TransferResponse {
 /// A frame on a bulk stream, which transfers a whole database.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct BulkFrame {
-    #[prost(oneof = "BulkFrameKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "BulkFrameKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
     pub kind: Option<BulkFrameKind>,
 }
 
@@ -335,12 +335,43 @@ pub(crate) enum BulkFrameKind {
     /// A DEFLATE-compressed chunk of the database file.
     #[prost(bytes = "bytes", tag = "7")]
     Compressed(Bytes),
-    /// The receiver's response to the header, requesting the captured row changes after this index.
-    #[prost(uint64, tag = "8")]
-    ChangesFrom(u64),
+    /// The receiver's response to the header.
+    #[prost(message, tag = "8")]
+    Start(StartRequest),
     /// A chunk of the captured row changes.
     #[prost(message, tag = "9")]
     Changes(ChangesChunk),
+    /// The receiver's progress. It is sent periodically, and therefore also serves as a keepalive.
+    #[prost(message, tag = "10")]
+    Progress(ReceiverProgress),
+    /// The receiver's last frame.
+    #[prost(message, tag = "11")]
+    Done(InstallResponse),
+}
+
+/// Names the data that the receiver of a database is missing.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(crate) struct StartRequest {
+    /// Number of bytes of this copy of the database that earlier attempts have delivered.
+    #[prost(uint64, tag = "1")]
+    pub offset: u64,
+    /// The index after which the receiver needs the captured row changes.
+    #[prost(uint64, tag = "2")]
+    pub changes_from: u64,
+}
+
+/// What the receiver of a database is doing.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(crate) struct ReceiverProgress {
+    /// The number of a [`crate::metrics::jobs::JobPhase`].
+    #[prost(uint32, tag = "1")]
+    pub phase: u32,
+    /// The part of the phase that is complete.
+    #[prost(uint64, tag = "2")]
+    pub done_bytes: u64,
+    /// The size of the phase, or 0 if it is unknown.
+    #[prost(uint64, tag = "3")]
+    pub total_bytes: u64,
 }
 
 /// A request for the leader's database, sent by a node that is in quarantine or has a blocked entry.
@@ -377,6 +408,9 @@ pub(crate) struct SnapshotHeader {
     /// Size of the database file, in bytes.
     #[prost(uint64, tag = "4")]
     pub bytes: u64,
+    /// A random number that identifies this copy of the database. Two transfers with the same ID send the same bytes.
+    #[prost(fixed64, tag = "5")]
+    pub copy_id: u64,
 }
 
 /// The response to a complete snapshot transfer.
@@ -385,9 +419,12 @@ pub(crate) struct InstallResponse {
     /// The receiver's error message, or empty on success.
     #[prost(string, tag = "1")]
     pub error: String,
-    /// The receiver's vote.
+    /// The receiver's vote. It is absent after an error or a resync.
     #[prost(message, optional, tag = "2")]
     pub vote: Option<VoteMessage>,
+    /// Whether the error is that the database failed its checksum or its integrity check.
+    #[prost(bool, tag = "3")]
+    pub is_database_invalid: bool,
 }
 
 /// Returns an `InvalidData` error for a malformed or unexpected frame.

@@ -6,7 +6,7 @@
 //! | --- | --- | --- |
 //! | control | votes, heartbeats, log probes, leadership transfers | [`PeerLink`] |
 //! | append | log entries | [`AppendPipeline`] |
-//! | bulk | whole databases | [`snapshot`] |
+//! | bulk | whole databases | [`crate::raft::snapshot`] |
 //!
 //! The timeouts that openraft passes with its requests are ignored; see [`crate::raft::timeouts`].
 
@@ -29,10 +29,10 @@ use openraft::raft::{
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
-use tracing::warn;
+use tracing::{debug, warn};
 
 use crate::database::Databases;
-use crate::environment::Runner;
+use crate::environment::{Random, Runner};
 use crate::error::error_chain;
 use crate::raft::dialer::{AbortOnDrop, PeerDialer, stream_closed_error};
 use crate::raft::large_entries::LargeEntryFilter;
@@ -45,7 +45,9 @@ use crate::raft::messages::{
 use crate::raft::progress::NodeProgress;
 use crate::raft::proposal::{AppendRequest, LogId, MemberRecord, TypeConfig, Vote, position};
 use crate::raft::read_index::ConfirmationLedger;
-use crate::raft::snapshot::{self, SendOptions, Snapshot, SnapshotData};
+use crate::raft::snapshot::outgoing::CopyRequirement;
+use crate::raft::snapshot::send::DatabaseSender;
+use crate::raft::snapshot::{Snapshot, SnapshotData};
 
 type RpcError = RPCError<TypeConfig>;
 
@@ -53,6 +55,7 @@ type RpcError = RPCError<TypeConfig>;
 pub(crate) struct NetworkFactory {
     pub links: Arc<PeerLinks>,
     pub runner: Runner,
+    pub random: Arc<dyn Random>,
     pub progress: Arc<NodeProgress>,
     pub databases: Arc<Databases>,
 }
@@ -63,9 +66,10 @@ pub(crate) struct RaftPeerClient {
     dialer: PeerDialer,
     pub(super) link: Arc<PeerLink>,
     runner: Runner,
+    random: Arc<dyn Random>,
     channel: Channel,
     pub(super) progress: Arc<NodeProgress>,
-    pub(super) databases: Arc<Databases>,
+    databases: Arc<Databases>,
 }
 
 impl NetworkFactory {
@@ -74,6 +78,7 @@ impl NetworkFactory {
             dialer: self.links.dialer.clone(),
             link: self.links.link_to(&membership::peer(target, record)),
             runner: self.runner,
+            random: self.random.clone(),
             channel,
             progress: self.progress.clone(),
             databases: self.databases.clone(),
@@ -166,21 +171,31 @@ impl RaftPeerClient {
     }
 
     /// Sends this node's database to the peer, and returns the peer's vote.
-    pub(super) async fn send_snapshot(&self, vote: Vote, snapshot: Snapshot) -> io::Result<Vote> {
+    pub(super) async fn send_snapshot(&self, vote: Vote, requirement: CopyRequirement) -> io::Result<Vote> {
         if self.progress.health.quarantine.is_active() {
             return Err(io::Error::other("could not send database: this node is in quarantine"));
         }
         let duplex = self.dialer.dial(&self.link.peer, Channel::Bulk).await?;
         // Start retaining log entries for the transfer only after connecting, so that a follower that is down cannot
         // block log purges.
-        let _transfer = (self.progress.begin_transfer(), self.link.status.begin_transfer());
-        let sent = snapshot::send(duplex, vote, snapshot, SendOptions::from(self.runner)).await;
+        let _transfer = self.link.status.begin_transfer();
+        let sender = DatabaseSender {
+            progress: &self.progress,
+            databases: &self.databases,
+            random: self.random.as_ref(),
+            runner: self.runner,
+            peer: &self.link.peer,
+        };
+        let sent = sender.push(duplex, vote, requirement).await;
         sent.inspect_err(|error| self.report_send_failure(error))
     }
 
     /// Logs a failed snapshot transfer, which openraft will retry. Requests a cluster-wide verification if this node's
     /// database may be corrupt.
     fn report_send_failure(&self, error: &io::Error) {
+        if error.kind() == io::ErrorKind::WouldBlock {
+            return debug!(peer = %self.link.peer.name, %error, "database transfer postponed");
+        }
         let source = error
             .get_ref()
             .and_then(|source| source.downcast_ref::<sqlite::Error>());
@@ -293,9 +308,11 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        let after = snapshot.meta.last_log_id.map_or(0, |id| id.index);
         tokio::select! {
+            biased;
             closed = cancel => Err(StreamingError::Closed(closed)),
-            sent = self.send_snapshot(vote, snapshot) => {
+            sent = self.send_snapshot(vote, CopyRequirement::LogContinuesAfter(after)) => {
                 sent.map(SnapshotResponse::new).map_err(|error| StreamingError::from(to_rpc_error(&error)))
             }
         }

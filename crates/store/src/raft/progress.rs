@@ -20,10 +20,8 @@ use crate::error::error_chain;
 use crate::health::ReplicaHealth;
 use crate::metrics::StoreMetrics;
 use crate::raft::read_index::ConfirmationLedger;
-
-/// How long to keep retaining log entries after a snapshot transfer ends, so that the follower can catch up from the
-/// log.
-const TRANSFER_GRACE_PERIOD: Duration = Duration::from_secs(5);
+use crate::raft::snapshot::incoming::IncomingTransfers;
+use crate::raft::snapshot::outgoing::OutgoingTransfers;
 
 /// Initial backoff before retrying a batch of entries that could not be applied. The backoff doubles with each retry.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
@@ -48,13 +46,12 @@ pub(crate) struct NodeProgress {
     pub snapshots_installed: AtomicU64,
     /// The `(term, index)` of the last snapshot taken or installed.
     pub last_snapshot: watch::Sender<(u64, u64)>,
-    /// The highest index through which `node::maintenance` has requested a log purge after a periodic or manual
-    /// snapshot.
-    pub purge_through: AtomicU64,
     /// See [`NodeProgress::retain_from`].
     retain_from: AtomicU64,
-    /// Number of snapshot transfers in progress, and when the last one ended.
-    transfers: Mutex<(usize, Option<Instant>)>,
+    /// The copies of the database that this node is sending, and the log entries that it retains for their receivers.
+    pub outgoing: Arc<OutgoingTransfers>,
+    /// The database that this node is receiving.
+    pub incoming: IncomingTransfers,
     /// Index of the last entry that Raft has delivered to the state machine. This index keeps advancing during a
     /// quarantine, while `applied` does not.
     pub received_index: AtomicU64,
@@ -79,9 +76,9 @@ impl NodeProgress {
             snapshots_taken: AtomicU64::new(0),
             snapshots_installed: AtomicU64::new(0),
             last_snapshot: watch::Sender::new((0, 0)),
-            purge_through: AtomicU64::new(0),
             retain_from: AtomicU64::new(0),
-            transfers: Mutex::new((0, None)),
+            outgoing: Arc::default(),
+            incoming: IncomingTransfers::default(),
             received_index: AtomicU64::new(0),
             is_transfer_manual: AtomicBool::new(false),
             confirmations: Arc::default(),
@@ -107,18 +104,6 @@ impl NodeProgress {
             },
             apply_wait: ApplyWait::default(),
         }
-    }
-
-    /// Records a snapshot transfer as in progress until the returned guard is dropped.
-    pub(crate) fn begin_transfer(self: &Arc<Self>) -> TransferGuard {
-        self.transfers.lock().0 += 1;
-        TransferGuard(self.clone())
-    }
-
-    /// Returns whether a snapshot transfer is in progress or ended in the last few seconds.
-    pub(crate) fn is_transferring(&self) -> bool {
-        let (running, ended) = *self.transfers.lock();
-        running > 0 || ended.is_some_and(|at| at.elapsed() < TRANSFER_GRACE_PERIOD)
     }
 
     /// Returns the lowest index from which a follower may still catch up from the log. A follower that is further
@@ -193,16 +178,6 @@ impl NodeProgress {
             *stopped = Some(reason);
             true
         });
-    }
-}
-
-/// Marks a snapshot transfer as in progress. See [`NodeProgress::begin_transfer`].
-pub(crate) struct TransferGuard(Arc<NodeProgress>);
-
-impl Drop for TransferGuard {
-    fn drop(&mut self) {
-        let mut transfers = self.0.transfers.lock();
-        *transfers = (transfers.0 - 1, Some(Instant::now()));
     }
 }
 

@@ -482,7 +482,12 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         // Do not open a read transaction on the database until the snapshot is sent. An error here would stop Raft,
         // whereas a failed transfer is retried.
         let applied = self.executor.run(|applier| applier.applied()).await?;
-        let Some(last) = applied.position else { return Ok(None) };
+        let Some(applied_position) = applied.position else {
+            return Ok(None);
+        };
+        // After the transfer, openraft assumes that the follower has all entries through the position that is returned
+        // here. The follower may receive an older copy that is being shared, so return the position of that copy.
+        let last = self.progress.outgoing.oldest_position().unwrap_or(applied_position);
         Ok(Some(Snapshot {
             meta: SnapshotMeta {
                 last_log_id: Some(log_id(last)),

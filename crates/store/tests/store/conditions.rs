@@ -27,6 +27,8 @@ pub struct Conditions {
     pub round_trip: Duration,
     /// The additional delay of the frames from the first node to the second.
     pub one_way_delays: BTreeMap<[String; 2], Duration>,
+    /// How long each frame that does not fit in one packet occupies its stream.
+    pub large_frame_time: Duration,
     pub fsync_time: Duration,
     /// The nodes on one side of a partition.
     pub partitioned: BTreeSet<String>,
@@ -96,6 +98,10 @@ async fn forward(
         let mut is_blocked = false;
         while let Some(frame) = from.recv().await {
             is_blocked |= !conditions.lock().delivers(names, frame.len());
+            let transmission_time = conditions.lock().large_frame_time;
+            if frame.len() > SMALL_FRAME_BYTES_MAX {
+                wait(transmission_time).await;
+            }
             let due = Instant::now() + conditions.lock().latency(names);
             if !is_blocked && send_later.send((due, frame)).await.is_err() {
                 return;

@@ -27,6 +27,7 @@ mod single_node;
 mod statement_corruption;
 mod support;
 mod transactions;
+mod transfers;
 mod upgrades;
 mod verification;
 mod wal_restart;

@@ -19,7 +19,8 @@ use crate::read::snapshot::SnapshotLimits;
 use crate::system_tables::ReplicaState;
 use crate::transfer::dump::Dump;
 use crate::transfer::load::{adopt, validate};
-use crate::transfer::stream::{DatabaseReceiver, DatabaseStream, JournalMode, StreamSummary};
+use crate::transfer::receiver::{DatabaseReceiver, StreamDigest, StreamSummary};
+use crate::transfer::stream::{DatabaseStream, JournalMode};
 
 /// Number of rows that violate NOT NULL. This exceeds SQLite's default limit on reported problems.
 const NULL_ROW_COUNT: usize = 150;
@@ -122,19 +123,21 @@ fn foreign_database_can_be_transferred() {
             journal,
         )
         .unwrap();
-        let mut incoming = DatabaseReceiver::new(generations.begin_generation().unwrap()).unwrap();
-        let mut chunk = vec![0; 4096];
-        loop {
-            match stream.read_chunk(&mut chunk).unwrap() {
-                0 => break,
-                filled => incoming.write(&chunk[..filled]).unwrap(),
-            }
-        }
+        let mut bytes = vec![0; stream.bytes() as usize];
+        assert_eq!(stream.read_chunk(&mut bytes).unwrap(), bytes.len());
+        let pending = generations.begin_generation().unwrap();
+        let mut incoming = DatabaseReceiver::open(pending, 1, stream.bytes(), &mut |_, _| true).unwrap();
+        incoming.write(&bytes).unwrap();
         let sent = StreamSummary {
-            digest: stream.digest().unwrap(),
+            digest: StreamDigest {
+                bytes: stream.bytes(),
+                hash: xxhash_rust::xxh3::xxh3_64(&bytes),
+            },
             position: stream.position(),
         };
-        incoming.finish(sent, &DatabaseOptions::default()).unwrap();
+        incoming
+            .finish(sent, &DatabaseOptions::default(), &mut |_, _| true)
+            .unwrap();
     }
     let clock = Arc::new(Instant::now);
     let generation = generations.current().clone();

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use protocol::Position;
 use rusqlite::Connection;
 
-use super::{DatabaseReceiver, DatabaseStream, JournalMode, StreamDigest, StreamSummary};
+use super::{DatabaseStream, JournalMode};
 use crate::clock::MonotonicClock;
 use crate::error::Error;
 use crate::generations::GenerationStore;
@@ -18,6 +18,7 @@ use crate::open::DatabaseOptions;
 use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::SnapshotLimits;
 use crate::system_tables::{self, ReplicaState};
+use crate::transfer::receiver::{DatabaseReceiver, StreamDigest, StreamSummary};
 
 struct Fixture {
     dir: tempfile::TempDir,
@@ -81,6 +82,20 @@ impl Fixture {
         .unwrap()
     }
 
+    fn open_receiver(&mut self, copy_id: u64) -> DatabaseReceiver {
+        let pending = self.generations.begin_generation().unwrap();
+        DatabaseReceiver::open(pending, copy_id, 0, &mut |_, _| true).unwrap()
+    }
+
+    fn list_db_dir(&self) -> Vec<String> {
+        let entries = fs::read_dir(self.dir.path().join("db")).unwrap();
+        let mut names: Vec<_> = entries
+            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+            .collect();
+        names.sort();
+        names
+    }
+
     fn row_count(&self) -> i64 {
         count_rows(&self.writer)
     }
@@ -110,9 +125,12 @@ fn read_all(database: &mut DatabaseStream, chunk: usize) -> Vec<u8> {
     }
 }
 
-fn stream_summary(database: &DatabaseStream) -> StreamSummary {
+fn stream_summary(database: &DatabaseStream, bytes: &[u8]) -> StreamSummary {
     StreamSummary {
-        digest: database.digest().unwrap(),
+        digest: StreamDigest {
+            bytes: bytes.len() as u64,
+            hash: xxhash_rust::xxh3::xxh3_64(bytes),
+        },
         position: database.position(),
     }
 }
@@ -146,7 +164,6 @@ fn stream_excludes_writes_committed_after_its_snapshot() {
     }
     assert_eq!(bytes.len() as u64, database.bytes());
     assert_eq!(database.bytes(), database.page_count() * database.page_size() as u64);
-    assert_eq!(database.digest().unwrap().hash, xxhash_rust::xxh3::xxh3_64(&bytes));
     let (_dir, copy) = open_database_from_bytes(&bytes);
     assert_eq!(count_rows(&copy), rows);
     assert_eq!(system_tables::read_state(&copy).unwrap().applied.unwrap().index, 1);
@@ -191,64 +208,20 @@ fn snapshot_is_released_after_the_last_byte() {
 }
 
 #[test]
-fn should_spill_once_wal_outgrows_stream_or_snapshot_is_old() {
-    let fixture = Fixture::new();
-    assert!(!fixture.try_checkpoint_and_report_busy());
-    let mut database = fixture.pin_stream(JournalMode::Wal);
-    assert!(!database.should_spill(), "the WAL is empty");
-    fixture.commit_batch(2, 20);
-    assert!(!database.should_spill(), "the WAL is much smaller than the stream");
-    fixture.millis.store(29_999, Ordering::Relaxed);
-    assert!(!database.should_spill(), "just under half of the maximum age");
-    fixture.millis.store(30_000, Ordering::Relaxed);
-    assert!(database.should_spill(), "half of the maximum age");
-    fixture.millis.store(0, Ordering::Relaxed);
-    fixture.commit_batch(3, 2000);
-    assert!(database.should_spill(), "the WAL is larger than the stream");
-    read_all(&mut database, 1 << 20);
-    assert!(!database.should_spill(), "the snapshot has been released");
-}
-
-#[test]
-fn spilled_stream_resumes_at_same_offset_and_releases_snapshot() {
-    for consumed in [0, 1000, 4096, 50_000] {
-        let fixture = Fixture::new();
-        let mut plain = fixture.pin_stream(JournalMode::Wal);
-        let whole = read_all(&mut plain, 1 << 20);
-        let mut database = fixture.pin_stream(JournalMode::Wal);
-        let mut prefix = vec![0; consumed];
-        database.read_chunk(&mut prefix).unwrap();
-        database.spill(fixture.dir.path()).unwrap();
-        assert!(!database.is_pinned());
-        // The spilled stream must remain readable after the snapshot's maximum age has passed, and after further writes
-        // and a checkpoint.
-        fixture.millis.store(600_000, Ordering::Relaxed);
-        fixture.commit_batch(2, 500);
-        assert!(!fixture.try_checkpoint_and_report_busy());
-        let rest = read_all(&mut database, 3000);
-        assert!([prefix, rest].concat() == whole, "after {consumed}");
-        assert_eq!(database.digest(), plain.digest());
-        database.spill(fixture.dir.path()).unwrap();
-        assert_eq!(database.digest(), plain.digest());
-    }
-}
-
-#[test]
-fn spill_leaves_no_file_and_can_be_retried() {
+fn any_part_can_be_read_again_after_later_writes() {
     let fixture = Fixture::new();
     let whole = read_all(&mut fixture.pin_stream(JournalMode::Wal), 1 << 20);
     let mut database = fixture.pin_stream(JournalMode::Wal);
-    let mut prefix = vec![0; 5000];
-    database.read_chunk(&mut prefix).unwrap();
-    assert!(matches!(
-        database.spill(&fixture.dir.path().join("missing")),
-        Err(Error::Io { .. })
-    ));
-    assert!(database.is_pinned());
-    let spills = tempfile::tempdir().unwrap();
-    database.spill(spills.path()).unwrap();
-    assert_eq!(fs::read_dir(spills.path()).unwrap().count(), 0);
-    assert!([prefix, read_all(&mut database, 4096)].concat() == whole);
+    for (index, offset) in (2..).zip([whole.len() - 100, 0, 50_000, 4096, whole.len(), 1]) {
+        fixture.commit_batch(index, 50);
+        assert!(fixture.try_checkpoint_and_report_busy());
+        let mut buffer = [0; 10_000];
+        let filled = database.read_at(offset as u64, &mut buffer).unwrap();
+        assert!(
+            buffer[..filled] == whole[offset..whole.len().min(offset + buffer.len())],
+            "at {offset}"
+        );
+    }
 }
 
 #[test]
@@ -262,7 +235,6 @@ fn expired_snapshot_cannot_be_read() {
         database.read_chunk(&mut buffer),
         Err(Error::SnapshotExpired { .. })
     ));
-    assert_eq!(database.digest(), None);
 }
 
 #[test]
@@ -270,13 +242,17 @@ fn received_database_becomes_the_current_generation() {
     let mut fixture = Fixture::new();
     let mut database = fixture.pin_stream(JournalMode::Wal);
     let bytes = read_all(&mut database, 4096);
-    let mut receiver = DatabaseReceiver::new(fixture.generations.begin_generation().unwrap()).unwrap();
+    let mut receiver = fixture.open_receiver(1);
     for chunk in bytes.chunks(777) {
         receiver.write(chunk).unwrap();
     }
     assert_eq!(receiver.bytes(), database.bytes());
     let pending = receiver
-        .finish(stream_summary(&database), &DatabaseOptions::default())
+        .finish(
+            stream_summary(&database, &bytes),
+            &DatabaseOptions::default(),
+            &mut |_, _| true,
+        )
         .unwrap();
     let names: Vec<_> = fs::read_dir(pending.dir())
         .unwrap()
@@ -289,15 +265,17 @@ fn received_database_becomes_the_current_generation() {
 }
 
 fn expect_rejection(fixture: &mut Fixture, bytes: &[u8], sent: StreamSummary) -> String {
-    let pending = fixture.generations.begin_generation().unwrap();
-    let dir = pending.dir().to_owned();
-    let mut receiver = DatabaseReceiver::new(pending).unwrap();
+    let mut receiver = fixture.open_receiver(1);
     receiver.write(bytes).unwrap();
-    let result = receiver.finish(sent, &DatabaseOptions::default());
+    let result = receiver.finish(sent, &DatabaseOptions::default(), &mut |_, _| true);
     let Err(error) = result else {
         panic!("the database should be rejected")
     };
-    assert!(!dir.exists(), "the received files should be deleted");
+    assert_eq!(
+        fixture.list_db_dir(),
+        ["1", "current"],
+        "the received files should be deleted"
+    );
     error.to_string()
 }
 
@@ -306,7 +284,7 @@ fn digest_or_position_mismatch_is_rejected() {
     let mut fixture = Fixture::new();
     let mut database = fixture.pin_stream(JournalMode::Wal);
     let bytes = read_all(&mut database, 4096);
-    let good = stream_summary(&database);
+    let good = stream_summary(&database, &bytes);
 
     assert!(expect_rejection(&mut fixture, &bytes[..bytes.len() - 1], good).contains("were sent"));
     let mut flipped = bytes.clone();
@@ -340,4 +318,66 @@ fn database_corrupted_at_source_is_rejected() {
         b"no database at all",
         matching_summary(b"no database at all"),
     );
+}
+
+#[test]
+fn receiver_resumes_only_the_same_copy() {
+    let mut fixture = Fixture::new();
+    let mut database = fixture.pin_stream(JournalMode::Wal);
+    let bytes = read_all(&mut database, 4096);
+    fixture.open_receiver(1).write(b"another copy").unwrap();
+    let mut receiver = fixture.open_receiver(2);
+    assert_eq!(receiver.bytes(), 0);
+    receiver.write(&bytes[..5000]).unwrap();
+    drop(receiver);
+    assert_eq!(fixture.list_db_dir(), ["1", "current", "incoming-0000000000000002"]);
+
+    let mut receiver = fixture.open_receiver(2);
+    assert_eq!(receiver.bytes(), 5000);
+    receiver.write(&bytes[5000..]).unwrap();
+    let finished = receiver.finish(
+        stream_summary(&database, &bytes),
+        &DatabaseOptions::default(),
+        &mut |_, _| true,
+    );
+    assert!(fs::read(finished.unwrap().database()).unwrap() == bytes);
+    assert_eq!(fixture.list_db_dir(), ["1", "current"]);
+}
+
+#[test]
+fn checksum_covers_the_bytes_of_earlier_attempts() {
+    let mut fixture = Fixture::new();
+    let mut database = fixture.pin_stream(JournalMode::Wal);
+    let bytes = read_all(&mut database, 4096);
+    fixture.open_receiver(1).write(&bytes[..10_000]).unwrap();
+    let mut changed = bytes[..10_000].to_vec();
+    changed[9000] ^= 1;
+    fs::write(
+        fixture.dir.path().join("db/incoming-0000000000000001/partial.sqlite"),
+        changed,
+    )
+    .unwrap();
+    let reason = expect_rejection(&mut fixture, &bytes[10_000..], stream_summary(&database, &bytes));
+    assert!(reason.contains("were sent"), "{reason}");
+}
+
+#[test]
+fn interrupted_check_reports_progress_and_keeps_the_database() {
+    let mut fixture = Fixture::new();
+    fixture.commit_batch(2, 50_000);
+    let mut database = fixture.pin_stream(JournalMode::Wal);
+    let bytes = read_all(&mut database, 1 << 20);
+    let mut receiver = fixture.open_receiver(1);
+    receiver.write(&bytes).unwrap();
+    let (sent, options, mut reported) = (stream_summary(&database, &bytes), DatabaseOptions::default(), (0, 0));
+    let interrupted = receiver.finish(sent, &options, &mut |done, total| {
+        reported = (done, total);
+        false
+    });
+    assert!(matches!(interrupted, Err(Error::Interrupted)));
+    assert!(reported.0 > 0 && reported.0 < reported.1, "{reported:?}");
+    fixture
+        .open_receiver(1)
+        .finish(sent, &options, &mut |_, _| true)
+        .unwrap();
 }

@@ -4,20 +4,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{TRAILING_BYTES_MAX, retention_cutoff, trailing_entry_count, update_leader_since};
+use super::{TRAILING_BYTES_MAX, trailing_entry_count, update_leader_since};
 use crate::config::Config;
-
-#[test]
-fn log_is_retained_for_slow_follower_up_to_limit() {
-    assert_eq!(retention_cutoff(0, 0, 100), 0);
-    assert_eq!(
-        retention_cutoff(3_300, 100, 100),
-        0,
-        "backlog is exactly 32 times the snapshot threshold"
-    );
-    assert_eq!(retention_cutoff(3_301, 100, 100), 3_301);
-    assert_eq!(retention_cutoff(50, 100, 100), 0, "already purged past the target");
-}
 
 #[test]
 fn reelection_resets_leadership_start_time() {

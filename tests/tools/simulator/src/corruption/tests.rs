@@ -63,6 +63,8 @@ fn make_status(generation: u64, hashes: Option<(u64, u64, u64)>) -> NodeStatus {
         stalls: Vec::new(),
         round_trips: Vec::new(),
         known_keys: KnownKeys::default(),
+        jobs: Vec::new(),
+        disk_budget: Default::default(),
         load_check: None,
         extensions: ExtensionStatus::default(),
         enforces_foreign_keys: false,

@@ -1,0 +1,304 @@
+//! Limits the disk space that transfers, backups and slow reads use.
+//!
+//! Such work can take hours, and has no deadline. While it runs, it uses disk space in three ways:
+//!
+//! * Its snapshot *pins* the WAL, i.e. prevents it from restarting, so the WAL grows with every write.
+//! * The leader retains the log entries that the receiver of a transfer needs afterward.
+//! * It is spilled to a temporary file, so that the snapshot can be released early ([`super::spill`]).
+//!
+//! Each piece of work records its usage in a [`DiskClaim`]. Together, the claims may use half of the space above the
+//! disk watermark that would be free without them. The other half is needed by the checkpoint that copies the pinned
+//! WAL into the database, and by the writes that arrive in the meantime. For example, with 10 GB free above the
+//! watermark, a transfer may let the WAL and the log grow by 5 GB. Beyond that, the largest claim is *revoked*: its
+//! work is canceled, and the node raises an alarm.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use sqlite::{Generation, QueryCancelToken};
+use tokio::time::Instant;
+use tracing::warn;
+
+use crate::config::Config;
+
+#[cfg(test)]
+mod tests;
+
+/// The budget on a full disk. It lets a transfer or a backup complete while only a few small entries are applied.
+const BUDGET_BYTES_MIN: u64 = 1 << 20;
+
+/// Growth of the WAL at which spilling is worthwhile, regardless of how much data remains. The first checkpoint after
+/// the snapshot is released has to copy the whole accumulated WAL and fsync it in one step.
+const PINNED_WAL_BYTES_MAX: u64 = 64 << 20;
+
+/// How long the alarm lasts after a claim was revoked.
+const ALARM_DURATION: Duration = Duration::from_secs(600);
+
+/// The disk budget of one node.
+pub(crate) struct DiskBudget {
+    /// The directory of the databases and the spill files.
+    dir: PathBuf,
+    watermark: u64,
+    /// The operator's limit, or 0 for none.
+    bytes_max: u64,
+    state: Mutex<BudgetState>,
+}
+
+#[derive(Default)]
+struct BudgetState {
+    claims: BTreeMap<u64, Usage>,
+    last_id: u64,
+    exceeded_at: Option<Instant>,
+}
+
+/// The disk space that one claim uses.
+#[derive(Default)]
+struct Usage {
+    /// The pinned WAL file, and the smallest size that it has had since it was pinned.
+    wal: Option<(PathBuf, u64)>,
+    /// The growth of the pinned WAL at the last measurement.
+    wal_bytes: u64,
+    log_bytes: u64,
+    spill_bytes: u64,
+    /// Cancels the work. Without it, the claim cannot be revoked.
+    cancel: Option<QueryCancelToken>,
+}
+
+/// The size and the use of a node's disk budget.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DiskBudgetStatus {
+    /// The bytes that pinned WAL, retained log entries and spill files use.
+    pub used_bytes: u64,
+    /// The bytes that they may use.
+    pub limit_bytes: u64,
+}
+
+impl DiskBudgetStatus {
+    pub(crate) fn remaining_bytes(self) -> u64 {
+        self.limit_bytes.saturating_sub(self.used_bytes)
+    }
+
+    /// Returns whether spill files may grow by `bytes`. They leave a quarter of the budget for the WAL and the log,
+    /// whose growth can only be stopped by canceling work.
+    fn fits_spill(self, bytes: u64) -> bool {
+        self.used_bytes.saturating_add(bytes) <= self.limit_bytes / 4 * 3
+    }
+}
+
+impl DiskBudget {
+    pub(crate) fn new(dir: &Path, config: &Config) -> Self {
+        Self {
+            dir: dir.to_owned(),
+            watermark: config.disk_watermark,
+            bytes_max: config.disk_budget,
+            state: Mutex::default(),
+        }
+    }
+
+    /// Creates an empty claim. If the claim is revoked, `cancel` is triggered, and the work must release its space.
+    pub(crate) fn claim(self: &Arc<Self>, cancel: QueryCancelToken) -> DiskClaim {
+        self.register(Some(cancel))
+    }
+
+    /// Creates an empty claim for work that only spills, and that therefore cannot exceed the budget by itself.
+    pub(crate) fn claim_irrevocably(self: &Arc<Self>) -> DiskClaim {
+        self.register(None)
+    }
+
+    fn register(self: &Arc<Self>, cancel: Option<QueryCancelToken>) -> DiskClaim {
+        let mut state = self.state.lock();
+        state.last_id += 1;
+        let (id, budget) = (state.last_id, self.clone());
+        state.claims.insert(
+            id,
+            Usage {
+                cancel,
+                ..Usage::default()
+            },
+        );
+        DiskClaim(Arc::new(Registration { budget, id }))
+    }
+
+    /// Measures the budget and its use.
+    pub(crate) fn status(&self) -> DiskBudgetStatus {
+        self.measure(&mut self.state.lock())
+    }
+
+    fn measure(&self, state: &mut BudgetState) -> DiskBudgetStatus {
+        state.claims.values_mut().for_each(Usage::measure_wal);
+        let used_bytes = state.used_bytes();
+        // If the free space is unknown, only the operator's limit applies.
+        let free = rustix::fs::statvfs(&self.dir).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
+        let available = free.saturating_add(used_bytes).saturating_sub(self.watermark);
+        let limit_bytes = (available / 2).max(BUDGET_BYTES_MIN);
+        DiskBudgetStatus {
+            used_bytes,
+            limit_bytes: if self.bytes_max == 0 {
+                limit_bytes
+            } else {
+                limit_bytes.min(self.bytes_max)
+            },
+        }
+    }
+
+    /// Revokes the largest claims until the remaining claims fit in the budget. Called several times per second.
+    pub(crate) fn enforce(&self) {
+        let mut state = self.state.lock();
+        if state.claims.is_empty() {
+            return;
+        }
+        let limit_bytes = self.measure(&mut state).limit_bytes;
+        while state.used_bytes() > limit_bytes {
+            let revocable = state.claims.iter().filter(|(_, usage)| usage.cancel.is_some());
+            let largest = revocable.map(|(id, usage)| (usage.total_bytes(), *id)).max();
+            let largest = largest.filter(|(bytes, _)| *bytes > 0);
+            let Some(usage) = largest.and_then(|(_, id)| state.claims.remove(&id)) else {
+                return;
+            };
+            warn!(
+                limit_bytes,
+                wal_bytes = usage.wal_bytes,
+                log_bytes = usage.log_bytes,
+                spill_bytes = usage.spill_bytes,
+                "canceled a transfer or backup because it exceeded the disk budget"
+            );
+            usage.cancel.iter().for_each(QueryCancelToken::cancel);
+            state.exceeded_at = Some(Instant::now());
+        }
+    }
+
+    /// Returns whether a claim was revoked within the last [`ALARM_DURATION`].
+    pub(crate) fn was_exceeded_recently(&self) -> bool {
+        let exceeded_at = self.state.lock().exceeded_at;
+        exceeded_at.is_some_and(|at| at.elapsed() < ALARM_DURATION)
+    }
+}
+
+impl BudgetState {
+    /// Returns the total usage. All claims share the same WAL and the same log, so only the largest part of each
+    /// counts.
+    fn used_bytes(&self) -> u64 {
+        let claims = || self.claims.values();
+        claims().map(|usage| usage.wal_bytes).max().unwrap_or(0)
+            + claims().map(|usage| usage.log_bytes).max().unwrap_or(0)
+            + claims().map(|usage| usage.spill_bytes).sum::<u64>()
+    }
+}
+
+impl Usage {
+    fn measure_wal(&mut self) {
+        self.wal_bytes = self.wal.as_mut().map_or(0, |(path, smallest_bytes)| {
+            let bytes = file_bytes(path);
+            *smallest_bytes = bytes.min(*smallest_bytes);
+            bytes - *smallest_bytes
+        });
+    }
+
+    fn total_bytes(&self) -> u64 {
+        self.wal_bytes + self.log_bytes + self.spill_bytes
+    }
+}
+
+fn file_bytes(path: &Path) -> u64 {
+    fs::metadata(path).map_or(0, |metadata| metadata.len())
+}
+
+/// One piece of work's share of the [`DiskBudget`]. The share is returned when the last clone is dropped.
+#[derive(Clone)]
+pub(crate) struct DiskClaim(Arc<Registration>);
+
+struct Registration {
+    budget: Arc<DiskBudget>,
+    id: u64,
+}
+
+impl DiskClaim {
+    /// Passes this claim's usage to `change`. Returns `None` if the claim has been revoked.
+    fn update<T>(&self, change: impl FnOnce(&mut Usage) -> T) -> Option<T> {
+        self.0.budget.state.lock().claims.get_mut(&self.0.id).map(change)
+    }
+
+    pub(crate) fn is_revoked(&self) -> bool {
+        self.update(|_| ()).is_none()
+    }
+
+    /// Returns the directory for spill files.
+    pub(super) fn dir(&self) -> &Path {
+        &self.0.budget.dir
+    }
+
+    /// Counts the growth of the WAL of `generation` from now on, because the work keeps a snapshot of it open.
+    pub(crate) fn pin_wal(&self, generation: &Generation) {
+        let mut path = generation.database().into_os_string();
+        path.push("-wal");
+        let bytes = file_bytes(path.as_ref());
+        self.update(|usage| usage.wal = Some((path.into(), bytes)));
+    }
+
+    /// Records that the work has closed its snapshot.
+    pub(crate) fn release_wal(&self) {
+        self.update(|usage| usage.wal = None);
+    }
+
+    /// Records the size of the log entries that are retained only for this work.
+    pub(crate) fn set_log_bytes(&self, bytes: u64) {
+        self.update(|usage| usage.log_bytes = bytes);
+    }
+
+    /// Returns whether the WAL and the log could grow by as much again as they have grown for this work.
+    pub(crate) fn can_double(&self) -> bool {
+        let remaining_bytes = self.0.budget.status().remaining_bytes();
+        self.update(|usage| usage.wal_bytes + usage.log_bytes <= remaining_bytes) == Some(true)
+    }
+
+    /// Returns whether to copy the `bytes` that the work has yet to read to a spill file. They must fit in the budget,
+    /// and the WAL must have grown by as many bytes, by [`PINNED_WAL_BYTES_MAX`], or so much that they soon would not
+    /// fit anymore. A slow reader therefore causes no extra I/O while there are few writes.
+    pub(crate) fn should_spill(&self, bytes: u64) -> bool {
+        let wal_bytes = self.update(|usage| {
+            usage.measure_wal();
+            usage.wal_bytes
+        });
+        let Some(wal_bytes) = wal_bytes.filter(|wal_bytes| *wal_bytes > 0 && bytes > 0) else {
+            return false;
+        };
+        let status = self.0.budget.status();
+        let is_last_chance = !status.fits_spill(bytes + wal_bytes);
+        status.fits_spill(bytes) && (is_last_chance || wal_bytes >= PINNED_WAL_BYTES_MAX.min(bytes))
+    }
+
+    /// Adds `bytes` to this claim's spill files, unless they do not fit. Returns whether they were added.
+    pub(super) fn try_add_spill(&self, bytes: u64) -> bool {
+        let mut state = self.0.budget.state.lock();
+        let fits = self.0.budget.measure(&mut state).fits_spill(bytes);
+        let usage = state.claims.get_mut(&self.0.id).filter(|_| fits);
+        usage.map(|usage| usage.spill_bytes += bytes).is_some()
+    }
+
+    pub(super) fn remove_spill(&self, bytes: u64) {
+        self.update(|usage| usage.spill_bytes -= bytes);
+    }
+
+    /// Replaces the `error` of work that was canceled because this claim was revoked.
+    pub(crate) fn explain_error(&self, error: sqlite::Error) -> sqlite::Error {
+        if !self.is_revoked() {
+            return error;
+        }
+        sqlite::Error::ResourceExhausted {
+            what: "copy the database".to_owned(),
+            message: "the writes since the copy began exceed the node's disk budget; free some disk space, raise \
+                      -disk-budget if it is set, or try again when there are fewer writes"
+                .to_owned(),
+        }
+    }
+}
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        self.budget.state.lock().claims.remove(&self.id);
+    }
+}

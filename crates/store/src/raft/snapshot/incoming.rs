@@ -1,0 +1,341 @@
+//! Receives and checks a copy of another node's database.
+//!
+//! The received bytes survive an interruption and a restart ([`DatabaseReceiver`]). The data of loads in progress and
+//! the captured row changes follow the last page, and are sent again if that part of the transfer is interrupted.
+//!
+//! Invariant: only one transfer at a time uses the partially received database.
+
+use std::io;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::Bytes;
+use net::Duplex;
+use protocol::Position;
+use sqlite::transfer::staging::LoadFiles;
+use sqlite::{DatabaseReceiver, FileRemover, PendingGeneration, QueryCancelToken, StreamDigest, StreamSummary};
+use tokio::sync::{Mutex, MutexGuard, OwnedMutexGuard, mpsc, watch};
+use tokio::time::Instant;
+use tracing::{info, warn};
+
+use crate::apply::changes::transfer::{self, IncomingChanges};
+use crate::database::Databases;
+use crate::environment::{Runner, run_transfer_step};
+use crate::error::error_chain;
+use crate::health::DatabaseOrigin;
+use crate::member::NodeId;
+use crate::metrics::jobs::{Job, JobPhase};
+use crate::raft::RaftNode;
+use crate::raft::codec::VoteMessage;
+use crate::raft::messages::{BulkFrameKind, InstallResponse, ReceiverProgress, SnapshotHeader, StartRequest};
+use crate::raft::snapshot::frames::{
+    STALL_TIMEOUT, decompress_chunk, encode_bulk_frame, recv_message, send_message, unexpected_frame_error,
+};
+use crate::raft::snapshot::outgoing::ABSENCE_TIMEOUT;
+
+/// How often the receiver reports its progress to the sender.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Coordinates the transfers to one node.
+pub(crate) struct IncomingTransfers {
+    /// The lock on the partially received database. It contains the time since which that database has been unused, or
+    /// `None` if there is no such database.
+    partial: Arc<Mutex<Option<Instant>>>,
+    /// Locked by a transfer from the leader until its database is installed, so that a second attempt waits for the
+    /// result instead of starting over. A resync does not take this lock, because an installation can be waiting for
+    /// the resync.
+    push: Mutex<()>,
+    /// Changes whenever a transfer from the leader begins.
+    latest_push: watch::Sender<()>,
+}
+
+impl Default for IncomingTransfers {
+    fn default() -> Self {
+        Self {
+            // The previous process may have left a partial database.
+            partial: Arc::new(Mutex::new(Some(Instant::now()))),
+            push: Mutex::default(),
+            latest_push: watch::Sender::new(()),
+        }
+    }
+}
+
+impl IncomingTransfers {
+    /// Supersedes any earlier transfer from the leader, whose connection is probably dead, and waits until it has
+    /// ended.
+    pub(super) async fn begin_push(&self) -> PushGuard<'_> {
+        self.latest_push.send_replace(());
+        PushGuard {
+            latest_push: self.latest_push.subscribe(),
+            _lock: self.push.lock().await,
+        }
+    }
+
+    /// Deletes a partially received database whose sender has stopped keeping its copy.
+    pub(crate) fn remove_abandoned(&self, databases: &Databases, runner: Runner) {
+        let Ok(mut unused_since) = self.partial.try_lock() else {
+            return;
+        };
+        if unused_since
+            .take_if(|since| since.elapsed() >= ABSENCE_TIMEOUT)
+            .is_none()
+        {
+            return;
+        }
+        let remover = match runner {
+            Runner::Threads => FileRemover::Incremental,
+            Runner::Inline => FileRemover::Immediate,
+        };
+        if let Err(error) = DatabaseReceiver::remove_partial(&databases.generations_dir(), remover) {
+            warn!(
+                error = error_chain(&error),
+                "could not remove a partially received database"
+            );
+        }
+    }
+}
+
+/// The exclusive right to install a database that the leader has pushed.
+pub(super) struct PushGuard<'t> {
+    latest_push: watch::Receiver<()>,
+    _lock: MutexGuard<'t, ()>,
+}
+
+impl PushGuard<'_> {
+    /// Waits until a newer transfer from the leader has begun.
+    pub(super) async fn superseded(&mut self) {
+        // The channel cannot close while this guard borrows its owner.
+        self.latest_push.changed().await.ok();
+    }
+}
+
+/// Exclusive access to the partially received database.
+struct PartialGuard(OwnedMutexGuard<Option<Instant>>);
+
+impl Drop for PartialGuard {
+    fn drop(&mut self) {
+        *self.0 = Some(Instant::now());
+    }
+}
+
+/// Why a database could not be received.
+#[derive(Debug)]
+pub(super) enum ReceiveError {
+    /// The connection failed. The transfer can resume.
+    Interrupted(io::Error),
+    /// The database failed its checksum or its integrity check.
+    Invalid(sqlite::Error),
+    /// This node could not store or install the database.
+    Failed(io::Error),
+}
+
+impl From<io::Error> for ReceiveError {
+    fn from(error: io::Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl From<ReceiveError> for io::Error {
+    fn from(error: ReceiveError) -> Self {
+        match error {
+            ReceiveError::Interrupted(error) | ReceiveError::Failed(error) => error,
+            ReceiveError::Invalid(error) => Self::other(error),
+        }
+    }
+}
+
+/// Waits for `work`, and reports the progress of `job` to the sender in the meantime.
+pub(super) async fn report_progress<T>(tx: &mpsc::Sender<Bytes>, job: &Job, work: impl Future<Output = T>) -> T {
+    let mut work = pin!(work);
+    loop {
+        if let Ok(done) = tokio::time::timeout(REPORT_INTERVAL, &mut work).await {
+            return done;
+        }
+        let status = job.status();
+        let progress = ReceiverProgress {
+            phase: status.phase as u32,
+            done_bytes: status.done_bytes,
+            total_bytes: status.total_bytes,
+        };
+        // A complete database is checked and installed even if the connection has failed.
+        tx.try_send(encode_bulk_frame(BulkFrameKind::Progress(progress))).ok();
+    }
+}
+
+/// Sends this node's vote or the error to the sender. An interruption is not reported, so the sender keeps its copy.
+pub(super) async fn report_result(tx: &mpsc::Sender<Bytes>, result: Result<Option<VoteMessage>, &ReceiveError>) {
+    let (error, vote, is_database_invalid) = match result {
+        Ok(vote) => (String::new(), vote, false),
+        Err(ReceiveError::Interrupted(_)) => return,
+        Err(ReceiveError::Invalid(error)) => (error_chain(error), None, true),
+        Err(ReceiveError::Failed(error)) => (error_chain(error), None, false),
+    };
+    let response = InstallResponse {
+        error,
+        vote,
+        is_database_invalid,
+    };
+    // If the response is lost, the sender tries again or times out.
+    let _ = tokio::time::timeout(STALL_TIMEOUT, send_message(tx, BulkFrameKind::Done(response))).await;
+}
+
+/// Runs a long blocking step of `phase`. `work` receives a callback for its progress, which returns false once this
+/// future has been dropped, e.g. because the node is shutting down.
+async fn run_phase<R: Send + 'static>(
+    runner: Runner,
+    job: Job,
+    phase: JobPhase,
+    work: impl FnOnce(&mut dyn FnMut(u64, u64) -> bool) -> R + Send + 'static,
+) -> io::Result<R> {
+    struct CancelOnDrop(QueryCancelToken);
+
+    impl Drop for CancelOnDrop {
+        fn drop(&mut self) {
+            self.0.cancel();
+        }
+    }
+
+    let cancel = QueryCancelToken::new();
+    let _cancel_on_drop = CancelOnDrop(cancel.clone());
+    let step = run_transfer_step(runner, move || {
+        work(&mut |done_bytes, total_bytes| {
+            job.set_progress(phase, done_bytes, total_bytes);
+            !cancel.is_cancelled()
+        })
+    });
+    step.await.map_err(io::Error::other)
+}
+
+/// The files that a transfer writes. They move to a blocking thread for each step, together with their lock.
+struct ReceivedFiles {
+    loads: LoadFiles,
+    changes: IncomingChanges,
+    database: DatabaseReceiver,
+    // Declared last, so that the files are closed first.
+    _lock: PartialGuard,
+}
+
+impl ReceivedFiles {
+    async fn open(raft_node: &RaftNode, header: &SnapshotHeader, job: &Job) -> io::Result<Self> {
+        let lock = PartialGuard(raft_node.progress.incoming.partial.clone().lock_owned().await);
+        let (copy_id, bytes) = (header.copy_id, header.bytes);
+        let loads = LoadFiles::with_guards(&raft_node.databases.generations_dir());
+        let pending = raft_node.databases.begin_generation().map_err(io::Error::other)?;
+        let opened = run_phase(raft_node.runner, job.clone(), JobPhase::Resuming, move |progress| {
+            Ok::<_, sqlite::Error>(Self {
+                loads,
+                changes: IncomingChanges::new(pending.dir()),
+                database: DatabaseReceiver::open(pending, copy_id, bytes, progress)?,
+                _lock: lock,
+            })
+        });
+        opened.await?.map_err(io::Error::other)
+    }
+
+    /// Stores the data of a frame. This call blocks.
+    fn write(&mut self, frame: BulkFrameKind) -> io::Result<()> {
+        let written = match frame {
+            BulkFrameKind::Chunk(chunk) => self.database.write(&chunk),
+            BulkFrameKind::Compressed(chunk) => self.database.write(&decompress_chunk(&chunk)?),
+            BulkFrameKind::LoadData(part) => self.loads.write(part.load, part.offset, &part.bytes),
+            BulkFrameKind::Changes(part) => {
+                self.changes.write(&part);
+                Ok(())
+            }
+            BulkFrameKind::Rejected(reason) => return Err(io::Error::other(reason)),
+            _ => return Err(unexpected_frame_error()),
+        };
+        written.map_err(io::Error::other)
+    }
+
+    /// Checks the database and makes all files durable. This call blocks.
+    fn finish(
+        mut self,
+        sent: StreamSummary,
+        databases: &Databases,
+        progress: &mut dyn FnMut(u64, u64) -> bool,
+    ) -> Result<PendingGeneration, ReceiveError> {
+        self.loads.sync().map_err(io::Error::other)?;
+        self.database
+            .finish(sent, databases.options(), progress)
+            .map_err(|error| {
+                match error.is_corruption()
+                    || matches!(error, sqlite::Error::Transfer(_) | sqlite::Error::Sqlite { .. })
+                {
+                    true => ReceiveError::Invalid(error),
+                    false => ReceiveError::Failed(io::Error::other(error)),
+                }
+            })
+    }
+}
+
+/// A database that has been received completely, but has not been checked yet.
+pub(super) struct Download {
+    files: ReceivedFiles,
+    digest: StreamDigest,
+    job: Job,
+}
+
+impl Download {
+    /// Requests and stores the part of the copy in `header` that this node is missing.
+    pub(super) async fn receive(
+        raft_node: &RaftNode,
+        duplex: &mut Duplex,
+        header: &SnapshotHeader,
+        job: &Job,
+    ) -> Result<Self, ReceiveError> {
+        let mut files = ReceivedFiles::open(raft_node, header, job).await?;
+        let (bytes, offset) = (header.bytes, files.database.bytes());
+        info!(
+            bytes,
+            offset,
+            index = header.last.map(|at| at.index),
+            "receiving database"
+        );
+        let metrics = &raft_node.progress.metrics;
+        metrics
+            .transfers_resumed
+            .fetch_add((offset > 0).into(), Ordering::Relaxed);
+        let changes_from = match raft_node.progress.health.quarantine.is_active() {
+            // A quarantined node's captured row changes may be incorrect too, so request all of the sender's changes.
+            true => 0,
+            false => transfer::last_segment_start(&transfer::changes_dir(&raft_node.databases.generations_dir())),
+        };
+        let requested = send_message(&duplex.tx, BulkFrameKind::Start(StartRequest { offset, changes_from })).await;
+        requested.map_err(ReceiveError::Interrupted)?;
+        loop {
+            job.set_progress(JobPhase::Copying, files.database.bytes(), bytes);
+            let frame = recv_message(&mut duplex.rx).await.map_err(ReceiveError::Interrupted)?;
+            if let BulkFrameKind::End(hash) = frame {
+                let (digest, job) = (StreamDigest { bytes, hash }, job.clone());
+                return Ok(Self { files, digest, job });
+            }
+            let written = run_transfer_step(raft_node.runner, move || files.write(frame).map(|()| files)).await;
+            files = written.map_err(io::Error::other)??;
+        }
+    }
+
+    /// Checks the database, which `source` has sent with all entries through `position`. Returns the new generation.
+    pub(super) async fn check(
+        self,
+        raft_node: &RaftNode,
+        source: NodeId,
+        position: Position,
+    ) -> Result<PendingGeneration, ReceiveError> {
+        let Self { files, digest, job } = self;
+        let sent = StreamSummary {
+            digest,
+            position: Some(position),
+        };
+        let databases = raft_node.databases.clone();
+        job.set_progress(JobPhase::Checking, 0, digest.bytes);
+        let checked = run_phase(raft_node.runner, job, JobPhase::Checking, move |progress| {
+            let pending = files.finish(sent, &databases, progress)?;
+            DatabaseOrigin::record(pending.dir(), source, position.index).map_err(io::Error::other)?;
+            Ok(pending)
+        });
+        checked.await?
+    }
+}

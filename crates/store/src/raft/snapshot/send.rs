@@ -1,0 +1,220 @@
+//! Sends a copy of the database to one node.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use net::Duplex;
+use sqlite::PendingLoad;
+use tokio::sync::{mpsc, oneshot};
+use tracing::info;
+
+use crate::apply::changes::transfer::{self, OutgoingChanges};
+use crate::database::Databases;
+use crate::environment::{Random, Runner, run_transfer_step};
+use crate::member::Peer;
+use crate::metrics::jobs::{Job, JobKind, JobPhase};
+use crate::raft::codec::VoteMessage;
+use crate::raft::messages::{self, BulkFrameKind, InstallResponse, LoadDataChunk, SnapshotHeader, StartRequest};
+use crate::raft::progress::NodeProgress;
+use crate::raft::proposal::Vote;
+use crate::raft::snapshot::copy::SharedCopy;
+use crate::raft::snapshot::frames::{
+    CHUNK_BYTES, compress_chunk, encode_bulk_frame, recv_message, send_frame, send_message, unexpected_frame_error,
+};
+use crate::raft::snapshot::outgoing::{CopyLease, CopyRequest, CopyRequirement};
+
+/// Size of the first chunk. Later chunks are as large as all earlier chunks together, up to [`CHUNK_BYTES`]. Starting
+/// small lets the simulator, whose databases are tiny, interrupt a transfer between two chunks.
+const FIRST_CHUNK_BYTES: u64 = 16 * 1024;
+
+/// Sends this node's database to `peer`.
+pub(crate) struct DatabaseSender<'s> {
+    pub progress: &'s NodeProgress,
+    pub databases: &'s Arc<Databases>,
+    pub random: &'s dyn Random,
+    pub runner: Runner,
+    pub peer: &'s Peer,
+}
+
+impl DatabaseSender<'_> {
+    /// Sends the database to a follower and waits until the follower has installed it. Returns the follower's vote.
+    ///
+    /// # Errors
+    ///
+    /// Returns `InvalidData` if the follower found the database to be invalid, and `WouldBlock` if the transfer has to
+    /// wait for its turn.
+    pub(crate) async fn push(&self, duplex: Duplex, vote: Vote, requirement: CopyRequirement) -> io::Result<Vote> {
+        let lease = self.lease_copy(vote.leader_id.term, requirement).await?;
+        let response = self.transfer(duplex, lease, Some(VoteMessage::from(&vote))).await?;
+        messages::required_vote(response.vote)
+    }
+
+    pub(super) async fn lease_copy(&self, term: u64, requirement: CopyRequirement) -> io::Result<CopyLease> {
+        let request = CopyRequest {
+            peer: self.peer.id,
+            term,
+            requirement,
+        };
+        let outgoing = &self.progress.outgoing;
+        outgoing
+            .lease(request, self.databases, self.random.next(), self.runner)
+            .await
+    }
+
+    /// Sends the copy of `lease`, and returns the receiver's response once it has succeeded.
+    pub(super) async fn transfer(
+        &self,
+        mut duplex: Duplex,
+        lease: CopyLease,
+        vote: Option<VoteMessage>,
+    ) -> io::Result<InstallResponse> {
+        let job = self.databases.jobs.begin(JobKind::SendDatabase, Some(&self.peer.name));
+        let (start_tx, start_rx) = oneshot::channel();
+        let response = tokio::select! {
+            biased;
+            response = read_reports(&mut duplex.rx, start_tx, &lease, &job) => response?,
+            error = lease.wait_discarded() => return Err(error),
+            // If the stream is closed, the receiver's response may still explain why.
+            Some(error) = async {
+                let sent = self.send_frames(&duplex.tx, &lease, vote, start_rx).await;
+                sent.err().filter(|_| !duplex.tx.is_closed())
+            } => {
+                lease.reject_copy();
+                return Err(error);
+            }
+        };
+        if response.error.is_empty() {
+            lease.complete(self.databases);
+            Ok(response)
+        } else if response.is_database_invalid {
+            lease.reject_copy();
+            Err(io::Error::new(io::ErrorKind::InvalidData, response.error))
+        } else {
+            lease.remove_receiver();
+            Err(io::Error::other(response.error))
+        }
+    }
+
+    /// Sends the header, the missing pages, the data of loads in progress, the row changes and the checksum.
+    async fn send_frames(
+        &self,
+        tx: &mpsc::Sender<Bytes>,
+        lease: &CopyLease,
+        vote: Option<VoteMessage>,
+        start: oneshot::Receiver<StartRequest>,
+    ) -> io::Result<()> {
+        let copy = &lease.copy;
+        let (bytes, index) = (copy.header.bytes, copy.header.position.index);
+        let header = SnapshotHeader {
+            vote,
+            last: Some(copy.header.position),
+            membership: copy.header.membership.clone(),
+            bytes,
+            copy_id: copy.header.id,
+        };
+        send_message(tx, BulkFrameKind::Header(header)).await?;
+        let Ok(start) = start.await else { return Ok(()) };
+        match start.offset {
+            0 => info!(peer = %self.peer.name, bytes, index, "sending database"),
+            offset => info!(peer = %self.peer.name, bytes, index, offset, "resuming database transfer"),
+        }
+        self.send_pages(tx, copy, start.offset).await?;
+        self.send_load_data(tx, copy).await?;
+        self.send_changes(tx, start.changes_from, index).await?;
+        send_message(tx, BulkFrameKind::End(copy.hash().await?)).await
+    }
+
+    async fn send_pages(&self, tx: &mpsc::Sender<Bytes>, copy: &SharedCopy, mut offset: u64) -> io::Result<()> {
+        let compresses = self.databases.compresses_transfers();
+        while offset < copy.header.bytes {
+            // A transfer can resume at any offset. Return to aligned offsets, at which whole pages are read in bulk.
+            let chunk_bytes = offset.next_power_of_two().clamp(FIRST_CHUNK_BYTES, CHUNK_BYTES as u64);
+            let chunk = copy.read(offset, (chunk_bytes - offset % chunk_bytes) as usize).await?;
+            let bytes = chunk.len() as u64;
+            // Encode the frame in the background too, because encoding copies the chunk.
+            let frame = run_transfer_step(self.runner, move || match compresses {
+                true => encode_bulk_frame(compress_chunk(&chunk)),
+                false => encode_bulk_frame(BulkFrameKind::Chunk(chunk)),
+            });
+            send_frame(tx, frame.await.map_err(io::Error::other)?).await?;
+            self.progress
+                .metrics
+                .transfer_sent_bytes
+                .fetch_add(bytes, Ordering::Relaxed);
+            offset += bytes;
+        }
+        Ok(())
+    }
+
+    /// Sends the staged data of unfinished `/db/load` imports, up to the lengths recorded in the database.
+    async fn send_load_data(&self, tx: &mpsc::Sender<Bytes>, copy: &Arc<SharedCopy>) -> io::Result<()> {
+        for (number, load) in copy.header.loads.iter().enumerate() {
+            for offset in (0..load.load.bytes).step_by(CHUNK_BYTES) {
+                let copy = copy.clone();
+                let frame = run_transfer_step(self.runner, move || read_load_frame(&copy.header.loads[number], offset));
+                send_frame(tx, frame.await.map_err(io::Error::other)?.map_err(io::Error::other)?).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the row changes after the index `from`, up to the index `through`.
+    async fn send_changes(&self, tx: &mpsc::Sender<Bytes>, from: u64, through: u64) -> io::Result<()> {
+        let dir = transfer::changes_dir(&self.databases.generations_dir());
+        let mut outgoing = OutgoingChanges::find(&dir, from, through);
+        loop {
+            let read = run_transfer_step(self.runner, move || {
+                let frame = outgoing
+                    .next_chunk(CHUNK_BYTES)
+                    .map(|part| encode_bulk_frame(BulkFrameKind::Changes(part)));
+                (outgoing, frame)
+            });
+            let (returned, frame) = read.await.map_err(io::Error::other)?;
+            outgoing = returned;
+            match frame {
+                Some(frame) => send_frame(tx, frame).await?,
+                None => return Ok(()),
+            }
+        }
+    }
+}
+
+/// Reads the receiver's frames until its response arrives. Passes its request for data to `start`.
+async fn read_reports(
+    rx: &mut mpsc::Receiver<Bytes>,
+    start: oneshot::Sender<StartRequest>,
+    lease: &CopyLease,
+    job: &Job,
+) -> io::Result<InstallResponse> {
+    let mut start = Some(start);
+    loop {
+        match recv_message(rx).await? {
+            BulkFrameKind::Start(request) => {
+                // Nothing waits for the request if the header could not be sent.
+                start.take().ok_or_else(unexpected_frame_error)?.send(request).ok();
+            }
+            BulkFrameKind::Progress(progress) => {
+                let phase = JobPhase::of_transfer(progress.phase).unwrap_or(JobPhase::Preparing);
+                job.set_progress(phase, progress.done_bytes, progress.total_bytes);
+                if matches!(phase, JobPhase::Checking | JobPhase::Installing) {
+                    lease.record_all_pages_received();
+                }
+            }
+            BulkFrameKind::Done(response) => return Ok(response),
+            _ => return Err(unexpected_frame_error()),
+        }
+    }
+}
+
+fn read_load_frame(load: &PendingLoad, offset: u64) -> Result<Bytes, sqlite::Error> {
+    let mut bytes = vec![0; CHUNK_BYTES];
+    let filled = load.read(offset, &mut bytes)?;
+    bytes.truncate(filled);
+    Ok(encode_bulk_frame(BulkFrameKind::LoadData(LoadDataChunk {
+        load: load.load.id,
+        offset,
+        bytes: bytes.into(),
+    })))
+}

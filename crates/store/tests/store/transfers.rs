@@ -1,0 +1,259 @@
+//! Tests database transfers over slow links, and backups for slow clients.
+#![expect(clippy::expect_used, reason = "test helpers may panic")]
+
+use std::ops::ControlFlow;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use sqlite::{JournalMode, QueryCancelToken};
+use store::Node;
+use store::config::Config;
+use store::environment::Runner;
+use store::metrics::jobs::{JobKind, JobPhase, JobStatus};
+use store::node::backup::BackupKind;
+use store::node::status::StallCause;
+use tempfile::TempDir;
+
+use crate::conditions::wait;
+use crate::support::{Cluster, TIMEOUT, config, execute_ok, open_with_runner, wait_for};
+
+/// Makes a transfer of the test database, which has 16 chunks, take about half a minute.
+const CHUNK_TIME: Duration = Duration::from_secs(2);
+
+const SMALL_WRITE: &str = "REPLACE INTO w VALUES(1, random())";
+
+/// Forms a single-node cluster with a database of 3 MB and a purged log.
+async fn form_leader(runner: Runner, change: impl Fn(&mut Config)) -> (Cluster, Node) {
+    let cluster = Cluster::form_with_runner(runner, &["a"], |config| {
+        config.snapshot_entries = 8;
+        config.snapshot_wal_bytes = 64 * 1024;
+        config.log.segment_bytes = 64 * 1024;
+        change(config);
+    });
+    let cluster = cluster.await;
+    let leader = cluster.leader().await;
+    let rows = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<100) \
+                INSERT INTO t SELECT randomblob(3000) FROM n";
+    execute_ok(
+        &leader,
+        &["CREATE TABLE t(v)", "CREATE TABLE w(id INTEGER PRIMARY KEY, v)"],
+    )
+    .await;
+    for _ in 0..8 {
+        execute_ok(&leader, &[rows]).await;
+    }
+    execute_ok(&leader, &[SMALL_WRITE]).await;
+    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    cluster.network.conditions.lock().large_frame_time = CHUNK_TIME;
+    (cluster, leader)
+}
+
+async fn open_replica(cluster: &Cluster, dir: &TempDir, name: &str) -> Node {
+    let opened = open_with_runner(Runner::Inline, config(dir.path(), name, false), &cluster.network);
+    opened.await.expect("a replica")
+}
+
+async fn add_replica(cluster: &Cluster, leader: &Node, name: &str) -> (Node, TempDir) {
+    let dir = tempfile::tempdir().expect("a directory");
+    let replica = open_replica(cluster, &dir, name).await;
+    leader.add_member(replica.peer().clone(), false).await.expect("added");
+    (replica, dir)
+}
+
+async fn stop(cluster: &Cluster, node: &Node) {
+    cluster.network.unregister(&node.peer().address);
+    node.shutdown().await;
+}
+
+/// Waits until `replica` has received a third of the database, and returns its job.
+async fn wait_for_partial_copy(replica: &Node) -> JobStatus {
+    let is_partial = |job: &JobStatus| job.phase == JobPhase::Copying && job.done_bytes > job.total_bytes / 3;
+    wait_for("a partial copy", || replica.status().jobs.into_iter().find(is_partial)).await
+}
+
+async fn assert_catches_up(cluster: &Cluster, leader: &Node, replica: &Node) {
+    let index = execute_ok(leader, &[SMALL_WRITE]).await.index;
+    wait_for("an installed database", || {
+        (replica.status().restores > 0).then_some(())
+    })
+    .await;
+    cluster.network.conditions.lock().large_frame_time = Duration::ZERO;
+    replica.wait_applied(index, TIMEOUT).await.expect("caught up");
+    let hashes = [leader.content_hash().await, replica.content_hash().await];
+    let [expected, actual] = hashes.map(|hash| hash.expect("hashable").hash);
+    assert_eq!(actual, expected);
+}
+
+/// Executes `sql` `count` times, with `pause` in between.
+async fn write_steadily(leader: &Node, sql: &str, count: usize, pause: Duration) {
+    for _ in 0..count {
+        execute_ok(leader, &[sql]).await;
+        wait(pause).await;
+    }
+}
+
+fn sent_bytes(leader: &Node) -> u64 {
+    leader.metrics().transfer_sent_bytes.load(Ordering::Relaxed)
+}
+
+fn resumed_transfers(replica: &Node) -> u64 {
+    replica.metrics().transfers_resumed.load(Ordering::Relaxed)
+}
+
+async fn wait_until_released(leader: &Node) {
+    let is_released = || {
+        let status = leader.status();
+        status.disk_budget.used_bytes == 0 && status.applied.0 - status.purged < 30 && status.jobs.is_empty()
+    };
+    wait_for("a purged log", || is_released().then_some(())).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_transfer_suffices_however_many_entries_are_written() {
+    let (cluster, leader) = form_leader(Runner::Inline, |config| config.compresses_databases = true).await;
+    let (replica, _dir) = add_replica(&cluster, &leader, "r").await;
+    let job = wait_for_partial_copy(&replica).await;
+    assert_eq!((job.kind, job.peer.as_deref()), (JobKind::ReceiveDatabase, Some("a")));
+    let left = job.time_left.expect("an estimate");
+    assert!(left > CHUNK_TIME * 4 && left < CHUNK_TIME * 30, "{left:?}");
+    write_steadily(&leader, SMALL_WRITE, 600, Duration::from_millis(10)).await;
+    assert_eq!(replica.status().restores, 0, "the transfer is still running");
+    assert_catches_up(&cluster, &leader, &replica).await;
+    assert_eq!((sent_bytes(&leader), replica.status().restores), (job.total_bytes, 1));
+    wait_until_released(&leader).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn transfer_resumes_after_the_receiver_restarts() {
+    let (cluster, leader) = form_leader(Runner::Inline, |_| {}).await;
+    let (replica, dir) = add_replica(&cluster, &leader, "r").await;
+    let job = wait_for_partial_copy(&replica).await;
+    stop(&cluster, &replica).await;
+    let sent_before = sent_bytes(&leader);
+    // These writes make the leader spill its copy, and change the pages that the replica is missing.
+    write_steadily(&leader, "UPDATE t SET v = randomblob(3000)", 3, Duration::from_secs(1)).await;
+    write_steadily(&leader, SMALL_WRITE, 50, Duration::from_secs(1)).await;
+    let used_bytes = leader.status().disk_budget.used_bytes;
+    assert!(
+        (job.total_bytes..2 * job.total_bytes).contains(&used_bytes),
+        "{used_bytes}"
+    );
+
+    let replica = open_replica(&cluster, &dir, "r").await;
+    assert_catches_up(&cluster, &leader, &replica).await;
+    assert_eq!((resumed_transfers(&replica), replica.status().restores), (1, 1));
+    assert!(sent_bytes(&leader) - sent_before <= job.total_bytes - job.done_bytes);
+    wait_until_released(&leader).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn transfer_starts_again_if_the_copy_is_gone() {
+    let (mut cluster, leader) = form_leader(Runner::Inline, |_| {}).await;
+    let (replica, dir) = add_replica(&cluster, &leader, "r").await;
+    wait_for_partial_copy(&replica).await;
+    execute_ok(&leader, &["UPDATE t SET v = randomblob(3000)"]).await;
+    let config = cluster.stop(&leader).await;
+    let leader = open_with_runner(Runner::Inline, config, &cluster.network).await;
+    cluster.nodes.push(leader.expect("restarted"));
+    assert_catches_up(&cluster, &cluster.leader().await, &replica).await;
+    assert_eq!(resumed_transfers(&replica), 0);
+    let names = std::fs::read_dir(dir.path().join("db")).expect("a directory").flatten();
+    let mut names = names.map(|entry| entry.file_name());
+    assert!(!names.any(|name| name.to_string_lossy().starts_with("incoming-")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn replicas_that_join_at_different_times_share_one_copy() {
+    let (cluster, leader) = form_leader(Runner::Inline, |_| {}).await;
+    let first = add_replica(&cluster, &leader, "r1").await;
+    let job = wait_for_partial_copy(&first.0).await;
+    write_steadily(&leader, SMALL_WRITE, 50, Duration::from_millis(20)).await;
+    let second = add_replica(&cluster, &leader, "r2").await;
+    let third = add_replica(&cluster, &leader, "r3").await;
+    write_steadily(&leader, "UPDATE t SET v = randomblob(3000)", 3, Duration::from_secs(1)).await;
+    let status = leader.status();
+    assert_eq!(status.jobs.len(), 3);
+    let used_bytes = status.disk_budget.used_bytes;
+    assert!(
+        (job.total_bytes..2 * job.total_bytes).contains(&used_bytes),
+        "{used_bytes}"
+    );
+    for (replica, _) in [&first, &second, &third] {
+        assert_catches_up(&cluster, &leader, replica).await;
+    }
+    assert_eq!(sent_bytes(&leader), 3 * job.total_bytes);
+    wait_until_released(&leader).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn transfer_that_exceeds_the_budget_raises_an_alarm_and_starts_again() {
+    const BUDGET_BYTES: u64 = 1 << 20;
+    let (cluster, leader) = form_leader(Runner::Inline, |config| config.disk_budget = BUDGET_BYTES).await;
+    let (replica, _dir) = add_replica(&cluster, &leader, "r").await;
+    wait_for_partial_copy(&replica).await;
+    let has_alarm = || {
+        leader
+            .status()
+            .stalls
+            .iter()
+            .any(|stall| stall.cause == StallCause::DiskBudget)
+    };
+    assert!(!has_alarm());
+    let mut wal = leader.status().database.into_os_string();
+    wal.push("-wal");
+    for _ in 0..50 {
+        write_steadily(
+            &leader,
+            "REPLACE INTO w VALUES(2, randomblob(100000))",
+            1,
+            Duration::from_millis(200),
+        )
+        .await;
+        let wal_bytes = std::fs::metadata(&wal).expect("a WAL").len();
+        assert!(wal_bytes < 3 * BUDGET_BYTES, "{wal_bytes}");
+    }
+    assert!(has_alarm());
+    assert_catches_up(&cluster, &leader, &replica).await;
+}
+
+/// Takes a backup whose client executes `writes` after the first chunk.
+async fn back_up_during_writes(node: &Node, kind: BackupKind, writes: usize) -> Result<Vec<u8>, sqlite::Error> {
+    let (node, runtime) = (node.clone(), tokio::runtime::Handle::current());
+    let backup = tokio::task::spawn_blocking(move || {
+        let (mut bytes, cancel) = (Vec::new(), QueryCancelToken::new());
+        let result = node.backup(&kind, &cancel, &mut |chunk| {
+            if bytes.is_empty() {
+                assert_eq!(node.status().jobs.len(), 1);
+                let sql = "UPDATE t SET v = randomblob(3000)";
+                runtime.block_on(write_steadily(&node, sql, writes, Duration::ZERO));
+                let is_enforced = || Some(node.status().disk_budget).filter(|it| it.used_bytes <= it.limit_bytes);
+                runtime.block_on(wait_for("an enforced budget", is_enforced));
+            }
+            bytes.extend_from_slice(chunk.as_ref());
+            ControlFlow::Continue(())
+        });
+        result.map(|()| bytes)
+    });
+    backup.await.expect("no panic")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_is_unaffected_by_spilling() {
+    // The smaller budget fits the file, but only a part of the dump, which is twice as large as its data.
+    for budget_bytes in [0, 14 << 20] {
+        let (_cluster, leader) = form_leader(Runner::Threads, |config| config.disk_budget = budget_bytes).await;
+        for kind in [BackupKind::Sql(Vec::new()), BackupKind::File(JournalMode::Wal)] {
+            let expected = back_up_during_writes(&leader, kind.clone(), 0).await.expect("a backup");
+            let spilled = back_up_during_writes(&leader, kind.clone(), 2).await.expect("a backup");
+            assert!(spilled == expected, "{kind:?} with a budget of {budget_bytes}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_that_exceeds_the_budget_fails() {
+    let (_cluster, leader) = form_leader(Runner::Threads, |config| config.disk_budget = 1 << 20).await;
+    let result = back_up_during_writes(&leader, BackupKind::File(JournalMode::Wal), 2).await;
+    let error = result.map(drop).expect_err("over budget").to_string();
+    assert!(error.contains("disk budget"), "{error}");
+}
