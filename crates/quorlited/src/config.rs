@@ -355,6 +355,7 @@ fn build_store_config(
     config.changes_bytes_max = parsed.uint("changes-bytes-max");
     config.discards_undelivered_changes = parsed.explicit_value("changes-bytes-max").is_some();
     config.disk_watermark = parsed.uint("disk-watermark");
+    config.disk_budget = parsed.uint("disk-budget");
     config.verify_interval = parsed.duration("content-hash-interval");
     config.transactions.open_max = count_flag_value(parsed, "txn-max-open");
     config.transactions.write_lock_idle_max = parsed.duration("txn-lock-idle-timeout");

@@ -236,8 +236,9 @@ const PARSE_ERROR: &str = "parse error";
 const RANGE_ERROR: &str = "value out of range";
 
 /// The flags whose value is a number of bytes, which may have a unit.
-const SIZE_FLAGS: [&str; 7] = [
+const SIZE_FLAGS: [&str; 8] = [
     "changes-bytes-max",
+    "disk-budget",
     "disk-watermark",
     "http-max-body",
     "http-max-result",
@@ -476,6 +477,8 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("fk", Bool, "false", "enforce foreign key constraints; applies only when this node creates a cluster (use quorlite settings \
          afterward)"),
     supported_flag("disk-watermark", Uint, "67108864", "minimum free disk space in bytes; writes that grow the database are rejected when less is available"),
+    supported_flag("disk-budget", Uint, "0", "maximum disk space in bytes for the WAL, log entries and temporary files that transfers, backups and slow reads \
+         retain; they never use more than half of the free space above -disk-watermark; 0 means no other limit"),
     supported_flag("content-hash-interval", Duration, "24h0m0s", "interval between consistency checks, in which all nodes verify their databases and compare content hashes; \
          0 disables scheduled checks"),
     supported_flag("db-read-age-max", Duration, "1m0s", "maximum duration of a read; longer reads are canceled so that they do not block WAL checkpoints"),
