@@ -1267,7 +1267,7 @@ components:
             required: [node_id, cause, description, hint, seconds]
             properties:
               node_id: { type: string, description: The affected node. }
-              cause: { type: string, enum: [unreachable, replication, slow_fsync, disk_full, cdc_backlog] }
+              cause: { type: string, enum: [unreachable, replication, slow_fsync, disk_full, cdc_backlog, disk_budget] }
               description: { type: string }
               hint: { type: string, description: What an operator can do. }
               seconds: { type: integer, description: The time since the stall was first reported. }

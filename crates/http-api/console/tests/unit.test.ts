@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { quantile, parseMetrics } from "../src/api/metrics";
 import { type Cell, NumberLiteral, parseRows, ResultReader } from "../src/api/rows";
 import { encodeStatements } from "../src/api/sql";
-import { parseDurationSeconds, assessHealth, type ClusterState } from "../src/cluster/health";
+import { parseDurationSeconds, assessHealth, describeJob, type ClusterState } from "../src/cluster/health";
 import type { Member } from "../src/cluster/state";
 import { formatBytes, formatDuration, formatList, formatLatency } from "../src/format";
 import { formatRows } from "../src/query/export";
@@ -133,6 +133,12 @@ test("the health summary reports the most serious problem and its impact", () =>
   assert.equal(summary(cluster([member("n1", { stalls }), ...three.slice(1)], { localId: "n2" })), "n3 is stalled: fsync is slow. Hint: check the disk.");
   const replica = member("r1", { voter: false });
   assert.match(summary(cluster([...three, replica], { lagOf: (candidate) => (candidate === replica ? 5000 : 0), catchUpSeconds: () => 120 })), /r1 is catching up, about 2 min left\.$/);
+});
+
+test("a job shows its progress and the time left, if they are known", () => {
+  const job = { kind: "send_database", peer: "n4", phase: "copying", done_bytes: 2e9, total_bytes: 8e9, seconds_left: 120 };
+  assert.equal(describeJob(job), `Transfer to n4: copying, ${formatBytes(2e9)} of ${formatBytes(8e9)}, about 2 min left.`);
+  assert.equal(describeJob({ kind: "restore", peer: null, phase: "installing", done_bytes: 0, total_bytes: null, seconds_left: null }), "Restore: installing.");
 });
 
 test("CSV and JSON distinguish NULL, empty strings, numbers, text and BLOBs", () => {

@@ -145,6 +145,19 @@ fn write_process_metrics(page: &mut MetricsPage) {
     }
 }
 
+fn write_transfer_metrics(page: &mut MetricsPage, metrics: &StoreMetrics) {
+    page.write_counter(
+        "quorlite_transfer_sent_bytes_total",
+        "Total number of database bytes sent to other nodes, before compression.",
+        metrics.transfer_sent_bytes.load(Ordering::Relaxed),
+    );
+    page.write_counter(
+        "quorlite_transfers_resumed_total",
+        "Total number of interrupted database transfers to this node that continued where they had stopped.",
+        metrics.transfers_resumed.load(Ordering::Relaxed),
+    );
+}
+
 /// Writes the disk space metrics for the data directory, unless the free space is unknown.
 fn write_disk_metrics(page: &mut MetricsPage, store: &Config) {
     let Some(free) = free_disk_bytes(&store.dir) else {
@@ -335,7 +348,8 @@ fn write_raft_metrics(page: &mut MetricsPage, status: &NodeStatus) {
         page.write_sample(name, &[("member", member)], round_trip.as_secs_f64());
     }
     let name = "quorlite_stalled";
-    let help = "1 for each stall that this node observes; the cause is unreachable, replication, slow_fsync, disk_full or cdc_backlog.";
+    let help = "1 for each stall that this node observes; the cause is unreachable, replication, slow_fsync, disk_full, \
+         cdc_backlog or disk_budget.";
     page.begin_family(name, Gauge, help);
     for stall in &status.stalls {
         page.write_sample(name, &[("member", &stall.node), ("cause", stall.cause.name())], 1);
@@ -411,6 +425,7 @@ fn write_store_metrics(page: &mut MetricsPage, service: &Service, metrics: &Stor
         "Total number of times that a log entry was too large for a follower's memory and was not sent to it.",
         count(&metrics.entries_withheld),
     );
+    write_transfer_metrics(page, metrics);
     let name = "quorlite_reads_total";
     page.begin_family(
         name,

@@ -13,8 +13,9 @@ use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use serde_json::{Map, Value, json};
 use service::counters::{AutoBackupState, DiscoverySource, DiscoveryStatus};
 use service::node::{
-    ClusterMember, Config, DatabaseHealth, INTACT, KnownKeys, NodeStatus, ProgressEstimate, Role, StateHash,
-    panic_counts, sqlite_version,
+    ClusterMember, Config, DatabaseHealth, INTACT, JobStatus, KnownKeys, NodeStatus, ProgressEstimate, Role, StateHash,
+    panic_counts,
+    sqlite_version,
 };
 use service::route::StallRecord;
 use service::{Error, Permission, Service, VERSION};
@@ -526,6 +527,8 @@ fn store_section(state: &ApiState) -> Result<Value, Error> {
         "stalls": status.stalls.iter().map(|stall| describe_stall(&stall.into())).collect::<Value>(),
         "clock_skew": clock_skew_section(&status),
         "idempotency_keys": idempotency_keys_section(&status.known_keys),
+        "jobs": status.jobs.iter().map(describe_job).collect::<Value>(),
+        "disk_budget": {"used": status.disk_budget.used_bytes, "limit": status.disk_budget.limit_bytes},
         "load_check": load_check_section(&status),
         "fsm_index": status.applied.0,
         "fsm_term": status.applied.1,
@@ -587,6 +590,19 @@ fn disk_section(config: &Config) -> Value {
         "free_friendly": format_size(free),
         "write_threshold": config.disk_watermark,
         "write_threshold_friendly": format_size(config.disk_watermark),
+    })
+}
+
+/// Describes a transfer, backup or restore. The sizes and the time left refer to its current phase.
+fn describe_job(job: &JobStatus) -> Value {
+    json!({
+        "kind": job.kind.name(),
+        "peer": job.peer,
+        "phase": job.phase.name(),
+        "done_bytes": job.done_bytes,
+        "total_bytes": (job.total_bytes > 0).then_some(job.total_bytes),
+        "seconds": job.elapsed.as_secs(),
+        "seconds_left": job.time_left.map(|time| time.as_secs()),
     })
 }
 

@@ -233,6 +233,7 @@ async fn load_from_body(
         .await
         .map_err(to_response)?;
     check_disk_space(request)?;
+    load.expected_bytes = request.content_length().unwrap_or(0) as u64;
     let Some(mut first) = chunks.next().await? else {
         return Err(bad_request(EMPTY_BODY_MESSAGE));
     };
@@ -392,6 +393,7 @@ async fn boot_from_body(request: &ApiRequest, chunks: &mut ChunkReader) -> Resul
     let first = chunks.next().await?.unwrap_or_default();
     check_no_application_files(request).await?;
     let mut boot = begin_boot(request, &first)?;
+    boot.expected_bytes = request.content_length().unwrap_or(0) as u64;
     let mut next = Some(first);
     while let Some(chunk) = next {
         boot = boot.write(chunk).await.map_err(to_response)?;

@@ -3,8 +3,8 @@
 // For example, with one of three voters down, the headline is "n3 is unreachable." `assessHealth` runs the checks in order of
 // priority, and the first check that finds a problem wins.
 
-import { formatTime, formatCount, formatDuration, formatList } from "../format";
-import type { Member, Status } from "./state";
+import { formatBytes, formatTime, formatCount, formatDuration, formatList } from "../format";
+import type { Job, Member, Status } from "./state";
 
 export interface HealthSummary {
   level: "" | "warn" | "critical";
@@ -42,6 +42,16 @@ const isVoter = (member: Member): boolean => member.voter || member.catching_up 
 export function parseDurationSeconds(text: string): number {
   const units: Record<string, number> = { h: 3600, m: 60, s: 1, ms: 1e-3, µs: 1e-6, ns: 1e-9 };
   return [...text.matchAll(/([\d.]+)(ms|µs|ns|h|m|s)/g)].reduce((sum, [, n, unit]) => sum + Number(n) * (units[unit ?? ""] ?? 0), 0);
+}
+
+const JOB_TITLES: Record<string, string> = { send_database: "Transfer to", receive_database: "Transfer from", backup: "Backup", dump: "SQL dump", restore: "Restore" };
+
+/** Describes the progress of a job, e.g. "Transfer to n4: copying, 2.0 GB of 8.0 GB, about 3 min left." */
+export function describeJob(job: Job): string {
+  const title = [JOB_TITLES[job.kind] ?? job.kind, job.peer].filter(Boolean).join(" ");
+  const size = job.total_bytes ? `${formatBytes(job.done_bytes)} of ${formatBytes(job.total_bytes)}` : job.done_bytes > 0 && formatBytes(job.done_bytes);
+  const left = job.seconds_left && `about ${formatDuration(job.seconds_left)} left`;
+  return `${title}: ${[job.phase, size, left].filter(Boolean).join(", ")}.`;
 }
 
 export function assessHealth(cluster: ClusterState): HealthSummary {

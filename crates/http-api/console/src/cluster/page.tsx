@@ -5,7 +5,7 @@ import { Chart } from "../ui/chart";
 import { copyToClipboard } from "../ui/copy";
 import { formatCount, formatDuration } from "../format";
 import { checkConsistency, takeSnapshot } from "./actions";
-import { parseDurationSeconds, assessHealth, type HealthSummary } from "./health";
+import { parseDurationSeconds, assessHealth, describeJob, type HealthSummary } from "./health";
 import { consoleUrl, NodeTable } from "./nodes";
 import { type Point, averageStages } from "./points";
 import {
@@ -61,6 +61,7 @@ function Headline() {
           {health.text}
           {health.showOtherConsoles && <OtherConsoles />}
         </p>
+        {isOpen && status.value?.store.jobs?.map((job) => <p>{describeJob(job)}</p>)}
         {isSingleNode && (
           <p class="command">
             <code>{joinCommand}</code>

@@ -31,6 +31,16 @@ export interface Stall {
   hint: string;
 }
 
+/** A transfer, backup or restore. The sizes and the time left refer to its current phase. */
+export interface Job {
+  kind: string;
+  peer: string | null;
+  phase: string;
+  done_bytes: number;
+  total_bytes: number | null;
+  seconds_left: number | null;
+}
+
 /** The fields of `/status` that the console uses. */
 export interface Status {
   build: { version: string };
@@ -47,6 +57,7 @@ export interface Status {
     raft?: { state: string; term: number; commit_index: number; applied_index: number; purged_index: number; applying_index: number; apply_duration: string };
     divergence?: { quarantined: boolean; reason: string; alarms: number; last_alarm: string; corruption?: string; verification?: Verification; hashing?: ScanProgress | null };
     stalls?: Stall[];
+    jobs?: Job[];
     sqlite3?: Record<string, unknown>;
   };
   auto_backups?: Record<string, unknown>;
