@@ -49,9 +49,6 @@ const DEFAULT_ARCHIVE_DELAY: Duration = Duration::from_secs(1);
 /// With a smaller limit, even a short outage of the bucket would force a new base backup.
 const RETAINED_LOG_BYTES: u64 = 128 * 1024 * 1024;
 
-/// Default timeout for a complete download.
-const DEFAULT_DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
-
 /// Fields that only an `-auto-backup` file has.
 const BACKUP_ONLY_FIELDS: [&str; 6] = [
     "interval",
@@ -80,8 +77,8 @@ pub struct AutoBackup {
 /// The parsed `-auto-restore` configuration.
 #[derive(Clone, Debug)]
 pub struct AutoRestore {
-    /// Timeout for the complete download.
-    pub(crate) timeout: Duration,
+    /// The operator's timeout for the complete download. Without it, a download only times out if it makes no progress.
+    pub(crate) timeout: Option<Duration>,
     pub(crate) continue_on_failure: bool,
     /// Whether to restore the latest state of the log archive instead of a backup.
     pub(crate) is_archive: bool,
@@ -160,7 +157,7 @@ impl AutoRestore {
             );
         }
         Ok(Self {
-            timeout: fields.duration("timeout")?.unwrap_or(DEFAULT_DOWNLOAD_TIMEOUT),
+            timeout: fields.duration("timeout")?,
             continue_on_failure: fields.flag("continue_on_failure")?,
             is_archive,
             selector,

@@ -32,6 +32,7 @@ use service::counters::{add, increment};
 use service::{Service, is_database};
 use store::Node;
 use store::error::WriteOutcome;
+use store::metrics::jobs::{Job, JobKind, JobPhase};
 use store::node::ReadRequest;
 use store::node::archive::RecoveryTarget;
 use store::node::load::{INVALID_FILE_CODE, LoadRequest};
@@ -58,8 +59,11 @@ const DOWNLOAD_QUEUE_CHUNKS_MAX: usize = 16;
 /// Maximum number of bytes of the backup that one log entry carries.
 const LOAD_CHUNK_BYTES: u64 = 128 * 1024;
 
-/// Timeout for committing and applying one log entry of a restore. It is long because applying the final entry verifies
-/// the whole file.
+/// Default timeout for the download of a backup to begin. Afterward, each read has the timeout of the storage client.
+const DOWNLOAD_START_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Timeout for committing one log entry of a restore. It does not cover the validation and the installation of the
+/// file.
 const LOG_ENTRY_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// How often to check whether this node is the leader and whether the database has been written to.
@@ -278,18 +282,16 @@ async fn download_database(config: &AutoRestore, dir: &Path, node: &Node, servic
     let source = config.source.describe();
     info!(%source, archive = config.is_archive, "downloading backup to restore");
     let downloader = &service.counters().downloader;
+    let job = node.begin_job(JobKind::Restore);
     let fetching = async {
         match config.is_archive {
             true => build_from_archive(config, dir, node).await,
-            false => download_backup(config, dir).await,
+            false => download_backup(config, dir, job.clone()).await,
         }
     };
-    let fetched = match tokio::time::timeout(config.timeout, fetching).await {
-        Ok(fetched) => fetched,
-        Err(_) => Err(Error::Invalid(format!(
-            "download of {source} timed out after {}; increase `timeout` in the -auto-restore file",
-            duration::format_duration(config.timeout)
-        ))),
+    let fetched = match config.timeout {
+        Some(timeout) => with_timeout(config, timeout, fetching).await,
+        None => fetching.await,
     };
     let (file, received) = fetched.inspect_err(|_| increment(&downloader.num_downloads_fail))?;
     increment(&downloader.num_downloads_ok);
@@ -297,9 +299,29 @@ async fn download_database(config: &AutoRestore, dir: &Path, node: &Node, servic
     Ok(file)
 }
 
+async fn with_timeout<T>(
+    config: &AutoRestore,
+    timeout: Duration,
+    download: impl Future<Output = Result<T, Error>>,
+) -> Result<T, Error> {
+    tokio::time::timeout(timeout, download).await.map_err(|_| {
+        Error::Invalid(format!(
+            "download of {} timed out after {}; increase `timeout` in the -auto-restore file",
+            config.source.describe(),
+            duration::format_duration(timeout)
+        ))
+    })?
+}
+
 /// Downloads a backup. Returns the decompressed file and the number of bytes received.
-async fn download_backup(config: &AutoRestore, dir: &Path) -> Result<(File, usize), Error> {
-    let chunks = config.source.get(config.source.name()).await?;
+async fn download_backup(config: &AutoRestore, dir: &Path, job: Job) -> Result<(File, usize), Error> {
+    let start_timeout = config.timeout.unwrap_or(DOWNLOAD_START_TIMEOUT);
+    let chunks = with_timeout(config, start_timeout, config.source.get(config.source.name())).await?;
+    let mut done_bytes = 0;
+    let chunks = Box::pin(chunks.inspect(move |chunk| {
+        done_bytes += chunk.as_ref().map_or(0, |chunk| chunk.len() as u64);
+        job.set_progress(JobPhase::Downloading, done_bytes, 0);
+    }));
     let what = format!("decompress a backup in {}", dir.display());
     let file = tempfile::tempfile_in(dir).map_err(Error::file(&what))?;
     let decompress = move |reader| decompress_into_file(reader, file);
@@ -408,8 +430,13 @@ fn check_sqlite_header(file: &mut File, source: &str) -> Result<(), Error> {
 /// Loads a database file on every node through the Raft log, and returns its size.
 async fn load_through_log(mut file: File, node: &Node) -> Result<u64, AttemptError> {
     let (load_id, mut offset) = (node.generate_load_id(), 0);
+    let (job, total_bytes) = (
+        node.begin_job(JobKind::Restore),
+        file.metadata().map_err(read_error)?.len(),
+    );
     file.rewind().map_err(read_error)?;
     loop {
+        job.set_progress(JobPhase::Copying, offset, total_bytes);
         let chunk = run_blocking(move || {
             let mut bytes = Vec::new();
             let read = (&file).take(LOAD_CHUNK_BYTES).read_to_end(&mut bytes);
@@ -424,6 +451,7 @@ async fn load_through_log(mut file: File, node: &Node) -> Result<u64, AttemptErr
         append_chunk(node, LoadChunk { load_id, offset, bytes }).await?;
         offset += length;
     }
+    job.set_progress(JobPhase::Installing, 0, 0);
     let request = LoadRequest {
         load_id,
         bytes: offset,

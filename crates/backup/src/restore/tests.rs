@@ -257,7 +257,7 @@ async fn download_from_unresponsive_server_times_out() {
     unresponsive.url = format!("http://{}", listener.local_addr().unwrap());
     let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
     let config = make_restore_config(&unresponsive, r#""timeout": "50ms","#);
-    assert_eq!(config.timeout, Duration::from_millis(50));
+    assert_eq!(config.timeout, Some(Duration::from_millis(50)));
     let error = fetch_restore(&config, &node).await.unwrap_err().to_string();
     assert!(error.contains("timed out after 50ms"), "{error}");
 }

@@ -90,15 +90,15 @@ fn errors_name_the_field_and_omit_secrets() {
 }
 
 #[test]
-fn restore_config_has_default_timeout_and_rejects_file_type() {
+fn restore_config_has_no_default_deadline_and_rejects_file_type() {
     let config = parse_restore(&format!(r#"{{"type": "s3", {S3_SUB_FIELD}}}"#)).unwrap();
-    assert_eq!(config.timeout, Duration::from_secs(30));
+    assert_eq!(config.timeout, None);
     assert!(!config.continue_on_failure);
     let config = parse_restore(&format!(
         r#"{{"type": "s3", "timeout": "5m", "continue_on_failure": true, {S3_SUB_FIELD}}}"#
     ))
     .unwrap();
-    assert_eq!(config.timeout, Duration::from_secs(300));
+    assert_eq!(config.timeout, Some(Duration::from_secs(300)));
     assert!(config.continue_on_failure);
     let error = parse_restore(r#"{"type": "file", "sub": {}}"#).unwrap_err();
     assert!(error.contains("/db/load"), "{error}");
