@@ -45,6 +45,7 @@ mod process;
 mod recovery;
 mod rejoin;
 mod release;
+mod resume;
 mod run;
 mod sql;
 mod trace;

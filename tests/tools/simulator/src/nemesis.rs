@@ -20,6 +20,7 @@ use crate::process::CrashKind;
 use crate::recovery;
 use crate::rejoin;
 use crate::release::Release;
+use crate::resume;
 use crate::rng::SeededRng;
 use crate::world::World;
 
@@ -112,6 +113,7 @@ impl Nemesis {
             SimFault::InterruptedRemoval => self.interrupt_removal(machine).await,
             SimFault::HungDisk => self.hang_leader_disk(),
             SimFault::LargePacketLoss => self.drop_large_packets(),
+            SimFault::InterruptedTransfer => self.interrupt_transfer(machine).await,
         }
     }
 
@@ -490,6 +492,14 @@ impl Nemesis {
         self.record_fault("interrupted removal", machine);
         let crash_delay = self.rng.millis(0, 10);
         rejoin::rejoin_during_removal(&self.world, &leader, machine, crash_delay).await;
+    }
+
+    /// Makes the leader send its database to the follower on `machine`, and interrupts the transfer; see [`resume`].
+    async fn interrupt_transfer(&mut self, machine: MachineId) {
+        if let Some((leader, _)) = self.world.leader().filter(|(leader, _)| *leader != machine) {
+            self.record_fault("interrupted transfer", machine);
+            resume::interrupt_transfer(&self.world, leader, machine, &mut self.rng).await;
+        }
     }
 
     /// Temporarily makes log fsyncs take up to a second.

@@ -93,6 +93,8 @@ pub enum SimFault {
     HungDisk,
     /// The network drops the leader's large packets, as with a wrong MTU, for long enough that it gives up leadership.
     LargePacketLoss,
+    /// A follower needs the leader's database, and crashes or loses its connection in the middle of the transfer.
+    InterruptedTransfer,
 }
 
 /// The base weight of each fault, before the seed adjusts it.
@@ -143,6 +145,8 @@ const LEADER_REMOVAL_ONE_IN: u64 = 4;
 const STALLED_LEADER_ONE_IN: u64 = 24;
 /// In the seeds that enable it, about one fault in this many is a [`SimFault::InterruptedRemoval`].
 const INTERRUPTED_REMOVAL_ONE_IN: u64 = 8;
+/// In the seeds that enable it, about one fault in this many is a [`SimFault::InterruptedTransfer`].
+const INTERRUPTED_TRANSFER_ONE_IN: u64 = 4;
 /// In the seeds that favor it, about one fault in this many is an additional [`SimFault::DiskLoss`]. The fault requires a
 /// healthy cluster, so its base weight alone can leave 80 seeds without it.
 const DISK_LOSS_ONE_IN: u64 = 4;
@@ -370,6 +374,12 @@ fn add_optional_faults(faults: &mut Vec<(u64, SimFault)>, seed: u64, workload: S
         ("stall", is_mixed, STALLED_LEADER_ONE_IN, SimFault::StalledLeader),
         ("hang", is_mixed, LONG_STALL_ONE_IN, SimFault::HungDisk),
         ("mtu", is_mixed, LONG_STALL_ONE_IN, SimFault::LargePacketLoss),
+        (
+            "resume",
+            is_mixed,
+            INTERRUPTED_TRANSFER_ONE_IN,
+            SimFault::InterruptedTransfer,
+        ),
         ("wipe", is_mixed && has_all_voters, DISK_LOSS_ONE_IN, SimFault::DiskLoss),
         (
             "rejoin",
