@@ -1,4 +1,4 @@
-//! Tokenizes, splits and classifies SQL text without a database connection.
+//! Tokenizes, splits, classifies and normalizes SQL text without a database connection.
 //!
 //! Some decisions must be made before SQLite sees a statement. For example, the shell must know whether a line ends a
 //! statement, and a session must route `COMMIT` to the Raft log instead of a connection. The server and the shell make
@@ -9,10 +9,12 @@
 //! connection that cannot write.
 
 mod classify;
+mod normalize;
 mod split;
 mod token;
 
 pub use crate::classify::{BeginMode, Control, Pragma, Setting, StatementKind, TimeoutPragma, classify, parse_bool};
+pub use crate::normalize::{TRUNCATION_MARK, normalize};
 pub use crate::split::{SplitState, is_complete, split_statements};
 pub use crate::token::{
     Token, TokenKind, Tokens, begins_with, contains_word, is_one_of, lex, parameter_names, scan_token, tokenize,
