@@ -534,6 +534,7 @@ impl Service {
     ) -> Result<(), Error> {
         let options = QueryOptions {
             deadline: timeout.and_then(|timeout| Instant::now().checked_add(timeout)),
+            is_internal: true,
             ..QueryOptions::default()
         };
         let result = run_query(

@@ -218,6 +218,7 @@ impl Service {
                 deadline: query_deadline(sql),
                 tables: caller.identity.tables().cloned(),
                 application_tables: sql.application_tables,
+                is_internal: false,
                 session,
             },
             statements: mem::take(&mut sql.statements),

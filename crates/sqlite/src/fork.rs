@@ -57,6 +57,7 @@ use crate::open::{self, DatabaseOptions, READER_BUSY_TIMEOUT};
 use crate::read::authorizer::describe_prepared;
 use crate::read::pool::ReaderPool;
 use crate::read::profiles::StatementProfiles;
+use crate::statistics::recorder::StatementRecorder;
 use crate::system_tables;
 use crate::write::alter_column::AlterColumn;
 use crate::write::context::{EnabledSettings, StatementFlags, WriterContext};
@@ -196,9 +197,11 @@ impl ForkPool {
         state.snapshots.retain(|(known, _)| known.strong_count() > 0);
         state.snapshots.push((Arc::downgrade(&snapshot), (self.clock)()));
         drop(state);
+        let mut run = TransactionRun::new(options.counters, options.is_read_only);
+        run.is_measured = true;
         Ok(Fork {
             connection: Some(connection),
-            run: TransactionRun::new(options.counters, options.is_read_only),
+            run,
             limits: self.database.limits,
             readers: Arc::clone(&self.readers),
             snapshot,
@@ -539,6 +542,35 @@ impl Fork {
     ///
     /// After any [`ForkError`], the transaction can only be rolled back.
     pub fn run(
+        &mut self,
+        statement: &Statement,
+        kind: RequestKind,
+        clock_us: i64,
+        seed: u64,
+    ) -> Result<ForkStatementResult, ForkError> {
+        let outcome = self.execute(statement, kind, clock_us, seed);
+        self.with_recorder(StatementRecorder::publish);
+        outcome
+    }
+
+    /// Leaves subsequent statements out of the statement statistics, e.g. because they have already run in another fork.
+    pub fn pause_statistics(&mut self) {
+        self.run.is_measured = false;
+    }
+
+    /// Ends the effect of [`Self::pause_statistics`].
+    pub fn resume_statistics(&mut self) {
+        self.run.is_measured = true;
+    }
+
+    fn with_recorder(&self, action: fn(&mut StatementRecorder)) {
+        if let Some(connection) = &self.connection {
+            action(&mut connection.context.recorder.lock());
+        }
+    }
+
+    /// Like [`Self::run`], but the caller must publish or discard the statement statistics.
+    fn execute(
         &mut self,
         statement: &Statement,
         kind: RequestKind,

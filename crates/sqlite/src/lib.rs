@@ -12,6 +12,7 @@
 //!  values, opened_tables         a statement's parameters and rows, and the tables in its bytecode
 //!  allowlist                     the functions and virtual tables that clients may use
 //!  ffi                           the only module with `unsafe`
+//!  statistics                    the calls, time and rows of each normalized statement
 //!  accounting                    counts SQLite's memory toward the node's budget
 //!  limits, complexity            limits on the size and nesting of statements
 //!  callback_state, row_changes   the state that SQL functions and hooks update
@@ -52,6 +53,7 @@ mod opened_tables;
 pub mod read;
 mod read_ahead;
 mod row_changes;
+pub mod statistics;
 pub mod system_tables;
 pub mod transfer;
 pub mod values;

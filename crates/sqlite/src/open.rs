@@ -27,6 +27,7 @@ use crate::ffi::head::Head;
 use crate::ffi::vfs::{self, VfsClock};
 use crate::ffi::{connection, fork_vfs, functions};
 use crate::limits::{self, SQLITE_LENGTH_MAX, SqlLimits};
+use crate::statistics::StatementStatistics;
 
 #[cfg(test)]
 mod tests;
@@ -47,6 +48,8 @@ pub struct DatabaseOptions {
     pub extensions: Extensions,
     /// Limits on statements. Cluster-wide.
     pub limits: SqlLimits,
+    /// The table in which all connections count their clients' statements.
+    pub statistics: StatementStatistics,
 }
 
 /// Opens a read-only connection to the database at `path`.

@@ -66,6 +66,7 @@ impl Databases {
             foreign_keys: config.foreign_keys,
             extensions: Extensions::open(config.extensions.clone(), &config.dir.join(EXTENSIONS_DIR))?,
             limits: config.limits,
+            ..DatabaseOptions::default()
         };
         let readers_options = ReaderPoolOptions {
             connections_max: config.readers_max,

@@ -178,6 +178,7 @@ fn explain_query_plan(node: &Node, statement: &Statement) -> String {
     // be executed.
     let options = QueryOptions {
         first_only: true,
+        is_internal: true,
         ..QueryOptions::default()
     };
     let mut plan = QueryPlanSink::default();

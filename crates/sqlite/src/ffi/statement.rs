@@ -30,6 +30,7 @@ use crate::disk;
 use crate::error::{self, Error};
 use crate::ffi::connection;
 use crate::lru_cache::LruCache;
+use crate::statistics::normalized::{ColumnNames, NormalizedStatement};
 
 pub use protocol::error::SqlError;
 
@@ -277,6 +278,7 @@ impl CachedConnection {
         let text = sql.as_ptr().cast::<c_char>();
         let mut statement = ptr::null_mut();
         let mut tail = ptr::null();
+        ColumnNames::begin_prepare();
         // SAFETY: the connection is open as long as `self` lives; `text` holds `length` readable bytes; both out
         // pointers are valid for the call.
         let code = unsafe {
@@ -294,7 +296,11 @@ impl CachedConnection {
         let tail = sql.get(consumed..).unwrap_or_default();
         let blank = |byte: u8| byte.is_ascii_whitespace() || byte == b';';
         let tail = if tail.bytes().all(blank) { "" } else { tail };
-        Ok((NonNull::new(statement).map(RawStatement::new), tail))
+        let columns = ColumnNames::end_prepare(sql.get(..consumed).unwrap_or_default());
+        Ok((
+            NonNull::new(statement).map(|statement| RawStatement::new(statement, columns)),
+            tail,
+        ))
     }
 
     fn last_error(&self, code: c_int) -> SqlError {
@@ -396,6 +402,27 @@ impl CachedStatement<'_> {
     /// Returns how many times SQLite has automatically recompiled the statement after a schema change.
     pub fn reprepare_count(&self) -> u32 {
         self.raw.as_ref().map_or(0, RawStatement::reprepare_count)
+    }
+
+    /// Returns the statement without its values, or `None` for an EXPLAIN, which the statement statistics do not count.
+    /// The result is computed once, and stays with the statement in the cache.
+    pub(crate) fn normalized(&mut self) -> Option<&Arc<NormalizedStatement>> {
+        if self.is_explain() {
+            return None;
+        }
+        let raw = self.raw_mut();
+        let pointer = raw.pointer();
+        Some(raw.normalized.get_or_insert_with(|| {
+            // SAFETY: the statement is alive, and it owns its NUL-terminated text.
+            let sql = unsafe { borrow_c_string(ffi::sqlite3_sql(pointer)) };
+            NormalizedStatement::new(&String::from_utf8_lossy(sql), &std::mem::take(&mut raw.used_columns))
+        }))
+    }
+
+    /// Returns whether the statement has stepped through a table or an index without a search key since the last call.
+    pub(crate) fn take_full_scan_flag(&mut self) -> bool {
+        // SAFETY: the statement is alive.
+        unsafe { ffi::sqlite3_stmt_status(self.pointer(), ffi::SQLITE_STMTSTATUS_FULLSCAN_STEP, 1) != 0 }
     }
 
     /// Returns whether the statement returns to the cache on drop.
@@ -596,6 +623,10 @@ struct RawStatement {
     /// Buffer for the current row's cells. The cells are valid only while the result of [`RawStatement::row`] is
     /// borrowed.
     cells: Vec<CellRef<'static>>,
+    /// See [`CachedStatement::normalized`].
+    normalized: Option<Arc<NormalizedStatement>>,
+    /// Needed only to compute `normalized`.
+    used_columns: ColumnNames,
 }
 
 // SAFETY: SQLite's multi-thread mode lets a connection and its statements move between threads, as long as one thread
@@ -604,7 +635,7 @@ struct RawStatement {
 unsafe impl Send for RawStatement {}
 
 impl RawStatement {
-    fn new(statement: NonNull<ffi::sqlite3_stmt>) -> Self {
+    fn new(statement: NonNull<ffi::sqlite3_stmt>, used_columns: ColumnNames) -> Self {
         Self {
             statement,
             columns: None,
@@ -612,6 +643,8 @@ impl RawStatement {
             tag: None,
             size_checked_at: None,
             cells: Vec::new(),
+            normalized: None,
+            used_columns,
         }
     }
 

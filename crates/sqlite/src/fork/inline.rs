@@ -19,6 +19,7 @@ use crate::limits::INLINE_VALUE_BYTES_MAX;
 use crate::open;
 use crate::read::inline::{INLINE_TIME_LIMIT, has_only_bounded_steps};
 use crate::read::profiles::CostProfile;
+use crate::statistics::recorder::StatementRecorder;
 use crate::write::transaction::ForkStatementResult;
 
 /// Opcodes that repeat instructions, run a trigger or a foreign key action, or delete all rows of a table.
@@ -71,7 +72,7 @@ impl Fork {
         )
         .ok()?;
         let before = self.run.clone();
-        let outcome = self.run(statement, kind, clock_us, seed);
+        let outcome = self.execute(statement, kind, clock_us, seed);
         if let Err(error) = open::set_length_limits(self.connection.as_ref()?.cached_connection.connection(), limits) {
             self.has_ended = true;
             return Some(Err(ForkError::Node(error)));
@@ -86,9 +87,13 @@ impl Fork {
             // The statement has been rolled back to its savepoint, like any statement that fails.
             Ok(output) if !output.ended_transaction && output.result.error().is_some_and(needs_rerun) => {
                 self.run = before;
+                self.with_recorder(StatementRecorder::discard);
                 None
             }
-            outcome => Some(outcome),
+            outcome => {
+                self.with_recorder(StatementRecorder::publish);
+                Some(outcome)
+            }
         }
     }
 }

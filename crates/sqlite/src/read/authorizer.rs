@@ -23,6 +23,7 @@ use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
 use crate::identifier;
 use crate::opened_tables::TableNames;
+use crate::statistics::normalized;
 
 #[cfg(test)]
 mod tests;
@@ -291,7 +292,10 @@ impl ReadAuthorizer {
         allowlist::remove_forbidden_modules(connection, AllowedOn::Readers);
         let shared = Arc::clone(&authorizer);
         connection
-            .authorizer(Some(move |context: AuthContext<'_>| shared.authorize(&context.action)))
+            .authorizer(Some(move |context: AuthContext<'_>| {
+                normalized::observe_action(&context.action);
+                shared.authorize(&context.action)
+            }))
             .map_err(Error::sqlite("install the read authorizer"))?;
         Ok(authorizer)
     }

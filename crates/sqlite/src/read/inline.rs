@@ -115,8 +115,14 @@ impl Reader {
         self.monitor.clear_limits();
         self.cached_connection.reserve_retained_memory(&memory_scope);
         match result {
-            Ok(InlineOutcome::Done) => Ok(InlineOutcome::Done),
-            aborted => self.release_snapshot().and(aborted),
+            Ok(InlineOutcome::Done) => {
+                self.finish_recording(options);
+                Ok(InlineOutcome::Done)
+            }
+            aborted => {
+                self.recorder.get_mut().discard();
+                self.release_snapshot().and(aborted)
+            }
         }
     }
 

@@ -267,7 +267,11 @@ impl ReaderPool {
             .and_then(|connection| Reader::new(connection, Arc::clone(&self.clock), self.options.read_age_max))
             .map_err(accounting::busy_if_out_of_memory)?;
         reader.cached_connection.reserve_retained_memory(&memory_scope);
-        Ok(reader.with_shared_state(Arc::clone(&pool.statement_profiles), Arc::clone(&self.scheduler)))
+        Ok(reader.with_shared_state(
+            Arc::clone(&pool.statement_profiles),
+            Arc::clone(&self.scheduler),
+            self.database.statistics.clone(),
+        ))
     }
 }
 

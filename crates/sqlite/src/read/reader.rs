@@ -21,7 +21,7 @@
 //! * A SQL error is passed to the sink as the statement's result. A disk or memory failure is additionally returned as
 //!   an [`Error`] (invariant D4), unless the node has only run out of a resource such as disk space.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -48,6 +48,8 @@ use crate::read::authorizer::{self, DenyReason, PrepareError, ReadAuthorizer, Sq
 use crate::read::monitor::{InterruptReason, QueryCancelToken, QueryLimits, QueryMonitor};
 use crate::read::profiles::StatementProfiles;
 use crate::read::scheduler::QueryScheduler;
+use crate::statistics::StatementStatistics;
+use crate::statistics::recorder::{Sample, StatementRecorder};
 use crate::values::{Bindings, ReportedCount};
 
 #[cfg(test)]
@@ -85,6 +87,7 @@ pub struct Reader {
     pub(crate) monitor: Arc<QueryMonitor>,
     pub(crate) authorizer: Arc<ReadAuthorizer>,
     pub(crate) statement_profiles: Arc<StatementProfiles>,
+    pub(super) recorder: RefCell<StatementRecorder>,
     /// `None` if this reader's queries are not time-sliced.
     scheduler: Option<Arc<QueryScheduler>>,
     open_snapshot: SnapshotReuse,
@@ -119,6 +122,8 @@ pub struct QueryOptions {
     pub tables: Option<Arc<[String]>>,
     /// Whether the query may read the tables in which `quorlite run` stores application files.
     pub application_tables: bool,
+    /// Whether the node runs the query for itself, e.g. for `/status`. The statement statistics then omit it.
+    pub is_internal: bool,
     /// The settings and counters of the client's session.
     pub session: SessionContext,
 }
@@ -165,6 +170,7 @@ impl Reader {
             monitor,
             authorizer,
             statement_profiles: Arc::default(),
+            recorder: RefCell::default(),
             scheduler: None,
             open_snapshot: SnapshotReuse::default(),
             schema_version: Cell::new(None),
@@ -173,13 +179,15 @@ impl Reader {
         })
     }
 
-    /// Attaches the `statement_profiles` shared by the database's readers, and the `scheduler` shared by all of the
-    /// node's readers.
+    /// Attaches the `statement_profiles` shared by the database's readers, and the `scheduler` and `statistics` shared
+    /// by all of the node's readers.
     pub(crate) fn with_shared_state(
         mut self,
         statement_profiles: Arc<StatementProfiles>,
         scheduler: Arc<QueryScheduler>,
+        statistics: StatementStatistics,
     ) -> Self {
+        self.recorder = RefCell::new(StatementRecorder::new(statistics));
         self.statement_profiles = statement_profiles;
         self.scheduler = Some(scheduler);
         self
@@ -218,6 +226,7 @@ impl Reader {
         }
         self.authorizer.allow_application_tables(options.application_tables);
         let result = self.query_with_limits(statements, options, sink, cancel);
+        self.finish_recording(options);
         self.authorizer.allow_application_tables(false);
         self.monitor.clear_limits();
         let commit_result = if options.transaction {
@@ -228,6 +237,14 @@ impl Reader {
         drop(permit);
         self.cached_connection.reserve_retained_memory(&memory_scope);
         result.and(commit_result)
+    }
+
+    /// Adds the statements of a query that has ended to the statement statistics.
+    pub(super) fn finish_recording(&mut self, options: &QueryOptions) {
+        match options.is_internal {
+            true => self.recorder.get_mut().discard(),
+            false => self.recorder.get_mut().publish(),
+        }
     }
 
     /// Classifies `sql` against the current schema. A later write may change the classification.
@@ -431,11 +448,34 @@ impl Reader {
             .then(|| LengthLimitGuard::set(self.connection(), inline_limits))
             .transpose()
             .map_err(|_| StopReason::Interrupted(InterruptReason::StepQuantum))?;
-        if tail.is_empty() || options.first_only {
-            return self.stream_rows(first, &mut bindings, options, sink);
+        let last = match tail.is_empty() || options.first_only {
+            true => first,
+            false => self.run_all_but_last(first, tail, &mut bindings)?,
+        };
+        self.measure(last, |ready, row_count| {
+            self.stream_rows(ready, row_count, &mut bindings, options, sink)
+        })
+    }
+
+    /// Calls `run`, which executes a statement and counts its rows, and records the execution for the statement
+    /// statistics.
+    fn measure(
+        &self,
+        mut ready: ReadyStatement<'_, '_>,
+        run: impl FnOnce(&mut ReadyStatement<'_, '_>, &mut u64) -> Result<(), StopReason>,
+    ) -> Result<(), StopReason> {
+        let (started_at, mut rows) = (Instant::now(), 0);
+        let result = run(&mut ready, &mut rows);
+        let sample = Sample {
+            elapsed: started_at.elapsed(),
+            rows,
+            is_error: result.is_err(),
+            is_full_scan: ready.statement.take_full_scan_flag(),
+        };
+        if !ready.is_write {
+            self.recorder.borrow_mut().record(ready.statement.normalized(), sample);
         }
-        let last = self.run_all_but_last(first, tail, &mut bindings)?;
-        self.stream_rows(last, &mut bindings, options, sink)
+        result
     }
 
     /// Takes a snapshot, unless one is already open, and brings the connection's schema up to date with it.
@@ -469,18 +509,19 @@ impl Reader {
         loop {
             let (next, rest) = self.prepare_next(tail)?;
             let Some(next) = next else { return Ok(current) };
-            run_and_discard_rows(current, bindings)?;
+            self.measure(current, |ready, _| run_and_discard_rows(ready, bindings))?;
             current = next;
             tail = rest;
         }
     }
 
-    /// Runs a statement and streams its rows to `sink`.
+    /// Runs a statement, streams its rows to `sink`, and counts them in `row_count`.
     ///
     /// The sink always receives the columns first, even if binding or the first step fails.
     fn stream_rows(
         &self,
-        mut ready: ReadyStatement<'_, '_>,
+        ready: &mut ReadyStatement<'_, '_>,
+        row_count: &mut u64,
         bindings: &mut Bindings<'_>,
         options: &QueryOptions,
         sink: &mut dyn RowSink,
@@ -498,16 +539,15 @@ impl Reader {
         } else {
             sink.columns(&execution.columns())
         })?;
-        let mut row_count = 0_u64;
         while step? == StepStatus::Row {
             let row = execution.row()?;
             stop_if_denied_memory()?;
             stop_if_sink_closed(sink.row(row))?;
-            row_count += 1;
+            *row_count += 1;
             step = execution.step().map_err(StopReason::from);
             // Check the limits between rows too. The sink may have been slow, and the progress handler is triggered by
             // steps rather than by time.
-            let is_check_due = row_count <= ROWS_BETWEEN_CHECKS || row_count.is_multiple_of(ROWS_BETWEEN_CHECKS);
+            let is_check_due = *row_count <= ROWS_BETWEEN_CHECKS || row_count.is_multiple_of(ROWS_BETWEEN_CHECKS);
             if let (true, Ok(StepStatus::Row)) = (is_check_due, &step)
                 && let Some(reason) = self.monitor.check()
             {
@@ -516,7 +556,7 @@ impl Reader {
         }
         let steps = execution.steps();
         drop(execution);
-        self.update_profile(&ready, steps, ready.statement.reprepare_count() != reprepare_count);
+        self.update_profile(ready, steps, ready.statement.reprepare_count() != reprepare_count);
         Ok(())
     }
 
@@ -556,7 +596,10 @@ impl Reader {
                 });
                 Ok((ready, prepared.tail))
             }
-            Err(PrepareError::Statement(error)) => Err(StopReason::Statement(error)),
+            Err(PrepareError::Statement(error)) => {
+                self.recorder.borrow_mut().record_invalid_statement();
+                Err(StopReason::Statement(error))
+            }
             Err(PrepareError::Denied(denied)) => Err(StopReason::Rejected(match denied {
                 DenyReason::Forbidden(forbidden) => SqlError::with_code(ffi::SQLITE_AUTH, forbidden.to_string()),
                 DenyReason::Write => write_in_query_error(),
@@ -636,7 +679,7 @@ impl Drop for ReadTransaction<'_> {
 }
 
 /// Runs a statement and discards its rows.
-fn run_and_discard_rows(mut ready: ReadyStatement<'_, '_>, bindings: &mut Bindings<'_>) -> Result<(), StopReason> {
+fn run_and_discard_rows(ready: &mut ReadyStatement<'_, '_>, bindings: &mut Bindings<'_>) -> Result<(), StopReason> {
     if ready.is_write {
         return Err(StopReason::Rejected(write_in_query_error()));
     }

@@ -16,6 +16,7 @@ use crate::interrupt::Interrupt;
 use crate::open::DatabaseOptions;
 use crate::opened_tables::TableNames;
 use crate::write::schema_summary::SchemaSummary;
+use crate::statistics::recorder::StatementRecorder;
 
 /// The table-valued functions for the PRAGMAs that SQLite and its virtual table modules run internally while a
 /// statement executes. A user statement must not read these functions.
@@ -130,6 +131,7 @@ pub(crate) struct WriterContext {
     pub(crate) callbacks: Arc<CallbackState>,
     /// Whether the current entry may access the `quorlite run` tables.
     pub(crate) allows_application_tables: AtomicBool,
+    pub(crate) recorder: Mutex<StatementRecorder>,
 }
 
 /// Properties of a statement, collected by the authorizer while the statement is prepared.
@@ -256,6 +258,7 @@ impl WriterContext {
             interrupt: Interrupt::default(),
             callbacks: Arc::new(CallbackState::new()),
             allows_application_tables: AtomicBool::new(false),
+            recorder: Mutex::new(StatementRecorder::new(options.statistics.clone())),
         }
     }
 

@@ -164,6 +164,11 @@ pub(crate) struct EntryExecutor<'a> {
     /// Set if the result of any statement so far can differ between nodes.
     pub(super) is_node_local: bool,
     pub(super) reload_point: ReloadPoint,
+    /// Whether the statements count toward the statement statistics. Only the node that first executes a client's
+    /// statement counts it.
+    pub(super) is_measured: bool,
+    /// The number of rows that the running statement has returned or changed.
+    pub(super) statement_rows: u64,
 }
 
 /// When the connection must be in the same state as a new connection; see [`super::schema_update`].
@@ -340,6 +345,8 @@ impl<'a> EntryExecutor<'a> {
             is_in_transaction: false,
             is_node_local: false,
             reload_point: ReloadPoint::Statement,
+            is_measured: false,
+            statement_rows: 0,
             state,
         };
         executor.set_counters(counters);
@@ -347,7 +354,21 @@ impl<'a> EntryExecutor<'a> {
     }
 
     /// Executes the entry, skipping any units whose results are already in `retry_state`.
-    pub(crate) fn run(mut self, mut retry_state: RetryState) -> Result<AttemptOutcome, Error> {
+    pub(crate) fn run(mut self, retry_state: RetryState) -> Result<AttemptOutcome, Error> {
+        self.is_measured = self.engine.is_tentative();
+        let recorder = &self.engine.context.recorder;
+        let outcome = self.run_units(retry_state)?;
+        match &outcome {
+            AttemptOutcome::NeedsSavepoints => recorder.lock().restart_attempt(),
+            AttemptOutcome::RolledBack(retry_state) if retry_state.finished.is_none() => {
+                recorder.lock().restart_attempt_without_last_statement();
+            }
+            AttemptOutcome::RolledBack(_) | AttemptOutcome::Done(_) => {}
+        }
+        Ok(outcome)
+    }
+
+    fn run_units(mut self, mut retry_state: RetryState) -> Result<AttemptOutcome, Error> {
         if let Some(finished) = retry_state.finished.take() {
             self.set_counters(finished.counters);
             self.store_counters();
@@ -572,6 +593,7 @@ impl<'a> EntryExecutor<'a> {
                 output.outcome
             }
             Err(mut failure) => {
+                self.count_as_failed();
                 self.effect_hash.add_error(failure.error.primary_code());
                 failure.error = truncate_error_for_reply(failure.error, self.request.statements.len());
                 failure.into_outcome()
@@ -788,6 +810,7 @@ impl<'a> EntryExecutor<'a> {
             match execution.step() {
                 Ok(StepStatus::Done) => break Ok(()),
                 Ok(StepStatus::Row) => {
+                    self.statement_rows += 1;
                     if let Some(rows) = &mut rows
                         && let Err(error) = rows.append(&mut execution, bytes_left)
                     {
@@ -806,6 +829,7 @@ impl<'a> EntryExecutor<'a> {
         if is_dml {
             self.changes = self.engine.changes();
             self.changed_rows = self.changes;
+            self.statement_rows = self.changes.unsigned_abs();
         }
         match step_result.and(columns_result) {
             Ok(()) => Ok(StatementOutput {

@@ -9,12 +9,14 @@
 //! transaction keeps it.
 
 use std::cell::OnceCell;
+use std::time::Instant;
 
 use protocol::request::Statement as Text;
 use sql_syntax::Setting;
 
 use crate::error::Error;
 use crate::ffi::statement::{CachedStatement, SqlError};
+use crate::statistics::recorder::Sample;
 use crate::values::{Bindings, ReportedCount};
 use crate::write::alter_column::AlterColumn;
 use crate::write::authorizer::RESERVED_NAME_MESSAGE;
@@ -40,7 +42,7 @@ impl<'a> EntryExecutor<'a> {
     ) -> Result<StatementOutcome, Error> {
         let mut bindings = match Bindings::new(&text.parameters, ReportedCount::Supplied) {
             Ok(bindings) => bindings,
-            Err(error) => return Ok(Err(error.into())),
+            Err(error) => return Ok(Err(self.count_as_invalid(error))),
         };
         let nul_terminated = OnceCell::new();
         // SQLite stops parsing at the first NUL.
@@ -53,7 +55,7 @@ impl<'a> EntryExecutor<'a> {
                     if self.engine.context.has_flags(StatementFlags::DEFERS_FOREIGN_KEYS) {
                         self.flags = self.flags.union(StatementFlags::DEFERS_FOREIGN_KEYS);
                     }
-                    return self.classify_failure(error.into());
+                    return self.classify_failure(self.count_as_invalid(error));
                 }
             };
             let (is_explain, is_readonly) = match &program {
@@ -67,21 +69,66 @@ impl<'a> EntryExecutor<'a> {
                 is_read: is_explain || is_readonly,
                 has_more: S::has_statement(tail),
             };
+            let started_at = self.is_measured.then(Instant::now);
             if let Some(error) = scope.begin_statement(self, info)? {
+                self.record_sample(&mut program, started_at, Some(&error));
                 return Ok(Err(error.into()));
             }
             let sql = &rest[..rest.len() - tail.len()];
             let outcome = self.run_program(&mut program, info, sql, &mut bindings)?;
+            self.record_sample(
+                &mut program,
+                started_at,
+                outcome.as_ref().err().map(|failure| &failure.error),
+            );
             // Return the statement to the cache now, because `scope` may roll back next, which can clear that cache.
             drop(program);
             match scope.end_statement(self, info, outcome)? {
-                Err(failure) => return self.classify_failure(failure),
+                Err(failure) => {
+                    self.count_as_failed();
+                    return self.classify_failure(failure);
+                }
                 Ok(output) if !info.has_more => return Ok(Ok(output)),
                 // NUL-terminate the remaining SQL after the first statement. Without a terminator, SQLite would copy
                 // all of the remaining SQL each time it prepares a statement.
                 Ok(_) if nul_terminated.get().is_none() => rest = nul_terminated.get_or_init(|| format!("{tail}\0")),
                 Ok(_) => rest = tail,
             }
+        }
+    }
+
+    /// Records the execution of `program` for the statement statistics, unless `started_at` is `None`.
+    fn record_sample(&mut self, program: &mut Program<'_, '_>, started_at: Option<Instant>, error: Option<&SqlError>) {
+        // Reset both values even if this execution is not counted, so that they are not attributed to the next one.
+        let rows = std::mem::take(&mut self.statement_rows);
+        let mut statement = match program {
+            Program::Sqlite(statement) => Some(statement),
+            Program::Empty | Program::AlterColumn(_) => None,
+        };
+        let is_full_scan = (statement.as_mut()).is_some_and(|statement| statement.take_full_scan_flag());
+        let Some(started_at) = started_at else { return };
+        let sample = Sample {
+            elapsed: started_at.elapsed(),
+            rows: if error.is_some() { 0 } else { rows },
+            is_error: error.is_some(),
+            is_full_scan,
+        };
+        let normalized = statement.and_then(CachedStatement::normalized);
+        self.engine.context.recorder.lock().record(normalized, sample);
+    }
+
+    /// Counts a statement that failed with `error` before it could run.
+    fn count_as_invalid(&self, error: SqlError) -> StatementFailure {
+        if self.is_measured && !self.engine.context.interrupt.is_requested() {
+            self.engine.context.recorder.lock().record_invalid_statement();
+        }
+        error.into()
+    }
+
+    /// Counts the last statement as an error, even if SQLite has executed it successfully.
+    pub(super) fn count_as_failed(&self) {
+        if self.is_measured {
+            self.engine.context.recorder.lock().mark_last_as_failed();
         }
     }
 

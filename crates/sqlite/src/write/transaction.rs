@@ -116,6 +116,8 @@ pub(crate) struct TransactionRun {
     /// The union of the flags of all statements so far.
     flags: StatementFlags,
     is_read_only: bool,
+    /// Whether the statements count toward the statement statistics, which they do not in a replay.
+    pub(crate) is_measured: bool,
 }
 
 /// Information collected while executing the statements in one SQL string.
@@ -147,6 +149,7 @@ impl TransactionRun {
             },
             flags: StatementFlags::default(),
             is_read_only,
+            is_measured: false,
         }
     }
 
@@ -175,6 +178,7 @@ impl TransactionRun {
         };
         let mut executor = EntryExecutor::new(engine, &mut self.state, &request, SavepointPolicy::Always, limits);
         (executor.flags, executor.is_in_transaction) = (self.flags, true);
+        executor.is_measured = self.is_measured;
         let mut summary = ExecutionSummary {
             is_read_only: self.is_read_only || statement.kind == RequestKind::Query,
             ..ExecutionSummary::default()

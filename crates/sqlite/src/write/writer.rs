@@ -46,6 +46,7 @@ use crate::interrupt::{Interrupt, STEPS_PER_POLL};
 use crate::limits::SqlLimits;
 use crate::open::{self, DatabaseOptions};
 use crate::row_changes::EncodedGroup;
+use crate::statistics::normalized;
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
 use crate::wal::{self, LastClosedBy};
 use crate::write::authorizer::{self, ATTACH_UNSUPPORTED_MESSAGE};
@@ -317,6 +318,16 @@ impl DatabaseWriter {
     pub fn set_tentative(&mut self, is_tentative: bool) {
         fault!(QuarantineOnStatementCorruption, return);
         self.context.is_tentative.store(is_tentative, Relaxed);
+    }
+
+    /// Counts the tentative writes since the last call in the statement statistics.
+    pub fn publish_statistics(&self) {
+        self.context.recorder.lock().publish();
+    }
+
+    /// Leaves the tentative writes since the last call out of the statement statistics, because they will run again.
+    pub fn discard_statistics(&self) {
+        self.context.recorder.lock().discard();
     }
 
     /// Returns whether SQLite has reported corruption since the last call.
@@ -856,6 +867,7 @@ pub(crate) fn install_callbacks(
     let shared = Arc::clone(context);
     connection
         .authorizer(Some(move |action: rusqlite::hooks::AuthContext<'_>| {
+            normalized::observe_action(&action.action);
             authorizer::authorize(&shared, &action)
         }))
         .map_err(Error::sqlite("set the authorizer"))?;

@@ -85,6 +85,16 @@ impl Applier {
         self.database().writer.interrupt_handle()
     }
 
+    /// Counts the statements that [`Self::execute_ahead`] has executed since the last call in the statement statistics.
+    pub(crate) fn publish_statistics(&self) {
+        self.database().writer.publish_statistics();
+    }
+
+    /// Leaves those statements out of the statement statistics, because they will be executed again.
+    pub(crate) fn discard_statistics(&self) {
+        self.database().writer.discard_statistics();
+    }
+
     /// Returns the position of the last entry that was executed, whether or not it has been committed or published.
     pub(crate) fn last_executed(&self) -> Option<Position> {
         self.database().writer.state().applied

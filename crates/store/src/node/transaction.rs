@@ -651,7 +651,9 @@ impl InteractiveTransaction {
         // This fork is at least as recent as the first, so it needs a confirmation only if the first did.
         latest.unconfirmed_term = state.unconfirmed_term;
         let replayed = self.run_in_fork(latest.fork.handle(), replay_time_max(&state.entry), move || {
+            latest.fork.pause_statistics();
             let results = latest.replay(state.entry.statements, sent_count)?;
+            latest.fork.resume_statistics();
             Ok(results.map(|results| (latest, results)))
         });
         replayed.await?.ok_or_else(|| {

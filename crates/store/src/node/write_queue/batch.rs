@@ -88,6 +88,7 @@ impl BatchBuilder {
         }
         if let Err(error) = self.fill_with_retries(applier, &mut batch) {
             (self.queue.state.lock()).requeue(batch.items.iter().map(|item| item.ticket));
+            applier.discard_statistics();
             // Ignore a rollback failure, because the original error is more informative.
             let _ = applier.discard_pending_commits();
             return Err(error);
@@ -108,17 +109,22 @@ impl BatchBuilder {
             state.requeue(aborted.iter().map(|item| item.ticket));
             // Fail a request only if it was alone in its batch. Otherwise the earlier requests may have used up the
             // memory or disk space, so all requests of the transaction run again.
+            let mut needs_empty_pipeline = false;
             if let (BatchAbort::Failed(error), [only], 1) = (abort, &aborted[..], count) {
-                if applier.has_pending_commits() {
-                    // The error may depend on data that can still be lost. Run the request again on an empty pipeline.
-                    drop(state);
-                    batch.allows_pipelining = false;
-                    return applier.rollback_ahead();
+                // The error may depend on data that can still be lost. If so, the request runs again later.
+                needs_empty_pipeline = applier.has_pending_commits();
+                if !needs_empty_pipeline {
+                    applier.publish_statistics();
+                    state.complete(only.ticket, Err(error));
                 }
-                state.complete(only.ticket, Err(error));
             }
             drop(state);
+            applier.discard_statistics();
             applier.rollback_ahead()?;
+            if needs_empty_pipeline {
+                batch.allows_pipelining = false;
+                return Ok(());
+            }
             count_max = count.saturating_sub(1);
         }
     }
@@ -339,6 +345,7 @@ impl BatchBuilder {
 fn commit(applier: &mut Applier, batch: &mut Batch) -> Result<(), sqlite::Error> {
     batch.allows_pipelining &= applier.commit_ahead()?;
     batch.committed_count = batch.items.len();
+    applier.publish_statistics();
     Ok(())
 }
 
