@@ -318,8 +318,8 @@ impl ReplicaHealth {
     }
 
     fn store_alarm(&self, text: String) {
-        self.alarms.fetch_add(1, Ordering::Relaxed);
         let alarms = &mut self.state.lock().alarms;
+        self.alarms.fetch_add(1, Ordering::Relaxed);
         if alarms.len() == ALARM_HISTORY_MAX {
             alarms.pop_front();
         }
@@ -329,7 +329,11 @@ impl ReplicaHealth {
     /// Summarizes the health of this node's database for status reporting. `now_us` is the wall-clock time.
     pub(crate) fn summary(&self, now_us: i64) -> DatabaseHealth {
         let (quarantines, last_quarantine) = self.quarantine.history();
-        let mut alarms = self.state.lock().alarms.clone();
+        // Read the count under the lock, so that it matches the messages.
+        let (mut alarms, alarm_count) = {
+            let state = self.state.lock();
+            (state.alarms.clone(), self.alarms.load(Ordering::Relaxed))
+        };
         let last_alarm = alarms.pop_back();
         let mut sqlite_versions = BTreeSet::from([self.sqlite_version.clone()]);
         sqlite_versions.extend(
@@ -344,7 +348,7 @@ impl ReplicaHealth {
             quarantines,
             last_quarantine,
             corruption: self.corruption.problem(),
-            alarms: self.alarms.load(Ordering::Relaxed),
+            alarms: alarm_count,
             last_alarm,
             earlier_alarms: alarms.into(),
             resyncs: self.resyncs.load(Ordering::Relaxed),

@@ -19,6 +19,7 @@ pub mod config;
 mod database;
 pub mod environment;
 pub mod error;
+pub mod events;
 pub mod health;
 pub mod member;
 pub mod metrics;

@@ -21,6 +21,7 @@ pub mod extensions;
 mod leadership;
 pub mod load;
 mod maintenance;
+mod observer;
 mod open;
 mod retention;
 mod sqlite_versions;
@@ -40,6 +41,7 @@ use protocol::entry::{ClusterSettings, Command, CommandAction, SettingsChange, V
 use protocol::fault;
 use protocol::request::{IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, Statement, WriteReply, WriteRequest};
 use sqlite::ReaderPool;
+use sqlite::statistics::StatementStatistics;
 use tokio::sync::{OnceCell, watch};
 use tokio::time::Instant;
 use tracing::warn;
@@ -51,6 +53,7 @@ use crate::database::spill::SpillFile;
 use crate::database::{Databases, run_blocking};
 use crate::environment::Environment;
 use crate::error::Error;
+use crate::events::EventLog;
 use crate::member::{AddMemberOutcome, ClusterMember, Peer, RemovalPolicy};
 use crate::metrics;
 use crate::metrics::jobs::{Job, JobKind};
@@ -516,7 +519,7 @@ impl Node {
     /// See [`Self::transfer_leadership`].
     pub fn hand_over_leadership(&self) -> BoxFuture<'_, Result<(), Error>> {
         let (raft_node, timeout) = (&self.inner.raft_node, self.progress_timeout());
-        Box::pin(raft_node.transfer_leadership(None, TransferOrigin::Automatic, timeout))
+        Box::pin(raft_node.transfer_leadership(None, TransferOrigin::Automatic("this node is shutting down"), timeout))
     }
 
     /// Returns [`Config::progress_timeout`].
@@ -681,6 +684,16 @@ impl Node {
     /// Returns the store metrics.
     pub fn metrics(&self) -> &Arc<metrics::StoreMetrics> {
         &self.inner.raft_node.progress.metrics
+    }
+
+    /// Returns the statistics of the statements that this node has executed for clients.
+    pub fn statement_statistics(&self) -> &StatementStatistics {
+        &self.inner.databases.options().statistics
+    }
+
+    /// Returns the recent events that this node has observed.
+    pub fn events(&self) -> &EventLog {
+        &self.inner.raft_node.progress.events
     }
 
     /// Returns this node's current status without blocking.

@@ -89,6 +89,7 @@ const STORE_MODULES: &[&str] = &[
     "supervisor",
     "environment",
     "metrics",
+    "events",
     "apply",
     "database",
     "health",

@@ -261,9 +261,10 @@ fn election_delay(inner: &Inner, metrics: &RaftMetrics, is_healthy: bool) -> Dur
 /// Transfers leadership to `successor`, because of `problem` or else because of the successor's priority.
 async fn give_way(inner: Arc<Inner>, successor: Peer, problem: Option<Problem>) {
     let to = &successor.name;
+    let reason = problem.map_or("another voter has a higher priority", describe_problem);
     let transfer = async {
         match problem {
-            Some(problem) => warn!(%to, reason = describe_problem(problem), "giving up leadership"),
+            Some(_) => warn!(%to, reason, "giving up leadership"),
             None => {
                 check_before_takeover(&inner, &successor).await?;
                 info!(%to, "giving up leadership to a voter with a higher priority");
@@ -271,7 +272,7 @@ async fn give_way(inner: Arc<Inner>, successor: Peer, problem: Option<Problem>) 
         }
         let (raft_node, timeout) = (&inner.raft_node, inner.config.progress_timeout());
         raft_node
-            .transfer_leadership(Some(to), TransferOrigin::Automatic, timeout)
+            .transfer_leadership(Some(to), TransferOrigin::Automatic(reason), timeout)
             .await
     };
     if let Err(error) = transfer.await

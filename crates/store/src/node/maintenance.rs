@@ -18,6 +18,7 @@ use crate::config::Config;
 use crate::error::{Error, error_chain};
 use crate::node::consistency_check::PersistentSchedule;
 use crate::node::leadership::LeadershipRule;
+use crate::node::observer::EventObserver;
 use crate::node::stalls::StallMonitor;
 use crate::node::{Inner, Node, changes, retention};
 use crate::raft::proposal::LogId;
@@ -69,7 +70,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
     else {
         return;
     };
-    let mut observed = ObservedCluster::default();
+    let (mut observed, mut event_observer) = (ObservedCluster::default(), EventObserver::default());
     let (mut snapshot_checked, mut forks_trimmed) = (Instant::now(), Instant::now());
     let (mut stalls, mut leadership) = (StallMonitor::new(), LeadershipRule::new());
     let [
@@ -101,6 +102,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         purges.spawn_if_idle(|| retention::catch_up_on_purges(inner.clone()));
         inner.databases.jobs.log_progress();
         leadership.assess(&inner, &metrics, stalls.observe(&inner, &metrics));
+        event_observer.observe(&inner, &metrics);
         if let Some(transfer) = transfers
             .is_idle()
             .then(|| leadership.decide(&inner, &metrics))

@@ -28,6 +28,7 @@ use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
 use crate::environment::{Clock, Environment, Random, Runner};
 use crate::error::{Error, error_chain};
+use crate::events::{Event, EventKind};
 use crate::health::ReplicaHealth;
 use crate::member::{NodeId, Peer};
 use crate::node::disk_space::DiskSpace;
@@ -458,6 +459,8 @@ fn build_state_machine(parts: &RaftParts<'_>, log: LogStorage) -> StateMachine {
 
 /// Starts the background tasks of a node.
 async fn start_background_tasks(inner: &Arc<Inner>) {
+    let started = Event::info(EventKind::Startup, format!("{} started", inner.peer.name));
+    inner.raft_node.progress.events.record(started);
     let raft_node = inner.raft_node.clone();
     tokio::spawn(restart_on_panic("raft-monitor", move || {
         maintenance::stop_on_raft_exit(raft_node.clone())

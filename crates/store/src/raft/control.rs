@@ -193,6 +193,16 @@ async fn accept_append(raft_node: &RaftNode, message: AppendMessage) -> io::Resu
 /// whole log, and starts an election. Returns the reason if the transfer is rejected.
 async fn handle_transfer(raft_node: &RaftNode, message: TransferRequest) -> io::Result<Option<String>> {
     raft_node.check_term(message.from.as_ref())?;
+    {
+        // A delayed announcement must not replace a later transfer, which this node may be announcing itself.
+        let (mut known, term) = (
+            raft_node.progress.last_leadership_transfer.lock(),
+            message.from.map_or(0, |from| from.term),
+        );
+        if term >= known.term {
+            (known.term, known.is_manual, known.reason) = (term, message.is_manual, message.reason.clone());
+        }
+    }
     if raft_node.progress.health.quarantine.is_active() {
         return Ok(Some(
             "this node is in quarantine and cannot become the leader".to_owned(),

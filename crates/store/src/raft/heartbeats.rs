@@ -15,7 +15,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
+use crate::events::{Event, EventKind};
 use crate::raft::messages::KeepaliveRequest;
+use crate::raft::transfer::TransferOrigin;
 use crate::raft::{RaftMetrics, RaftNode, RaftStopped, ServerMetricsWatcher, membership};
 
 /// A leadership transfer that this node has started. openraft accepts no more writes in that term.
@@ -63,6 +65,7 @@ pub(super) async fn lead(node: &RaftNode, changes: &mut ServerMetricsWatcher) ->
         }
         if let Some(reason) = timer.find_step_down_reason(&metrics).await? {
             log_step_down(reason, timer.term);
+            record_step_down(node, &metrics, reason);
             node.ended_term.fetch_max(timer.term, Ordering::Relaxed);
         }
         if !node.is_elected(&metrics) {
@@ -117,7 +120,8 @@ impl LeaderTimer<'_> {
             let voters = metrics.membership_config.membership().voter_ids();
             let is_reachable = |id: &u64| self.node.links.is_reachable(*id);
             if let Some(successor) = voters.max_by_key(|id| (is_reachable(id), membership::match_index(metrics, *id))) {
-                self.node.progress.is_transfer_manual.store(false, Ordering::Relaxed);
+                let origin = TransferOrigin::Automatic("this node was removed from the cluster");
+                self.node.record_transfer_origin(self.term, origin);
                 self.node.raft().trigger().transfer_leader(successor).await?;
             }
         }
@@ -168,6 +172,23 @@ impl LeaderTimer<'_> {
         let progress_at = delivered_at.map_or(transfer.progress_at, |at| at.max(transfer.progress_at));
         let latency = self.node.links.latency(transfer.successor);
         progress_at.elapsed() > self.node.timeouts.durable_step(latency)
+    }
+}
+
+/// Records an event for a step-down that no election may follow.
+fn record_step_down(node: &RaftNode, metrics: &RaftMetrics, reason: StepDownReason) {
+    let detail = match reason {
+        StepDownReason::QuorumLost => "a quorum of voters is not responding",
+        StepDownReason::TransferStalled => "the leadership transfer makes no progress",
+        StepDownReason::Removed => return,
+    };
+    if let Some(record) = metrics.membership_config.membership().get_node(&metrics.id) {
+        let summary = format!(
+            "{} stepped down as the leader of term {}",
+            record.name, metrics.current_term
+        );
+        let event = Event::warning(EventKind::Election, summary).with_detail(detail);
+        node.progress.events.record(event);
     }
 }
 

@@ -122,6 +122,9 @@ pub(crate) struct TransferRequest {
     /// True if an operator requested the transfer, so that the voters' priorities must not undo it.
     #[prost(bool, tag = "4")]
     pub is_manual: bool,
+    /// Why the leader gives up leadership, for the list of events.
+    #[prost(string, tag = "5")]
+    pub reason: String,
 }
 
 /// A request that the receiver handles immediately, without waiting for its disk.
@@ -606,6 +609,7 @@ impl From<&TransferLeaderRequest<TypeConfig>> for TransferRequest {
             to: *request.to_node_id(),
             last_log: request.last_log_id().map(position),
             is_manual: false,
+            reason: String::new(),
         }
     }
 }

@@ -13,7 +13,6 @@
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -323,8 +322,10 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         rpc: TransferLeaderRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
+        let transfer = self.progress.last_leadership_transfer.lock().clone();
         let request = ControlRequestKind::Transfer(TransferRequest {
-            is_manual: self.progress.is_transfer_manual.load(Ordering::Relaxed),
+            is_manual: transfer.is_manual,
+            reason: transfer.reason,
             ..TransferRequest::from(&rpc)
         });
         match self.link.call(request).await.map_err(|error| to_rpc_error(&error))? {

@@ -2,7 +2,7 @@
 //! entries.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use common::Backoff;
@@ -17,6 +17,7 @@ use crate::database::Databases;
 use crate::environment::crash_guard::CrashGuard;
 use crate::environment::{Clock, ClockMonitor};
 use crate::error::error_chain;
+use crate::events::EventLog;
 use crate::health::ReplicaHealth;
 use crate::metrics::StoreMetrics;
 use crate::raft::read_index::ConfirmationLedger;
@@ -33,6 +34,17 @@ const BACKOFF_MAX: Duration = Duration::from_secs(10);
 const ONLY_VOTER_CORRUPT_HINT: &str = "there is no other voter to resync from, so this may be the last copy of the data: back up the data directory, \
      run `quorlited check --reindex` on it to rebuild corrupt indexes, and restart the node; if that does not help, \
      see docs/operations/disaster-recovery.md";
+
+/// The latest leadership transfer that this node has started, or that a leader has announced to it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LeadershipTransfer {
+    /// The term of the leader that gave up leadership, or 0 if there was no transfer.
+    pub term: u64,
+    /// Whether an operator requested the transfer.
+    pub is_manual: bool,
+    /// The leader's explanation, e.g. `this node is shutting down`.
+    pub reason: String,
+}
 
 /// State that the state machine publishes to the rest of the node.
 pub(crate) struct NodeProgress {
@@ -55,11 +67,11 @@ pub(crate) struct NodeProgress {
     /// Index of the last entry that Raft has delivered to the state machine. This index keeps advancing during a
     /// quarantine, while `applied` does not.
     pub received_index: AtomicU64,
-    /// Whether an operator requested this node's latest leadership transfer.
-    pub is_transfer_manual: AtomicBool,
+    pub last_leadership_transfer: Mutex<LeadershipTransfer>,
     pub confirmations: Arc<ConfirmationLedger>,
     pub crash_guard: Arc<CrashGuard>,
     pub metrics: Arc<StoreMetrics>,
+    pub events: EventLog,
     /// Divergence detection and quarantine state.
     pub health: Arc<ReplicaHealth>,
     /// State that the apply thread publishes to the rest of the node, e.g. which cluster settings are in effect.
@@ -80,10 +92,11 @@ impl NodeProgress {
             outgoing: Arc::default(),
             incoming: IncomingTransfers::default(),
             received_index: AtomicU64::new(0),
-            is_transfer_manual: AtomicBool::new(false),
+            last_leadership_transfer: Mutex::default(),
             confirmations: Arc::default(),
             crash_guard,
             metrics: Arc::default(),
+            events: EventLog::new(clock.clone()),
             health: Arc::new(health),
             apply_status: PublishedState {
                 known_keys: Arc::default(),

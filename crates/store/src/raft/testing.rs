@@ -74,6 +74,7 @@ fn reencode_control_request(message: ControlRequest) -> io::Result<ControlReques
         Some(ControlRequestKind::Transfer(message)) => {
             let reencoded = TransferRequest {
                 is_manual: message.is_manual,
+                reason: message.reason.clone(),
                 ..TransferRequest::from(&TransferLeaderRequest::<TypeConfig>::try_from(message.clone())?)
             };
             assert_eq!(reencoded, message, "transfer request changed in round trip");

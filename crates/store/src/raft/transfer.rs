@@ -15,6 +15,7 @@ use crate::error::Error;
 use crate::member::NodeId;
 use crate::raft::heartbeats::PendingTransfer;
 use crate::raft::membership::{PROMOTION_LAG_MAX, describe_member, match_index};
+use crate::raft::progress::LeadershipTransfer;
 use crate::raft::{RaftMetrics, RaftNode};
 
 /// Who requested a leadership transfer.
@@ -22,8 +23,8 @@ use crate::raft::{RaftMetrics, RaftNode};
 pub(crate) enum TransferOrigin {
     /// An operator. The successor keeps leadership even if another voter has a higher priority.
     Manual,
-    /// The leader itself, e.g. because its disk is full or it is shutting down.
-    Automatic,
+    /// The leader itself, for the given reason, e.g. because its disk is full or it is shutting down.
+    Automatic(&'static str),
 }
 
 impl RaftNode {
@@ -72,8 +73,7 @@ impl RaftNode {
             let metrics = self.leader_metrics()?;
             let (term, successor) = (metrics.current_term, self.choose_successor(&metrics, target)?);
             info!(to = describe_member(&metrics, successor), "transferring leadership");
-            let is_manual = origin == TransferOrigin::Manual;
-            self.progress.is_transfer_manual.store(is_manual, Ordering::Relaxed);
+            self.record_transfer_origin(term, origin);
             *self.pending_transfer.lock() = Some(PendingTransfer {
                 term,
                 successor,
@@ -94,6 +94,19 @@ impl RaftNode {
                 ));
             }
         }
+    }
+
+    /// Records why this node is about to give up its leadership of `term`, so that it can announce that to the voters.
+    pub(super) fn record_transfer_origin(&self, term: u64, origin: TransferOrigin) {
+        let reason = match origin {
+            TransferOrigin::Manual => "an operator requested it",
+            TransferOrigin::Automatic(reason) => reason,
+        };
+        *self.progress.last_leadership_transfer.lock() = LeadershipTransfer {
+            term,
+            is_manual: origin == TransferOrigin::Manual,
+            reason: reason.to_owned(),
+        };
     }
 
     /// Chooses the next leader: the voter named `target`, or by default the best voter that is not in quarantine.

@@ -12,6 +12,7 @@ mod crashes;
 mod disk_full;
 mod disk_stalls;
 mod divergence;
+mod events;
 mod extensions;
 mod flags;
 mod idle;

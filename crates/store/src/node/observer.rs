@@ -1,0 +1,182 @@
+//! Turns changes of a node's state into [events](crate::events).
+//!
+//! The maintenance loop calls [`EventObserver::observe`] several times per second. The observer compares the state and the
+//! counters that the node publishes anyway with their previous values, so the code that changes them needs no knowledge of
+//! events. For example, every alarm and every cause of a stall becomes an event.
+
+use std::sync::atomic::Ordering;
+
+use crate::events::{Event, EventKind, EventLog};
+use crate::member::ClusterMember;
+use crate::node::Inner;
+use crate::node::status::Stall;
+use crate::raft::proposal::LogId;
+use crate::raft::{RaftMetrics, membership};
+
+/// A leader that this node has observed.
+struct ObservedLeader {
+    id: u64,
+    name: String,
+    term: u64,
+}
+
+/// The state of the node at the previous observation.
+#[derive(Default)]
+pub(super) struct EventObserver {
+    leader: Option<ObservedLeader>,
+    /// The latest committed membership entry, and its members.
+    membership: Option<LogId>,
+    members: Vec<ClusterMember>,
+    was_sending_database: bool,
+    installed_count: u64,
+    quarantine_count: u64,
+    was_quarantined: bool,
+    alarm_count: u64,
+    was_apply_paused: bool,
+    stalls: Vec<Stall>,
+}
+
+impl EventObserver {
+    /// Records an event for each change since the last call.
+    pub(super) fn observe(&mut self, inner: &Inner, metrics: &RaftMetrics) {
+        let events = &inner.raft_node.progress.events;
+        self.observe_leader(inner, metrics, events);
+        self.observe_members(inner, metrics, events);
+        self.observe_health(inner, events);
+        self.observe_stalls(inner, events);
+    }
+
+    fn observe_leader(&mut self, inner: &Inner, metrics: &RaftMetrics, events: &EventLog) {
+        let Some(id) = inner.raft_node.find_leader(metrics) else {
+            return;
+        };
+        let term = match id == metrics.id {
+            true => metrics.current_term,
+            false => inner.raft_node.last_leader_contact().term,
+        };
+        let members = metrics.membership_config.membership();
+        let is_known = (self.leader.as_ref()).is_some_and(|known| (known.id, known.term) == (id, term));
+        let Some(name) = members
+            .get_node(&id)
+            .filter(|_| !is_known)
+            .map(|record| record.name.clone())
+        else {
+            return;
+        };
+        let summary = format!("{name} was elected leader in term {term}");
+        let previous = self.leader.replace(ObservedLeader { id, name, term });
+        // A read replica is not notified of a leadership transfer, so it would report a wrong reason.
+        if !members.voter_ids().any(|voter| voter == metrics.id) {
+            return;
+        }
+        let transfer = inner.raft_node.progress.last_leadership_transfer.lock().clone();
+        events.record(match previous {
+            // The election took place before this node started.
+            None if id != metrics.id => return,
+            None => Event::info(EventKind::Election, summary).with_detail("no leader was known after startup"),
+            Some(previous) if (previous.term..term).contains(&transfer.term) => {
+                // The reason is in the previous leader's words, e.g. "this node is shutting down".
+                let reason = transfer.reason.replace("this node", &previous.name);
+                let detail = format!("{} transferred leadership because {reason}", previous.name);
+                Event::info(EventKind::Election, summary).with_detail(detail)
+            }
+            Some(previous) => {
+                let detail = format!("the voters lost contact with the previous leader, {}", previous.name);
+                Event::warning(EventKind::Election, summary).with_detail(detail)
+            }
+        });
+    }
+
+    fn observe_members(&mut self, inner: &Inner, metrics: &RaftMetrics, events: &EventLog) {
+        let config = &metrics.committed_membership_config;
+        if *config.log_id() == self.membership {
+            return;
+        }
+        self.membership = *config.log_id();
+        let previous = std::mem::replace(&mut self.members, membership::members(config.membership()));
+        // A node that starts or joins replays old changes. Its first membership is a change only in a new cluster.
+        let replayed_index = (inner.committed_at_start).max(inner.raft_node.last_leader_contact().first_committed);
+        let is_replayed = self.membership.is_none_or(|id| id.index <= replayed_index);
+        if is_replayed || previous.is_empty() && replayed_index > 0 {
+            return;
+        }
+        let record = |summary: String| events.record(Event::info(EventKind::Membership, summary));
+        let is_member = |old: &&ClusterMember| self.members.iter().any(|new| new.peer.id == old.peer.id);
+        for removed in previous.iter().filter(|old| !is_member(old)) {
+            record(format!("{} was removed from the cluster", removed.peer.name));
+        }
+        for member in &self.members {
+            let (name, old) = (
+                &member.peer.name,
+                previous.iter().find(|old| old.peer.id == member.peer.id),
+            );
+            let role = if member.voter { "voter" } else { "read replica" };
+            match old {
+                None => record(format!("{} joined the cluster as a {role}", member.peer)),
+                Some(old) if old.peer != member.peer => record(format!("{} is now {}", old.peer, member.peer)),
+                Some(old) if old.voter != member.voter => record(format!("{name} is now a {role}")),
+                Some(old) if old.catching_up && member.is_active_voter() => {
+                    record(format!("{name} caught up and now counts toward the quorum"));
+                }
+                Some(_) => {}
+            }
+        }
+    }
+
+    /// Observes alarms, quarantines and database transfers, in the order in which one causes the next.
+    fn observe_health(&mut self, inner: &Inner, events: &EventLog) {
+        let (progress, name) = (&inner.raft_node.progress, &inner.peer.name);
+        let health = progress.health.summary();
+        let new_count = health.alarms.saturating_sub(self.alarm_count);
+        self.alarm_count = health.alarms;
+        let alarms: Vec<&String> = health.earlier_alarms.iter().chain(&health.last_alarm).collect();
+        for alarm in &alarms[alarms.len().saturating_sub(new_count as usize)..] {
+            events.record(Event::warning(EventKind::Alarm, format!("{name} raised an alarm")).with_detail(alarm));
+        }
+        // Compare the counts, because a whole quarantine can fit between two observations.
+        if std::mem::replace(&mut self.quarantine_count, health.quarantines) < health.quarantines {
+            self.was_quarantined = true;
+            let summary = format!("{name} entered quarantine");
+            events.record(Event::warning(EventKind::Quarantine, summary).with_detail(&health.last_quarantine));
+        }
+        let is_sending = progress.is_transferring();
+        if !std::mem::replace(&mut self.was_sending_database, is_sending) && is_sending {
+            let summary = format!("{name} started to send its database to another node");
+            events.record(Event::info(EventKind::Transfer, summary));
+        }
+        let installed_count = progress.snapshots_installed.load(Ordering::Relaxed);
+        if std::mem::replace(&mut self.installed_count, installed_count) < installed_count {
+            let summary = format!("{name} installed a copy of the database from another node");
+            events.record(Event::info(EventKind::Transfer, summary));
+        }
+        if self.was_quarantined && health.quarantine.is_none() {
+            self.was_quarantined = false;
+            events.record(Event::info(EventKind::Quarantine, format!("{name} left quarantine")));
+        }
+    }
+
+    fn observe_stalls(&mut self, inner: &Inner, events: &EventLog) {
+        let name = &inner.peer.name;
+        let pause_reason = inner.raft_node.progress.apply_wait.reason();
+        if std::mem::replace(&mut self.was_apply_paused, pause_reason.is_some()) != pause_reason.is_some() {
+            events.record(match pause_reason {
+                Some(reason) => {
+                    Event::warning(EventKind::Alarm, format!("{name} stopped applying the log")).with_detail(reason)
+                }
+                None => Event::info(EventKind::Alarm, format!("{name} resumed applying the log")),
+            });
+        }
+        let previous = std::mem::replace(&mut self.stalls, inner.stalls.lock().clone());
+        let contains = |stalls: &[Stall], stall: &Stall| {
+            (stalls.iter()).any(|other| other.node == stall.node && other.cause == stall.cause)
+        };
+        for Stall { node, cause, .. } in self.stalls.iter().filter(|stall| !contains(&previous, stall)) {
+            let summary = format!("{node}: {}", cause.description());
+            events.record(Event::warning(EventKind::Alarm, summary).with_detail(cause.hint()));
+        }
+        for Stall { node, cause, .. } in previous.iter().filter(|stall| !contains(&self.stalls, stall)) {
+            let summary = format!("{node}: stall has ended ({})", cause.description());
+            events.record(Event::info(EventKind::Alarm, summary));
+        }
+    }
+}
