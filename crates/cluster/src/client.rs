@@ -23,6 +23,7 @@ use futures_util::{StreamExt, stream};
 use memory::{Reservation, Share};
 use net::{BoxFuture, Channel, DeliveryProgress, Dial, Duplex, FRAME_BYTES_MAX, increment_counter};
 use prost::Message;
+use service::activity::{ActivityRequest, NodeActivity};
 use service::operation::{self, ForwardedRequest};
 use service::read::BodyStream;
 use service::route::{NodeDescription, PeerCounters, PeerError, Peers, RouteError};
@@ -476,6 +477,24 @@ impl Peers for PeerClient {
         Box::pin(self.describe_over_channel(Channel::Service, address, timeout))
     }
 
+    fn fetch_activity<'a>(
+        &'a self,
+        address: &'a str,
+        request: ActivityRequest,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Result<NodeActivity, PeerError>> {
+        Box::pin(async move {
+            let request = PeerRequestKind::Activity(request);
+            match self
+                .call_idempotent(address, Channel::Service, request, timeout)
+                .await?
+            {
+                PeerResponseKind::Activity(activity) => Ok(*activity),
+                other => Err(unexpected_response_error(address, other)),
+            }
+        })
+    }
+
     fn last_delivery_at(&self, address: &str) -> Option<Instant> {
         let slot = Arc::clone(self.lock_connections().get(address)?);
         let connection = slot.try_lock().ok()?;
@@ -584,6 +603,7 @@ fn unexpected_response_error(address: &str, response: PeerResponseKind) -> PeerE
         },
         PeerResponseKind::Redirect(_)
         | PeerResponseKind::Description(_)
+        | PeerResponseKind::Activity(_)
         | PeerResponseKind::Done(_)
         | PeerResponseKind::Released(_)
         | PeerResponseKind::Head(_)

@@ -2,7 +2,7 @@
 //!
 //! Many requests share one connection. Each request has an ID, which every frame of its response repeats.
 //!
-//! * `Describe`, `Join`, `Notify`, `Reserve` and `Release` each get a single response frame.
+//! * `Describe`, `Activity`, `Join`, `Notify`, `Reserve` and `Release` each get a single response frame.
 //! * A join takes two requests. The first is sent without the cluster secret, and its response, `Admitted`, contains
 //!   that secret. The node then repeats the request on a connection that is authenticated with the secret.
 //! * The response to `Forward` is `Failed`, `NotLeader` or `Head`. A short result fits in the `Head` frame. A long
@@ -25,6 +25,7 @@ use std::io;
 use bytes::Bytes;
 use prost::Message;
 use protocol::entry::ClusterSettings;
+use service::activity::{ActivityRequest, NodeActivity};
 use service::operation::ForwardedRequest;
 use service::route::{NodeDescription, PeerRecord};
 use service::{Credentials, Error, Permission};
@@ -48,7 +49,7 @@ pub struct PeerRequest {
     #[prost(uint32, tag = "1")]
     pub version: u32,
     /// The request, or `None` if this release does not recognize it.
-    #[prost(oneof = "PeerRequestKind", tags = "3, 4, 5, 6, 7, 8, 10, 11")]
+    #[prost(oneof = "PeerRequestKind", tags = "3, 4, 5, 6, 7, 8, 10, 11, 20")]
     pub kind: Option<PeerRequestKind>,
     /// A sequence number assigned by the sender and repeated in each response frame.
     #[prost(uint64, tag = "9")]
@@ -87,6 +88,9 @@ pub enum PeerRequestKind {
     /// Cancels the request with the same ID. Has no response.
     #[prost(message, tag = "11")]
     Cancel(CancelRequest),
+    /// Requests the receiver's statement statistics or recent events. The sender has authorized its client.
+    #[prost(message, tag = "20")]
+    Activity(ActivityRequest),
 }
 
 /// Requests a [`NodeDescription`].
@@ -165,7 +169,7 @@ pub struct ReleaseRequest {
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct PeerResponse {
     /// The response, or `None` if this release does not recognize it.
-    #[prost(oneof = "PeerResponseKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13, 14")]
+    #[prost(oneof = "PeerResponseKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13, 14, 20")]
     pub kind: Option<PeerResponseKind>,
     /// The ID of the corresponding request.
     #[prost(uint64, tag = "11")]
@@ -216,6 +220,9 @@ pub enum PeerResponseKind {
     /// second request. The membership has not changed yet.
     #[prost(message, tag = "14")]
     Admitted(SecretRecord),
+    /// The response to an [`ActivityRequest`].
+    #[prost(message, boxed, tag = "20")]
+    Activity(Box<NodeActivity>),
 }
 
 /// The reason why a request was rejected.
@@ -287,7 +294,9 @@ impl PeerRequestKind {
         match self {
             Self::Join(join) if !join.voter => Permission::JoinReadReplica,
             Self::Join(_) | Self::Notify(_) | Self::Reserve(_) | Self::Release(_) => Permission::Join,
-            Self::Describe(_) | Self::Forward(_) | Self::WindowUpdate(_) | Self::Cancel(_) => Permission::Public,
+            Self::Describe(_) | Self::Activity(_) | Self::Forward(_) | Self::WindowUpdate(_) | Self::Cancel(_) => {
+                Permission::Public
+            }
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The RPC server for requests from other nodes.
 //!
 //! ```text
-//!  duplex ──request───► describe │ join (admission) │ notify, reserve, release (bootstrap) │ forward (service)
+//!  duplex ──request───► describe │ join (admission) │ notify, reserve, release (bootstrap) │ forward, activity
 //!         ◄──response──
 //! ```
 //!
@@ -151,6 +151,10 @@ impl PeerServer {
                     )
                     .await;
             }
+            Some(PeerRequestKind::Activity(_)) if connection.is_unauthenticated => {
+                let rejection = PeerResponseKind::rejected("only cluster members may request statistics and events");
+                connection.send(id, rejection).await;
+            }
             Some(PeerRequestKind::Forward(forwarded)) => self.handle_forwarded(connection, id, forwarded).await,
             kind => {
                 // Box this future. Otherwise its state would be part of the future of `handle_request`, and would
@@ -292,6 +296,10 @@ impl PeerServer {
                     Err(error) => PeerResponseKind::rejected(error.to_string()),
                 }
             }
+            Some(PeerRequestKind::Activity(request)) => match self.service.report_activity(request) {
+                Ok(activity) => PeerResponseKind::Activity(Box::new(activity)),
+                Err(error) => PeerResponseKind::rejected(error.to_string()),
+            },
             Some(PeerRequestKind::Join(join)) => {
                 let outcome = join::handle_join_request(&self.node, &self.client, join).await;
                 if let JoinOutcome::Joined(joined) = &outcome {

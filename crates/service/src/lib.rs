@@ -16,6 +16,7 @@
 //! * Only `outcome` decides whether a write took effect after an attempt with an unknown outcome (invariant D9).
 //! * Memory use depends on chunk and row sizes, not on result size (invariant D12).
 
+pub mod activity;
 pub mod changes;
 pub mod counters;
 mod dry_run;

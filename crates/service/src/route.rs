@@ -37,6 +37,7 @@ use store::node::status::Stall;
 use tokio::time::Instant;
 use tracing::debug;
 
+use crate::activity::{ActivityRequest, NodeActivity};
 use crate::error::{Error, FailureKind};
 use crate::forward_keys::PendingKey;
 use crate::operation::{ForwardedRequest, Operation, OperationResponse, Retryability, RunsOn};
@@ -657,6 +658,13 @@ pub trait Peers: Send + Sync + 'static {
     /// Fetches the description of the node at an inter-node address.
     fn describe<'a>(&'a self, address: &'a str, timeout: Duration)
     -> BoxFuture<'a, Result<NodeDescription, PeerError>>;
+    /// Carries out `request` on the node at an inter-node address.
+    fn fetch_activity<'a>(
+        &'a self,
+        address: &'a str,
+        request: ActivityRequest,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Result<NodeActivity, PeerError>>;
     /// Returns when a part of a slow request last reached the node at `address`; see [`net::DeliveryProgress`].
     fn last_delivery_at(&self, _address: &str) -> Option<Instant> {
         None

@@ -17,6 +17,7 @@ use store::member::Peer;
 use tempfile::TempDir;
 use tokio::time::Instant;
 
+use crate::activity::{ActivityRequest, NodeActivity};
 use crate::operation::{ForwardedRequest, OperationResponse};
 use crate::route::{NodeDescription, PeerCounters, PeerError, Peers, RouteError};
 use crate::{Service, ServiceOptions, queue, read};
@@ -152,6 +153,15 @@ impl Peers for NoPeers {
     }
 
     fn describe<'a>(&'a self, address: &'a str, _: Duration) -> BoxFuture<'a, Result<NodeDescription, PeerError>> {
+        Box::pin(std::future::ready(Err(unreachable_error(address))))
+    }
+
+    fn fetch_activity<'a>(
+        &'a self,
+        address: &'a str,
+        _: ActivityRequest,
+        _: Duration,
+    ) -> BoxFuture<'a, Result<NodeActivity, PeerError>> {
         Box::pin(std::future::ready(Err(unreachable_error(address))))
     }
 

@@ -6,17 +6,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use net::BoxFuture;
+use net::{BoxFuture, Channel, Dial, NodeSecrets, TcpTransport};
+use service::activity::{ActivityRequest, NodeActivity};
 use service::operation::{ForwardedRequest, Operation, OperationResponse, StepDownRequest};
 use service::queue::QueueResult;
 use service::route::{NodeDescription, PeerCounters, PeerError, Peers, RouteError};
 use service::testing::test_options;
 use service::{Caller, CallerIdentity, Error, FailureKind, OUTCOME_UNKNOWN, ResponseBody, Service};
 use store::member::Peer;
+use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use super::{TestNode, make_sql_request, start_cluster, wait_until, with_timeout};
 use crate::PeerClient;
+use crate::message::{PeerRequest, PeerRequestKind, PeerResponse, PeerResponseKind};
 use crate::tests::TEST_TIMEOUT;
 
 const CREATE_TABLE: &str = "CREATE TABLE t(a INTEGER PRIMARY KEY)";
@@ -109,6 +112,15 @@ impl Peers for RejectingPeers {
         timeout: Duration,
     ) -> BoxFuture<'a, Result<NodeDescription, PeerError>> {
         Peers::describe(&self.client, address, timeout)
+    }
+
+    fn fetch_activity<'a>(
+        &'a self,
+        address: &'a str,
+        _: ActivityRequest,
+        _: Duration,
+    ) -> BoxFuture<'a, Result<NodeActivity, PeerError>> {
+        Box::pin(std::future::ready(Err(PeerError::InvalidResponse(address.to_owned()))))
     }
 
     fn counters(&self) -> PeerCounters {
@@ -251,6 +263,15 @@ impl Peers for DelayingPeers {
         Peers::describe(&self.client, address, timeout)
     }
 
+    fn fetch_activity<'a>(
+        &'a self,
+        address: &'a str,
+        _: ActivityRequest,
+        _: Duration,
+    ) -> BoxFuture<'a, Result<NodeActivity, PeerError>> {
+        Box::pin(std::future::ready(Err(PeerError::InvalidResponse(address.to_owned()))))
+    }
+
     fn counters(&self) -> PeerCounters {
         Peers::counters(&self.client)
     }
@@ -284,4 +305,27 @@ async fn write_is_applied_after_thousands_of_other_writes_overtake_it() {
     let (overtaken, ()) = with_timeout(async { tokio::join!(insert(), overtake) }).await;
     assert_eq!(overtaken.unwrap().response.error, None);
     assert_eq!(leader.query_integer(COUNT_ROWS).await, 4201);
+}
+
+#[tokio::test]
+async fn activity_is_reported_only_to_cluster_members() {
+    let leader = TestNode::start_leader("a").await;
+    let request = ActivityRequest {
+        wants_events: true,
+        ..ActivityRequest::default()
+    };
+    let activity = leader
+        .client
+        .fetch_activity(leader.address(), request, TEST_TIMEOUT)
+        .await;
+    assert_eq!(activity.unwrap().events[0].summary, "a started");
+    let unauthenticated = TcpTransport::new(TEST_TIMEOUT, Handle::current, NodeSecrets::default());
+    let mut duplex = unauthenticated
+        .dial(leader.address(), Channel::Admission)
+        .await
+        .unwrap();
+    let frame = PeerRequest::encode_frame(1, PeerRequestKind::Activity(request));
+    duplex.tx.send(frame).await.unwrap();
+    let (_, response) = PeerResponse::decode_frame(duplex.rx.recv().await.unwrap()).unwrap();
+    assert!(matches!(response, PeerResponseKind::Rejected(_)), "{response:?}");
 }

@@ -1,0 +1,148 @@
+//! Collects statement statistics and recent events from all members of the cluster.
+//!
+//! Each node knows only its own activity. A follower forwards most statements to the leader, for example, so its own
+//! statistics would hide the application's load. The node that receives a client's request therefore queries every
+//! member, and combines the responses. A member that does not respond is named in the result instead of failing it,
+//! because this information matters most during an outage.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use sqlite::statistics::StatementStatistics;
+use store::events;
+use store::member::Peer;
+
+use crate::error::{Error, FailureKind};
+use crate::{Caller, Service};
+
+pub use sqlite::statistics::{StatementCounters, StatementSummary, StatisticsSnapshot};
+pub use store::events::{Event, EventKind, ReportedEvent};
+
+/// Maximum number of members to query at a time. Each response can take about a megabyte (invariant D12).
+const CONCURRENT_REQUESTS_MAX: usize = 8;
+
+/// A request for the activity of one node.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct ActivityRequest {
+    /// Requests the statement statistics.
+    #[prost(bool, tag = "1")]
+    pub wants_statistics: bool,
+    /// Requests the recent events.
+    #[prost(bool, tag = "2")]
+    pub wants_events: bool,
+    /// Requests that the node reset its statement statistics.
+    #[prost(bool, tag = "3")]
+    pub resets_statistics: bool,
+}
+
+/// The parts of one node's activity that an [`ActivityRequest`] has selected.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct NodeActivity {
+    /// The statement statistics.
+    #[prost(message, optional, tag = "1")]
+    pub statistics: Option<StatisticsSnapshot>,
+    /// The recent events, oldest first.
+    #[prost(message, repeated, tag = "2")]
+    pub events: Vec<Event>,
+}
+
+/// Whether a member has responded to an [`ActivityRequest`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemberResponse {
+    /// The member's name.
+    pub name: String,
+    /// Why the member's activity is missing, or `None` if it is included.
+    pub error: Option<String>,
+}
+
+/// The combined activity of several nodes.
+#[derive(Clone, Debug)]
+pub struct ClusterActivity {
+    /// The sum of the statement statistics.
+    pub statistics: StatisticsSnapshot,
+    /// The events, oldest first.
+    pub events: Vec<ReportedEvent>,
+    /// The members that were queried, sorted by name.
+    pub members: Vec<MemberResponse>,
+}
+
+impl Service {
+    /// Adds `event` to this node's recent events. Does nothing if the store is not open.
+    pub fn record_event(&self, event: Event) {
+        if let Ok(backend) = self.backend() {
+            backend.node.events().record(event);
+        }
+    }
+
+    /// Carries out `request` on this node.
+    pub fn report_activity(&self, request: ActivityRequest) -> Result<NodeActivity, Error> {
+        let node = &self.backend()?.node;
+        if request.resets_statistics {
+            node.statement_statistics().reset();
+        }
+        Ok(NodeActivity {
+            statistics: (request.wants_statistics).then(|| node.statement_statistics().snapshot()),
+            events: (request.wants_events.then(|| node.events().list())).unwrap_or_default(),
+        })
+    }
+
+    /// Carries out `request` on the member named `only`, or on all members, and combines their responses. Waits for at
+    /// most the caller's timeout for each member.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`FailureKind::Rejected`] if no member is named `only`.
+    pub async fn collect_activity(
+        &self,
+        caller: &Caller,
+        request: ActivityRequest,
+        only: Option<&str>,
+    ) -> Result<ClusterActivity, Error> {
+        let me = self.backend()?.node.peer();
+        // Include this node even if it has not joined yet or was removed.
+        let others = self.members().into_iter().map(|member| member.peer);
+        let mut peers: Vec<Peer> = others.filter(|peer| peer.id != me.id).chain([me.clone()]).collect();
+        peers.retain(|peer| only.is_none_or(|name| peer.name == name));
+        if let Some(name) = only.filter(|_| peers.is_empty()) {
+            let message = format!("node {name} is not a member of the cluster; see /nodes?nonvoters for the members");
+            return Err(Error::new(FailureKind::Rejected, message));
+        }
+        let fetch = |peer| self.fetch_activity(peer, request, caller.timeout);
+        let requests: Vec<_> = peers.into_iter().map(fetch).collect();
+        let mut responses = stream::iter(requests).buffer_unordered(CONCURRENT_REQUESTS_MAX);
+        let (statistics, mut reports, mut members) = (StatementStatistics::default(), Vec::new(), Vec::new());
+        while let Some((name, response)) = responses.next().await {
+            let error = response.as_ref().err().cloned();
+            let activity = response.unwrap_or_default();
+            statistics.merge(&activity.statistics.unwrap_or_default());
+            reports.extend(activity.events.into_iter().map(|event| (name.clone(), event)));
+            members.push(MemberResponse { name, error });
+        }
+        members.sort_by(|a, b| a.name.cmp(&b.name));
+        if request.resets_statistics {
+            self.audit(caller, "reset the statement statistics", &Ok(()));
+        }
+        Ok(ClusterActivity {
+            statistics: statistics.snapshot(),
+            events: events::merge(reports),
+            members,
+        })
+    }
+
+    /// Returns the name of `peer`, and its response to `request` or an error message.
+    async fn fetch_activity(
+        &self,
+        peer: Peer,
+        request: ActivityRequest,
+        timeout: Duration,
+    ) -> (String, Result<NodeActivity, String>) {
+        let response = match self.backend() {
+            Ok(backend) if backend.node.peer().id != peer.id => {
+                let response = backend.peers.fetch_activity(&peer.address, request, timeout).await;
+                response.map_err(|error| error.to_string())
+            }
+            Ok(_) | Err(_) => self.report_activity(request).map_err(|error| error.to_string()),
+        };
+        (peer.name, response)
+    }
+}
