@@ -22,6 +22,7 @@ use std::time::{Duration, Instant, SystemTime};
 use chrono::{DateTime, NaiveDateTime, Utc};
 use common::duration;
 use futures_util::{StreamExt, stream};
+use service::activity::{Event, EventKind};
 use service::counters::{AutoBackupState as BackupStatus, CompletedBackup, add, increment};
 use service::operation::{BackupFormat, BackupRequest};
 use service::read::BodyStream;
@@ -155,6 +156,8 @@ impl Uploader {
                 Err(Error::Stopped) => return,
                 Err(error) => {
                     warn!(%error, %destination, "automatic backup failed; retrying later");
+                    let event = Event::warning(EventKind::Backup, "automatic backup failed");
+                    self.service.record_event(event.with_detail(error.to_string()));
                     self.update_status(|status| status.error = Some(error.to_string()));
                 }
             }
@@ -456,6 +459,8 @@ impl Uploader {
             took = duration::format_duration(last.duration),
             "backup uploaded"
         );
+        let detail = format!("{name}, {bytes} bytes, at log index {}", revision.index);
+        (self.service).record_event(Event::info(EventKind::Backup, "backup uploaded").with_detail(detail));
         Ok((name, revision))
     }
 

@@ -18,6 +18,7 @@ use std::time::{Duration, SystemTime};
 use common::duration;
 use futures_util::{StreamExt, stream};
 use service::Service;
+use service::activity::{Event, EventKind};
 use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::transfer::BackupStream;
 use store::Node;
@@ -163,8 +164,13 @@ impl Archiver {
             match &error {
                 Some(error) if last_error.as_ref() != Some(error) => {
                     warn!(%error, %archive, "log archiving failed; pending entries will be uploaded as soon as archiving works again");
+                    let event = Event::warning(EventKind::Backup, "log archiving failed");
+                    self.service.record_event(event.with_detail(error));
                 }
-                None if last_error.is_some() => info!(%archive, "log archiving resumed"),
+                None if last_error.is_some() => {
+                    info!(%archive, "log archiving resumed");
+                    (self.service).record_event(Event::info(EventKind::Backup, "log archiving resumed"));
+                }
                 Some(_) | None => {}
             }
             if self.state.is_some() || error.is_some() {

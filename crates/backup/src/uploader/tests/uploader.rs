@@ -98,6 +98,12 @@ impl Fixture {
         self.wait_until(|| self.stored_backup() != before && error().is_none())
             .await;
         assert!(self.stored_backup().unwrap().bytes.len() > 20_000_000);
+        let events = self.node.node.events().list();
+        let failure = events
+            .iter()
+            .rposition(|event| event.is_warning && event.detail.contains(expected));
+        let success = events.iter().rposition(|event| event.summary == "backup uploaded");
+        assert!(failure.is_some() && failure < success, "{events:?}");
     }
 }
 
