@@ -6,6 +6,7 @@
 //! If a request must run on the leader, its handler passes a [`service::Operation`] to the service, which executes the
 //! operation locally or forwards it to the leader.
 
+pub(crate) mod activity;
 pub(crate) mod changes;
 pub(crate) mod cluster;
 pub(crate) mod console;

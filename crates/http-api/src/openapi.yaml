@@ -825,6 +825,110 @@ paths:
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "404": { $ref: "#/components/responses/Text" }
+  /quorlite/statements:
+    get:
+      tags: [diagnostics]
+      summary: Show the statistics of each normalized statement, summed over all members
+      operationId: statements
+      parameters:
+        - name: sort
+          in: query
+          description: The field by which the statements are sorted, in descending order.
+          schema: { type: string, default: total_time, enum: [total_time, mean_time, max_time, calls, rows, errors, full_scans] }
+        - $ref: "#/components/parameters/activity_limit"
+        - $ref: "#/components/parameters/activity_node"
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The top statements. Times are in seconds.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [statements, count, evictions, nodes]
+                properties:
+                  statements:
+                    type: array
+                    items:
+                      type: object
+                      required: [id, sql, calls, total_time, mean_time, max_time, rows, errors, full_scans, has_plan]
+                      properties:
+                        id: { type: string, pattern: "^[0-9a-f]{16}$" }
+                        sql: { type: string, description: "The statement without comments, and with ? in place of each value." }
+                        calls: { type: integer }
+                        total_time: { type: number }
+                        mean_time: { type: number }
+                        max_time: { type: number }
+                        rows: { type: integer, description: The number of rows that were returned or changed. }
+                        errors: { type: integer }
+                        full_scans: { type: integer, description: The number of executions that scanned a table or an index. }
+                        has_plan: { type: boolean, description: Whether sql can be passed to EXPLAIN QUERY PLAN. }
+                  count: { type: integer, description: The number of statements before limit was applied. }
+                  evictions: { type: integer, description: How often a statement was removed to make room for others. }
+                  nodes: { $ref: "#/components/schemas/QueriedMembers" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "503": { $ref: "#/components/responses/Text" }
+    delete:
+      tags: [diagnostics]
+      summary: Reset the statement statistics of all members
+      operationId: resetStatements
+      parameters:
+        - $ref: "#/components/parameters/activity_node"
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The statistics were reset on each member that is listed without an error.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [nodes]
+                properties:
+                  nodes: { $ref: "#/components/schemas/QueriedMembers" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "503": { $ref: "#/components/responses/Text" }
+  /quorlite/events:
+    get:
+      tags: [diagnostics]
+      summary: List the recent events of all members
+      operationId: events
+      parameters:
+        - $ref: "#/components/parameters/activity_limit"
+        - $ref: "#/components/parameters/activity_node"
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The events, newest first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [events, nodes]
+                properties:
+                  events:
+                    type: array
+                    items:
+                      type: object
+                      required: [time, kind, level, summary, detail, reported_by]
+                      properties:
+                        time: { type: string, format: date-time }
+                        kind: { type: string, description: "One of election, membership, transfer, quarantine, alarm, backup and startup. Later releases may add kinds." }
+                        level: { type: string, enum: [info, warning] }
+                        summary: { type: string }
+                        detail: { type: string, description: The reason or further information. May be empty. }
+                        reported_by: { type: array, items: { type: string } }
+                  nodes: { $ref: "#/components/schemas/QueriedMembers" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "503": { $ref: "#/components/responses/Text" }
   /quorlite/resync:
     post:
       tags: [cluster]
@@ -1106,6 +1210,8 @@ components:
     min_index: { name: min_index, in: query, description: Wait until the node has applied this log index., schema: { type: integer, minimum: 0, maximum: 9223372036854775807 } }
     freshness: { name: freshness, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     timeout: { name: timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
+    activity_node: { name: node, in: query, description: Query only the member with this node ID., schema: { type: string } }
+    activity_limit: { name: limit, in: query, description: The maximum number of items., schema: { type: integer, default: 100, minimum: 0, maximum: 4294967295 } }
     db_timeout: { name: db_timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     linearizable_timeout: { name: linearizable_timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     transaction_token: { name: X-Quorlite-Transaction, in: header, description: The token returned by /db/transaction., schema: { type: string, pattern: "^[0-9a-f]{49,64}$" } }
@@ -1166,6 +1272,14 @@ components:
       headers: { Allow: { schema: { type: string } } }
       content: { text/plain: { schema: { type: string } } }
   schemas:
+    QueriedMembers:
+      type: array
+      items:
+        type: object
+        required: [id]
+        properties:
+          id: { type: string }
+          error: { type: string, description: Why the member is not included in the response. }
     Pipeline:
       type: object
       properties:

@@ -15,6 +15,7 @@ use hyper::StatusCode;
 use protocol::entry::LoadFormat;
 use protocol::request::{IdempotencyKey, WriteReply};
 use serde_json::json;
+use service::activity::{Event, EventKind};
 use service::operation::{BackupFormat, BackupRequest};
 use service::transfer::{ArchiveFilter, ArchivedEntrySummary, BackupSource};
 use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, is_database};
@@ -98,6 +99,8 @@ async fn handle_backup(request: &mut ApiRequest) -> ApiResponse {
     match started {
         Ok((body, index)) => {
             request.state.record_backup(SystemTime::now());
+            let event = Event::info(EventKind::Backup, "a client started to download a backup");
+            request.service().record_event(event);
             ApiResponse {
                 content_type,
                 index,

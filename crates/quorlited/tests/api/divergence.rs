@@ -118,6 +118,11 @@ async fn stale_index_fails_a_statement_and_can_be_repaired_online() {
     let status = "/status?key=store.divergence";
     let alarmed = node.wait_for(status, |response| response.json()["alarms"] == 1).await;
     assert_eq!(alarmed.json()["corruption"], "row 2 missing from index open_job");
+    let events = node.wait_for("/quorlite/events", |events| events.body.contains("raised an alarm"));
+    assert_eq!(
+        events.await.body.matches("row 2 missing from index open_job").count(),
+        1
+    );
     assert!(node.get("/metrics").await.body.contains("quorlite_database_corrupt 1"));
     for target in ["/readyz", "/db/backup?fmt=sql"] {
         assert_eq!(node.get(target).await.status, 200, "{target}");

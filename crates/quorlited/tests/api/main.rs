@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test's failure is a panic")]
 
 mod access;
+mod activity;
 mod backup_and_load;
 mod check;
 mod cli;

@@ -270,6 +270,8 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("/quorlite/history", Permission::Status),
     ("/licenses", Permission::Status),
     ("/openapi.yaml", Permission::Status),
+    ("/quorlite/statements", Permission::LeaderOps),
+    ("/quorlite/events", Permission::Status),
     ("/v2/pipeline", Permission::Query),
     ("/v3/pipeline", Permission::Query),
     ("/v3/cursor", Permission::Query),
