@@ -7,6 +7,7 @@
 //!
 //! In a terminal, results are formatted for reading. See [`script`] for non-interactive use.
 
+mod activity;
 mod command_arguments;
 pub mod commands;
 mod doctor;

@@ -13,14 +13,14 @@ use serde_json::{Value, json};
 
 use crate::arguments::parse_duration;
 use crate::client::{ClientError, Method, OutgoingRequest, RequestTimeout, StatusCode, Upload};
-use crate::output::text::format_on_off;
+use crate::output::text::{format_on_off, replace_control_chars};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
 use crate::shell::command_arguments::{parse_path, require_argument, split_first_word};
-use crate::shell::query::query_rows;
+use crate::shell::query::{query_plan, query_rows};
 use crate::shell::script::{self, LineReader};
 use crate::shell::session::{CONSISTENCY_LEVELS, InputSource, Session, print_and_flush};
 use crate::shell::statement::{self, StatementBatch};
-use crate::shell::{doctor, import, transaction, transfer};
+use crate::shell::{activity, doctor, import, transaction, transfer};
 use crate::syntax;
 
 /// A dot command.
@@ -47,6 +47,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".doctor", arguments: "", help: "Check the health of every node and suggest fixes", run: doctor::check_cluster_health },
     DotCommand { name: ".dump", arguments: "[FILE [TABLE,…]]", help: "Show the database as SQL, or write it, or some tables, to FILE", run: transfer::dump_database },
     DotCommand { name: ".edit", arguments: "", help: "Edit the last statement in $EDITOR", run: edit_last_statement },
+    DotCommand { name: ".events", arguments: "[COUNT]", help: "Show recent elections, membership changes, alarms, backups and other events", run: activity::show_events },
     DotCommand { name: ".exit", arguments: "", help: "Exit the shell", run: exit_shell },
     DotCommand { name: ".export", arguments: "FILE TABLE|QUERY", help: "Write rows to FILE: .csv, .tsv, .json, .jsonl or .sql", run: transfer::export_rows },
     DotCommand { name: ".expvar", arguments: "[KEY]", help: "Show the node's counters", run: show_expvar },
@@ -63,7 +64,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".nullvalue", arguments: "TEXT", help: "Show NULL as TEXT, except in JSON and SQL", run: configure_nullvalue },
     DotCommand { name: ".once", arguments: "FILE", help: "Send the next result to FILE", run: configure_once },
     DotCommand { name: ".output", arguments: "[FILE]", help: "Send results to FILE, or back to stdout", run: configure_output },
-    DotCommand { name: ".plan", arguments: "[QUERY]", help: "Show the query plan for QUERY or the last query", run: show_query_plan },
+    DotCommand { name: ".plan", arguments: "[QUERY]", help: "Show the query plan for QUERY, an ID from .statements, or the last query", run: show_query_plan },
     DotCommand { name: ".quit", arguments: "", help: "Exit the shell", run: exit_shell },
     DotCommand { name: ".read", arguments: "FILE", help: "Run the SQL in FILE", run: run_script_file },
     DotCommand { name: ".ready", arguments: "", help: "Show whether the node is ready", run: show_readiness },
@@ -73,6 +74,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".schema", arguments: "[TABLE]", help: "Show the whole schema, or the schema of TABLE and its indexes and triggers", run: show_schema },
     DotCommand { name: ".show", arguments: "", help: "Show the shell's current settings", run: show_settings },
     DotCommand { name: ".snapshot", arguments: "[TRAILINGLOGS]", help: "Take a snapshot and compact the node's log", run: take_snapshot },
+    DotCommand { name: ".statements", arguments: "[total|mean|max|calls|rows|errors|scans|reset]", help: "Show the top statements by total time or another counter, or reset the statistics", run: activity::show_statements },
     DotCommand { name: ".status", arguments: "[KEY]", help: "Show the node's status", run: show_status },
     DotCommand { name: ".stepdown", arguments: "[NODEID]", help: "Transfer leadership, optionally to NODEID", run: transfer_leadership },
     DotCommand { name: ".sysdump", arguments: "FILE", help: "Write diagnostics from all nodes to FILE", run: write_sysdump },
@@ -442,14 +444,16 @@ fn print_schema_definitions(session: &mut Session, condition: &str) -> Result<()
 fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let query = if argument.is_empty() {
         session.last_sql.clone()
+    } else if let Some(sql) = activity::find_statement(session, argument)? {
+        session.print(&replace_control_chars(&sql))?;
+        sql
     } else {
         argument.to_owned()
     };
     let query = sql_syntax::split_statements(&query).last().unwrap_or_default();
-    let steps = query_rows(
+    let steps = query_plan(
         &session.client,
-        &format!("EXPLAIN QUERY PLAN {}", require_argument(query, "a query")?),
-        RequestTimeout::Default,
+        require_argument(query, "a query")?,
         session.transaction.token(),
     )?;
     let mut text = String::from("QUERY PLAN\n");

@@ -16,12 +16,34 @@ pub fn query_rows(
     timeout: RequestTimeout,
     transaction: Option<&str>,
 ) -> Result<Vec<Vec<String>>, ClientError> {
+    fetch_rows(client, make_json_body(&[query]), timeout, transaction)
+}
+
+/// Returns the rows of `EXPLAIN QUERY PLAN` for `statement`, with NULL as the value of each parameter.
+pub fn query_plan(
+    client: &ApiClient,
+    statement: &str,
+    transaction: Option<&str>,
+) -> Result<Vec<Vec<String>>, ClientError> {
+    let parameter_count = sql_syntax::parameter_names(statement).map_or(0, |names| names.len());
+    let mut explain = vec![Value::Null; 1 + parameter_count];
+    explain[0] = format!("EXPLAIN QUERY PLAN {statement}").into();
+    let body = Upload::json(Value::from([explain]).to_string());
+    fetch_rows(client, body, RequestTimeout::Default, transaction)
+}
+
+fn fetch_rows(
+    client: &ApiClient,
+    body: Upload,
+    timeout: RequestTimeout,
+    transaction: Option<&str>,
+) -> Result<Vec<Vec<String>>, ClientError> {
     let path = if timeout == RequestTimeout::Short {
         "db/query?level=none"
     } else {
         "db/query"
     };
-    let request = OutgoingRequest::post(path, make_json_body(&[query]))
+    let request = OutgoingRequest::post(path, body)
         .with_timeout(timeout)
         .in_transaction(transaction);
     let mut rows = RowCollector::default();

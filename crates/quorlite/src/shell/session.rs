@@ -299,6 +299,16 @@ impl Session {
 
     /// Prints a table that the shell generated, in the current output mode.
     pub fn print_table(&mut self, columns: &[&str], rows: &[Vec<String>]) -> Result<(), ClientError> {
+        let rows = (rows.iter()).map(|row| row.iter().map(|text| CellValue::Text(text.into())).collect());
+        self.print_cells(columns, rows)
+    }
+
+    /// Like [`Self::print_table`], for a table that also contains numbers.
+    pub fn print_cells<'c>(
+        &mut self,
+        columns: &[&str],
+        rows: impl Iterator<Item = Vec<CellValue<'c>>>,
+    ) -> Result<(), ClientError> {
         let summary = ResultSummary {
             is_table: true,
             columns: columns.iter().map(|name| (*name).to_owned()).collect(),
@@ -308,8 +318,7 @@ impl Session {
         let mut renderer = self.display_options().apply(renderer);
         let mut out = self.result_writer();
         renderer.begin_table(&summary, &mut out).map_err(ClientError::Output)?;
-        for row in rows {
-            let cells: Vec<CellValue<'_>> = row.iter().map(|text| CellValue::Text(text.into())).collect();
+        for cells in rows {
             renderer.write_row(&cells, &mut out).map_err(ClientError::Output)?;
         }
         renderer

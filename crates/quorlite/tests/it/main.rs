@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests should panic at the point of failure")]
 
+mod activity;
 mod bench;
 mod command;
 mod dialogues;

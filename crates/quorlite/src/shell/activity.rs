@@ -1,0 +1,190 @@
+//! Implements `.statements` and `.events`, which show the cluster's statement statistics and its recent events.
+
+use std::io::Write as _;
+
+use serde::Deserialize;
+
+use crate::client::{ClientError, Method, OutgoingRequest};
+use crate::output::OutputMode;
+use crate::output::text::replace_control_chars;
+use crate::results::CellValue;
+use crate::shell::session::Session;
+
+/// The number of statements that `.statements` shows.
+const STATEMENT_COUNT: usize = 20;
+
+/// The number of events that `.events` shows by default.
+const EVENT_COUNT_DEFAULT: usize = 30;
+
+/// The number of hexadecimal digits of a statement's ID that `.statements` shows.
+const SHORT_ID_LENGTH: usize = 8;
+
+/// How long the server waits for each member. A member that is down must not delay the rest of the list for long.
+const MEMBER_TIMEOUT: &str = "5s";
+
+/// The arguments of `.statements`, each with the value of the API's `sort` parameter.
+const SORT_ORDERS: [(&str, &str); 7] = [
+    ("total", "total_time"),
+    ("mean", "mean_time"),
+    ("max", "max_time"),
+    ("calls", "calls"),
+    ("rows", "rows"),
+    ("errors", "errors"),
+    ("scans", "full_scans"),
+];
+
+/// A response of `/quorlite/statements` or `/quorlite/events`.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Activity {
+    statements: Vec<Statement>,
+    events: Vec<Event>,
+    nodes: Vec<MemberResponse>,
+}
+
+#[derive(Deserialize)]
+struct Statement {
+    id: String,
+    sql: String,
+    calls: u64,
+    total_time: f64,
+    max_time: f64,
+    rows: u64,
+    errors: u64,
+    full_scans: u64,
+    has_plan: bool,
+}
+
+#[derive(Deserialize)]
+struct Event {
+    time: String,
+    kind: String,
+    summary: String,
+    detail: String,
+}
+
+#[derive(Deserialize)]
+struct MemberResponse {
+    id: String,
+    error: Option<String>,
+}
+
+/// Shows the top statements in the order that `argument` names, or resets the statistics.
+pub fn show_statements(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    if argument == "reset" {
+        let activity = fetch_activity(session, Method::DELETE, "statements?")?;
+        return match activity
+            .nodes
+            .iter()
+            .find_map(|node| Some((&node.id, node.error.as_ref()?)))
+        {
+            Some((id, error)) => Err(ClientError::Request(format!(
+                "could not reset the statistics of node {id}: {error}"
+            ))),
+            None => session.print("The statement statistics were reset."),
+        };
+    }
+    let Some((_, sort)) = (SORT_ORDERS.iter()).find(|(name, _)| argument.is_empty() || *name == argument) else {
+        let names = SORT_ORDERS.map(|(name, _)| name).join(", ");
+        return Err(ClientError::Usage(format!(
+            "invalid argument '{argument}'. Use one of {names}, reset"
+        )));
+    };
+    let target = format!("statements?sort={sort}&limit={STATEMENT_COUNT}&");
+    let activity = fetch_activity(session, Method::GET, &target)?;
+    let numbers: Vec<[String; 6]> = activity.statements.iter().map(format_counters).collect();
+    let rows = activity.statements.iter().zip(&numbers).map(|(statement, numbers)| {
+        let id = statement.id.get(..SHORT_ID_LENGTH).unwrap_or(&statement.id);
+        let mut cells = vec![CellValue::Text(id.into())];
+        cells.extend(numbers.iter().map(|number| CellValue::Number(number)));
+        cells.push(CellValue::Text(statement.sql.as_str().into()));
+        cells
+    });
+    let columns = ["id", "calls", "total_ms", "max_ms", "rows", "errors", "scans", "sql"];
+    session.print_cells(&columns, rows)?;
+    if session.terminal_size().is_some() && !activity.statements.is_empty() {
+        session.print("Enter .plan ID to see a statement in full, with its query plan.")?;
+    }
+    report_missing_members(session, &activity)
+}
+
+fn format_counters(statement: &Statement) -> [String; 6] {
+    [
+        statement.calls.to_string(),
+        format!("{:.2}", statement.total_time * 1e3),
+        format!("{:.2}", statement.max_time * 1e3),
+        statement.rows.to_string(),
+        statement.errors.to_string(),
+        statement.full_scans.to_string(),
+    ]
+}
+
+/// If `argument` has the form of an ID in the output of `.statements`, returns the SQL of that statement. No SQL has that
+/// form.
+pub fn find_statement(session: &Session, argument: &str) -> Result<Option<String>, ClientError> {
+    if argument.len() < SHORT_ID_LENGTH || !argument.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return Ok(None);
+    }
+    let activity = fetch_activity(session, Method::GET, &format!("statements?limit={}&", u32::MAX))?;
+    match (activity.statements.into_iter()).find(|statement| statement.id.starts_with(argument)) {
+        Some(statement) if statement.has_plan => Ok(Some(statement.sql)),
+        Some(statement) => Err(ClientError::Usage(format!(
+            "no query plan is available for this statement: {}",
+            statement.sql
+        ))),
+        None => Err(ClientError::Usage(format!(
+            "no statement has the ID {argument}: enter .statements to list the statements"
+        ))),
+    }
+}
+
+/// Shows the latest events, oldest first, so that the newest is next to the prompt.
+pub fn show_events(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    let invalid = |_| ClientError::Usage(format!("invalid number of events '{argument}'"));
+    let count: usize = match argument {
+        "" => EVENT_COUNT_DEFAULT,
+        count => count.parse().map_err(invalid)?,
+    };
+    let activity = fetch_activity(session, Method::GET, &format!("events?limit={count}&"))?;
+    let rows = activity.events.iter().rev().map(|event| {
+        // Fractions of a second would only make the table wider.
+        let seconds = event.time.split(['.', 'Z']).next().unwrap_or_default();
+        [&format!("{seconds}Z"), &event.kind, &event.summary, &event.detail].map(String::clone)
+    });
+    let rows: Vec<[String; 4]> = rows.collect();
+    if session.terminal_size().is_some() && session.settings.mode == OutputMode::Auto {
+        // A table would truncate the reasons.
+        let mut out = session.result_writer();
+        for [time, kind, summary, detail] in &rows {
+            let (summary, detail) = (replace_control_chars(summary), replace_control_chars(detail));
+            writeln!(out, "{time}  {kind:10}  {summary}").map_err(ClientError::Output)?;
+            if !detail.is_empty() {
+                writeln!(out, "{:34}{detail}", "").map_err(ClientError::Output)?;
+            }
+        }
+        out.flush().map_err(ClientError::Output)?;
+    } else {
+        let rows: Vec<Vec<String>> = rows.into_iter().map(Vec::from).collect();
+        session.print_table(&["time", "kind", "summary", "detail"], &rows)?;
+    }
+    report_missing_members(session, &activity)
+}
+
+/// Sends a request for `target`, a path below `/quorlite` whose query string is ready for another parameter.
+fn fetch_activity(session: &Session, method: Method, target: &str) -> Result<Activity, ClientError> {
+    let path = format!("quorlite/{target}timeout={MEMBER_TIMEOUT}");
+    let request = OutgoingRequest {
+        method,
+        ..OutgoingRequest::get(&path)
+    };
+    serde_json::from_str(&session.client.fetch(&request)?.text()?).map_err(ClientError::Json)
+}
+
+fn report_missing_members(session: &Session, activity: &Activity) -> Result<(), ClientError> {
+    for MemberResponse { id, error } in &activity.nodes {
+        if let Some(error) = error {
+            session.print_error(&format!("Node {id} is not included: {error}"))?;
+        }
+    }
+    Ok(())
+}
