@@ -3,6 +3,8 @@
 import { effect, signal } from "@preact/signals";
 import { type ComponentChildren, render } from "preact";
 
+import { EventsPage } from "./activity/events";
+import { StatementsPage } from "./activity/statements";
 import { BackupPage } from "./backup/page";
 import { ClusterPage, OtherConsoles, currentHealth } from "./cluster/page";
 import { consoleUrl } from "./cluster/nodes";
@@ -16,7 +18,7 @@ import { activeDialog, CommandPalette, ShortcutsDialog, toggleTheme } from "./ui
 import { installShortcuts } from "./ui/keys";
 import { Menu, MenuButton } from "./ui/menu";
 
-const PAGES = { cluster: ClusterPage, query: QueryPage, data: DataPage, backup: BackupPage };
+const PAGES = { cluster: ClusterPage, query: QueryPage, data: DataPage, statements: StatementsPage, events: EventsPage, backup: BackupPage };
 type PageName = keyof typeof PAGES;
 
 const route = signal(location.hash.slice(1));

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { tmpdir } from "node:os";
 import { createInterface } from "node:readline";
 import { chromium } from "playwright-core";
+import { activity } from "./pages/activity.js";
 import { backup } from "./pages/backup.js";
 import { cluster } from "./pages/cluster.js";
 import { data } from "./pages/data.js";
@@ -64,7 +65,7 @@ async function open(url, options = {}) {
 }
 
 const world = { browser, nodes, controlNode, execute, leader, open };
-const tests = { ...cluster, ...query, ...data, ...backup, ...accessibility, ...permissions, ...stream, ...failover };
+const tests = { ...cluster, ...query, ...data, ...backup, ...activity, ...accessibility, ...permissions, ...stream, ...failover };
 const filters = process.argv.slice(2);
 let failed = 0;
 for (const [name, test] of Object.entries(tests)) {

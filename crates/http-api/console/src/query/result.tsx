@@ -2,7 +2,7 @@
 
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { curlCommand } from "../api/request";
-import { encodeStatements, foreignKeysPragma, queryRows } from "../api/sql";
+import { encodeStatements, foreignKeysPragma, queryRows, type Statement } from "../api/sql";
 import { localId, leader } from "../cluster/state";
 import { formatCount, pluralize, formatLatency } from "../format";
 import { isNumber, cellPreview, cellText } from "../ui/cell";
@@ -89,7 +89,7 @@ function Body({ result, view }: { result: Result; view: View }) {
       </div>
     );
   }
-  if (view === "plan") return <Plan result={result} />;
+  if (view === "plan") return <Plan statement={result.statement} />;
   if (result.columns.length === 0) {
     const done = result.affected === undefined ? "Done." : `${pluralize(result.affected, "row")} changed${result.index ? ` at log index ${formatCount(result.index)}` : ""}.`;
     const last = result.part.verb === "INSERT" && result.lastId ? ` Last insert ID: ${result.lastId}.` : "";
@@ -180,11 +180,11 @@ function explainStep({ text }: PlanStep): string {
   return /AUTOMATIC/.test(text) ? "builds a temporary index" : "";
 }
 
-function Plan({ result }: { result: Result }) {
+export function Plan({ statement }: { statement: Statement }) {
   const [steps, setSteps] = useState<PlanStep[] | string | null>(null);
   useEffect(() => {
     setSteps(null);
-    const explained = { ...result.statement, sql: `EXPLAIN QUERY PLAN ${result.part.sql}` };
+    const explained = { ...statement, sql: `EXPLAIN QUERY PLAN ${statement.sql}` };
     queryRows([explained], "&level=none").then(
       ([plan]) => {
         const depths = new Map<unknown, number>([[0, -1]]);
@@ -197,7 +197,7 @@ function Plan({ result }: { result: Result }) {
       },
       (error: Error) => setSteps(error.message),
     );
-  }, [result.statement]);
+  }, [statement]);
   const scans = useMemo(() => Array.isArray(steps) && steps.some((step) => explainStep(step) === "full table scan"), [steps]);
   if (steps === null) return <div class="result-body empty soft delayed">Loading…</div>;
   if (typeof steps === "string") return <div class="result-body"><p class="error" role="alert">{steps}</p></div>;
@@ -211,6 +211,7 @@ function Plan({ result }: { result: Result }) {
           </li>
         ))}
       </ol>
+      {steps.length === 0 && <p class="hint">This statement does not search or scan any table.</p>}
       {scans && <p class="hint">SCAN reads every row of the table. An index on the columns in the WHERE clause may avoid this.</p>}
     </div>
   );

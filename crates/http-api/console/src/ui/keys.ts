@@ -2,7 +2,7 @@
 
 import { activeDialog } from "./palette";
 
-const PAGES: Record<string, string> = { c: "cluster", q: "query", d: "data", b: "backup" };
+const PAGES: Record<string, string> = { c: "cluster", q: "query", d: "data", s: "statements", e: "events", b: "backup" };
 
 const isTyping = (event: KeyboardEvent): boolean => {
   const target = event.composedPath()[0];

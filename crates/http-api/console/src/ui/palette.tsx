@@ -34,6 +34,8 @@ function allCommands(): Command[] {
     pageCommand("Cluster", "C"),
     pageCommand("Query", "Q"),
     pageCommand("Data", "D"),
+    pageCommand("Statements", "S"),
+    pageCommand("Events", "E"),
     pageCommand("Backup", "B"),
     ...tables.map(({ name, type }) => ({ name, kind: type, go: () => (location.hash = `data/${encodeURIComponent(name)}`) })),
     ...others.map((member) => ({ name: member.id, kind: "node", go: () => location.assign(consoleUrl(member)) })),
@@ -97,7 +99,7 @@ function PaletteDialog() {
 }
 
 const SHORTCUTS: [string, string][] = [
-  ["G then C, Q, D, B", "Cluster, Query, Data, Backup"],
+  ["G then C, Q, D, S, E, B", "Cluster, Query, Data, Statements, Events, Backup"],
   ["Ctrl K", "go to a page, table, node or action"],
   ["/", "focus the search or filter field"],
   ["Ctrl ↵", "run the statement, or save edits"],

@@ -73,6 +73,14 @@ const PAGES = {
     await page.keyboard.press("Enter");
     await page.getByText("1 cell changed (unsaved)").waitFor();
   },
+  statements: async (page) => {
+    const body = JSON.stringify(Array(20).fill([SQL.split(";")[0], { before: "2030" }]));
+    await fetch(new URL("/db/query", page.url()), { method: "POST", headers: { "content-type": "application/json" }, body }).then((response) => response.text());
+    await page.getByRole("button", { name: "Refresh" }).click();
+    await page.getByRole("button", { name: "SELECT s.city, count(*) AS waiting" }).click();
+    await page.getByRole("group", { name: "Plan" }).waitFor();
+  },
+  events: async (page) => page.getByRole("table", { name: "Events" }).waitFor(),
   backup: async (page) => page.getByRole("heading", { name: "Download" }).waitFor(),
 };
 

@@ -43,6 +43,8 @@ export const permissions = {
     assert.equal(await page.getByRole("button", { name: "Insert row" }).count(), 0);
     await page.getByRole("link", { name: "Query", exact: true }).click();
     await page.getByText("reader has read-only access.").waitFor();
+    await page.getByRole("link", { name: "Statements", exact: true }).click();
+    await page.getByText("requires the leader-ops permission").waitFor();
     await page.getByRole("link", { name: "Backup", exact: true }).click();
     await page.getByText("requires the backup permission").waitFor();
     await page.getByText("requires the load permission").waitFor();
@@ -57,6 +59,16 @@ export const permissions = {
     await page.keyboard.insertText("INSERT INTO seen(a) VALUES('by writer')");
     await page.keyboard.press("Control+Enter");
     await page.getByText("1 row changed at log index").waitFor();
+    page.check();
+  },
+
+  "a user without the query permission sees statement statistics but no plans": async (world) => {
+    const page = await openAs("monitor", ["leader-ops", "ui"], world);
+    await page.getByRole("link", { name: "Statements", exact: true }).click();
+    await page.getByRole("button", { name: "INSERT INTO seen(a) VALUES(?)" }).click();
+    await page.getByText("Viewing the query plan requires the query permission.").waitFor();
+    await page.getByRole("link", { name: "Events", exact: true }).click();
+    await page.getByText("This page requires the status permission.").waitFor();
     page.check();
   },
 

@@ -1,0 +1,82 @@
+// Loads data that the node collects from all members, and names the members that are missing from it.
+
+import { useEffect, useState } from "preact/hooks";
+import { fetchJson } from "../api/request";
+import { formatList } from "../format";
+
+/** A member that the node has queried. `error` is set if the member's data is not included. */
+export interface MemberResponse {
+  id: string;
+  error?: string;
+}
+
+export interface Activity<T> {
+  /** The latest response. It is kept while the next one is loading, and after an error. */
+  data: (T & { nodes: MemberResponse[] }) | null;
+  error: string;
+  reload: () => void;
+}
+
+/** The query parameter that limits how long the node waits for each member. */
+export const MEMBER_TIMEOUT = "timeout=5s";
+
+/** Fetches `path` whenever it changes, and again `refreshMs` after each response while the tab is visible. */
+export function useActivity<T>(path: string, refreshMs?: number): Activity<T> {
+  const [state, setState] = useState<Omit<Activity<T>, "reload">>({ data: null, error: "" });
+  const [reloads, setReloads] = useState(0);
+  useEffect(() => {
+    const request = new AbortController();
+    let timer = 0;
+    const load = async () => {
+      try {
+        setState({ data: await fetchJson(`${path}&${MEMBER_TIMEOUT}`, { signal: request.signal }), error: "" });
+      } catch (error) {
+        if (request.signal.aborted) return;
+        setState(({ data }) => ({ data, error: (error as Error).message }));
+      }
+      scheduleNext();
+    };
+    const scheduleNext = () => {
+      if (refreshMs && !request.signal.aborted) timer = setTimeout(() => (document.hidden ? scheduleNext() : load()), refreshMs);
+    };
+    void load();
+    return () => {
+      request.abort();
+      clearTimeout(timer);
+    };
+  }, [path, reloads]);
+  return { ...state, reload: () => setReloads((count) => count + 1) };
+}
+
+/** Shows why the data is out of date or incomplete, if it is. */
+export function ActivityProblems({ activity: { data, error } }: { activity: Activity<unknown> }) {
+  const missing = data?.nodes.filter((node) => node.error) ?? [];
+  return (
+    <>
+      {error && (
+        <p class="error" role="alert">
+          {error}
+        </p>
+      )}
+      {missing.length > 0 && (
+        <p class="warning" role="status" title={missing.map((node) => node.error).join("\n")}>
+          {formatList(missing.map((node) => node.id))} did not respond, so this list may be incomplete.
+        </p>
+      )}
+    </>
+  );
+}
+
+/** Replaces a page that the user is not allowed to see. */
+export function MissingPermission({ title, permission }: { title: string; permission: string }) {
+  return (
+    <section class="page activity">
+      <div class="headline">
+        <div>
+          <h1>{title}</h1>
+          <p>This page requires the {permission} permission.</p>
+        </div>
+      </div>
+    </section>
+  );
+}
