@@ -64,6 +64,7 @@ pages! {
     point_in_time_recovery "docs/operations/point-in-time-recovery.md"
     read_replicas "docs/operations/read-replicas.md"
     security "docs/operations/security.md"
+    statistics_and_events "docs/operations/statistics-and-events.md"
     tls "docs/operations/tls.md"
     troubleshooting "docs/operations/troubleshooting.md"
     upgrades "docs/operations/upgrades.md"
