@@ -1,4 +1,4 @@
-//! Transfers whole databases into and out of a node: Raft snapshots, backups, SQL dumps and loads.
+//! Transfers whole databases into and out of a node: Raft snapshots, backups, SQL dumps, loads and table restores.
 
 pub(crate) mod dump;
 pub mod load;
@@ -6,3 +6,4 @@ pub(crate) mod receiver;
 pub mod staging;
 pub(crate) mod stream;
 pub(crate) mod strip;
+pub mod table_restore;

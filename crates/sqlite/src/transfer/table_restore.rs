@@ -1,0 +1,486 @@
+//! Plans the restore of some tables from a past state of the database, and writes the SQL script that performs it.
+//!
+//! For example, this script restores `customers` after an accidental DELETE:
+//!
+//! ```text
+//!  PRAGMA foreign_keys=OFF;
+//!  DROP TABLE IF EXISTS "customers";
+//!  CREATE TABLE customers(…);  INSERT …;  CREATE INDEX …;  CREATE TRIGGER …;     a dump of the past table
+//! ```
+//!
+//! The script is loaded like any other dump, and is therefore atomic. It runs no foreign key action, because
+//! enforcement is off. It runs no trigger, because DROP TABLE fires none, and a dump creates the triggers after the
+//! rows. The resulting tables are the same no matter what was written to them after the plan was made.
+//!
+//! The plan compares the two states on one read connection, to which the past state is attached. It is only a report.
+
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use rusqlite::limits::Limit;
+use rusqlite::types::ValueRef;
+use rusqlite::{Connection, Params};
+
+use crate::accounting;
+use crate::clock::MonotonicClock;
+use crate::error::Error;
+use crate::ffi::statement::to_sql_error;
+use crate::generations::Generation;
+use crate::identifier::{is_application_table, quote_identifier};
+use crate::open::DatabaseOptions;
+use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
+use crate::transfer::dump::{Dump, find_rowid_name};
+
+#[cfg(test)]
+mod tests;
+
+/// The schema names of the two states.
+const CURRENT: &str = "main";
+const PAST: &str = "past";
+
+/// Number of columns per parenthesized group in a row comparison. Without groups, the comparison of a wide table would
+/// exceed SQLite's limit on the depth of an expression.
+const COMPARED_COLUMNS_PER_GROUP: usize = 50;
+
+const SELECT_TABLES: &str = "SELECT name, type FROM pragma_table_list \
+                             WHERE schema=?1 AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY name";
+const SELECT_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, ?2) ORDER BY cid";
+const SELECT_STORED_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, ?2) WHERE hidden=0 ORDER BY cid";
+const SELECT_PRIMARY_KEY: &str = "SELECT name FROM pragma_table_xinfo(?1, ?2) WHERE pk>0 ORDER BY pk";
+const SELECT_FOREIGN_KEYS: &str =
+    "SELECT \"table\", \"from\", \"to\", CAST(seq AS TEXT) FROM pragma_foreign_key_list(?1, ?2) ORDER BY id, seq";
+const SELECT_INTERNAL_TABLE: &str = "SELECT name FROM main.sqlite_schema WHERE name=?1";
+const SELECT_STATISTICS: &str = "SELECT tbl FROM main.sqlite_stat1 WHERE tbl=?1 COLLATE NOCASE";
+
+/// What a table restore changes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TableRestorePlan {
+    /// The tables that are restored.
+    pub tables: Vec<TableChange>,
+    /// The foreign keys from or to a restored table that are violated after the restore.
+    pub violations: Vec<ForeignKeyViolations>,
+    /// The tables that are not restored, although they directly or indirectly reference a restored table, and have rows
+    /// that were deleted or updated. A foreign key action may have done that.
+    pub child_tables: Vec<TableChange>,
+}
+
+/// What restoring one table changes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TableChange {
+    /// The table's name.
+    pub name: String,
+    /// Number of rows that exist only in the past state. Rows are matched by primary key, or by rowid.
+    pub rows_inserted: u64,
+    /// Number of rows whose values differ.
+    pub rows_updated: u64,
+    /// Number of rows that exist only in the current state.
+    pub rows_deleted: u64,
+    /// The changes to the table's definition, indexes and triggers, e.g. `drop column email`.
+    pub schema_changes: Vec<String>,
+}
+
+/// The rows that violate one foreign key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForeignKeyViolations {
+    /// The table that contains the rows.
+    pub table: String,
+    /// The table in which their parent rows are missing.
+    pub parent: String,
+    /// Number of rows.
+    pub rows: u64,
+}
+
+/// The comparison of the current database with a past state, for the tables that a user wants to restore.
+pub struct TableRestore {
+    /// What the restore changes, as of the time of the comparison.
+    pub plan: TableRestorePlan,
+    /// The statements before and after the dump of the past tables.
+    prologue: String,
+    epilogue: String,
+}
+
+impl TableRestore {
+    /// Compares `current` with the database file at `past`. Blocks while it reads the tables `names` and the tables
+    /// that are related to them by foreign keys.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::NoSuchTable`] unless each name is an ordinary table in the past state, and is an ordinary table
+    /// or unused in the current state.
+    pub fn prepare(
+        current: &Generation,
+        options: &DatabaseOptions,
+        clock: MonotonicClock,
+        limits: SnapshotLimits,
+        past: &Path,
+        names: &[String],
+    ) -> Result<Self, Error> {
+        let snapshot = SnapshotGuard::take(current, options, clock, limits)?;
+        let convert = |error| snapshot.convert_error(to_sql_error(error));
+        accounting::run_scan("comparing the tables", || {
+            let mut comparison = Comparison::open(snapshot.connection(), past).map_err(convert)?;
+            comparison.select_tables(names)?;
+            let (prologue, epilogue) = comparison.build_statements().map_err(convert)?;
+            Ok(Self {
+                plan: comparison.build_plan().map_err(convert)?,
+                prologue,
+                epilogue,
+            })
+        })
+    }
+
+    /// Writes the script to `sink`. `past` must be a dump of the same tables in the same past state.
+    ///
+    /// # Errors
+    ///
+    /// See [`Dump::write`].
+    pub fn write_script(&self, past: Dump, sink: &mut dyn FnMut(&[u8]) -> ControlFlow<()>) -> Result<(), Error> {
+        if sink(self.prologue.as_bytes()).is_break() {
+            return Err(Error::Interrupted);
+        }
+        past.with_rowids().write(sink)?;
+        match sink(self.epilogue.as_bytes()) {
+            ControlFlow::Continue(()) => Ok(()),
+            ControlFlow::Break(()) => Err(Error::Interrupted),
+        }
+    }
+}
+
+/// A table in one of the two states.
+#[derive(Clone)]
+struct Table {
+    schema: &'static str,
+    name: String,
+    /// False for a view, a virtual table or its shadow table, and the tables of `quorlite run`.
+    is_ordinary: bool,
+}
+
+impl Table {
+    fn qualified_name(&self) -> String {
+        format!("{}.{}", self.schema, quote_identifier(&self.name))
+    }
+}
+
+struct ForeignKey {
+    parent: String,
+    columns: Vec<String>,
+    /// Empty if the foreign key references the primary key.
+    parent_columns: Vec<String>,
+}
+
+struct Comparison<'c> {
+    connection: &'c Connection,
+    current: Vec<Table>,
+    past: Vec<Table>,
+    /// The elements of `past` that are restored.
+    restored: Vec<Table>,
+}
+
+impl<'c> Comparison<'c> {
+    fn open(connection: &'c Connection, past: &Path) -> rusqlite::Result<Self> {
+        connection.set_limit(Limit::SQLITE_LIMIT_ATTACHED, 1)?;
+        let path = past.as_os_str().as_encoded_bytes();
+        connection.execute(
+            &format!("ATTACH ?1 AS {PAST}"),
+            [rusqlite::types::ToSqlOutput::Borrowed(ValueRef::Text(path))],
+        )?;
+        let list_tables = |schema| -> rusqlite::Result<Vec<Table>> {
+            let rows = query_rows(connection, SELECT_TABLES, [schema])?.into_iter();
+            let tables = rows.map(|[name, kind]| Table {
+                schema,
+                is_ordinary: kind == "table" && !is_application_table(&name),
+                name,
+            });
+            Ok(tables.collect())
+        };
+        Ok(Self {
+            connection,
+            current: list_tables(CURRENT)?,
+            past: list_tables(PAST)?,
+            restored: Vec::new(),
+        })
+    }
+
+    fn select_tables(&mut self, names: &[String]) -> Result<(), Error> {
+        let is_restorable = |table: &&Table| {
+            table.is_ordinary && find_table(&self.current, &table.name).is_none_or(|it| it.is_ordinary)
+        };
+        for name in names {
+            let Some(table) = find_table(&self.past, name).filter(is_restorable) else {
+                let available = self.past.iter().filter(is_restorable);
+                return Err(Error::NoSuchTable {
+                    missing: name.clone(),
+                    available: available.map(|table| table.name.clone()).collect(),
+                });
+            };
+            if find_table(&self.restored, name).is_none() {
+                self.restored.push(table.clone());
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the statements that go before and after the dump.
+    fn build_statements(&self) -> rusqlite::Result<(String, String)> {
+        // The past rows may have been stored while CHECK constraints were ignored.
+        let mut prologue = "PRAGMA foreign_keys=OFF;\nPRAGMA ignore_check_constraints=ON;\n".to_owned();
+        let mut epilogue = String::new();
+        let has_row = |sql, name: &str| query_rows::<1>(self.connection, sql, [name]).map(|rows| !rows.is_empty());
+        let has_counters = has_row(SELECT_INTERNAL_TABLE, "sqlite_sequence")?;
+        let has_statistics = has_row(SELECT_INTERNAL_TABLE, "sqlite_stat1")?;
+        for table in &self.restored {
+            let is_autoincrement =
+                |[kind, _, sql]: &[String; 3]| kind == "table" && sql_syntax::contains_word(sql, "autoincrement");
+            if has_counters && self.list_definitions(table)?.iter().any(is_autoincrement) {
+                // AUTOINCREMENT promises never to reuse an ID, so the counter must not go back. Hide the current counter
+                // from DROP TABLE under a name that no table can have, and afterward keep the larger counter.
+                let name = quote_string(&table.name);
+                let hidden = quote_string(&format!("sqlite_restored_{}", table.name));
+                prologue += &format!("UPDATE sqlite_sequence SET name={hidden} WHERE name={name} COLLATE NOCASE;\n");
+                epilogue += &format!(
+                    "UPDATE sqlite_sequence SET name={name} WHERE name={hidden};\n\
+                     DELETE FROM sqlite_sequence WHERE name={name} AND rowid<>\
+                     (SELECT rowid FROM sqlite_sequence WHERE name={name} ORDER BY seq DESC, rowid LIMIT 1);\n"
+                );
+            }
+            let name = quote_identifier(&table.name);
+            prologue += &format!("DROP TABLE IF EXISTS {name};\n");
+            // DROP TABLE deletes the query planner's statistics.
+            if has_statistics && has_row(SELECT_STATISTICS, &table.name)? {
+                epilogue += &format!("ANALYZE main.{name};\n");
+            }
+        }
+        Ok((prologue, epilogue))
+    }
+
+    fn build_plan(&self) -> rusqlite::Result<TableRestorePlan> {
+        let mut plan = TableRestorePlan::default();
+        for table in &self.restored {
+            plan.tables.push(self.compare_table(table)?);
+        }
+        for table in self.list_child_tables()? {
+            let change = self.compare_table(table)?;
+            if change.rows_inserted + change.rows_updated > 0 {
+                plan.child_tables.push(change);
+            }
+        }
+        plan.violations = self.find_violations()?;
+        Ok(plan)
+    }
+
+    /// Returns the past tables that directly or indirectly reference a restored table, and are not restored.
+    fn list_child_tables(&self) -> rusqlite::Result<Vec<&Table>> {
+        let mut candidates = Vec::new();
+        for table in &self.past {
+            if table.is_ordinary && find_table(&self.restored, &table.name).is_none() {
+                candidates.push((table, self.list_foreign_keys(table)?));
+            }
+        }
+        let mut parents: Vec<&Table> = self.restored.iter().collect();
+        let mut children = Vec::new();
+        while let Some(parent) = parents.pop() {
+            let is_child = |(_, keys): &mut (&Table, Vec<ForeignKey>)| {
+                keys.iter().any(|key| key.parent.eq_ignore_ascii_case(&parent.name))
+            };
+            for (child, _) in candidates.extract_if(.., is_child) {
+                children.push(child);
+                parents.push(child);
+            }
+        }
+        Ok(children)
+    }
+
+    fn compare_table(&self, past: &Table) -> rusqlite::Result<TableChange> {
+        let past_name = past.qualified_name();
+        let mut change = TableChange {
+            name: past.name.clone(),
+            rows_inserted: self.count_rows(&past_name)?,
+            ..TableChange::default()
+        };
+        let Some(current) = find_table(&self.current, &past.name).filter(|table| table.is_ordinary) else {
+            change.schema_changes.push(format!("create table {}", past.name));
+            return Ok(change);
+        };
+        let current_name = current.qualified_name();
+        change.schema_changes = self.compare_definitions(current, past)?;
+        change.rows_deleted = self.count_rows(&current_name)?;
+        let key = self.list_key_columns(past)?;
+        if key.is_empty() || key != self.list_key_columns(current)? {
+            return Ok(change);
+        }
+        let same_key = join_terms(&key, |column| format!("a.{column} IS b.{column}"));
+        let count_matches = |outer: &str, inner: &str, condition: &str| {
+            self.count_rows(&format!(
+                "{outer} AS a WHERE EXISTS (SELECT 1 FROM {inner} AS b WHERE {same_key} AND {condition})"
+            ))
+        };
+        let mut columns = self.list_names(SELECT_STORED_COLUMNS, past)?;
+        let current_columns = self.list_names(SELECT_COLUMNS, current)?;
+        columns.retain(|column| contains_name(&current_columns, column));
+        let same_values = join_terms(&columns, |column| {
+            format!("+a.{column} IS +b.{column} COLLATE BINARY AND typeof(a.{column})=typeof(b.{column})")
+        });
+        change.rows_updated = count_matches(&past_name, &current_name, &format!("NOT ({same_values})"))?;
+        change.rows_inserted -= count_matches(&past_name, &current_name, "1")?;
+        change.rows_deleted -= count_matches(&current_name, &past_name, "1")?;
+        Ok(change)
+    }
+
+    /// Describes how the definitions of `current` and its indexes and triggers change to become those of `past`.
+    fn compare_definitions(&self, current: &Table, past: &Table) -> rusqlite::Result<Vec<String>> {
+        let list_objects = |table| -> rusqlite::Result<Vec<[String; 3]>> {
+            let columns = self.list_names(SELECT_COLUMNS, table)?.into_iter();
+            let columns = columns.map(|name| ["column".to_owned(), name, String::new()]);
+            Ok(self.list_definitions(table)?.into_iter().chain(columns).collect())
+        };
+        let (old, new) = (list_objects(current)?, list_objects(past)?);
+        let is_same = |a: &[String; 3], b: &[String; 3]| a[0] == b[0] && a[1].eq_ignore_ascii_case(&b[1]);
+        let mut changes = Vec::new();
+        for object @ [kind, name, sql] in &old {
+            match new.iter().find(|other| is_same(object, other)) {
+                None => changes.push(format!("drop {kind} {name}")),
+                Some([.., past_sql]) if past_sql != sql => changes.push(format!("redefine {kind} {name}")),
+                Some(_) => {}
+            }
+        }
+        let added = new.iter().filter(|it| !old.iter().any(|other| is_same(it, other)));
+        changes.extend(added.map(|[kind, name, _]| format!("create {kind} {name}")));
+        Ok(changes)
+    }
+
+    /// Counts what `PRAGMA foreign_key_check` would report after the restore, by reading each restored table from the
+    /// past state and all other tables from the current state.
+    fn find_violations(&self) -> rusqlite::Result<Vec<ForeignKeyViolations>> {
+        let is_restored = |name: &str| find_table(&self.restored, name).is_some();
+        let unchanged = self
+            .current
+            .iter()
+            .filter(|it| it.is_ordinary && !is_restored(&it.name));
+        let tables: Vec<Table> = self.restored.iter().chain(unchanged).cloned().collect();
+        let mut violations = Vec::new();
+        for table in &tables {
+            for key in self.list_foreign_keys(table)? {
+                if !is_restored(&table.name) && !is_restored(&key.parent) {
+                    continue;
+                }
+                let rows = self.count_orphans(table, &key, find_table(&tables, &key.parent))?;
+                if rows > 0 {
+                    let (table, parent) = (table.name.clone(), key.parent);
+                    violations.push(ForeignKeyViolations { table, parent, rows });
+                }
+            }
+        }
+        Ok(violations)
+    }
+
+    /// Counts the rows of `table` that violate `key`. If the parent table or its key columns do not exist, that is every
+    /// row without a NULL in the key.
+    fn count_orphans(&self, table: &Table, key: &ForeignKey, parent: Option<&Table>) -> rusqlite::Result<u64> {
+        let has_key = join_terms(&key.columns, |column| format!("c.{column} IS NOT NULL"));
+        let mut rows = format!("{} AS c WHERE {has_key}", table.qualified_name());
+        let Some(parent) = parent else {
+            return self.count_rows(&rows);
+        };
+        let mut targets = match key.parent_columns.is_empty() {
+            true => self.list_names(SELECT_PRIMARY_KEY, parent)?,
+            false => key.parent_columns.clone(),
+        };
+        let existing = self.list_names(SELECT_COLUMNS, parent)?;
+        targets.retain(|target| contains_name(&existing, target));
+        if targets.len() == key.columns.len() {
+            // As in a foreign key, the parent column determines the collation (because it is on the left) and the
+            // affinity (because `+` removes the child's).
+            let terms = targets.iter().zip(&key.columns);
+            let terms = terms.map(|(to, from)| format!("p.{}=+c.{}", quote_identifier(to), quote_identifier(from)));
+            let (parent, condition) = (parent.qualified_name(), terms.collect::<Vec<_>>().join(" AND "));
+            rows += &format!(" AND NOT EXISTS (SELECT 1 FROM {parent} AS p WHERE {condition})");
+        }
+        self.count_rows(&rows)
+    }
+
+    fn list_foreign_keys(&self, table: &Table) -> rusqlite::Result<Vec<ForeignKey>> {
+        let mut keys = Vec::new();
+        for [parent, from, to, seq] in query_rows(self.connection, SELECT_FOREIGN_KEYS, (&table.name, table.schema))? {
+            if seq == "0" {
+                keys.push(ForeignKey {
+                    parent,
+                    columns: Vec::new(),
+                    parent_columns: Vec::new(),
+                });
+            }
+            if let Some(key) = keys.last_mut() {
+                key.columns.push(from);
+                key.parent_columns.extend(Some(to).filter(|to| !to.is_empty()));
+            }
+        }
+        Ok(keys)
+    }
+
+    /// Returns the columns that identify a row. The list is empty if columns hide all names of the rowid.
+    fn list_key_columns(&self, table: &Table) -> rusqlite::Result<Vec<String>> {
+        let mut key = self.list_names(SELECT_PRIMARY_KEY, table)?;
+        if key.is_empty() {
+            key.extend(find_rowid_name(&self.list_names(SELECT_COLUMNS, table)?).map(str::to_owned));
+        }
+        Ok(key)
+    }
+
+    /// Returns the type, name and SQL of the table and of each of its indexes and triggers.
+    fn list_definitions(&self, table: &Table) -> rusqlite::Result<Vec<[String; 3]>> {
+        let sql = format!(
+            "SELECT type, name, sql FROM {}.sqlite_schema WHERE tbl_name=?1 COLLATE NOCASE AND sql IS NOT NULL",
+            table.schema
+        );
+        query_rows(self.connection, &sql, [&table.name])
+    }
+
+    fn list_names(&self, sql: &str, table: &Table) -> rusqlite::Result<Vec<String>> {
+        let rows = query_rows(self.connection, sql, (&table.name, table.schema))?;
+        Ok(rows.into_iter().map(|[name]| name).collect())
+    }
+
+    fn count_rows(&self, source: &str) -> rusqlite::Result<u64> {
+        let sql = format!("SELECT count(*) FROM {source}");
+        let count: i64 = self.connection.query_row(&sql, [], |row| row.get(0))?;
+        Ok(count.unsigned_abs())
+    }
+}
+
+/// Runs a query that returns `N` text columns. NULL becomes an empty string.
+fn query_rows<const N: usize>(
+    connection: &Connection,
+    sql: &str,
+    params: impl Params,
+) -> rusqlite::Result<Vec<[String; N]>> {
+    let mut statement = connection.prepare(sql)?;
+    let rows = statement.query_map(params, |row| {
+        Ok(std::array::from_fn(|column| match row.get_ref(column) {
+            Ok(ValueRef::Text(text)) => String::from_utf8_lossy(text).into_owned(),
+            _ => String::new(),
+        }))
+    })?;
+    rows.collect()
+}
+
+/// Returns the conjunction of one term per column. `format_term` receives the quoted column name.
+fn join_terms(columns: &[String], format_term: impl Fn(&str) -> String) -> String {
+    let groups = columns.chunks(COMPARED_COLUMNS_PER_GROUP).map(|group| {
+        let terms: Vec<String> = group.iter().map(|name| format_term(&quote_identifier(name))).collect();
+        format!("({})", terms.join(" AND "))
+    });
+    groups
+        .reduce(|all, group| all + " AND " + &group)
+        .unwrap_or_else(|| "1".to_owned())
+}
+
+fn find_table<'t>(tables: &'t [Table], name: &str) -> Option<&'t Table> {
+    tables.iter().find(|table| table.name.eq_ignore_ascii_case(name))
+}
+
+fn contains_name(names: &[String], name: &str) -> bool {
+    names.iter().any(|other| other.eq_ignore_ascii_case(name))
+}
+
+fn quote_string(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
+}
