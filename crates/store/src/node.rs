@@ -24,6 +24,7 @@ mod maintenance;
 mod observer;
 mod open;
 mod retention;
+pub mod restore;
 mod sqlite_versions;
 mod stalls;
 pub mod status;

@@ -628,6 +628,10 @@ impl ArchiveReplay {
         self.applier.applied().position.map_or(0, |at| at.index)
     }
 
+    pub(crate) fn databases(&self) -> &Databases {
+        &self.databases
+    }
+
     /// Returns the revision of the current content.
     pub fn revision(&self) -> Revision {
         Revision::from_applied(&self.applier.applied(), self.databases.current().number())

@@ -1,0 +1,102 @@
+//! The database work behind restores on a running node: preparing a table restore, and checking a stored backup.
+
+use std::io::{Seek as _, Write as _};
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use net::BoxFuture;
+use sqlite::transfer::load;
+use sqlite::transfer::table_restore::{TableRestore, TableRestorePlan};
+use sqlite::{Dump, QueryCancelToken, SnapshotLimits, TemporaryFile};
+
+use crate::database::run_low_priority;
+use crate::error::Error;
+use crate::node::Node;
+use crate::node::archive::ArchiveReplay;
+
+/// Maximum duration of a comparison, whose snapshot keeps the WAL of the live database from restarting (invariant D10).
+const COMPARISON_AGE_MAX: Duration = Duration::from_secs(3600);
+
+/// A table restore that is ready to be loaded.
+pub struct PreparedTableRestore {
+    restore: TableRestore,
+    tables: Vec<String>,
+}
+
+impl Node {
+    /// Compares `tables` in the local database with their state in `past`. This call blocks.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`sqlite::Error::NoSuchTable`] if a table cannot be restored from `past`.
+    pub fn prepare_table_restore(
+        &self,
+        past: &ArchiveReplay,
+        tables: Vec<String>,
+        cancel: &QueryCancelToken,
+    ) -> Result<PreparedTableRestore, Error> {
+        self.check_quarantine()?;
+        let databases = &self.inner.databases;
+        let current = databases.current();
+        let limits = SnapshotLimits {
+            age_max: COMPARISON_AGE_MAX,
+            cancel: cancel.clone(),
+        };
+        let past = past.databases().path();
+        let restore = TableRestore::prepare(&current, databases.options(), databases.clock(), limits, &past, &tables)?;
+        Ok(PreparedTableRestore { restore, tables })
+    }
+
+    /// Runs the checks that precede a load on the SQLite file at `path`, which may change the file's journal mode.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`sqlite::Error::InvalidDatabase`] if a load would reject the file.
+    pub fn validate_database_file(&self, path: PathBuf, cancel: QueryCancelToken) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let databases = self.inner.databases.clone();
+            let validate = move || load::validate(&path, databases.options(), move || !cancel.is_cancelled());
+            Ok(run_low_priority(self.inner.environment.runner, validate).await??)
+        })
+    }
+}
+
+impl PreparedTableRestore {
+    /// Returns what the restore changes.
+    pub fn plan(&self) -> &TableRestorePlan {
+        &self.restore.plan
+    }
+
+    /// Returns a temporary file with the SQL script that performs the restore. `past` must be the state with which the
+    /// restore was prepared. This call blocks.
+    pub fn write_script(&self, past: &ArchiveReplay, cancel: &QueryCancelToken) -> Result<TemporaryFile, Error> {
+        let databases = past.databases();
+        let generation = databases.current();
+        // Nothing writes to the past state, so its snapshot can stay open indefinitely.
+        let limits = SnapshotLimits {
+            age_max: Duration::MAX,
+            cancel: cancel.clone(),
+        };
+        let dump = Dump::pin(
+            &generation,
+            databases.options(),
+            databases.clock(),
+            limits,
+            &self.tables,
+        )?;
+        let to_error = || Error::io("could not write the restore script to a temporary file");
+        let mut file = sqlite::create_unlinked_file(generation.db_dir()).map_err(to_error())?;
+        let mut written = Ok(());
+        let dumped = self.restore.write_script(dump, &mut |chunk| {
+            written = file.write_all(chunk);
+            match written {
+                Ok(()) => ControlFlow::Continue(()),
+                Err(_) => ControlFlow::Break(()),
+            }
+        });
+        written.and_then(|()| file.rewind()).map_err(to_error())?;
+        dumped?;
+        Ok(file)
+    }
+}
