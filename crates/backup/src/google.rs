@@ -376,6 +376,7 @@ fn parse_listed_object(item: &Value) -> Option<ListedObject> {
     Some(ListedObject {
         modified_us: modified.unwrap_or_default().timestamp_micros(),
         name: item["name"].as_str()?.to_owned(),
+        bytes: item["size"].as_str().and_then(|size| size.parse().ok()).unwrap_or(0),
     })
 }
 

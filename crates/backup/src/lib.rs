@@ -3,12 +3,13 @@
 //! ```text
 //!  config ──► Uploader: backs up this node's database on a schedule ──► Destination: a bucket or a directory
 //!         ├─► Restore: downloads a backup, which the first leader of a new cluster loads through the Raft log
+//!         ├─► StoredBackups: lists and downloads the backups, for `quorlite backup` and `quorlite restore`
 //!         └─► archive: uploads the Raft log, from which any past state can be rebuilt
 //! ```
 //!
 //! Invariants:
 //!
-//! * Only the leader takes backups, and only if the destination does not already have the current content.
+//! * Only the leader takes backups. A scheduled backup is skipped if the destination already has the current content.
 //! * A database that has never been written to does not replace an existing backup.
 //! * Uploads are atomic: a backup appears under its name completely or not at all.
 //! * Memory use is independent of the database size (invariant D12); see `storage::PARTS_IN_FLIGHT_MAX`.
@@ -17,6 +18,7 @@
 //! * Logs and errors never contain keys or the text of a configuration file.
 
 pub mod archive;
+mod catalog;
 mod config;
 mod encryption;
 mod google;
@@ -30,6 +32,7 @@ use std::path::PathBuf;
 use common::root_cause;
 use serde_json::Value;
 
+pub use crate::catalog::StoredBackups;
 pub use crate::config::{AutoBackup, AutoRestore, check};
 pub use crate::encryption::create_key_file;
 pub use crate::restore::Restore;

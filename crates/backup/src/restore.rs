@@ -379,7 +379,7 @@ async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Re
 }
 
 /// Writes the received bytes to `file`, and decompresses them if they are gzipped.
-fn decompress_into_file(mut reader: DownloadReader, mut file: File) -> io::Result<File> {
+pub(crate) fn decompress_into_file(mut reader: DownloadReader, mut file: File) -> io::Result<File> {
     let mut start = Vec::new();
     reader.by_ref().take(GZIP_MAGIC.len() as u64).read_to_end(&mut start)?;
     let is_gzipped = start == GZIP_MAGIC;
@@ -413,7 +413,7 @@ impl Read for DownloadReader {
 }
 
 /// Checks that `file` starts with a SQLite database header. `source` describes the backup's location for the error.
-fn check_sqlite_header(file: &mut File, source: &str) -> Result<(), Error> {
+pub(crate) fn check_sqlite_header(file: &mut File, source: &str) -> Result<(), Error> {
     let mut header = Vec::new();
     let read = file
         .rewind()

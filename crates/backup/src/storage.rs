@@ -83,6 +83,8 @@ pub(crate) struct ListedObject {
     pub modified_us: i64,
     /// The last segment of the object's path, e.g. `db.sqlite` for `backups/db.sqlite`.
     pub name: String,
+    /// The stored size.
+    pub bytes: u64,
 }
 
 /// Metadata that is stored with a backup and used to determine whether the backup is up to date.
@@ -645,6 +647,7 @@ impl From<&ObjectMeta> for ListedObject {
         Self {
             modified_us: object.last_modified.timestamp_micros(),
             name: object.location.to_string(),
+            bytes: object.size,
         }
     }
 }
@@ -834,12 +837,13 @@ fn list_dir(dir: &Path) -> io::Result<Vec<ListedObject>> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
         // The file may have been deleted since the directory was read.
-        let Ok(modified) = entry.metadata().and_then(|metadata| metadata.modified()) else {
+        let Ok((modified, bytes)) = entry.metadata().and_then(|file| Ok((file.modified()?, file.len()))) else {
             continue;
         };
         found.push(ListedObject {
             modified_us: DateTime::<Utc>::from(modified).timestamp_micros(),
             name: entry.file_name().to_string_lossy().into_owned(),
+            bytes,
         });
     }
     Ok(found)

@@ -26,6 +26,7 @@ use service::activity::{Event, EventKind};
 use service::counters::{AutoBackupState as BackupStatus, CompletedBackup, add, increment};
 use service::operation::{BackupFormat, BackupRequest};
 use service::read::BodyStream;
+use service::recovery::BackupWaiter;
 use service::transfer::BackupStream;
 use service::{ResponseBody, Service, TruncatedBody};
 use store::node::backup::Revision;
@@ -78,6 +79,9 @@ pub(crate) const BACKUPS_DISABLED_MESSAGE: &str = "automatic backups are disable
 /// changes.
 const PANIC_MESSAGE: &str = "the backup task panicked; this is a bug, see the server log for details";
 
+/// The error for a requested backup that this node can no longer take.
+const LEADER_CHANGED_MESSAGE: &str = "the leader changed before the backup started; try again";
+
 /// The task that takes a node's automatic backups.
 pub struct Uploader {
     config: AutoBackup,
@@ -110,6 +114,15 @@ enum BackupKind {
     Corrupt,
 }
 
+/// Why a backup is taken.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Trigger {
+    /// The backup is skipped if nothing has changed.
+    Schedule,
+    /// The backup is taken even if nothing has changed, because the user may have found that the last one is invalid.
+    Request,
+}
+
 impl Uploader {
     /// Creates an uploader for the database of `service`. The first backup is scheduled from `formed_at`, the time at
     /// which the cluster was formed.
@@ -140,15 +153,26 @@ impl Uploader {
     pub async fn run(mut self, mut stop: watch::Receiver<()>) {
         let (interval, destination) = (self.config.interval, self.config.destination.describe());
         info!(%destination, interval = duration::format_duration(interval), "automatic backups enabled");
+        let service = self.service.clone();
         loop {
-            let term = tokio::select! {
+            let (term, waiters) = tokio::select! {
                 biased;
                 _ = stop.changed() => return,
-                term = self.wait_until_due() => term,
+                waiters = service.backup_requests().receive() => (self.find_leader_term(), waiters),
+                term = self.wait_until_due() => (Some(term), Vec::new()),
+            };
+            let Some(term) = term else {
+                send_outcome(waiters, &Err(Error::Invalid(LEADER_CHANGED_MESSAGE.to_owned())));
+                continue;
+            };
+            let trigger = match waiters.is_empty() {
+                true => Trigger::Schedule,
+                false => Trigger::Request,
             };
             let (started, previous) = (TokioInstant::now(), self.schedule.latest.clone());
-            match self.back_up_if_changed(&stop).await {
-                Ok(()) => self.update_status(|status| {
+            let outcome = self.back_up(trigger, &stop).await;
+            match &outcome {
+                Ok(_) => self.update_status(|status| {
                     status.error = self
                         .is_destination_shared()
                         .then(|| SHARED_DESTINATION_MESSAGE.to_owned())
@@ -162,6 +186,7 @@ impl Uploader {
                 }
             }
             self.update_status(|status| status.uploaded_bytes = None);
+            send_outcome(waiters, &outcome);
             let delay = match self.schedule.latest == previous {
                 true => self.schedule.retry_delay(),
                 false => interval,
@@ -257,10 +282,13 @@ impl Uploader {
         self.service.auto_backup().update(change);
     }
 
-    /// Takes a backup if this node is the leader and the content has changed since the last backup.
-    async fn back_up_if_changed(&mut self, stop: &watch::Receiver<()>) -> Result<(), Error> {
+    /// Takes a backup if this node is the leader. Returns its log index, or `None` if the backup was skipped.
+    async fn back_up(&mut self, trigger: Trigger, stop: &watch::Receiver<()>) -> Result<Option<u64>, Error> {
         if !self.service.is_leader() {
-            return Ok(());
+            return match trigger {
+                Trigger::Schedule => Ok(None),
+                Trigger::Request => Err(Error::Invalid(LEADER_CHANGED_MESSAGE.to_owned())),
+            };
         }
         let counters = self.service.counters();
         increment(&counters.copies.num_provider_checks);
@@ -275,22 +303,24 @@ impl Uploader {
             false => BackupKind::Regular,
         };
         let last = self.last.as_ref().filter(|last| last.kind == kind);
-        if revision.is_pristine || last.is_some_and(|last| last.revision.has_same_content(&revision)) {
+        let may_skip = trigger == Trigger::Schedule;
+        if revision.is_pristine || may_skip && last.is_some_and(|last| last.revision.has_same_content(&revision)) {
             increment(&counters.uploader.num_uploads_skipped);
-            return Ok(());
+            return Ok(None);
         }
         if kind == BackupKind::Corrupt {
-            return self.upload_and_record(stop, term, kind).await.map(drop);
+            return Ok(Some(self.upload_and_record(stop, term, kind).await?.1.index));
         }
         let uploaded_in_term = last.is_some_and(|last| last.term == term);
         let existing = self.find_existing_backup(uploaded_in_term).await;
-        if !uploaded_in_term
+        if may_skip
+            && !uploaded_in_term
             && existing
                 .as_ref()
                 .is_some_and(|metadata| metadata.revision == self.config.destination.revision_tag(&revision))
         {
             increment(&counters.uploader.num_uploads_skipped_id);
-            return Ok(());
+            return Ok(None);
         }
         let foreign = existing.filter(|metadata| !revision.is_same_cluster(&metadata.revision));
         let is_foreign = foreign.is_some();
@@ -308,7 +338,7 @@ impl Uploader {
         if (uploaded_in_term || !is_foreign) && !is_database_corrupt(&self.service) {
             self.remove_expired_backups(&name, &revision).await;
         }
-        Ok(())
+        Ok(Some(revision.index))
     }
 
     /// Calls [`Self::upload_backup`], and records its outcome.
@@ -560,6 +590,18 @@ impl Uploader {
     }
 }
 
+/// Reports the outcome of [`Uploader::back_up`] to the clients that requested the backup.
+fn send_outcome(waiters: Vec<BackupWaiter>, outcome: &Result<Option<u64>, Error>) {
+    let outcome = match outcome {
+        Ok(index) => Ok(index.unwrap_or(0)),
+        Err(error) => Err(service::Error::new(service::FailureKind::Failed, error.to_string())),
+    };
+    for waiter in waiters {
+        // An error means that the client has disconnected.
+        waiter.send(outcome.clone()).ok();
+    }
+}
+
 /// Returns the size of the database file, as an estimate of the size of a backup.
 pub(crate) fn database_bytes(service: &Service) -> u64 {
     let path = service.status().map(|status| status.database);
@@ -651,7 +693,7 @@ fn timestamped_name(name: &str, time: DateTime<Utc>) -> String {
 
 /// Parses the timestamp prefix of the object name `found`. Returns `None` unless `found` has the form
 /// `TIMESTAMP_{name}`.
-fn parse_timestamp(name: &str, found: &str) -> Option<NaiveDateTime> {
+pub(crate) fn parse_timestamp(name: &str, found: &str) -> Option<NaiveDateTime> {
     let (stamp, rest) = found.split_at_checked(TIMESTAMP_LENGTH)?;
     let is_backup_name = stamp.bytes().all(|byte| byte.is_ascii_digit()) && rest.strip_prefix('_') == Some(name);
     NaiveDateTime::parse_from_str(stamp, TIMESTAMP_FORMAT)

@@ -13,6 +13,7 @@ pub(crate) mod console;
 pub(crate) mod debug;
 pub(crate) mod dry_run;
 pub(crate) mod metrics;
+pub(crate) mod recovery;
 pub(crate) mod sql;
 pub(crate) mod status;
 pub(crate) mod transaction;

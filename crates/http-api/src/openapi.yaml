@@ -414,6 +414,142 @@ paths:
         "405": { $ref: "#/components/responses/NotAllowed" }
         "500": { $ref: "#/components/responses/Text" }
         "503": { $ref: "#/components/responses/RetryLater" }
+  /quorlite/backups:
+    get:
+      tags: [backup]
+      summary: List automatic backups
+      operationId: listBackups
+      parameters:
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The stored backups, oldest first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [destination, backups]
+                properties:
+                  destination: { type: string }
+                  backups:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, time, bytes, is_regular]
+                      properties:
+                        name: { type: string }
+                        time: { type: string, format: date-time }
+                        bytes: { type: integer }
+                        is_regular: { type: boolean, description: False for a backup of a corrupt database or of another cluster. }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "500": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/RetryLater" }
+    post:
+      tags: [backup]
+      summary: Take an automatic backup now
+      operationId: takeBackup
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: >-
+            The result has the `index` of the backup, which is null if the database has never been written to.
+          content:
+            application/x-ndjson:
+              schema: { $ref: "#/components/schemas/TaskLines" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "500": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/RetryLater" }
+  /quorlite/backups/verify:
+    post:
+      tags: [backup]
+      summary: Check that an automatic backup can be restored
+      operationId: verifyBackup
+      parameters:
+        - $ref: "#/components/parameters/backup_name"
+      responses:
+        "200":
+          description: >-
+            The result has the `backup`, `is_valid`, and the `problem` of an invalid backup.
+          content:
+            application/x-ndjson:
+              schema: { $ref: "#/components/schemas/TaskLines" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "500": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/RetryLater" }
+  /quorlite/restore/backup:
+    post:
+      tags: [backup]
+      summary: Replace the database with an automatic backup
+      operationId: restoreBackup
+      parameters:
+        - $ref: "#/components/parameters/backup_name"
+        - $ref: "#/components/parameters/timeout"
+        - name: force
+          in: query
+          description: Replace the database even if it stores the files of `quorlite run` applications.
+          allowEmptyValue: true
+          schema: { type: string }
+      responses:
+        "200":
+          description: >-
+            The result has the `backup` and the `index` of the restore.
+          content:
+            application/x-ndjson:
+              schema: { $ref: "#/components/schemas/TaskLines" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "500": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/RetryLater" }
+  /quorlite/restore/tables:
+    get:
+      tags: [backup]
+      summary: Preview the restore of tables to a point in time
+      operationId: previewTableRestore
+      parameters:
+        - $ref: "#/components/parameters/restore_tables"
+        - $ref: "#/components/parameters/restore_at"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: >-
+            The result has the `restore_point`, the changes to the `tables`, the `foreign_key_violations` that would
+            remain, and the `child_tables` that may need a restore too. See docs/reference/http-api.md.
+          content:
+            application/x-ndjson:
+              schema: { $ref: "#/components/schemas/TaskLines" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "500": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/RetryLater" }
+    post:
+      tags: [backup]
+      summary: Atomically restore tables to a point in time, without cascades or triggers
+      operationId: restoreTables
+      parameters:
+        - $ref: "#/components/parameters/restore_tables"
+        - $ref: "#/components/parameters/restore_at"
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: >-
+            The result has the same fields as the preview, and the `index` of the restore.
+          content:
+            application/x-ndjson:
+              schema: { $ref: "#/components/schemas/TaskLines" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "500": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/RetryLater" }
   /quorlite/archive:
     get:
       tags: [backup]
@@ -1220,6 +1356,9 @@ components:
     attempt: { name: X-Quorlite-Attempt, in: header, description: Whether an earlier attempt with the same idempotency key may have taken effect., schema: { type: string, enum: [first, resend, resolve] } }
     attempt_number: { name: X-Quorlite-Attempt-Number, in: header, description: The number of earlier attempts with the same idempotency key., schema: { type: integer, minimum: 0, maximum: 4294967295 } }
     key_since: { name: X-Quorlite-Key-Since, in: header, description: A log index that the client received before the first attempt of this write., schema: { type: integer, minimum: 0 } }
+    backup_name: { name: name, in: query, description: The name of the backup. Defaults to the latest regular backup., schema: { type: string } }
+    restore_tables: { name: tables, in: query, required: true, description: A comma-separated list of tables., schema: { type: string } }
+    restore_at: { name: at, in: query, required: true, description: "A timestamp, or the last log index to include.", schema: { type: string } }
   requestBodies:
     Statements:
       required: true
@@ -1280,6 +1419,12 @@ components:
         properties:
           id: { type: string }
           error: { type: string, description: Why the member is not included in the response. }
+    TaskLines:
+      type: string
+      description: >-
+        One JSON object per line. Once per second, `progress` has the `stage` and, depending on the stage, `bytes`,
+        `total_bytes` or `index`. The last line has either `result` or `error`. A failed restore has changed nothing,
+        unless that line also has the `code` `outcome_unknown`.
     Pipeline:
       type: object
       properties:

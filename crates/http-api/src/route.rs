@@ -24,7 +24,7 @@ use net::BoxFuture;
 use service::{AccessDenied, Authorization, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
 
 use crate::endpoint::{
-    ApiRoute, PathMatch, READYZ_PATH, activity, changes, cluster, console, debug, dry_run, metrics, sql, status,
+    ApiRoute, PathMatch, READYZ_PATH, activity, changes, cluster, console, debug, dry_run, metrics, recovery, sql, status,
     transaction, transfer,
 };
 use crate::failure;
@@ -49,6 +49,7 @@ static ROUTES: &[&[ApiRoute]] = &[
     changes::ROUTES,
     console::ROUTES,
     transfer::ROUTES,
+    recovery::ROUTES,
     cluster::ROUTES,
     status::ROUTES,
     metrics::ROUTES,

@@ -32,7 +32,7 @@ use std::time::Duration;
 use anyhow::{Error, Result, anyhow};
 use auth::{AccessControl, AuditLog};
 use backup::archive::{Archiver, PastStateBuilder};
-use backup::{AutoBackup, AutoRestore, Restore, Uploader};
+use backup::{AutoBackup, AutoRestore, Restore, StoredBackups, Uploader};
 use cluster::join::{self, JoinOptions};
 use cluster::registry::{self, Registry};
 use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, SecretFile, search};
@@ -797,6 +797,7 @@ impl BackupConfigs {
         let Some(config) = self.backup else {
             return RunningBackups::default();
         };
+        service.set_backup_catalog(Box::new(StoredBackups::new(&config, node.clone())));
         let archiver = config.archive_delay.map(|delay| {
             service.set_log_archive(Box::new(PastStateBuilder::new(&config, node.clone())));
             let (config, node, service) = (config.clone(), node.clone(), service.clone());

@@ -26,6 +26,7 @@ pub mod operation;
 mod outcome;
 pub mod queue;
 pub mod read;
+pub mod recovery;
 pub mod route;
 pub mod session;
 pub mod sql;
@@ -53,6 +54,7 @@ use crate::counters::{BackupStatus, ClusterSearchStatus, RequestMetrics, Service
 use crate::forward_keys::KeyGenerator;
 use crate::queue::{QueueFlusher, QueuedRequest, WriteQueue};
 use crate::read::Reads;
+use crate::recovery::{BackupCatalog, BackupRequests};
 use crate::route::{NodeDescription, PeerCounters, PeerError, Peers};
 use crate::transaction::Transactions;
 use crate::transfer::LogArchiveReader;
@@ -119,6 +121,8 @@ pub(crate) struct ServiceInner {
     pub auto_backup: BackupStatus,
     pub cdc: CdcStatus,
     pub log_archive: OnceLock<Box<dyn LogArchiveReader>>,
+    backup_catalog: OnceLock<Box<dyn BackupCatalog>>,
+    backup_requests: BackupRequests,
     pub transactions: Transactions,
     cluster_search: ClusterSearchStatus,
     /// The commit index at the time of [`Service::finish_restore`].
@@ -146,6 +150,8 @@ impl Service {
             auto_backup: BackupStatus::default(),
             cdc: CdcStatus::default(),
             log_archive: OnceLock::new(),
+            backup_catalog: OnceLock::new(),
+            backup_requests: BackupRequests::default(),
             transactions: Transactions::default(),
             cluster_search: ClusterSearchStatus::default(),
             restore_index: AtomicU64::new(0),

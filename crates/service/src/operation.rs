@@ -19,6 +19,7 @@ use store::node::load::LoadRequest;
 use store::node::transaction::replay_time_max;
 use tracing::info;
 
+use crate::Service;
 use crate::error::{Error, FailureKind};
 use crate::read::ResponseBody;
 use crate::route::RouteError;
@@ -31,7 +32,7 @@ pub struct ForwardedRequest {
     /// The operation to run; `None` if this release does not recognize it.
     #[prost(
         oneof = "Operation",
-        tags = "1, 2, 3, 4, 5, 8, 10, 11, 13, 15, 16, 17, 18, 19, 30, 40"
+        tags = "1, 2, 3, 4, 5, 8, 10, 11, 13, 15, 16, 17, 18, 19, 30, 40, 41"
     )]
     pub operation: Option<Operation>,
     /// The time that remains of the client's timeout, in milliseconds. Set by the forwarding node.
@@ -120,6 +121,9 @@ pub enum Operation {
     /// Gives priority to the queued writes of a node that is shutting down.
     #[prost(message, tag = "40")]
     Expedite(ExpediteRequest),
+    /// Uploads an automatic backup now.
+    #[prost(message, tag = "41")]
+    TakeBackup(TakeBackupRequest),
 }
 
 /// Where an operation can run.
@@ -303,6 +307,10 @@ pub struct StepDownRequest {
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct VerifyRequest {}
 
+/// A request to upload an automatic backup; see [`Operation::TakeBackup`].
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct TakeBackupRequest {}
+
 /// The arguments of [`Node::expedite_writes`]; see [`Operation::Expedite`].
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct ExpediteRequest {
@@ -332,7 +340,12 @@ impl Operation {
     ///
     /// Returns [`RouteError::NotLeader`] if another node must run the operation. In that case, the operation had no
     /// effect on this node.
-    pub(crate) async fn run(&self, node: &Node, timeout: Duration) -> Result<OperationResponse, RouteError> {
+    pub(crate) async fn run(
+        &self,
+        service: &Service,
+        node: &Node,
+        timeout: Duration,
+    ) -> Result<OperationResponse, RouteError> {
         let reply = match self {
             Self::Execute(_) | Self::Query(_) | Self::Request(_) => {
                 unreachable!("SQL operations are handled by the `sql` module and never reach Operation::run")
@@ -364,6 +377,7 @@ impl Operation {
             Self::Load(load) => node.finish_load(load.into(), timeout).await?,
             Self::Resolve(abort) => node.resolve_write_outcome(abort.clone(), timeout).await?,
             Self::Verify(_) => node.verify(timeout).await?,
+            Self::TakeBackup(_) => service.take_backup_as_leader(node, timeout).await?,
             Self::Expedite(request) => {
                 let time_max = request
                     .execution_time_max_us
@@ -386,7 +400,7 @@ impl Operation {
             Self::StepDown(_) => Permission::LeaderOps,
             Self::Backup(_) => Permission::Backup,
             Self::LoadChunk(_) | Self::Load(_) | Self::ChangeSettings(_) => Permission::Load,
-            Self::Verify(_) => Permission::Snapshot,
+            Self::Verify(_) | Self::TakeBackup(_) => Permission::Snapshot,
             // No client can start this operation, and only cluster members can forward operations.
             Self::Expedite(_) => Permission::Public,
             Self::Begin(begin) => begin.required_permission(),
@@ -404,6 +418,7 @@ impl Operation {
             Self::StepDown(request) => format!("transfer leadership to {}", request.name),
             Self::Load(load) if load.form() != LoadFormat::Cancel => format!("load {} bytes", load.bytes),
             Self::Verify(_) => "verify".to_owned(),
+            Self::TakeBackup(_) => "take an automatic backup".to_owned(),
             Self::ChangeSettings(change) => format!("change settings: {}", format_settings_change(change)),
             Self::Execute(_)
             | Self::Query(_)
@@ -430,7 +445,7 @@ impl Operation {
             Self::Request(_) => "Request",
             Self::Remove(_) => "remove node",
             Self::StepDown(_) => "stepdown",
-            Self::Backup(_) => "backup",
+            Self::Backup(_) | Self::TakeBackup(_) => "backup",
             Self::LoadChunk(_) | Self::Load(_) => "load",
             Self::Verify(_) => "verify",
             Self::Expedite(_) => "expedite",
@@ -463,6 +478,7 @@ impl Operation {
             | Self::Load(_)
             | Self::Resolve(_)
             | Self::Verify(_)
+            | Self::TakeBackup(_)
             | Self::Expedite(_)
             | Self::ChangeSettings(_)
             | Self::Commit(_) => RunsOn::Leader,
@@ -480,7 +496,10 @@ impl Operation {
     /// Returns whether the operation cannot modify the database. If such an operation gets no response, it is reported
     /// as failed instead of as having an unknown outcome.
     pub(crate) fn is_read(&self) -> bool {
-        matches!(self, Self::Query(_) | Self::Backup(_) | Self::Begin(_))
+        matches!(
+            self,
+            Self::Query(_) | Self::Backup(_) | Self::TakeBackup(_) | Self::Begin(_)
+        )
     }
 
     /// Returns how long the leader may spend executing the operation's SQL as a write. This time is added to the
@@ -517,6 +536,7 @@ impl Operation {
             | Self::LoadChunk(_)
             | Self::Resolve(_)
             | Self::Verify(_)
+            | Self::TakeBackup(_)
             | Self::Expedite(_)
             | Self::ChangeSettings(_)
             | Self::Begin(_)
@@ -544,6 +564,7 @@ impl Operation {
             | Self::LoadChunk(_)
             | Self::Resolve(_)
             | Self::Verify(_)
+            | Self::TakeBackup(_)
             | Self::Expedite(_)
             | Self::ChangeSettings(_) => true,
         };

@@ -240,7 +240,7 @@ impl Service {
             if let Operation::LoadChunk(_) = operation {
                 backend.node.check_not_restoring()?;
             }
-            Box::pin(operation.run(&backend.node, caller.timeout)).await
+            Box::pin(operation.run(self, &backend.node, caller.timeout)).await
         } else {
             Err(RouteError::NotLeader(backend.node.leader()))
         };

@@ -42,6 +42,7 @@ use crate::error::{Error, FailureKind};
 use crate::operation::{self, BackupFormat, BackupRequest, Operation};
 use crate::read::thread::{BodyReceiver, CancelOnDrop};
 use crate::read::{BodyChunk, CHUNKS_MAX, ResponseBody, TruncatedBody};
+use crate::recovery::Progress;
 use crate::{Caller, NonLeaderPolicy, Served, Service, authorize, sql};
 
 /// Size of the chunks in which a backup is sent. Smaller writes are buffered until they fill a chunk.
@@ -186,7 +187,7 @@ pub(crate) async fn start_local_backup(node: &Node, backup: &BackupRequest) -> R
 
 /// Reserves memory for a backup that a client has requested. The node's own backups need no reservation, because there
 /// is a fixed number of them, and clients must not be able to prevent them.
-fn reserve_backup_memory() -> Result<Reservation, store::Error> {
+pub(crate) fn reserve_backup_memory() -> Result<Reservation, store::Error> {
     let reserved = Share::Results.reserve(BACKUP_MEMORY_BYTES);
     reserved.map_err(|_| store::Error::Overloaded("not enough memory for another backup; try again later"))
 }
@@ -391,7 +392,7 @@ impl Service {
     ) -> Result<ResponseBody, Error> {
         authorize(caller, Permission::Backup)?;
         let result = async {
-            let state = self.require_log_archive()?.build(at).await?;
+            let state = self.require_log_archive()?.build(at, &Progress::default()).await?;
             let memory = Some(reserve_backup_memory()?);
             Ok(stream_backup(state, backup_kind(&backup), backup.compress, memory)
                 .await?
@@ -413,7 +414,8 @@ impl Service {
         self.require_log_archive()?.list(filter).await
     }
 
-    fn require_log_archive(&self) -> Result<&dyn LogArchiveReader, Error> {
+    /// Returns the log archive, or fails with [`FailureKind::Rejected`] if archiving is not enabled.
+    pub fn require_log_archive(&self) -> Result<&dyn LogArchiveReader, Error> {
         let reader = self.log_archive().get().ok_or_else(|| {
             let reason =
                 "log archiving is not enabled; start the nodes with -auto-backup and set \"continuous\": true in \
@@ -427,7 +429,7 @@ impl Service {
 /// Read access to the log archive, for point-in-time recovery. Implemented by the `backup` crate.
 pub trait LogArchiveReader: Send + Sync + 'static {
     /// Rebuilds the database as of `at`, a timestamp or a log index. The live database is not affected.
-    fn build<'a>(&'a self, at: &'a str) -> BoxFuture<'a, Result<RecoveredDatabase, Error>>;
+    fn build<'a>(&'a self, at: &'a str, progress: &'a Progress) -> BoxFuture<'a, Result<RecoveredDatabase, Error>>;
 
     /// Lists matching entries, oldest first.
     fn list<'a>(&'a self, filter: ArchiveFilter<'a>) -> BoxFuture<'a, Result<Vec<ArchivedEntrySummary>, Error>>;

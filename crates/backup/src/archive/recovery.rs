@@ -13,13 +13,16 @@ use std::time::{Duration, SystemTime};
 
 use flate2::read::MultiGzDecoder;
 use futures_util::{Stream, StreamExt, stream};
+use service::recovery::{Progress, Stage};
 use service::transfer::{ArchiveFilter, ArchivedEntrySummary, LogArchiveReader, RecoveredDatabase};
 use store::environment::{BoxFuture, Runner};
 use store::node::archive::{
     ArchiveReplay, ArchiveSegment, ClockRegression, MonotonicRange, RecoveryTarget, ReplayStop,
 };
+use store::node::backup::Revision;
 use store::{LocalExtension, Node};
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 use crate::Error;
 use crate::archive::{self, Archive, BaseBackup, ClusterSpan, LogSegment, SCRATCH_PREFIX, format_utc};
@@ -400,11 +403,22 @@ const RECOVERY_DISK_SPACE_FACTOR: u64 = 3;
 /// Maximum number of characters of an entry's statements in a listing.
 const LISTED_TEXT_CHARACTERS_MAX: usize = 1000;
 
+/// How long a recovery or a listing waits for the latest writes to be archived, in addition to the interval between
+/// uploads. Without the wait, a search right after an accidental write would not find that write.
+const ARCHIVE_WAIT_MARGIN: Duration = Duration::from_secs(3);
+
+/// The upper limit of that wait. The archive may be unavailable, and its earlier content is still useful.
+const ARCHIVE_WAIT_MAX: Duration = Duration::from_secs(10);
+
+const ARCHIVE_POLL_INTERVAL: Duration = Duration::from_millis(200);
+
 /// Runs point-in-time recovery on a running node. The recovered database is built in a temporary directory next to the
 /// live database.
 pub struct PastStateBuilder {
     destination: Arc<Destination>,
     node: Node,
+    /// How long to wait for the latest writes to be archived.
+    archive_wait: Duration,
     /// Allows only one recovery at a time, because each recovery needs a CPU core and disk space for the whole
     /// database.
     build_lock: Semaphore,
@@ -418,6 +432,12 @@ impl PastStateBuilder {
         Self {
             destination: Arc::clone(&config.destination),
             node,
+            archive_wait: ARCHIVE_WAIT_MAX.min(
+                config
+                    .archive_delay
+                    .unwrap_or_default()
+                    .saturating_add(ARCHIVE_WAIT_MARGIN),
+            ),
             build_lock: Semaphore::new(1),
             list_lock: Semaphore::new(1),
         }
@@ -428,7 +448,7 @@ impl PastStateBuilder {
         metadata.map_or(0, |metadata| metadata.len())
     }
 
-    async fn build(&self, until: RecoveryTarget) -> Result<RecoveredDatabase, Error> {
+    async fn build(&self, until: RecoveryTarget, progress: &Progress) -> Result<RecoveredDatabase, Error> {
         let _permit = self.build_lock.acquire().await.map_err(|_| Error::Stopped)?;
         let (needed, available) = (
             RECOVERY_DISK_SPACE_FACTOR * self.database_bytes(),
@@ -444,19 +464,55 @@ impl PastStateBuilder {
         let parent = self.node.database_dir();
         let dir = tempfile::Builder::new().prefix(SCRATCH_PREFIX).tempdir_in(&parent);
         let dir = dir.map_err(Error::file(format!("create a directory in {}", parent.display())))?;
-        let recovery = self.open_recovery().await?;
+        let current = self.node.fetch_revision().await?;
+        let recovery = self.open_recovery(&current).await?;
+        let mut report = |index, _| progress.set(Stage::Replaying { index });
         let extensions = self.node.extensions();
-        let replay = recovery.build(until, dir.path(), extensions, &mut |_, _| ()).await?;
+        let replay = recovery.build(until, dir.path(), extensions, &mut report).await?;
+        // A replay stops at the end of the archive. Restoring that state in place of a later one would lose writes.
+        let reached = replay.revision();
+        let is_incomplete = match until {
+            RecoveryTarget::Index(index) => reached.index < index,
+            RecoveryTarget::Time(time_us) | RecoveryTarget::TimeIn(time_us, _) => {
+                current.is_same_cluster(&reached.id)
+                    && reached.clock_us < current.clock_us
+                    && reached.clock_us < time_us
+                    && recovery.fetch_end_time_us(until).await? <= reached.clock_us
+            }
+            RecoveryTarget::End => false,
+        };
+        if is_incomplete {
+            return Err(Error::Invalid(format!(
+                "the recovery target is after entry {} at {} UTC, and the log archive does not contain the next \
+                 entry; choose an earlier target, or check the archive's status on the leader",
+                reached.index,
+                format_utc(reached.clock_us)
+            )));
+        }
         Ok(RecoveredDatabase {
             replay,
             dir_guard: Box::new(dir),
         })
     }
 
-    /// Opens the log archive. If other clusters archive to the same location, recovery prefers this node's cluster.
-    async fn open_recovery(&self) -> Result<Recovery, Error> {
-        let selector = ClusterSelector::Prefer(self.node.status().cluster_id);
-        Recovery::from_destination(Arc::clone(&self.destination), selector).await
+    /// Opens the log archive, after waiting briefly for it to reach `current`. If other clusters archive to the same
+    /// location, recovery prefers this node's cluster.
+    async fn open_recovery(&self, current: &Revision) -> Result<Recovery, Error> {
+        let cluster = self.node.status().cluster_id;
+        let deadline = Instant::now() + self.archive_wait;
+        while !current.is_pristine && Instant::now() < deadline && !self.is_archived(cluster, current).await? {
+            tokio::time::sleep(ARCHIVE_POLL_INTERVAL).await;
+        }
+        Recovery::from_destination(Arc::clone(&self.destination), ClusterSelector::Prefer(cluster)).await
+    }
+
+    async fn is_archived(&self, cluster: u64, revision: &Revision) -> Result<bool, Error> {
+        let archive = Archive::new(Arc::clone(&self.destination));
+        let bases = archive.list_base_backups().await?;
+        let Some(base) = bases.iter().rfind(|base| base.cluster == cluster) else {
+            return Ok(false);
+        };
+        Ok(base.index >= revision.index || !archive.list_segments(cluster, revision.index - 1).await?.is_empty())
     }
 
     async fn list(
@@ -466,7 +522,7 @@ impl PastStateBuilder {
         filter: ArchiveFilter<'_>,
     ) -> Result<Vec<ArchivedEntrySummary>, Error> {
         let _permit = self.list_lock.acquire().await.map_err(|_| Error::Stopped)?;
-        let recovery = self.open_recovery().await?;
+        let recovery = self.open_recovery(&self.node.fetch_revision().await?).await?;
         let since_us = match since_us {
             Some(since_us) => since_us,
             None => recovery
@@ -526,8 +582,12 @@ fn to_rejected_error(error: impl Display) -> service::Error {
 }
 
 impl LogArchiveReader for PastStateBuilder {
-    fn build<'a>(&'a self, at: &'a str) -> BoxFuture<'a, Result<RecoveredDatabase, service::Error>> {
-        Box::pin(async move { self.build(parse_target(at)?).await.map_err(to_rejected_error) })
+    fn build<'a>(
+        &'a self,
+        at: &'a str,
+        progress: &'a Progress,
+    ) -> BoxFuture<'a, Result<RecoveredDatabase, service::Error>> {
+        Box::pin(async move { self.build(parse_target(at)?, progress).await.map_err(to_rejected_error) })
     }
 
     fn list<'a>(

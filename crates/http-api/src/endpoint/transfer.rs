@@ -171,7 +171,7 @@ fn parse_backup_options(params: &Params) -> Result<BackupRequest, BackupParamErr
     })
 }
 
-fn parse_tables(params: &Params) -> Vec<String> {
+pub(super) fn parse_tables(params: &Params) -> Vec<String> {
     let text = params.text("tables").unwrap_or_default();
     let names = text.split(',').map(|name| name.trim().to_owned());
     names.filter(|name| !name.is_empty()).collect()
@@ -282,7 +282,8 @@ async fn load_from_body(
 
 /// The error message for a load that would overwrite the files of `quorlite run` applications.
 const WOULD_REPLACE_APPLICATIONS_MESSAGE: &str = "this cluster stores the files of `quorlite run` applications, and loading a database would replace those \
-     files; to load it anyway, stop the applications and repeat the request with ?force";
+     files; to load it anyway, stop the applications and repeat the request with ?force (--force in \
+     quorlite restore)";
 
 /// Rejects an upload whose `Content-Length` exceeds the available disk space, before any of the body is read.
 fn check_disk_space(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
@@ -294,7 +295,7 @@ fn check_disk_space(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
 
 /// Rejects a load or boot that would overwrite the files that `quorlite run` applications store in the cluster, unless
 /// the request has the `force` parameter.
-async fn check_no_application_files(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
+pub(super) async fn check_no_application_files(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
     if request.params.has_flag("force") {
         return Ok(());
     }

@@ -13,6 +13,7 @@ fn parse_utc(text: &str) -> DateTime<Utc> {
 /// modification time is `stored_day` days after the Unix epoch.
 fn make_backup(day: u32, stored_day: u64) -> ListedObject {
     ListedObject {
+        bytes: 0,
         modified_us: days_to_us(stored_day),
         name: format!("202601{day:02}000000_db.sqlite"),
     }
@@ -32,6 +33,7 @@ fn select_expired_backup_days(
             0,
             ListedObject {
                 modified_us: 0,
+                bytes: 0,
                 name: name.to_owned(),
             },
         );

@@ -251,6 +251,13 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("/quorlite/archive", Permission::Backup),
     ("/db/load", Permission::Load),
     ("/boot", Permission::Load),
+    ("/quorlite/backups", Permission::Backup),
+    ("/quorlite/backups", Permission::Snapshot),
+    ("/quorlite/backups/verify", Permission::Backup),
+    // A restore also requires `backup`, which the service checks.
+    ("/quorlite/restore/backup", Permission::Load),
+    ("/quorlite/restore/tables", Permission::Backup),
+    ("/quorlite/restore/tables", Permission::Load),
     ("/nodes", Permission::Status),
     ("/leader", Permission::LeaderOps),
     ("/remove", Permission::Remove),

@@ -1,0 +1,204 @@
+//! Endpoints that manage automatic backups, and restore a backup or some tables on a running cluster.
+//!
+//! | endpoint | purpose |
+//! | --- | --- |
+//! | `GET /quorlite/backups` | Lists the automatic backups. |
+//! | `POST /quorlite/backups` | Takes an automatic backup now. |
+//! | `POST /quorlite/backups/verify` | Checks that a backup can be restored. |
+//! | `POST /quorlite/restore/backup` | Replaces the database with a backup. |
+//! | `GET`, `POST /quorlite/restore/tables` | Previews or performs the restore of tables to a point in time. |
+//!
+//! Except for the listing, these tasks can take hours. Their response is therefore a stream of JSON lines: one with the
+//! progress every second, which also keeps proxies from closing the connection, and finally the result or the error.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::stream;
+use hyper::StatusCode;
+use serde_json::{Value, json};
+use service::recovery::{ListedBackup, Progress, Stage, TableChange, TableRestoreReport, TableRestoreRequest};
+use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, ResponseBody, authorize};
+
+use crate::endpoint::PathMatch::Exactly;
+use crate::endpoint::transfer::{check_no_application_files, parse_tables};
+use crate::endpoint::{ApiRoute, GET, POST, json_route};
+use crate::failure;
+use crate::json::writer::format_time;
+use crate::request::ApiRequest;
+use crate::response::ApiResponse;
+
+/// The routes handled by this module. A restore also requires the `backup` permission.
+#[rustfmt::skip]
+pub const ROUTES: &[ApiRoute] = &[
+    json_route("/quorlite/backups", Exactly, GET, Permission::Backup, |request| respond(list_backups(request))),
+    // A backup can replace or expire earlier backups, so the permission to read backups is not enough.
+    json_route("/quorlite/backups", Exactly, POST, Permission::Snapshot, |request| respond(take_backup(request))),
+    json_route("/quorlite/backups/verify", Exactly, POST, Permission::Backup, |request| respond(verify_backup(request))),
+    json_route("/quorlite/restore/backup", Exactly, POST, Permission::Load, |request| respond(restore_backup(request))),
+    json_route("/quorlite/restore/tables", Exactly, GET, Permission::Backup, |request| respond(restore_tables(request))),
+    json_route("/quorlite/restore/tables", Exactly, POST, Permission::Load, |request| respond(restore_tables(request))),
+];
+
+const JSON_LINES_CONTENT_TYPE: &str = "application/x-ndjson";
+
+/// Time between progress reports.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A response, or the response for a request that was rejected before its task started.
+type HandlerResult = Result<ApiResponse, Box<ApiResponse>>;
+
+fn respond<'r>(handler: impl Future<Output = HandlerResult> + Send + 'r) -> net::BoxFuture<'r, ApiResponse> {
+    Box::pin(async move { handler.await.unwrap_or_else(|response| *response) })
+}
+
+/// Returns a `map_err` callback that builds the response for an error.
+fn reject(request: &ApiRequest) -> impl FnOnce(Error) -> Box<ApiResponse> {
+    move |error| {
+        Box::new(match error.kind() {
+            FailureKind::Rejected => ApiResponse::failure(StatusCode::BAD_REQUEST, error),
+            _ => failure::operation_error(request, "", &error),
+        })
+    }
+}
+
+async fn list_backups(request: &mut ApiRequest) -> HandlerResult {
+    let catalog = request.service().backup_catalog().map_err(reject(request))?;
+    let backups = catalog.list().await.map_err(reject(request))?;
+    let backups: Vec<Value> = backups.iter().map(format_backup).collect();
+    let tree = json!({"destination": catalog.describe(), "backups": backups});
+    Ok(ApiResponse::json_value(&tree, request.params.has_flag("pretty")))
+}
+
+async fn take_backup(request: &mut ApiRequest) -> HandlerResult {
+    request.service().backup_catalog().map_err(reject(request))?;
+    let (service, caller) = (request.service().clone(), request.caller.clone());
+    Ok(stream_task(move |progress| async move {
+        Ok(json!({"index": service.take_backup(&caller, &progress).await?}))
+    }))
+}
+
+async fn verify_backup(request: &mut ApiRequest) -> HandlerResult {
+    let backup = find_backup(request).await?;
+    let (service, caller) = (request.service().clone(), request.caller.clone());
+    Ok(stream_task(move |progress| async move {
+        let problem = service.verify_backup(&caller, &backup, &progress).await?;
+        Ok(json!({"backup": format_backup(&backup), "is_valid": problem.is_none(), "problem": problem}))
+    }))
+}
+
+async fn restore_backup(request: &mut ApiRequest) -> HandlerResult {
+    let backup = find_backup(request).await?;
+    check_no_application_files(request).await?;
+    let (service, caller) = (request.service().clone(), request.caller.clone());
+    Ok(stream_task(move |progress| async move {
+        let index = service.restore_backup(&caller, &backup, &progress).await?;
+        Ok(json!({"backup": format_backup(&backup), "index": index}))
+    }))
+}
+
+/// Returns the backup that the `name` parameter selects. The default is the latest backup.
+async fn find_backup(request: &mut ApiRequest) -> Result<ListedBackup, Box<ApiResponse>> {
+    let name = request.params.text("name");
+    let found = request.service().find_backup(&request.caller, name.as_deref()).await;
+    found.map_err(reject(request))
+}
+
+async fn restore_tables(request: &mut ApiRequest) -> HandlerResult {
+    authorize(&request.caller, Permission::Backup).map_err(reject(request))?;
+    let restore = TableRestoreRequest {
+        tables: parse_tables(&request.params),
+        at: request.params.text("at").unwrap_or_default().into_owned(),
+        is_preview: GET.contains(&request.method),
+    };
+    if restore.tables.is_empty() || restore.at.is_empty() {
+        let text = "the tables and at parameters are required, e.g. ?tables=customers,orders&at=48212";
+        return Ok(ApiResponse::failure(StatusCode::BAD_REQUEST, text));
+    }
+    request.service().require_log_archive().map_err(reject(request))?;
+    let (service, caller) = (request.service().clone(), request.caller.clone());
+    Ok(stream_task(move |progress| async move {
+        Ok(format_report(
+            &service.restore_tables(&caller, &restore, &progress).await?,
+        ))
+    }))
+}
+
+/// Builds a response that runs a task and streams its progress and its result. The response owns the task, so the task
+/// is canceled if the client disconnects.
+fn stream_task<F>(start: impl FnOnce(Progress) -> F) -> ApiResponse
+where
+    F: Future<Output = Result<Value, Error>> + Send + 'static,
+{
+    let progress = Progress::default();
+    let task = Box::pin(start(progress.clone()));
+    let lines = stream::unfold(Some((task, progress)), |state| async move {
+        let (mut task, progress) = state?;
+        let (line, state) = match tokio::time::timeout(PROGRESS_INTERVAL, &mut task).await {
+            Err(_) => (
+                json!({"progress": format_stage(progress.stage())}),
+                Some((task, progress)),
+            ),
+            Ok(Ok(result)) => (json!({"result": result}), None),
+            Ok(Err(error)) if error.kind() == FailureKind::Unknown => {
+                (json!({"error": error.to_string(), "code": OUTCOME_UNKNOWN}), None)
+            }
+            Ok(Err(error)) => (json!({"error": error.to_string()}), None),
+        };
+        Some((Ok(Bytes::from(format!("{line}\n"))), state))
+    });
+    ApiResponse {
+        content_type: JSON_LINES_CONTENT_TYPE,
+        payload: ResponseBody::Stream(Box::pin(lines)).into(),
+        ..ApiResponse::empty(StatusCode::OK)
+    }
+}
+
+fn format_stage(stage: Stage) -> Value {
+    match stage {
+        Stage::Waiting => json!({"stage": "waiting"}),
+        Stage::Uploading { bytes: None } => json!({"stage": "uploading"}),
+        Stage::Uploading { bytes: Some(bytes) } => json!({"stage": "uploading", "bytes": bytes}),
+        Stage::Downloading { bytes, total_bytes } => {
+            json!({"stage": "downloading", "bytes": bytes, "total_bytes": total_bytes})
+        }
+        Stage::Checking => json!({"stage": "checking"}),
+        Stage::Replaying { index } => json!({"stage": "replaying", "index": index}),
+        Stage::Comparing => json!({"stage": "comparing"}),
+        Stage::Replicating { bytes, total_bytes } => {
+            json!({"stage": "replicating", "bytes": bytes, "total_bytes": total_bytes})
+        }
+        Stage::Applying => json!({"stage": "applying"}),
+    }
+}
+
+fn format_backup(backup: &ListedBackup) -> Value {
+    json!({
+        "name": backup.name,
+        "time": format_time(backup.time),
+        "bytes": backup.bytes,
+        "is_regular": backup.is_regular,
+    })
+}
+
+fn format_report(report: &TableRestoreReport) -> Value {
+    let format_change = |change: &TableChange| {
+        json!({
+            "name": change.name,
+            "rows_inserted": change.rows_inserted,
+            "rows_updated": change.rows_updated,
+            "rows_deleted": change.rows_deleted,
+            "schema_changes": change.schema_changes,
+        })
+    };
+    let plan = &report.plan;
+    let violations = plan.violations.iter();
+    let violations = violations.map(|it| json!({"table": it.table, "parent": it.parent, "rows": it.rows}));
+    json!({
+        "restore_point": {"index": report.past_index, "time": format_time(report.past_time)},
+        "tables": Value::from_iter(plan.tables.iter().map(format_change)),
+        "foreign_key_violations": Value::from_iter(violations),
+        "child_tables": Value::from_iter(plan.child_tables.iter().map(format_change)),
+        "index": report.index,
+    })
+}

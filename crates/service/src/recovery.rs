@@ -1,0 +1,444 @@
+//! The recovery tasks of an operator: taking, listing, verifying and restoring automatic backups, and restoring tables
+//! to a point in time.
+//!
+//! Only the leader takes a backup. Every other task runs on the node that received the request. A restore prepares a
+//! file on that node, and then imports the file through the log like an upload to `/db/load`, so it is atomic.
+//!
+//! A task reports its [`Progress`] while it runs. Dropping its future cancels it, unless the final entry of a restore
+//! has already been sent to the leader.
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, SystemTime};
+
+use auth::Permission;
+use net::BoxFuture;
+use protocol::entry::LoadFormat;
+use protocol::request::{ReadLevel, WriteReply};
+use sqlite::QueryCancelToken;
+use store::Node;
+use store::node::ReadRequest;
+use tokio::runtime::Handle;
+use tokio::sync::{Notify, oneshot};
+
+pub use sqlite::transfer::table_restore::{ForeignKeyViolations, TableChange, TableRestorePlan};
+
+use crate::error::{Error, FailureKind};
+use crate::operation::{Operation, TakeBackupRequest};
+use crate::read::thread::CancelOnDrop;
+use crate::transfer::{LoadUpload, RecoveredDatabase, reserve_backup_memory};
+use crate::{Caller, NonLeaderPolicy, Service, authorize};
+
+/// Maximum number of bytes of a restore that one log entry carries.
+const LOAD_CHUNK_BYTES: u64 = 128 * 1024;
+
+/// Stands for "no timeout" while a follower waits for the leader's backup, whose duration depends on the size of the
+/// database. The upload has its own timeouts, and the follower notices if the leader fails.
+const BACKUP_WAIT_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
+
+/// What a task is doing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Stage {
+    /// Waiting for the leader, the storage service or another task.
+    #[default]
+    Waiting,
+    /// The leader is uploading a backup.
+    Uploading {
+        /// Bytes uploaded so far, if this node is the leader.
+        bytes: Option<u64>,
+    },
+    /// Downloading a backup.
+    Downloading {
+        /// Bytes received so far.
+        bytes: u64,
+        /// The stored size of the backup.
+        total_bytes: u64,
+    },
+    /// Checking the integrity of a backup.
+    Checking,
+    /// Rebuilding a past state from the log archive.
+    Replaying {
+        /// The last entry that was replayed.
+        index: u64,
+    },
+    /// Comparing the past state with the current state.
+    Comparing,
+    /// Sending the restored data to all nodes.
+    Replicating {
+        /// Bytes sent so far.
+        bytes: u64,
+        /// Size of the data.
+        total_bytes: u64,
+    },
+    /// Committing the restore.
+    Applying,
+}
+
+/// The current [`Stage`] of a task, shared between the task and its observer.
+#[derive(Clone, Debug, Default)]
+pub struct Progress(Arc<Mutex<Stage>>);
+
+impl Progress {
+    /// Records the current stage.
+    pub fn set(&self, stage: Stage) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = stage;
+    }
+
+    /// Returns the current stage.
+    pub fn stage(&self) -> Stage {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Read access to the stored automatic backups. Implemented by the `backup` crate.
+pub trait BackupCatalog: Send + Sync + 'static {
+    /// Describes the location of the backups.
+    fn describe(&self) -> String;
+
+    /// Lists the backups, oldest first.
+    fn list(&self) -> BoxFuture<'_, Result<Vec<ListedBackup>, Error>>;
+
+    /// Downloads, decrypts and decompresses a backup. Fails with [`FailureKind::InvalidDatabase`] if its content makes
+    /// that impossible.
+    fn download<'a>(
+        &'a self,
+        backup: &'a ListedBackup,
+        progress: &'a Progress,
+    ) -> BoxFuture<'a, Result<DownloadedBackup, Error>>;
+}
+
+/// A stored backup.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedBackup {
+    /// The name of the object or file, without its directory.
+    pub name: String,
+    /// When the backup was stored.
+    pub time: SystemTime,
+    /// The stored size, after compression and encryption.
+    pub bytes: u64,
+    /// Whether the backup can be selected as the latest one. False for the backup of a corrupt database, and for a
+    /// preserved backup of another cluster.
+    pub is_regular: bool,
+}
+
+/// A backup in a temporary SQLite file.
+pub struct DownloadedBackup {
+    /// The path of the file.
+    pub path: PathBuf,
+    /// A guard that removes the file's directory when dropped.
+    pub dir_guard: Box<dyn Send + Sync>,
+}
+
+/// Receives the log index of a requested backup, or 0 if the database has never been written to.
+pub type BackupWaiter = oneshot::Sender<Result<u64, Error>>;
+
+/// The requests for an immediate backup that the uploader has not started to serve yet.
+#[derive(Debug, Default)]
+pub struct BackupRequests {
+    waiters: Mutex<Vec<BackupWaiter>>,
+    added: Notify,
+}
+
+impl BackupRequests {
+    /// Waits for at least one request, and returns all of them, so that they share one backup. Cancel safe.
+    pub async fn receive(&self) -> Vec<BackupWaiter> {
+        loop {
+            let mut waiters = std::mem::take(&mut *self.waiters.lock().unwrap_or_else(PoisonError::into_inner));
+            waiters.retain(|waiter| !waiter.is_closed());
+            if !waiters.is_empty() {
+                return waiters;
+            }
+            self.added.notified().await;
+        }
+    }
+
+    async fn submit(&self) -> Result<u64, Error> {
+        let (waiter, result) = oneshot::channel();
+        self.waiters.lock().unwrap_or_else(PoisonError::into_inner).push(waiter);
+        self.added.notify_one();
+        let stopped = |_| Error::new(FailureKind::Failed, "the backup task has stopped; see the leader's log");
+        result.await.map_err(stopped)?
+    }
+}
+
+/// The tables to restore, and the point in time.
+#[derive(Clone, Debug)]
+pub struct TableRestoreRequest {
+    /// The names of the tables.
+    pub tables: Vec<String>,
+    /// A timestamp or a log index.
+    pub at: String,
+    /// Whether to only report what would change.
+    pub is_preview: bool,
+}
+
+/// The result of a table restore or its preview.
+#[derive(Clone, Debug)]
+pub struct TableRestoreReport {
+    /// The last log entry that the past state includes.
+    pub past_index: u64,
+    /// The time of the last write that the past state includes.
+    pub past_time: SystemTime,
+    /// What the restore changes.
+    pub plan: TableRestorePlan,
+    /// The log index of the restore, or `None` for a preview.
+    pub index: Option<u64>,
+}
+
+impl Service {
+    /// Sets the catalog through which this service accesses automatic backups. Later calls are ignored.
+    pub fn set_backup_catalog(&self, catalog: Box<dyn BackupCatalog>) {
+        self.0.backup_catalog.set(catalog).ok();
+    }
+
+    /// Returns the requests that [`Self::take_backup`] submits to the uploader.
+    pub fn backup_requests(&self) -> &BackupRequests {
+        &self.0.backup_requests
+    }
+
+    /// Returns the stored backups.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`FailureKind::Rejected`] if automatic backups are not configured on this node.
+    pub fn backup_catalog(&self) -> Result<&dyn BackupCatalog, Error> {
+        let reason = "automatic backups are not enabled; start the nodes with -auto-backup";
+        let catalog = self.0.backup_catalog.get();
+        Ok(&**catalog.ok_or_else(|| Error::new(FailureKind::Rejected, reason))?)
+    }
+
+    /// Makes the leader upload an automatic backup now, even if nothing has changed. Returns the backup's log index, or
+    /// `None` if the database has never been written to.
+    pub async fn take_backup(&self, caller: &Caller, progress: &Progress) -> Result<Option<u64>, Error> {
+        self.wait_and_check_leadership(caller).await?;
+        let caller = Caller {
+            timeout: BACKUP_WAIT_MAX,
+            ..caller.clone()
+        };
+        let mut taken = std::pin::pin!(self.run_on_leader(&caller, Operation::TakeBackup(TakeBackupRequest {})));
+        loop {
+            let bytes = self
+                .auto_backup()
+                .current_state()
+                .and_then(|state| state.uploaded_bytes);
+            progress.set(Stage::Uploading { bytes });
+            if let Ok(served) = tokio::time::timeout(Duration::from_secs(1), &mut taken).await {
+                return Ok(Some(served?.response.index).filter(|index| *index > 0));
+            }
+        }
+    }
+
+    /// Runs [`Operation::TakeBackup`] on the leader.
+    pub(crate) async fn take_backup_as_leader(&self, node: &Node, timeout: Duration) -> Result<WriteReply, Error> {
+        self.backup_catalog()?;
+        // A new leader may not have applied all acknowledged writes yet.
+        node.confirm_read(ReadRequest::new(ReadLevel::Linearizable, timeout))
+            .await?;
+        Ok(WriteReply {
+            index: self.backup_requests().submit().await?,
+            ..WriteReply::default()
+        })
+    }
+
+    /// Returns the backup called `name`, or the latest regular backup if `name` is `None`.
+    pub async fn find_backup(&self, caller: &Caller, name: Option<&str>) -> Result<ListedBackup, Error> {
+        authorize(caller, Permission::Backup)?;
+        let catalog = self.backup_catalog()?;
+        let is_wanted = |backup: &ListedBackup| name.map_or(backup.is_regular, |name| backup.name == name);
+        catalog.list().await?.into_iter().rfind(is_wanted).ok_or_else(|| {
+            let called = name.map(|name| format!(" called {name:?}")).unwrap_or_default();
+            let reason = format!("there is no backup{called} at {}", catalog.describe());
+            Error::new(FailureKind::Rejected, reason)
+        })
+    }
+
+    /// Downloads `backup`, and runs the checks that precede a restore. Returns the reason if it cannot be restored.
+    pub async fn verify_backup(
+        &self,
+        caller: &Caller,
+        backup: &ListedBackup,
+        progress: &Progress,
+    ) -> Result<Option<String>, Error> {
+        authorize(caller, Permission::Backup)?;
+        let result = async {
+            let downloaded = self.backup_catalog()?.download(backup, progress).await?;
+            progress.set(Stage::Checking);
+            let (node, cancel) = (&self.backend()?.node, CancelOnDrop(QueryCancelToken::new()));
+            let checked = node.validate_database_file(downloaded.path.clone(), cancel.0.clone());
+            Ok::<(), Error>(checked.await?)
+        };
+        match result.await {
+            Ok(()) => Ok(None),
+            Err(error) if error.kind() == FailureKind::InvalidDatabase => Ok(Some(error.message)),
+            Err(error) => Err(to_failed_error(error)),
+        }
+    }
+
+    /// Replaces the database with `backup`, and returns the log index of the restore.
+    ///
+    /// # Errors
+    ///
+    /// The database is unchanged, unless the error is [`FailureKind::Unknown`].
+    pub async fn restore_backup(
+        &self,
+        caller: &Caller,
+        backup: &ListedBackup,
+        progress: &Progress,
+    ) -> Result<u64, Error> {
+        authorize(caller, Permission::Backup)?;
+        authorize(caller, Permission::Load)?;
+        let result = async {
+            let downloaded = self.backup_catalog()?.download(backup, progress).await?;
+            let file = File::open(&downloaded.path).map_err(to_read_error)?;
+            self.load_file(caller, file, LoadFormat::File, progress).await
+        };
+        let result = result.await;
+        self.audit(caller, &format!("restore backup {}", backup.name), &result);
+        result
+    }
+
+    /// Restores tables to their state at a point in time, or previews that restore. See
+    /// [`sqlite::transfer::table_restore`] for the guarantees.
+    ///
+    /// # Errors
+    ///
+    /// The database is unchanged, unless the error is [`FailureKind::Unknown`].
+    pub async fn restore_tables(
+        &self,
+        caller: &Caller,
+        request: &TableRestoreRequest,
+        progress: &Progress,
+    ) -> Result<TableRestoreReport, Error> {
+        authorize(caller, Permission::Backup)?;
+        if request.is_preview {
+            return self.run_table_restore(caller, request, progress).await;
+        }
+        authorize(caller, Permission::Load)?;
+        let result = self.run_table_restore(caller, request, progress).await;
+        let action = format!("restore tables {} to {}", request.tables.join(", "), request.at);
+        self.audit(caller, &action, &result);
+        result
+    }
+
+    async fn run_table_restore(
+        &self,
+        caller: &Caller,
+        request: &TableRestoreRequest,
+        progress: &Progress,
+    ) -> Result<TableRestoreReport, Error> {
+        let node = self.backend()?.node.clone();
+        let past = self.require_log_archive()?.build(&request.at, progress).await?;
+        let revision = past.replay.revision();
+        progress.set(Stage::Comparing);
+        let confirmed = node.confirm_read(ReadRequest::new(ReadLevel::Linearizable, caller.timeout));
+        confirmed.await.map_err(|error| to_failed_error(error.into()))?;
+        let memory = reserve_backup_memory()?;
+        let cancel = CancelOnDrop(QueryCancelToken::new());
+        let (token, tables, is_preview) = (cancel.0.clone(), request.tables.clone(), request.is_preview);
+        let prepared = run_blocking(move || {
+            // Move all of `past`, so that its directory is removed on this thread, and only afterward.
+            let (past, _memory): (RecoveredDatabase, _) = (past, memory);
+            let restore = node.prepare_table_restore(&past.replay, tables, &token)?;
+            let script = (!is_preview).then(|| restore.write_script(&past.replay, &token));
+            Ok((restore.plan().clone(), script.transpose()?))
+        });
+        let (plan, script) = prepared.await.map_err(|error| match error.kind() {
+            FailureKind::NoSuchTable => {
+                let hint = format!(
+                    "only ordinary tables that existed at entry {} can be restored",
+                    revision.index
+                );
+                Error::new(FailureKind::NoSuchTable, format!("{error}; {hint}"))
+            }
+            _ => to_failed_error(error),
+        })?;
+        let index = match script {
+            Some(script) => {
+                let file = script.try_clone().map_err(to_read_error)?;
+                Some(self.load_file(caller, file, LoadFormat::Sql, progress).await?)
+            }
+            None => None,
+        };
+        Ok(TableRestoreReport {
+            past_index: revision.index,
+            past_time: SystemTime::UNIX_EPOCH + Duration::from_micros(revision.clock_us.max(0).unsigned_abs()),
+            plan,
+            index,
+        })
+    }
+
+    /// Imports `file` through the log, and returns the index of the final entry.
+    async fn load_file(
+        &self,
+        caller: &Caller,
+        file: File,
+        form: LoadFormat,
+        progress: &Progress,
+    ) -> Result<u64, Error> {
+        let total_bytes = file.metadata().map_err(to_read_error)?.len();
+        self.check_disk_space(total_bytes)?;
+        // The client does not resend a restore, so this node must follow a leader change itself.
+        let caller = Caller {
+            non_leader_policy: NonLeaderPolicy::Forward,
+            ..caller.clone()
+        };
+        let (file, mut bytes) = (Arc::new(file), 0);
+        let mut guard = CancelLoadOnDrop(None);
+        let load = guard.0.insert(self.begin_load(&caller).await?);
+        while bytes < total_bytes {
+            progress.set(Stage::Replicating { bytes, total_bytes });
+            let (file, length) = (Arc::clone(&file), LOAD_CHUNK_BYTES.min(total_bytes - bytes));
+            let chunk = run_blocking(move || {
+                let mut chunk = vec![0; length as usize];
+                (&*file).read_exact(&mut chunk).map(|()| chunk).map_err(to_read_error)
+            });
+            load.append_chunk(chunk.await?.into()).await.map_err(to_failed_error)?;
+            bytes += length;
+        }
+        progress.set(Stage::Applying);
+        let timeout = load.default_finish_timeout();
+        let load = guard.0.take().ok_or(FailureKind::Failed)?;
+        // Run the final entry in its own task. If it were abandoned during validation, the chunks would stay on every
+        // node.
+        let finished = tokio::spawn(load.finish(form, None, timeout)).await;
+        let reply = finished
+            .map_err(|error| Error::new(FailureKind::Unknown, error.to_string()))??
+            .response;
+        let statement_error = reply.outcomes.iter().find_map(|outcome| outcome.error());
+        match (&reply.error, statement_error) {
+            (Some(failure), _) => Err(Error::new(FailureKind::Rejected, &failure.message)),
+            (None, Some(error)) => Err(error.clone().into()),
+            (None, None) => Ok(reply.index),
+        }
+    }
+}
+
+/// Discards the chunks of an unfinished load, which would otherwise use disk space and block base backups.
+struct CancelLoadOnDrop(Option<LoadUpload>);
+
+impl Drop for CancelLoadOnDrop {
+    fn drop(&mut self) {
+        if let (Some(load), Ok(runtime)) = (self.0.take(), Handle::try_current()) {
+            runtime.spawn(load.cancel());
+        }
+    }
+}
+
+async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, Error> + Send + 'static) -> Result<T, Error> {
+    let result = tokio::task::spawn_blocking(work).await;
+    result.map_err(|error| Error::new(FailureKind::Failed, error.to_string()))?
+}
+
+/// Marks an error that precedes the final entry of a restore, so that it is not reported as an unknown outcome.
+fn to_failed_error(error: Error) -> Error {
+    Error::new(FailureKind::Failed, error.to_string())
+}
+
+fn to_read_error(error: std::io::Error) -> Error {
+    Error::new(
+        FailureKind::Failed,
+        format!("could not read the data to restore: {error}"),
+    )
+}
