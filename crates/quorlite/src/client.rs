@@ -15,6 +15,7 @@
 //! twice.
 
 mod error;
+pub mod files;
 pub mod upload;
 
 use std::cell::{Cell, RefCell};
@@ -403,11 +404,6 @@ impl<'c> StreamedResponse<'c> {
             state: Some(self.header(SESSION_HEADER)?.to_owned()),
             transaction: self.header(TRANSACTION_HEADER).map(str::to_owned),
         })
-    }
-
-    /// Returns the body length in bytes, if the server sent it.
-    pub fn content_length(&self) -> Option<u64> {
-        self.response.content_length()
     }
 
     /// Returns the response if its status is 200.

@@ -8,7 +8,7 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::arguments::UsageError;
 use crate::shell::{self, ShellArguments};
-use crate::{admin, bench, migrate, proxy, run};
+use crate::{admin, bench, migrate, proxy, recovery, run};
 
 /// Run SQL and dot commands on a Quorlite or rqlite cluster.
 #[derive(Parser)]
@@ -27,10 +27,13 @@ pub struct CommandLine {
 
 #[derive(Subcommand)]
 pub enum Command {
+    Backup(recovery::BackupArguments),
     Bench(bench::BenchOptions),
     Generate(common::cli_docs::GenerateArguments),
+    History(recovery::HistoryArguments),
     Migrate(migrate::MigrateArguments),
     Proxy(proxy::ProxyArguments),
+    Restore(recovery::RestoreArguments),
     RollingRestart(admin::RestartArguments),
     Run(run::RunArguments),
     Settings(admin::SettingsArguments),
@@ -45,14 +48,17 @@ pub fn run_subcommand(args: &[String]) -> anyhow::Result<ExitCode> {
     }
     reject_single_dash(args)?;
     match parsed.unwrap_or_else(|error| error.exit()).command {
+        Some(Command::Backup(arguments)) => recovery::run_backup_command(&arguments),
         Some(Command::Bench(options)) => bench::main(options),
         Some(Command::Generate(arguments)) => {
             let script = arguments.run(CommandLine::command().after_long_help(shell::manual_text()))?;
             io::stdout().write_all(script.as_bytes())?;
             Ok(ExitCode::SUCCESS)
         }
+        Some(Command::History(arguments)) => recovery::run_history_command(&arguments),
         Some(Command::Migrate(arguments)) => migrate::main(&arguments),
         Some(Command::Proxy(arguments)) => proxy::main(&arguments),
+        Some(Command::Restore(arguments)) => recovery::run_restore_command(&arguments),
         Some(Command::RollingRestart(arguments)) => admin::run_rolling_restart_command(&arguments),
         Some(Command::Run(arguments)) => run::main(arguments),
         Some(Command::Settings(arguments)) => admin::run_settings_command(&arguments),
@@ -78,7 +84,13 @@ fn reject_missing_separator(args: &[String], error: &clap::Error) -> Result<(), 
 fn reject_single_dash(args: &[String]) -> Result<(), UsageError> {
     let root = CommandLine::command();
     let subcommand = args.first().and_then(|name| root.find_subcommand(name));
-    let options = subcommand.into_iter().flat_map(clap::Command::get_arguments);
+    let nested = subcommand
+        .zip(args.get(1))
+        .and_then(|(command, name)| command.find_subcommand(name));
+    let options = subcommand
+        .into_iter()
+        .chain(nested)
+        .flat_map(clap::Command::get_arguments);
     let long_names: Vec<&str> = options.filter_map(clap::Arg::get_long).collect();
     let own_args = args.iter().take_while(|arg| *arg != "--");
     let mut names = own_args.filter_map(|arg| arg.strip_prefix('-')?.split('=').next());

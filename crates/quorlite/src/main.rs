@@ -11,6 +11,7 @@ mod command_line;
 mod migrate;
 mod output;
 mod proxy;
+mod recovery;
 mod results;
 mod run;
 mod shell;

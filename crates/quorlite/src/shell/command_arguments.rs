@@ -1,6 +1,4 @@
-//! Parses the arguments of dot commands, and writes the files that they name.
-
-use std::path::{Path, PathBuf};
+//! Parses the arguments of dot commands.
 
 use crate::client::ClientError;
 
@@ -41,25 +39,4 @@ pub fn parse_path(argument: &str, what: &str) -> Result<String, ClientError> {
     } else {
         argument.to_owned()
     })
-}
-
-/// Calls `write` with a temporary path next to `path`, and then renames the temporary file to `path`. If `write` fails,
-/// any existing file at `path` is preserved. If `path` exists but is not a regular file, it is passed to `write`
-/// directly.
-pub fn write_atomically<T>(path: &Path, write: impl FnOnce(&Path) -> Result<T, ClientError>) -> Result<T, ClientError> {
-    // A device or a pipe, such as /dev/stdout, must not be replaced by a rename.
-    if path.exists() && !path.is_file() {
-        return write(path);
-    }
-    let mut temp_path = path.as_os_str().to_owned();
-    temp_path.push(".part");
-    let temp_path = PathBuf::from(temp_path);
-    let result = write(&temp_path).and_then(|value| {
-        std::fs::rename(&temp_path, path).map_err(ClientError::file(path))?;
-        Ok(value)
-    });
-    if result.is_err() {
-        let _ = std::fs::remove_file(&temp_path);
-    }
-    result
 }

@@ -1,30 +1,28 @@
 //! Commands that copy data between the cluster and files: `.backup`, `.dump`, `.restore`, `.boot` and `.export`.
 
 use std::fs::File;
-use std::io::{self, BufWriter, Read as _, Write as _};
+use std::io::{self, BufWriter, Write as _};
 use std::path::Path;
 use std::rc::Rc;
 
+use crate::client::files::{download_to_file, inspect_file, write_atomically};
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
-use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StreamedResponse};
+use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::OutputMode;
 use crate::output::display::DisplayOptions;
 use crate::output::renderer::Renderer;
 use crate::output::text::format_row_count;
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
-use crate::shell::command_arguments::{parse_path, require_argument, split_first_word, write_atomically};
+use crate::shell::command_arguments::{parse_path, require_argument, split_first_word};
 use crate::shell::query::make_json_body;
 use crate::shell::session::Session;
 use crate::shell::statement::send_load_request;
 use crate::syntax;
 
-/// The magic string at the start of every SQLite database file.
-const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
-
 /// Backs up the database to a file.
 pub fn backup_database(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let path = parse_path(argument, "an output file for the backup")?;
-    download_to_file(session, "db/backup", &path)?;
+    download_to_file(&session.client, "db/backup", Path::new(&path))?;
     session.print("backup file written successfully")
 }
 
@@ -43,36 +41,8 @@ pub fn dump_database(session: &mut Session, argument: &str) -> Result<(), Client
         let tables = form_urlencoded::byte_serialize(tables.as_bytes()).collect::<String>();
         path.push_str(&format!("&tables={tables}"));
     }
-    download_to_file(session, &path, &file)?;
+    download_to_file(&session.client, &path, Path::new(&file))?;
     session.print("SQL text file written successfully")
-}
-
-fn download_to_file(session: &Session, path: &str, file: &str) -> Result<(), ClientError> {
-    let response = session
-        .client
-        .fetch(&OutgoingRequest::get(path).with_timeout(RequestTimeout::None))?;
-    let counter = ProgressCounter::new(response.content_length(), ProgressUnit::Bytes);
-    let _progress = ProgressBar::show(&counter);
-    write_atomically(Path::new(file), |temp_path| {
-        write_response_to_file(response, temp_path, &counter)
-    })
-}
-
-fn write_response_to_file(
-    mut response: StreamedResponse<'_>,
-    path: &Path,
-    counter: &ProgressCounter,
-) -> Result<(), ClientError> {
-    let mut file = File::create(path).map_err(ClientError::file(path))?;
-    let mut chunk = vec![0; 256 * 1024];
-    loop {
-        let count = response.read(&mut chunk)?;
-        if count == 0 {
-            return Ok(());
-        }
-        file.write_all(&chunk[..count]).map_err(ClientError::file(path))?;
-        counter.add(count as u64);
-    }
 }
 
 /// Loads a SQLite database or SQL text into the cluster.
@@ -142,17 +112,6 @@ pub fn boot_node(session: &mut Session, argument: &str) -> Result<(), ClientErro
         }
         Err(error) => Err(error),
     }
-}
-
-/// Returns whether the file at `path` is a SQLite database, and the file's length in bytes.
-fn inspect_file(path: &Path) -> Result<(bool, u64), ClientError> {
-    let file = File::open(path).map_err(ClientError::file(path))?;
-    let length = file.metadata().map_err(ClientError::file(path))?.len();
-    let mut head = Vec::new();
-    file.take(SQLITE_MAGIC.len() as u64)
-        .read_to_end(&mut head)
-        .map_err(ClientError::file(path))?;
-    Ok((head == SQLITE_MAGIC, length))
 }
 
 /// Writes the rows of a table or a query to a file.

@@ -7,4 +7,5 @@
 #[path = "../support/node.rs"]
 mod node;
 mod proxy;
+mod recovery;
 mod rolling_restart;

@@ -1,0 +1,149 @@
+//! `quorlite backup`, which downloads a backup, or takes, lists or verifies automatic backups.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use serde_json::{Value, json};
+
+use crate::client::files::download_to_file;
+use crate::client::{ApiClient, OutgoingRequest};
+use crate::recovery::task::{
+    CommonArguments, PointArguments, Report, TaskKind, as_list, as_text, build_path, format_bytes, format_time,
+    run_task,
+};
+
+/// Download a backup, or take, list or verify automatic backups.
+#[derive(clap::Args)]
+#[command(
+    after_help = "Exit status: 0 on success, 1 on failure, 2 for invalid arguments, 3 if list finds no backup or
+verify finds that the backup cannot be restored."
+)]
+pub struct BackupArguments {
+    #[command(subcommand)]
+    command: BackupCommand,
+}
+
+#[derive(clap::Subcommand)]
+enum BackupCommand {
+    /// Save a consistent copy of the database to a file.
+    Download(DownloadArguments),
+    /// Upload an automatic backup now, and wait until it is stored.
+    Now(CommonArguments),
+    /// List the automatic backups, oldest first.
+    List(CommonArguments),
+    /// Make a node download an automatic backup and check that it can be restored.
+    Verify {
+        /// The backup's name, as printed by list (default: the latest backup).
+        name: Option<String>,
+        #[command(flatten)]
+        common: CommonArguments,
+    },
+}
+
+#[derive(clap::Args)]
+struct DownloadArguments {
+    /// The file to write; an existing file is replaced only when the download is complete.
+    file: PathBuf,
+    /// Write a SQL dump instead of a SQLite file.
+    #[arg(long)]
+    sql: bool,
+    /// Include only these tables in the SQL dump.
+    #[arg(long, value_name = "TABLE,…", requires = "sql")]
+    tables: Option<String>,
+    /// Omit free pages.
+    #[arg(long, conflicts_with = "sql")]
+    vacuum: bool,
+    /// Compress the file with gzip.
+    #[arg(long)]
+    gzip: bool,
+    /// Copy the node's own database without contacting the leader; recent writes may be missing.
+    #[arg(long, conflicts_with = "point")]
+    local: bool,
+    #[command(flatten)]
+    point: PointArguments,
+    #[command(flatten)]
+    common: CommonArguments,
+}
+
+/// Runs `quorlite backup`.
+pub fn run_backup_command(arguments: &BackupArguments) -> anyhow::Result<ExitCode> {
+    match &arguments.command {
+        BackupCommand::Download(arguments) => arguments.common.run(|client| download_backup(client, arguments)),
+        BackupCommand::Now(common) => common.run(take_backup),
+        BackupCommand::List(common) => common.run(list_backups),
+        BackupCommand::Verify { name, common } => common.run(|client| verify_backup(client, name.as_deref())),
+    }
+}
+
+fn download_backup(client: &ApiClient, arguments: &DownloadArguments) -> anyhow::Result<Report> {
+    let at = arguments.point.to_parameter();
+    let parameters = [
+        ("fmt", arguments.sql.then_some("sql")),
+        ("tables", arguments.tables.as_deref()),
+        ("vacuum", arguments.vacuum.then_some("")),
+        ("compress", arguments.gzip.then_some("")),
+        ("noleader", arguments.local.then_some("")),
+        ("at", at.as_deref()),
+    ];
+    // Ctrl-C then removes the partial file.
+    client.catch_interrupts();
+    let download = download_to_file(client, &build_path("db/backup", &parameters), &arguments.file)?;
+    let file = arguments.file.display().to_string();
+    let json = json!({"file": file, "bytes": download.bytes, "index": download.index});
+    let mut report = Report::new(json, format!("wrote {} to {file}", format_bytes(download.bytes)));
+    // The file may be a pipe that is also standard output, as in `quorlite backup download /dev/stdout | …`.
+    if !arguments.file.is_file() {
+        report.lines.clear();
+    }
+    Ok(report)
+}
+
+fn take_backup(client: &ApiClient) -> anyhow::Result<Report> {
+    let result = run_task(client, TaskKind::Maintenance, "quorlite/backups")?;
+    let line = match result["index"].as_u64() {
+        Some(index) => format!("stored a backup of the database at entry {index}"),
+        None => "nothing to back up, because the database has never been written to".to_owned(),
+    };
+    Ok(Report::new(result, line))
+}
+
+/// Fetches the list of automatic backups.
+pub fn fetch_backups(client: &ApiClient) -> anyhow::Result<Value> {
+    Ok(client.fetch(&OutgoingRequest::get("quorlite/backups"))?.json()?)
+}
+
+fn list_backups(client: &ApiClient) -> anyhow::Result<Report> {
+    let json = fetch_backups(client)?;
+    let format_backup = |backup: &Value| {
+        let size = format_bytes(backup["bytes"].as_u64().unwrap_or(0));
+        format!(
+            "{}  {size:>9}  {}",
+            format_time(&backup["time"]),
+            as_text(&backup["name"])
+        )
+    };
+    let mut lines: Vec<String> = as_list(&json["backups"]).iter().map(format_backup).collect();
+    let needs_attention = lines.is_empty();
+    if needs_attention {
+        lines.push(format!("there is no backup at {}", as_text(&json["destination"])));
+    }
+    Ok(Report {
+        json,
+        lines,
+        needs_attention,
+    })
+}
+
+fn verify_backup(client: &ApiClient, name: Option<&str>) -> anyhow::Result<Report> {
+    let path = build_path("quorlite/backups/verify", &[("name", name)]);
+    let json = run_task(client, TaskKind::Maintenance, &path)?;
+    let (name, is_valid) = (as_text(&json["backup"]["name"]), json["is_valid"] == true);
+    let line = match is_valid {
+        true => format!("ok: {name} can be restored"),
+        false => format!("{name} cannot be restored: {}", as_text(&json["problem"])),
+    };
+    Ok(Report {
+        needs_attention: !is_valid,
+        ..Report::new(json, line)
+    })
+}

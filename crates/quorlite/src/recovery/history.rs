@@ -1,0 +1,79 @@
+//! `quorlite history`, which searches the writes in the log archive.
+
+use std::io;
+use std::process::ExitCode;
+
+use serde_json::Value;
+
+use crate::client::{ApiClient, OutgoingRequest, RequestTimeout};
+use crate::recovery::task::{
+    CommonArguments, Report, StatusLine, as_list, as_text, build_path, format_time, print_lines,
+};
+
+/// The time that the server may spend on a search. A search of several weeks reads a large part of the archive.
+const SEARCH_TIMEOUT: &str = "24h";
+
+/// Search the history of writes, e.g. for an accidental DELETE.
+#[derive(clap::Args)]
+#[command(
+    after_help = "Prints the log index, the time and the SQL of each write. Requires log archiving.
+Exit status: 0 if a write matches, 1 on failure, 2 for invalid arguments, 3 if no write matches."
+)]
+pub struct HistoryArguments {
+    /// List only writes that contain this text, ignoring case, identifier quotes and repeated whitespace.
+    text: Vec<String>,
+    /// Start at this time, e.g. "2026-12-01 10:00"; UTC unless it has an offset (default: one hour before the last
+    /// write).
+    #[arg(long, value_name = "TIME")]
+    since: Option<String>,
+    /// End at this time or log entry.
+    #[arg(long, value_name = "TIME|INDEX")]
+    until: Option<String>,
+    #[command(flatten)]
+    common: CommonArguments,
+}
+
+/// Runs `quorlite history`.
+pub fn run_history_command(arguments: &HistoryArguments) -> anyhow::Result<ExitCode> {
+    arguments.common.run(|client| search_history(client, arguments))
+}
+
+fn search_history(client: &ApiClient, arguments: &HistoryArguments) -> anyhow::Result<Report> {
+    let text = arguments.text.join(" ");
+    let parameters = [
+        ("contains", Some(text.as_str())),
+        ("since", arguments.since.as_deref()),
+        ("at", arguments.until.as_deref()),
+        ("timeout", Some(SEARCH_TIMEOUT)),
+    ];
+    let path = build_path("quorlite/archive", &parameters);
+    let request = OutgoingRequest::get(&path).with_timeout(RequestTimeout::None);
+    let json = StatusLine::show_during("searching the log archive", || client.fetch(&request)?.json())?;
+    let entries = as_list(&json["entries"]);
+    let note = match entries.first() {
+        None if arguments.since.is_some() => Some("no write matches".to_owned()),
+        None => Some("no write matches in the last hour of writes; search further back with --since".to_owned()),
+        Some(first) if json["has_more"] == true => Some(format!(
+            "only the last {} matches are listed; list earlier matches with --until {}",
+            entries.len(),
+            first["index"].as_u64().unwrap_or(1).saturating_sub(1)
+        )),
+        Some(_) => None,
+    };
+    print_lines(io::stderr(), note)?;
+    Ok(Report {
+        lines: entries.iter().map(format_entry).collect(),
+        needs_attention: entries.is_empty(),
+        json,
+    })
+}
+
+fn format_entry(entry: &Value) -> String {
+    let mark = if entry["has_error"] == true {
+        "(returned an error) "
+    } else {
+        ""
+    };
+    let text = as_text(&entry["text"]).replace(['\n', '\r'], " ");
+    format!("{}  {}  {mark}{text}", entry["index"], format_time(&entry["time"]))
+}

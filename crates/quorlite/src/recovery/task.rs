@@ -1,0 +1,267 @@
+//! What the recovery commands share: their options, requests that report progress, and output and exit codes.
+
+use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Write as _};
+use std::process::ExitCode;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+use anyhow::bail;
+use serde_json::{Value, json};
+
+use crate::arguments::ConnectionArguments;
+use crate::client::{ApiClient, ClientError, Method, OutgoingRequest, StatusCode};
+use crate::output::text::replace_control_chars;
+
+/// Exit code of a command that completed, but found something that needs attention.
+const EXIT_ATTENTION: u8 = 3;
+
+/// Exit code of a restore that may or may not have taken effect.
+const EXIT_OUTCOME_UNKNOWN: u8 = 4;
+
+/// Time between progress messages if stderr is not a terminal, e.g. in the log of a cron job.
+const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The options of every recovery command.
+#[derive(clap::Args)]
+pub struct CommonArguments {
+    /// Print the result, or the error, as a JSON object.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+/// A past state of the database.
+#[derive(clap::Args)]
+#[group(id = "point", multiple = false)]
+pub struct PointArguments {
+    /// Use the state just before this log entry, as listed by quorlite history.
+    #[arg(long, value_name = "INDEX", value_parser = clap::value_parser!(u64).range(1..))]
+    before: Option<u64>,
+    /// Use the state at this time, e.g. "2026-12-01 10:15:00" (UTC unless it has an offset), or after this log entry.
+    #[arg(long, value_name = "TIME|INDEX", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    at: Option<String>,
+}
+
+impl PointArguments {
+    /// Returns the value of the API's `at` parameter.
+    pub fn to_parameter(&self) -> Option<String> {
+        self.before.map(|index| (index - 1).to_string()).or(self.at.clone())
+    }
+}
+
+/// The result of a command that completed.
+pub struct Report {
+    /// The output with `--json`.
+    pub json: Value,
+    /// The output without `--json`.
+    pub lines: Vec<String>,
+    /// Whether the command found a problem, or found nothing, so that it exits with [`EXIT_ATTENTION`].
+    pub needs_attention: bool,
+}
+
+impl Report {
+    /// Creates a report of one line that needs no attention.
+    pub fn new(json: Value, line: String) -> Self {
+        Self {
+            json,
+            lines: vec![line],
+            needs_attention: false,
+        }
+    }
+}
+
+/// A restore failed in a way that does not show whether it took effect. Contains the cause.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}; the restore either took effect completely or not at all, so check the data before you repeat it")]
+pub struct OutcomeUnknown(pub String);
+
+impl CommonArguments {
+    /// Runs `command`, prints its report or its error, and returns the exit code.
+    pub fn run(&self, command: impl FnOnce(&ApiClient) -> anyhow::Result<Report>) -> anyhow::Result<ExitCode> {
+        let settings = self.connection.resolve()?;
+        let result = ApiClient::new(settings)
+            .map_err(Into::into)
+            .and_then(|client| command(&client));
+        let error = match result {
+            Ok(report) => {
+                match self.json {
+                    true => print_lines(io::stdout(), format!("{:#}", report.json).lines())?,
+                    false => print_lines(io::stdout(), &report.lines)?,
+                }
+                return Ok(ExitCode::from(if report.needs_attention { EXIT_ATTENTION } else { 0 }));
+            }
+            Err(error) => error,
+        };
+        // Each message already includes its cause.
+        let (message, is_unknown) = (error.to_string(), error.is::<OutcomeUnknown>());
+        if self.json {
+            let report = json!({"error": message, "is_outcome_unknown": is_unknown});
+            print_lines(io::stdout(), format!("{report:#}").lines())?;
+        }
+        print_lines(io::stderr(), [format!("Error: {message}")])?;
+        Ok(ExitCode::from(if is_unknown { EXIT_OUTCOME_UNKNOWN } else { 1 }))
+    }
+}
+
+/// Prints `lines`, which may contain the text of statements and names, without their control characters. A reader such
+/// as `head` may exit early, which must not change the exit code of a completed restore.
+pub fn print_lines(mut out: impl io::Write, lines: impl IntoIterator<Item = impl AsRef<str>>) -> io::Result<()> {
+    let mut lines = lines.into_iter();
+    match lines.try_for_each(|line| writeln!(out, "{}", replace_control_chars(line.as_ref()))) {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        result => result,
+    }
+}
+
+/// Appends the parameters that have a value to `path`.
+pub fn build_path(path: &str, parameters: &[(&str, Option<&str>)]) -> String {
+    let mut query = form_urlencoded::Serializer::new(String::new());
+    query.extend_pairs(parameters.iter().filter_map(|(name, value)| Some((name, (*value)?))));
+    format!("{path}?{}", query.finish())
+}
+
+/// Whether a task can change the database, in which case a lost response leaves its outcome unknown.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum TaskKind {
+    /// A GET request.
+    Preview,
+    /// A POST request that does not change the database.
+    Maintenance,
+    /// A POST request that changes the database.
+    Restore,
+}
+
+impl TaskKind {
+    /// Converts the error of a request for this kind of task.
+    pub fn convert_error(self, error: ClientError) -> anyhow::Error {
+        match error {
+            ClientError::ConnectionLost(_)
+            | ClientError::Timeout(_)
+            | ClientError::Interrupted
+            | ClientError::Json(_)
+            | ClientError::Status {
+                status: StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT,
+                ..
+            } if self == Self::Restore => OutcomeUnknown(error.to_string()).into(),
+            error => error.into(),
+        }
+    }
+}
+
+/// Runs a task whose response is a stream of JSON lines. Shows its progress on stderr, and returns its result.
+pub fn run_task(client: &ApiClient, kind: TaskKind, path: &str) -> anyhow::Result<Value> {
+    let request = OutgoingRequest {
+        method: if kind == TaskKind::Preview {
+            Method::GET
+        } else {
+            Method::POST
+        },
+        ..OutgoingRequest::get(path)
+    };
+    let response = client.fetch(&request).map_err(|error| kind.convert_error(error))?;
+    let mut status = StatusLine::new();
+    for line in BufReader::new(response).lines() {
+        let line = line.map_err(ClientError::from);
+        let message = line.and_then(|line| serde_json::from_str::<Value>(&line).map_err(ClientError::Json));
+        let mut message = message.map_err(|error| kind.convert_error(error))?;
+        match message["error"].as_str() {
+            Some(error) if kind != TaskKind::Restore => bail!("{error}"),
+            Some(error) if message["code"] == "outcome_unknown" => bail!(OutcomeUnknown(error.to_owned())),
+            Some(error) => bail!("{error}; nothing was changed"),
+            None if message["result"].is_object() => return Ok(message["result"].take()),
+            None => status.show(&format_progress(&message["progress"])),
+        }
+    }
+    Err(kind.convert_error(ClientError::ConnectionLost(
+        "the response ended without a result".to_owned(),
+    )))
+}
+
+/// Formats a progress report, e.g. `downloading: 1.5 MB of 20.0 MB`.
+fn format_progress(progress: &Value) -> String {
+    let stage = as_text(&progress["stage"]);
+    let number = |name: &str| progress[name].as_u64();
+    match (number("bytes"), number("total_bytes"), number("index")) {
+        (Some(bytes), Some(total), _) => format!("{stage}: {} of {}", format_bytes(bytes), format_bytes(total)),
+        (Some(bytes), None, _) => format!("{stage}: {}", format_bytes(bytes)),
+        (None, _, Some(index)) => format!("{stage}: entry {index}"),
+        (None, _, None) => stage.to_owned(),
+    }
+}
+
+/// Shows progress on stderr. On a terminal, each message replaces the previous one, and dropping clears the line.
+pub struct StatusLine {
+    started: Instant,
+    last_logged: Instant,
+}
+
+impl StatusLine {
+    /// Shows `text` and the elapsed time while `work`, which reports no progress of its own, runs.
+    pub fn show_during<T>(text: &str, work: impl FnOnce() -> T) -> T {
+        std::thread::scope(|scope| {
+            // Dropping the sender stops the thread.
+            let (_stop, stopped) = mpsc::channel::<()>();
+            scope.spawn(move || {
+                let mut status = Self::new();
+                while stopped.recv_timeout(Duration::from_secs(1)) == Err(RecvTimeoutError::Timeout) {
+                    status.show(text);
+                }
+            });
+            work()
+        })
+    }
+
+    fn new() -> Self {
+        let now = Instant::now();
+        Self {
+            started: now,
+            last_logged: now,
+        }
+    }
+
+    /// Shows `text` and the elapsed time. The command continues even if stderr is closed.
+    fn show(&mut self, text: &str) {
+        let (text, seconds) = (replace_control_chars(text), self.started.elapsed().as_secs());
+        if io::stderr().is_terminal() {
+            let _ = write!(io::stderr(), "\r\x1b[K{text} ({seconds} s)");
+        } else if self.last_logged.elapsed() >= PROGRESS_LOG_INTERVAL {
+            self.last_logged = Instant::now();
+            let _ = writeln!(io::stderr(), "{text} ({seconds} s)");
+        }
+    }
+}
+
+impl Drop for StatusLine {
+    fn drop(&mut self) {
+        if io::stderr().is_terminal() {
+            let _ = write!(io::stderr(), "\r\x1b[K");
+        }
+    }
+}
+
+/// Formats a size, e.g. `8.2 kB`.
+pub fn format_bytes(bytes: u64) -> String {
+    match bytes {
+        0..1_000_000 => format!("{:.1} kB", bytes as f64 / 1e3),
+        1_000_000..1_000_000_000 => format!("{:.1} MB", bytes as f64 / 1e6),
+        _ => format!("{:.1} GB", bytes as f64 / 1e9),
+    }
+}
+
+/// Shortens an RFC 3339 time in UTC to whole seconds, e.g. `2026-12-01T10:15:00Z`.
+pub fn format_time(time: &Value) -> String {
+    let text = as_text(time);
+    text.split_once('.')
+        .map_or(text.to_owned(), |(seconds, _)| format!("{seconds}Z"))
+}
+
+/// Returns a JSON string, or an empty string for any other value.
+pub fn as_text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// Returns the elements of a JSON array, or no elements for any other value.
+pub fn as_list(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}

@@ -1,0 +1,281 @@
+//! Tests `quorlite backup`, `quorlite history` and `quorlite restore` against real nodes.
+
+use std::fs::File;
+use std::io::Write as _;
+use std::process::{Command, Output};
+
+use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::node::Node;
+
+const SHOP: &str = "CREATE TABLE customers(id INTEGER PRIMARY KEY, name);
+    CREATE TABLE orders(id INTEGER PRIMARY KEY, customer REFERENCES customers ON DELETE CASCADE);
+    INSERT INTO customers VALUES(1, 'ada'); INSERT INTO orders VALUES(1, 1), (2, 1)";
+
+/// Nodes that store backups and the log archive in a shared directory.
+struct Fixture {
+    nodes: Vec<Node>,
+    dir: TempDir,
+}
+
+impl Fixture {
+    fn start(count: usize, flags: &[&str]) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let sub = json!({"dir": dir.path().join("bucket"), "name": "main.gz"});
+        let config = json!({"type": "file", "interval": "1h", "continuous": true, "delay": "100ms", "sub": sub});
+        let path = dir.path().join("backup.json");
+        std::fs::write(&path, config.to_string()).unwrap();
+        let flags = [&["-fk", "-auto-backup", path.to_str().unwrap()], flags].concat();
+        let nodes = Node::start_cluster_with(count, &flags);
+        Self { nodes, dir }
+    }
+
+    /// Returns the last node, which is a follower if there are several nodes.
+    fn node(&self) -> &Node {
+        self.nodes.last().unwrap()
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        command
+            .args(line.split(' '))
+            .args(["-p", &self.node().port.to_string()]);
+        command.current_dir(self.dir.path()).env_remove("RQLITE_HOST");
+        command
+    }
+
+    /// Runs a command with `--json`, checks its exit code, and returns its output.
+    #[track_caller]
+    fn run(&self, line: &str, code: i32) -> Value {
+        let output = self.command(line).arg("--json").output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{line}: {output:?}");
+        serde_json::from_slice(&output.stdout).unwrap()
+    }
+
+    #[track_caller]
+    fn assert_fails(&self, line: &str, text: &str) {
+        let report = self.run(line, 1);
+        assert!(report["error"].as_str().unwrap().contains(text), "{line}: {report}");
+    }
+
+    /// Runs a command whose standard input is a terminal, on which `keys` have been typed.
+    fn run_on_terminal(&self, line: &str, keys: &str) -> Output {
+        let master = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC).unwrap();
+        grantpt(&master).unwrap();
+        unlockpt(&master).unwrap();
+        let terminal = File::open(ptsname(&master, Vec::new()).unwrap().to_str().unwrap()).unwrap();
+        let mut master = File::from(master);
+        master.write_all(keys.as_bytes()).unwrap();
+        self.command(line).stdin(terminal).output().unwrap()
+    }
+
+    /// Returns the number of customers and of orders.
+    fn count_rows(&self) -> String {
+        let sql = "SELECT (SELECT count(*) FROM customers) || ' ' || (SELECT count(*) FROM orders)";
+        self.node().execute(sql).lines().last().unwrap().to_owned()
+    }
+
+    /// Deletes all customers as an ORM would, and returns the log index of that write.
+    fn delete_customers(&self) -> u64 {
+        self.node().execute("delete from \"customers\"");
+        let history = self.run("history DELETE FROM customers", 0);
+        history["entries"].as_array().unwrap().last().unwrap()["index"]
+            .as_u64()
+            .unwrap()
+    }
+}
+
+#[test]
+fn backups_are_taken_verified_and_restored_through_a_follower() {
+    let fixture = Fixture::start(2, &[]);
+    assert_eq!(fixture.run("backup now", 0), json!({"index": null}));
+    assert_eq!(fixture.run("backup list", 3)["backups"], json!([]));
+    fixture.assert_fails("backup verify", "there is no backup");
+    fixture.assert_fails("restore backup", "there is no backup");
+
+    fixture.node().execute(SHOP);
+    assert!(fixture.run("backup now", 0)["index"].as_u64() > Some(0));
+    let path = fixture.dir.path().join("bucket/main.gz");
+    let stored = std::fs::read(&path).unwrap();
+    let backups = fixture.run("backup list", 0)["backups"].take();
+    assert_eq!(backups.as_array().unwrap().len(), 1, "{backups}");
+    assert_eq!(
+        (&backups[0]["name"], &backups[0]["bytes"]),
+        (&json!("main.gz"), &json!(stored.len()))
+    );
+    assert_eq!(fixture.run("backup verify main.gz", 0)["is_valid"], true);
+    fixture.assert_fails("backup verify ../backup.json", "there is no backup called");
+
+    // A requested backup replaces a truncated one, even though the database has not changed.
+    std::fs::write(&path, &stored[..stored.len() / 2]).unwrap();
+    assert_eq!(fixture.run("backup verify", 3)["is_valid"], false);
+    fixture.assert_fails("restore backup", "nothing was changed");
+    fixture.assert_fails("restore file bucket/main.gz", "could not decompress");
+    fixture.run("backup now", 0);
+
+    // A newer backup of a corrupt database is not the latest backup.
+    fixture.run("backup download corrupt.sqlite", 0);
+    let mut corrupt = std::fs::read(fixture.dir.path().join("corrupt.sqlite")).unwrap();
+    corrupt[4096..].fill(0xff);
+    std::fs::write(fixture.dir.path().join("bucket/main.gz.corrupt-7"), corrupt).unwrap();
+    fixture.run("backup verify main.gz.corrupt-7", 3);
+    fixture.assert_fails("restore backup main.gz.corrupt-7", "nothing was changed");
+    fixture.assert_fails("restore file bucket/main.gz.corrupt-7", "nothing was changed");
+    for restore in ["restore backup", "restore file bucket/main.gz"] {
+        fixture.node().execute("DELETE FROM customers");
+        fixture.run(restore, 0);
+        assert_eq!(fixture.count_rows(), "1 2", "{restore}");
+    }
+
+    fixture.run("backup download orders.sql --sql --tables orders", 0);
+    fixture.assert_fails("restore file orders.sql", "already exists");
+}
+
+#[test]
+fn tables_are_previewed_and_restored_through_a_follower() {
+    let fixture = Fixture::start(2, &[]);
+    fixture.node().execute(SHOP);
+    let index = fixture.delete_customers();
+    assert_eq!(fixture.run("history DROP TABLE", 3)["entries"], json!([]));
+
+    let preview = fixture.run(&format!("restore tables customers --before {index} --dry-run"), 0);
+    assert_eq!(preview["tables"][0]["rows_inserted"], 1);
+    assert_eq!(preview["child_tables"][0]["name"], "orders");
+    assert_eq!(
+        (&preview["index"], fixture.count_rows().as_str()),
+        (&Value::Null, "0 0")
+    );
+
+    fixture.assert_fails(
+        &format!("restore tables customers typo --before {index}"),
+        "no such table: typo",
+    );
+    fixture.assert_fails(
+        "restore tables customers --before 1000000",
+        "does not contain the next entry",
+    );
+    fixture.assert_fails("restore tables customers --at yesterday", "invalid timestamp");
+    assert_eq!(
+        fixture
+            .command("restore tables customers")
+            .output()
+            .unwrap()
+            .status
+            .code(),
+        Some(2)
+    );
+
+    let restored = fixture.run(&format!("restore tables orders --before {index}"), 3);
+    let violations = json!([{"table": "orders", "parent": "customers", "rows": 2}]);
+    assert_eq!(restored["foreign_key_violations"], violations);
+    assert_eq!(fixture.count_rows(), "0 2");
+    // Replacing the parent table does not cascade to the orders, whether or not the table has rows.
+    for _ in 0..2 {
+        fixture.run(&format!("restore tables customers --before {index}"), 0);
+        assert_eq!(fixture.count_rows(), "1 2");
+    }
+    fixture.run(
+        &format!("restore tables customers orders --before {}", restored["index"]),
+        0,
+    );
+    assert_eq!(fixture.count_rows(), "0 0");
+    fixture.run("restore tables customers --at 2200-01-01 --dry-run", 0);
+}
+
+#[test]
+fn failed_table_restore_changes_nothing() {
+    let fixture = Fixture::start(1, &[]);
+    fixture
+        .node()
+        .execute(&format!("{SHOP}; CREATE INDEX taken ON orders(customer)"));
+    let index = fixture.delete_customers();
+    // The script fails at its last statement, after it has replaced both tables.
+    fixture
+        .node()
+        .execute("DROP INDEX taken; CREATE TABLE other(a); CREATE INDEX taken ON other(a)");
+    fixture.assert_fails(
+        &format!("restore tables customers orders --before {index}"),
+        "index taken already exists",
+    );
+    assert_eq!(fixture.count_rows(), "0 0");
+}
+
+#[test]
+fn restores_prompt_for_confirmation_on_a_terminal() {
+    let fixture = Fixture::start(1, &[]);
+    fixture.node().execute(SHOP);
+    fixture.run("backup now", 0);
+    let tables = format!(
+        "restore tables customers orders --before {}",
+        fixture.delete_customers()
+    );
+    for (line, prompt) in [
+        (
+            tables.as_str(),
+            "orders: insert 2 rows, update 0, delete 0\nRestore these tables",
+        ),
+        ("restore backup", "with main.gz from 20"),
+        ("restore file bucket/main.gz", "Replace the entire database"),
+    ] {
+        for (options, keys, code, counts) in [("", "\n", 1, "0 0"), ("", "y\n", 0, "1 2"), (" --yes", "n\n", 0, "1 2")]
+        {
+            fixture.node().execute("DELETE FROM customers");
+            let output = fixture.run_on_terminal(&format!("{line}{options}"), keys);
+            let is_prompted = String::from_utf8_lossy(&output.stderr).contains(prompt);
+            assert_eq!(
+                (output.status.code(), is_prompted),
+                (Some(code), options.is_empty()),
+                "{output:?}"
+            );
+            assert_eq!(fixture.count_rows(), counts, "{line}{options}");
+        }
+    }
+}
+
+#[test]
+fn restores_require_the_backup_and_load_permissions() {
+    let users = tempfile::NamedTempFile::new().unwrap();
+    let user = |name: &str, perms: &[&str]| json!({"username": name, "password": "pw", "perms": perms});
+    let list = json!([
+        {"username": "*", "perms": ["query", "execute", "ready", "status", "snapshot"]},
+        user("reader", &["backup"]),
+        user("loader", &["load"]),
+        user("both", &["backup", "load"]),
+    ]);
+    std::fs::write(users.path(), list.to_string()).unwrap();
+    let fixture = Fixture::start(1, &["-auth", users.path().to_str().unwrap()]);
+    fixture.node().execute(SHOP);
+    let index = &fixture.run("backup now", 0)["index"];
+    let tables = format!("restore tables orders --at {index}");
+    fixture.run(&format!("{tables} --dry-run -u reader:pw"), 0);
+    for line in [tables.as_str(), "restore backup"] {
+        fixture.assert_fails(&format!("{line} -u reader:pw"), "unauthorized");
+        fixture.assert_fails(&format!("{line} -u loader:pw"), "unauthorized");
+        fixture.run(&format!("{line} -u both:pw"), 0);
+    }
+}
+
+#[test]
+fn lost_response_to_a_restore_is_an_unknown_outcome() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port().to_string();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+    command.args(["restore", "tables", "t", "--before", "7", "--json", "-p", &port]);
+    let server = std::thread::spawn(move || {
+        let (mut stream, _) = listener.accept().unwrap();
+        let head = std::io::BufRead::lines(std::io::BufReader::new(&stream));
+        head.take_while(|line| !line.as_ref().unwrap().is_empty())
+            .for_each(drop);
+        let response = "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{\"progress\":{\"stage\":\"applying\"}}\n";
+        stream.write_all(response.as_bytes()).unwrap();
+    });
+    let output = command.output().unwrap();
+    server.join().unwrap();
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(
+        (output.status.code(), &report["is_outcome_unknown"]),
+        (Some(4), &json!(true))
+    );
+}
