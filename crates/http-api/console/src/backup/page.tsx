@@ -238,7 +238,7 @@ function Restore() {
 export function BackupPage() {
   useEffect(() => void readSchema(), []);
   const summary = summarizeBackups(status.value?.auto_backups as AutoBackups | undefined);
-  const example = `curl --fail -o backup.sqlite3 ${location.origin}/db/backup`;
+  const example = `quorlite backup download backup.sqlite3 --host ${location.origin}`;
   return (
     <section class="page backup">
       <div class={`headline ${summary.level}`}>

@@ -1,14 +1,12 @@
-// Point-in-time recovery: search the log archive, download an earlier state of the database, or restore a single table.
+// Point-in-time recovery: search the log archive, download an earlier state of the database, or restore tables.
 
-import { useEffect, useState } from "preact/hooks";
-import { sendRequest, fetchJson } from "../api/request";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { fetchJson, NetworkError, readLines, sendRequest } from "../api/request";
 import { hasPermission } from "../cluster/state";
 import { readSchema, schema } from "../data/schema";
-import { formatCount, formatTimestamp } from "../format";
-import { quoteIdentifier } from "../ui/cell";
+import { formatBytes, formatCount, formatTimestamp, pluralize } from "../format";
 import { showToast } from "../ui/copy";
 import { confirmation } from "../ui/dialog";
-import { firstError } from "./upload";
 
 interface Entry {
   index: number;
@@ -31,14 +29,36 @@ interface RestorePoint {
   time: number;
 }
 
-/** Maximum length of a table preview, in characters. */
-const PREVIEW_CHARS_MAX = 20_000;
+/** What restoring one table changes. */
+interface TableChange {
+  name: string;
+  rows_inserted: number;
+  rows_updated: number;
+  rows_deleted: number;
+  schema_changes: string[];
+}
+
+/** The result of `/quorlite/restore/tables`. */
+interface RestorePlan {
+  tables: TableChange[];
+  foreign_key_violations: { table: string; parent: string; rows: number }[];
+  child_tables: TableChange[];
+}
+
+/** A line of that endpoint's response. */
+interface TaskLine {
+  progress?: { stage: string; bytes?: number; index?: number };
+  result?: RestorePlan;
+  error?: string;
+  code?: string;
+}
+
+const OUTCOME_UNKNOWN = "The restore either took effect completely or not at all. Check the data before you repeat it.";
 
 const beforeEntry = ({ index, time }: Entry): RestorePoint => ({ at: String(index - 1), description: `before entry ${formatCount(index)}`, time: Date.parse(time) });
 const atTime = (time: number): RestorePoint => ({ at: new Date(time).toISOString(), description: `at ${formatTimestamp(time)}`, time });
 
-/** Returns the URL for downloading the database, or one table, as of a restore point. */
-const backupUrl = ({ at }: RestorePoint, table?: string): string => `/db/backup?at=${encodeURIComponent(at)}${table ? `&fmt=sql&tables=${encodeURIComponent(table)}` : ""}`;
+const restorePath = ({ at }: RestorePoint, tables: string): string => `/quorlite/restore/tables?${new URLSearchParams({ tables, at })}`;
 
 /** Formats a time for a `datetime-local` input, in the browser's time zone. */
 const toLocalInput = (time: number): string => new Date(time - new Date(time).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
@@ -69,81 +89,132 @@ function Timeline({ entries, restorePoint, setRestorePoint }: { entries: Entry[]
   );
 }
 
-/** Replaces one table with its earlier contents. The restore is atomic: if it fails, nothing changes. */
-async function restoreTable(table: string, restorePoint: RestorePoint): Promise<void> {
-  const text = await (await sendRequest(backupUrl(restorePoint, table))).blob();
-  // Other tables may have foreign keys that reference the rows being restored.
-  const drop = `PRAGMA foreign_keys=OFF;\nDROP TABLE IF EXISTS ${quoteIdentifier(table)};\n`;
-  const response = await sendRequest("/db/load", { method: "POST", headers: { "content-type": "text/plain" }, body: new Blob([drop, text]) });
-  const error = firstError((await response.text()).trim());
-  if (error) throw new Error(`${error}\nNo changes were made.`);
-  showToast(`Restored ${table} to its state ${restorePoint.description}.`);
-  await readSchema();
+/** Previews (GET) or performs (POST) a table restore, and reports its progress. */
+async function runRestore(method: "GET" | "POST", path: string, onProgress: (text: string) => void, signal?: AbortSignal): Promise<RestorePlan> {
+  let last: TaskLine = {};
+  try {
+    for await (const line of readLines(await sendRequest(path, { method, signal }))) {
+      last = JSON.parse(line) as TaskLine;
+      if (!last.progress) continue;
+      const { stage, bytes, index } = last.progress;
+      onProgress(`Progress: ${stage}${bytes ? `, ${formatBytes(bytes)}` : index ? `, entry ${formatCount(index)}` : ""}…`);
+    }
+  } catch (error) {
+    // A lost connection is reported below. Reading the body fails with a TypeError, and a partial line with a SyntaxError.
+    if (![NetworkError, TypeError, SyntaxError].some((type) => error instanceof type)) throw error;
+  }
+  if (last.result) return last.result;
+  const isUnknown = method === "POST" && (!last.error || last.code === "outcome_unknown");
+  throw new Error(`${last.error ?? "The connection to the node was lost."}\n${isUnknown ? OUTCOME_UNKNOWN : "No changes were made."}`);
 }
 
-function confirmRestore(table: string, restorePoint: RestorePoint): void {
-  confirmation.value = {
-    title: `Restore table ${table}?`,
-    lines: [
-      `The table is restored to its state ${restorePoint.description}. All later changes to it are lost.`,
-      "Other tables are not affected. The node has to reconstruct the earlier state first, which may take a while.",
-      <>
-        <a href={`/db/backup?fmt=sql&tables=${encodeURIComponent(table)}`} download={`${table}-now.sql`}>
-          Download the current table
-        </a>{" "}
-        first.
-      </>,
-    ],
-    request: { method: "POST", path: "/db/load", type: "text/plain", body: `@${table}.sql` },
-    confirmLabel: "Restore table",
-    kind: "danger",
-    permission: "load",
-    run: () => restoreTable(table, restorePoint),
-  };
+function PlanSummary({ plan, addTable }: { plan: RestorePlan; addTable: (name: string) => void }) {
+  return (
+    <>
+      {plan.tables.map((table) => (
+        <p>
+          <b>{table.name}</b>
+          {[`insert ${pluralize(table.rows_inserted, "row")}`, `update ${formatCount(table.rows_updated)}`, `delete ${formatCount(table.rows_deleted)}`, ...table.schema_changes].join(", ")}
+        </p>
+      ))}
+      {plan.foreign_key_violations.map(({ table, parent, rows }) => (
+        <p class="warn">
+          The restore leaves {pluralize(rows, "row")} in {table} without a parent row in {parent}.
+        </p>
+      ))}
+      {plan.child_tables.map((child) => (
+        <p>
+          Child table {child.name} may need a restore too: {pluralize(child.rows_inserted, "row")} missing, {formatCount(child.rows_updated)} changed.
+          <button class="plain" onClick={() => addTable(child.name)}>
+            Add {child.name}
+          </button>
+        </p>
+      ))}
+    </>
+  );
+}
+
+interface PanelState {
+  progress?: string;
+  error?: string;
+  plan?: RestorePlan;
+  /** Whether `plan` describes a completed restore instead of a preview. */
+  isRestored?: boolean;
 }
 
 function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
-  const [table, setTable] = useState("");
-  const [preview, setPreview] = useState({ text: "", error: "", busy: false });
-  useEffect(() => setPreview({ text: "", error: "", busy: false }), [restorePoint.at, table]);
+  const [tables, setTables] = useState("");
+  const [state, setState] = useState<PanelState>({});
+  const preview = useRef<AbortController | null>(null);
+  const path = restorePath(restorePoint, tables);
+  // A preview is valid only for the tables and the restore point for which it was requested.
+  useLayoutEffect(() => {
+    setState({});
+    return () => preview.current?.abort();
+  }, [path]);
   const loadPreview = async () => {
-    setPreview({ text: "", error: "", busy: true });
+    const { signal } = (preview.current = new AbortController());
+    const update = (next: PanelState) => signal.aborted || setState(next);
+    update({ progress: "Reconstructing the database…" });
     try {
-      const text = await (await sendRequest(backupUrl(restorePoint, table))).text();
-      const rest = text.length > PREVIEW_CHARS_MAX ? `\n… and ${formatCount(text.length - PREVIEW_CHARS_MAX)} more characters. Download the database to see everything.` : "";
-      setPreview({ text: text.slice(0, PREVIEW_CHARS_MAX) + rest, error: "", busy: false });
+      update({ plan: await runRestore("GET", path, (progress) => update({ progress }), signal) });
     } catch (error) {
-      setPreview({ text: "", error: (error as Error).message, busy: false });
+      update({ error: (error as Error).message });
     }
   };
+  const confirmRestore = (plan: RestorePlan) => {
+    const names = plan.tables.map((table) => table.name).join(", ");
+    confirmation.value = {
+      title: `Restore ${names}?`,
+      lines: [`This restores the state ${restorePoint.description}. All later changes to ${names} are lost.`, "The restore is atomic. It runs no cascade and no trigger, so other tables are not affected."],
+      request: { method: "POST", path },
+      confirmLabel: "Restore",
+      kind: "danger",
+      permission: "load",
+      run: async () => {
+        try {
+          setState({ plan: await runRestore("POST", path, (progress) => setState({ plan, progress })), isRestored: true });
+        } catch (error) {
+          setState({ plan });
+          throw error;
+        }
+        showToast(`Restored ${names} to the state ${restorePoint.description}.`);
+        await readSchema();
+      },
+    };
+  };
+  const { progress, error, plan, isRestored } = state;
   return (
     <section class="restore-point" aria-label="Restore point">
       <h3>The database {restorePoint.description}</h3>
       <p>
-        <a class="button" href={backupUrl(restorePoint)} download="before.sqlite3">
+        <a class="button" href={`/db/backup?at=${encodeURIComponent(restorePoint.at)}`} download="before.sqlite3">
           Download database
         </a>
-        <span class="soft">or one table:</span>
-        <input aria-label="Table" list="past-tables" placeholder="name" value={table} onInput={(event) => setTable(event.currentTarget.value.trim())} />
+        <span class="soft">or restore tables:</span>
+        <input aria-label="Tables" list="past-tables" placeholder="customers, orders" value={tables} onInput={(event) => setTables(event.currentTarget.value)} />
         <datalist id="past-tables">
           {(schema.value?.tables ?? []).filter((candidate) => candidate.type === "table").map((candidate) => <option value={candidate.name} />)}
         </datalist>
-        <button class="plain" disabled={!table || preview.busy} onClick={loadPreview}>
+        <button class="plain" disabled={!tables.trim() || !!progress} onClick={loadPreview}>
           Preview
         </button>
         {hasPermission("load") && (
-          <button class="plain" disabled={!table} onClick={() => confirmRestore(table, restorePoint)}>
-            Restore table…
+          <button class="plain" disabled={!plan || isRestored || !!progress} onClick={() => plan && confirmRestore(plan)}>
+            Restore…
           </button>
         )}
       </p>
-      {preview.busy && <p class="soft delayed">Reconstructing the database…</p>}
-      {preview.error && (
+      <div role="status">
+        {progress && <p class="soft">{progress}</p>}
+        {plan && <p class="soft">{isRestored ? "The restore made these changes:" : "The restore would make these changes:"}</p>}
+        {plan && <PlanSummary plan={plan} addTable={(name) => setTables(`${tables}, ${name}`)} />}
+      </div>
+      {error && (
         <p class="error" role="alert">
-          {preview.error}
+          {error}
         </p>
       )}
-      {preview.text && <pre tabIndex={0}>{preview.text}</pre>}
     </section>
   );
 }

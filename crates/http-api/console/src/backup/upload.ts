@@ -49,7 +49,7 @@ export function uploadFile(file: File, kind: FileKind, path: string, onProgress:
 }
 
 /** Returns the first error in a JSON response body, if there is one. */
-export function firstError(text: string): string | undefined {
+function firstError(text: string): string | undefined {
   if (!text) return undefined;
   const { error, results = [] } = JSON.parse(text) as { error?: string; results?: { error?: string }[] };
   return error ?? results.find((result) => result.error)?.error;

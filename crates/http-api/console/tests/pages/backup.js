@@ -46,7 +46,7 @@ export const backup = {
     page.check();
   },
 
-  "backup page finds an accidental DELETE and restores only that table": async ({ nodes, leader, execute, open }) => {
+  "backup page finds an accidental DELETE and restores only the selected tables": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
     // The log archive starts from a base backup, and an empty database is not backed up. Entries before the base backup are
     // not listed, so wait for it.
@@ -54,8 +54,10 @@ export const backup = {
     let archive;
     while (!archive?.recoverable_until) archive = await (await fetch(`${url}/status?key=auto_backups.archive`)).json();
     await execute(url, "DROP TABLE IF EXISTS lost", "CREATE TABLE lost(id INTEGER PRIMARY KEY, day DATE)", "INSERT INTO lost VALUES(7, '2026-03-01')");
+    await execute(url, "DROP TABLE IF EXISTS part", "CREATE TABLE part(lost REFERENCES lost)", "INSERT INTO part VALUES(7)");
     await assert.rejects(execute(url, "DELETE FROM lost_and_found"), /no such table/);
     await execute(url, "DELETE FROM lost");
+    await execute(url, "DELETE FROM part");
     await execute(url, "INSERT INTO unrelated VALUES('later')");
     const page = await open(url);
     await page.getByRole("link", { name: "Backup", exact: true }).click();
@@ -71,13 +73,20 @@ export const backup = {
     await page.getByText("Returned an error DELETE FROM lost_and_found").waitFor();
     assert.doesNotMatch(await entry.textContent(), /Returned an error/);
     await entry.getByRole("button", { name: "Before this…" }).click();
-    await page.getByLabel("Table", { exact: true }).fill("lost");
-    await page.getByRole("button", { name: "Preview" }).click();
-    await page.getByText("VALUES(7,'2026-03-01')").waitFor();
-    await page.getByRole("button", { name: "Restore table…" }).click();
-    await page.getByRole("dialog").getByRole("button", { name: "Restore table" }).click();
-    await page.getByText("Restored lost to its state before entry").waitFor();
-    const response = await fetch(`${url}/db/query?stored_dates&q=SELECT+day,(SELECT+count(*)+FROM+unrelated)+FROM+lost`);
+    const [tables, preview] = [page.getByLabel("Tables", { exact: true }), page.getByRole("button", { name: "Preview" })];
+    await tables.fill("typo");
+    await preview.click();
+    await page.getByRole("alert").getByText("no such table: typo").waitFor();
+    await tables.fill("lost");
+    await preview.click();
+    await page.getByText("insert 1 row, update 0, delete 0").waitFor();
+    await page.getByText("Child table part may need a restore too: 1 row missing, 0 changed.").waitFor();
+    await page.getByRole("button", { name: "Add part" }).click();
+    await preview.click();
+    await page.getByRole("button", { name: "Restore…" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Restore", exact: true }).click();
+    await page.getByText("Restored lost, part to the state before entry").waitFor();
+    const response = await fetch(`${url}/db/query?stored_dates&q=SELECT+day,(SELECT+count(*)+FROM+unrelated)+FROM+lost,part`);
     assert.deepEqual((await response.json()).results[0].values, [["2026-03-01", 1]]);
     page.check();
   },
