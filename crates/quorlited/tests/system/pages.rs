@@ -40,6 +40,7 @@ macro_rules! pages {
 
 pages! {
     readme "README.md"
+    backup_reference "docs/reference/backups.md"
     consistency "docs/concepts/consistency.md"
     connection_strings "docs/connecting/connection-strings.md"
     http "docs/connecting/http.md"
@@ -85,6 +86,9 @@ fn run_page_commands(page: &str) {
     if blocks.iter().any(|block| block.commands.contains("npx vitest")) {
         install_vitest();
     }
+    if blocks.iter().any(|block| block.commands.starts_with("drizzle ")) {
+        install_drizzle();
+    }
     let mut script = SESSION_PRELUDE.to_owned();
     for (number, block) in blocks.iter().enumerate() {
         script += &format!("exec >$PAGE/{number}.txt\n{}", block.script());
@@ -118,6 +122,23 @@ fn install_vitest() {
     let mut npm = Command::new("npm");
     npm.args(["install", "--prefer-offline", "--no-audit", "--no-fund", "--prefix"]);
     let output = npm.arg(dir).args(["vitest@3.2.4", "vite@6"]).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
+/// Installs the version of Drizzle that the client library tests use, for the `drizzle` function in `session.sh`.
+fn install_drizzle() {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("drizzle");
+    fs::create_dir_all(&dir).unwrap();
+    for name in ["package.json", "package-lock.json"] {
+        fs::copy(
+            repository_root().join("tests/clients/drizzle").join(name),
+            dir.join(name),
+        )
+        .unwrap();
+    }
+    let mut npm = Command::new("npm");
+    npm.args(["ci", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund"]);
+    let output = npm.current_dir(dir).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
