@@ -64,12 +64,11 @@ export const backup = {
     await page.getByRole("heading", { name: "Point-in-time recovery is available." }).waitFor();
     await page.getByLabel("Statements containing").fill("delete from LOST");
     const entry = page.getByRole("listitem").filter({ has: page.getByText("DELETE FROM lost", { exact: true }) });
-    // The archive lags slightly behind the log, so retry the search.
-    while ((await entry.count()) === 0) {
-      const listed = page.waitForResponse(/quorlite.archive/);
-      await page.getByRole("button", { name: "Find" }).click();
-      await listed;
-    }
+    // Wait for the initial, unfiltered list, so that the search is what removes the other entries.
+    const other = page.getByText("DELETE FROM part");
+    await other.waitFor();
+    await page.getByRole("button", { name: "Find" }).click();
+    await other.waitFor({ state: "detached" });
     await page.getByText("Returned an error DELETE FROM lost_and_found").waitFor();
     assert.doesNotMatch(await entry.textContent(), /Returned an error/);
     await entry.getByRole("button", { name: "Before this…" }).click();
