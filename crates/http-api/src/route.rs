@@ -24,8 +24,8 @@ use net::BoxFuture;
 use service::{AccessDenied, Authorization, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
 
 use crate::endpoint::{
-    ApiRoute, PathMatch, READYZ_PATH, activity, changes, cluster, console, debug, dry_run, metrics, recovery, sql, status,
-    transaction, transfer,
+    ApiRoute, PathMatch, READYZ_PATH, activity, changes, cluster, console, debug, dry_run, metrics, recovery, sql,
+    status, transaction, transfer,
 };
 use crate::failure;
 use crate::libsql::{self, socket};

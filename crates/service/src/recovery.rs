@@ -387,6 +387,7 @@ impl Service {
         let (file, mut bytes) = (Arc::new(file), 0);
         let mut guard = CancelLoadOnDrop(None);
         let load = guard.0.insert(self.begin_load(&caller).await?);
+        load.expected_bytes = total_bytes;
         while bytes < total_bytes {
             progress.set(Stage::Replicating { bytes, total_bytes });
             let (file, length) = (Arc::clone(&file), LOAD_CHUNK_BYTES.min(total_bytes - bytes));

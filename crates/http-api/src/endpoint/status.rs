@@ -14,8 +14,7 @@ use serde_json::{Map, Value, json};
 use service::counters::{AutoBackupState, DiscoverySource, DiscoveryStatus};
 use service::node::{
     ClusterMember, Config, DatabaseHealth, INTACT, JobStatus, KnownKeys, NodeStatus, ProgressEstimate, Role, StateHash,
-    panic_counts,
-    sqlite_version,
+    panic_counts, sqlite_version,
 };
 use service::route::StallRecord;
 use service::{Error, Permission, Service, VERSION};

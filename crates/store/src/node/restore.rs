@@ -15,9 +15,6 @@ use crate::error::Error;
 use crate::node::Node;
 use crate::node::archive::ArchiveReplay;
 
-/// Maximum duration of a comparison, whose snapshot keeps the WAL of the live database from restarting (invariant D10).
-const COMPARISON_AGE_MAX: Duration = Duration::from_secs(3600);
-
 /// A table restore that is ready to be loaded.
 pub struct PreparedTableRestore {
     restore: TableRestore,
@@ -39,8 +36,10 @@ impl Node {
         self.check_quarantine()?;
         let databases = &self.inner.databases;
         let current = databases.current();
+        let claim = databases.budget.claim(cancel.clone());
+        claim.pin_wal(&current);
         let limits = SnapshotLimits {
-            age_max: COMPARISON_AGE_MAX,
+            age_max: Duration::MAX,
             cancel: cancel.clone(),
         };
         let past = past.databases().path();

@@ -42,6 +42,13 @@ const STARVATION_INTERVAL: Duration = Duration::from_secs(10);
 /// With 4 KiB pages, this is 1 MB/s, at which a pass over 100 GB would take several days.
 const IDLE_READS_MIN: u64 = 2_500;
 
+/// Counts the WAL that a scan's snapshot pins toward the disk budget, until the result is dropped.
+fn claim_wal(databases: &Databases, cancel: &QueryCancelToken) -> impl Send + use<> {
+    let claim = databases.budget.claim(cancel.clone());
+    claim.pin_wal(&databases.current());
+    claim
+}
+
 /// Opens a snapshot for a scan, and returns it with the size of the database in bytes.
 fn pin_snapshot(databases: &Databases, cancel: &QueryCancelToken) -> Result<(ContentSnapshot, u64), sqlite::Error> {
     let snapshot = databases.readers().pin_content(SnapshotLimits {
@@ -79,6 +86,11 @@ pub(crate) async fn start_range(
     // A thread cannot raise its own priority, and a starved thread would be slow to hand over its snapshot. A scan at
     // idle priority therefore needs a second snapshot at the same index for the thread that may replace it.
     let uses_idle_priority = runner == Runner::Threads && !verifier.state.lock().is_starved;
+    let claims = scan
+        .job
+        .cancel_tokens
+        .each_ref()
+        .map(|cancel| claim_wal(databases, cancel));
     let (databases, [idle_cancel, cancel]) = (databases.clone(), scan.job.cancel_tokens.clone());
     let pinned = run_blocking(runner, move || {
         let idle = uses_idle_priority.then(|| pin_snapshot(&databases, &idle_cancel));
@@ -103,6 +115,7 @@ pub(crate) async fn start_range(
         if let Err(error) = scan.run_in_background(idle, snapshot).await {
             warn!(%error, "could not verify database");
         }
+        drop(claims);
     });
 }
 
@@ -317,7 +330,7 @@ impl HashRequests {
     /// Hashes the whole database in one snapshot. Dropping the future cancels the scan.
     pub(crate) async fn hash(&self, databases: &Arc<Databases>, runner: Runner) -> Result<SnapshotHash, Error> {
         let (databases, cancel) = (databases.clone(), QueryCancelToken::new());
-        let token = cancel.clone();
+        let (token, _claim) = (cancel.clone(), claim_wal(&databases, &cancel));
         let (snapshot, database_bytes) = run_blocking(runner, move || pin_snapshot(&databases, &token)).await??;
         let request = Arc::new(HashRequest {
             progress: Arc::default(),
