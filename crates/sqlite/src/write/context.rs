@@ -15,8 +15,8 @@ use crate::identifier;
 use crate::interrupt::Interrupt;
 use crate::open::DatabaseOptions;
 use crate::opened_tables::TableNames;
-use crate::write::schema_summary::SchemaSummary;
 use crate::statistics::recorder::StatementRecorder;
+use crate::write::schema_summary::SchemaSummary;
 
 /// The table-valued functions for the PRAGMAs that SQLite and its virtual table modules run internally while a
 /// statement executes. A user statement must not read these functions.

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 
 use crate::events::{Event, EventKind, EventLog};
 use crate::member::ClusterMember;
+use crate::metrics::jobs::JobKind;
 use crate::node::Inner;
 use crate::node::status::Stall;
 use crate::raft::proposal::LogId;
@@ -27,7 +28,8 @@ pub(super) struct EventObserver {
     /// The latest committed membership entry, and its members.
     membership: Option<LogId>,
     members: Vec<ClusterMember>,
-    was_sending_database: bool,
+    /// The names of the nodes to which this node is sending its database.
+    receivers: Vec<String>,
     installed_count: u64,
     quarantine_count: u64,
     was_quarantined: bool,
@@ -126,7 +128,7 @@ impl EventObserver {
     /// Observes alarms, quarantines and database transfers, in the order in which one causes the next.
     fn observe_health(&mut self, inner: &Inner, events: &EventLog) {
         let (progress, name) = (&inner.raft_node.progress, &inner.peer.name);
-        let health = progress.health.summary();
+        let health = progress.health.summary(inner.environment.clock.now_us());
         let new_count = health.alarms.saturating_sub(self.alarm_count);
         self.alarm_count = health.alarms;
         let alarms: Vec<&String> = health.earlier_alarms.iter().chain(&health.last_alarm).collect();
@@ -139,9 +141,14 @@ impl EventObserver {
             let summary = format!("{name} entered quarantine");
             events.record(Event::warning(EventKind::Quarantine, summary).with_detail(&health.last_quarantine));
         }
-        let is_sending = progress.is_transferring();
-        if !std::mem::replace(&mut self.was_sending_database, is_sending) && is_sending {
-            let summary = format!("{name} started to send its database to another node");
+        let sending = (inner.databases)
+            .jobs
+            .list()
+            .into_iter()
+            .filter(|job| job.kind == JobKind::SendDatabase);
+        let previous = std::mem::replace(&mut self.receivers, sending.filter_map(|job| job.peer).collect());
+        for receiver in self.receivers.iter().filter(|receiver| !previous.contains(receiver)) {
+            let summary = format!("{name} started to send its database to {receiver}");
             events.record(Event::info(EventKind::Transfer, summary));
         }
         let installed_count = progress.snapshots_installed.load(Ordering::Relaxed);
