@@ -268,7 +268,7 @@ impl Applier {
         // A runaway write may have filled the disk with uncommitted WAL frames. For a large transaction, use
         // `finish_rollback`, which also truncates the WAL.
         self.needs_rollback = true;
-        if self.database().writer.is_large_transaction() {
+        if self.needs_discard || self.database().writer.is_large_transaction() {
             return self.finish_rollback();
         }
         self.rollback()?;

@@ -171,3 +171,12 @@ fn discard_forgets_only_the_forward_keys_of_discarded_entries() {
     commit_ahead(&mut leader, &[forwarded(3, 2)]);
     assert_applies_like_follower(&mut leader, &[forwarded(2, 1), forwarded(3, 1), forwarded(4, 2)]);
 }
+
+#[test]
+fn discard_during_a_transaction_also_removes_the_pending_commits() {
+    let mut leader = make_fixture();
+    commit_ahead(&mut leader, &[make_insert(2, 1)]);
+    leader.applier().execute_ahead(make_insert(3, 2), i64::MAX).unwrap();
+    leader.applier().discard_pending_commits().unwrap();
+    assert_applies_like_follower(&mut leader, &[make_insert(2, 1)]);
+}
