@@ -81,7 +81,7 @@ pub struct DatabaseHealth {
     /// The hash of Quorlite's system tables from the latest verification. It covers the replica state (e.g. membership
     /// and settings), idempotency keys with their replies, and unfinished `/db/load` imports.
     pub internal_state: Option<StateHash>,
-    /// The result of SQLite's integrity check for the tables that the latest verification has checked so far.
+    /// The result of SQLite's integrity check in the latest pass that has checked all tables or found corruption.
     pub integrity_check: Option<StateHash>,
     /// The progress and the age of the latest verification pass.
     pub verification: VerificationStatus,

@@ -44,7 +44,8 @@ pub enum HashKind {
     /// The replicated state other than user data: idempotency keys and loads in progress. Recorded at the last
     /// range.
     InternalState,
-    /// The result of SQLite's integrity checks in a pass so far, [`INTACT`] or [`CORRUPT`]. Recorded at each range.
+    /// The result of SQLite's integrity checks in a pass. [`INTACT`] is recorded only at the last range. [`CORRUPT`] is
+    /// recorded at the range that finds corruption, and at every later range of the pass.
     IntegrityCheck,
 }
 

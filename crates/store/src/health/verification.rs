@@ -142,6 +142,9 @@ struct VerificationRecord {
     pass: Option<Pass>,
     #[prost(message, optional, tag = "4")]
     last: Option<CompletedPass>,
+    /// The log index of the entry that began the latest pass in which this node found corruption, or 0.
+    #[prost(uint64, tag = "5")]
+    corrupt_pass_index: u64,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -213,6 +216,8 @@ impl Pass {
 #[derive(Clone, Debug)]
 struct RangeJob {
     index: u64,
+    /// The log index of the entry that began the pass.
+    pass_index: u64,
     entry: VerifyEntry,
     /// The result of the preceding ranges, or `None` if this node does not have it.
     previous: Option<ChainLink>,
@@ -323,6 +328,7 @@ impl Verifier {
         });
         let job = RangeJob {
             index,
+            pass_index,
             entry: entry.clone(),
             previous,
             progress: Arc::default(),
@@ -370,6 +376,19 @@ impl Verifier {
 
     fn is_running(&self, job: &RangeJob) -> bool {
         self.state.lock().is_running(job)
+    }
+
+    /// Records that `job` has found corruption, unless the job was canceled.
+    fn mark_corrupt(&self, job: &RangeJob) {
+        let mut state = self.state.lock();
+        if state.is_running(job) {
+            state.record.corrupt_pass_index = job.pass_index;
+        }
+    }
+
+    /// Returns whether this node has found corruption in the pass that `job` belongs to.
+    fn has_found_corruption(&self, job: &RangeJob) -> bool {
+        self.state.lock().record.corrupt_pass_index == job.pass_index
     }
 
     /// Records that `job` has ended, successfully or not.
@@ -434,6 +453,7 @@ impl State {
     fn reset(&mut self, generation: u64) {
         self.cancel_range();
         (self.record.generation, self.record.pass, self.record.last) = (generation, None, None);
+        self.record.corrupt_pass_index = 0;
     }
 
     fn cancel_range(&mut self) {

@@ -591,6 +591,8 @@ fn confirmed_nodes(quorum_view: &QuorumView, points: &BTreeMap<HashPoint, NodesB
 /// Returns the nodes that failed SQLite's integrity check at an index where a voter passed the check. Removes those
 /// nodes' hashes at that index from `points`, and also removes the integrity check results of all nodes. Sets `tie` if
 /// only read replicas passed a check that other nodes failed.
+///
+/// The range hashes of a corrupt node are always removed, because no node passes the check before the last range.
 fn exclude_corrupt_nodes(
     voters: &BTreeSet<NodeId>,
     points: &mut BTreeMap<HashPoint, NodesByHash>,
@@ -608,6 +610,7 @@ fn exclude_corrupt_nodes(
         };
         let mut reporters = |hash| hashes.remove(&hash).unwrap_or_default();
         let (intact, failed) = (reporters(INTACT), reporters(CORRUPT));
+        remove_hashes_of_nodes(points, (HashKind::Range, point.1), &failed);
         if intact.is_disjoint(voters) {
             // No voter passed the check. A read replica has no vote, so if a read replica passed while other nodes
             // failed, report a tie instead of declaring those nodes diverged.
@@ -616,7 +619,7 @@ fn exclude_corrupt_nodes(
             }
             continue;
         }
-        for kind in [HashKind::Range, HashKind::Content, HashKind::InternalState] {
+        for kind in [HashKind::Content, HashKind::InternalState] {
             remove_hashes_of_nodes(points, (kind, point.1), &failed);
         }
         for node in failed {

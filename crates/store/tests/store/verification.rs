@@ -49,6 +49,7 @@ async fn run_half_of_a_pass(leader: &Node) -> u64 {
         verification.last.is_none() && verification.running.is_some(),
         "{verification:?}"
     );
+    assert!(leader.status().health.integrity_check.is_none());
     index
 }
 

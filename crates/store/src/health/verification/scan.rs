@@ -230,10 +230,11 @@ impl RangeScan {
                 if is_corruption {
                     warn!(index, error, "verification found corrupt database pages");
                     self.health.corruption.record(error.clone());
-                    self.record_hash(HashKind::IntegrityCheck, CORRUPT);
+                    verifier.mark_corrupt(&self.job);
                 } else {
                     warn!(index, error, "could not verify database");
                 }
+                self.report_found_corruption();
                 verifier.update_pass(&self.job, |pass| {
                     // Another attempt would fail on the same page.
                     pass.attempts = if is_corruption {
@@ -267,8 +268,9 @@ impl RangeScan {
             .extend_chain(&self.job, result, self.clocks.now_us());
         // Record the integrity check result before the hashes. Otherwise a concurrent comparison could see the hash of a
         // corrupt database without the failed check, and count that hash as a vote against intact nodes.
-        if let Some(link) = &link {
-            self.record_integrity(link, result);
+        match &link {
+            Some(link) => self.record_integrity(link, result),
+            None => self.report_found_corruption(),
         }
         self.record_hash(HashKind::Range, result.hash);
         if let (Some(link), Some(system_tables_hash)) = (link, result.system_tables_hash) {
@@ -284,19 +286,24 @@ impl RangeScan {
         }
     }
 
-    /// Records the result of the integrity checks of the pass so far.
+    /// Records [`CORRUPT`] if the pass has found corruption, even though this node cannot complete the pass. The other
+    /// nodes record [`INTACT`] only at the last range, and results are compared only at the same index.
+    fn report_found_corruption(&self) {
+        if self.health.verifier.has_found_corruption(&self.job) {
+            self.record_hash(HashKind::IntegrityCheck, CORRUPT);
+        }
+    }
+
+    /// Records [`CORRUPT`] if a table has failed the integrity check so far, or [`INTACT`] once all tables have passed.
     fn record_integrity(&self, link: &ChainLink, result: &RangeResult) {
         if link.is_corrupt {
+            self.health.verifier.mark_corrupt(&self.job);
             return self.record_hash(HashKind::IntegrityCheck, CORRUPT);
         }
-        // Only a check of every table shows that known corruption has been repaired.
-        if link.has_unchecked_table {
-            return;
-        }
-        if result.next.is_none() {
+        // Only a check of every table shows that other nodes can be repaired from this database, or that known
+        // corruption has been repaired.
+        if result.next.is_none() && !link.has_unchecked_table {
             self.health.corruption.clear();
-        }
-        if self.health.corruption.problem().is_none() {
             self.record_hash(HashKind::IntegrityCheck, INTACT);
         }
     }

@@ -70,9 +70,12 @@ impl CorruptionMonitor {
         };
         let is_result = |hash: &&StateHash| hash.kind != HashKind::Effect && hash.index >= failed.index;
         let is_intact = |hash: &StateHash| (hash.kind, hash.hash) == (HashKind::IntegrityCheck, INTACT);
+        let is_final = |hash: &StateHash| matches!(hash.kind, HashKind::Content | HashKind::IntegrityCheck);
         let has_no_intact_copy = |report: &HealthReport| {
-            let mut results = report.state_hashes.iter().filter(is_result).peekable();
-            report.quarantine.is_some() || results.peek().is_some() && !results.any(is_intact)
+            let results = || report.state_hashes.iter().filter(is_result);
+            // A peer that is keeping up with the pass may still turn out to be intact at the last range.
+            let is_undecided = report.pass.finished_index >= failed.index && !results().any(is_final);
+            report.quarantine.is_some() || results().next().is_some() && !is_undecided && !results().any(is_intact)
         };
         if reports.values().all(has_no_intact_copy) {
             self.is_alarm_raised = true;

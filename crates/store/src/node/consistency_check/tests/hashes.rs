@@ -321,3 +321,18 @@ fn mismatch_resolved_by_later_verification_is_ignored() {
     let comparison = compare_independent_nodes(&node_ids(&[1, 2, 3]), &reports);
     assert_eq!(comparison.minority[&NodeId(2)].0, (HashKind::Content, 100));
 }
+
+#[test]
+fn corrupt_nodes_have_no_vote_before_any_node_is_known_to_be_intact() {
+    let corrupt = vec![
+        state_hash(HashKind::Range, 100, 7),
+        state_hash(HashKind::IntegrityCheck, 100, CORRUPT),
+    ];
+    let reports = BTreeMap::from([
+        (NodeId(1), corrupt.clone()),
+        (NodeId(2), corrupt),
+        (NodeId(3), vec![state_hash(HashKind::Range, 100, 8)]),
+    ]);
+    let comparison = compare_independent_nodes(&node_ids(&[1, 2, 3]), &reports);
+    assert_eq!(comparison, HashComparison::default());
+}
