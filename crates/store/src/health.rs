@@ -169,6 +169,8 @@ pub(crate) struct HealthReport {
     /// The peer from which the node received its database. `None` if the database was built locally or a verification
     /// has confirmed it.
     pub source: Option<NodeId>,
+    /// See [`DatabaseOrigin::root`]. `None` whenever `source` is.
+    pub root: Option<NodeId>,
     /// How far the node's clock is ahead of the requesting node's clock, or `None` if unknown.
     pub clock_offset_us: Option<i64>,
     /// The SQLite extensions that are available on the node, or `None` if it did not report them.
@@ -226,6 +228,7 @@ impl ReplicaHealth {
     /// quarantine and verification state are set. The caller fills in the other fields.
     pub(crate) fn report(&self) -> HealthReport {
         let fitness = self.state.lock().fitness;
+        let origin = self.state.lock().origin.clone();
         HealthReport {
             fitness,
             state_hashes: self.state_hashes.all(),
@@ -233,11 +236,17 @@ impl ReplicaHealth {
             quarantines: self.quarantine.history(),
             is_suspect: self.is_suspect.load(Ordering::Relaxed) || self.is_pass_queued(),
             pass: self.verifier.report(),
-            source: self.state.lock().origin.as_ref().map(|origin| origin.source),
+            source: origin.as_ref().map(|origin| origin.source),
+            root: origin.as_ref().map(|origin| origin.root),
             sqlite_version: self.sqlite_version.clone(),
             entry_memory_max: i64::MAX,
             ..HealthReport::default()
         }
+    }
+
+    /// Returns the [`DatabaseOrigin::root`] of this node's database, or `None` if it is not an unconfirmed copy.
+    pub(crate) fn origin_root(&self) -> Option<NodeId> {
+        self.state.lock().origin.as_ref().map(|origin| origin.root)
     }
 
     /// Replaces the stored peer reports. This discards the previous reports of peers that did not respond.
@@ -691,6 +700,9 @@ struct OriginRecord {
     /// Index of the last entry in the database.
     #[prost(uint64, tag = "2")]
     index: u64,
+    /// See [`DatabaseOrigin::root`]. 0 stands for `source`.
+    #[prost(fixed64, tag = "3")]
+    root: u64,
 }
 
 /// Where the current database came from.
@@ -714,21 +726,24 @@ enum OriginStatus {
 pub(crate) struct DatabaseOrigin {
     /// The node that sent the database.
     pub source: NodeId,
+    /// The first node in the chain of unconfirmed copies. For example, if a sent its database to b, and b sent it to c,
+    /// the root of both copies is a. Nodes a and c then count as one vote even after b has been removed.
+    pub root: NodeId,
     path: PathBuf,
 }
 
 impl DatabaseOrigin {
     /// Records that the database in `dir` came from `source` and includes all entries through `index`. Must be called
-    /// before the database becomes current.
-    pub(crate) fn record(dir: &Path, source: NodeId, index: u64) -> Result<(), Error> {
-        let source = source.0;
-        Ok(ORIGIN_FORMAT.write(&dir.join(ORIGIN_FILE), &OriginRecord { source, index })?)
+    /// before the database becomes current. `root` is the root of the source's own database, if that is unconfirmed.
+    pub(crate) fn record(dir: &Path, source: NodeId, root: Option<NodeId>, index: u64) -> Result<(), Error> {
+        let (source, root) = (source.0, root.map_or(0, |root| root.0));
+        Ok(ORIGIN_FORMAT.write(&dir.join(ORIGIN_FILE), &OriginRecord { source, index, root })?)
     }
 
     /// Records that the database in `dir` is an empty placeholder for a lost database. Must be called before the
     /// database becomes current.
     pub(crate) fn record_placeholder(dir: &Path) -> Result<(), Error> {
-        Self::record(dir, NodeId(0), 0)
+        Self::record(dir, NodeId(0), None, 0)
     }
 
     /// Reads the origin of the database in `dir`.
@@ -745,6 +760,7 @@ impl DatabaseOrigin {
             ),
             Ok(Some(record)) => OriginStatus::Received(Self {
                 source: NodeId(record.source),
+                root: NodeId(if record.root == 0 { record.source } else { record.root }),
                 path,
             }),
             Err(corruption @ state_file::Error::Corrupt { .. }) => OriginStatus::Unusable(format!(

@@ -205,13 +205,17 @@ impl HealthMonitor {
         let epoch = health.state_hashes.epoch();
         let own_report = health.report();
         let all = reports.iter().chain([(&inner.peer.id, &own_report)]);
+        let roots: BTreeMap<NodeId, NodeId> = all
+            .clone()
+            .filter_map(|(id, report)| Some((*id, report.root?)))
+            .collect();
         let copies = all.filter_map(|(id, report)| Some((*id, report.source?))).collect();
         if own_report.quarantine.is_none() {
             state_hashes.insert(inner.peer.id, own_report.state_hashes);
         }
         let voters = members.iter().filter(|member| member.is_active_voter());
         let voters: BTreeSet<NodeId> = voters.map(|member| member.peer.id).collect();
-        let result = compare_hashes(&QuorumView::new(voters, &copies), &state_hashes);
+        let result = compare_hashes(&QuorumView::new(voters, &copies).merge_groups(&roots), &state_hashes);
         self.raise_quarantine_alarms(inner, members, reports);
         self.raise_alarms(inner, members, &result);
         if let Some(point) = result.tie.filter(|_| self.tie.is_none()) {
@@ -653,14 +657,19 @@ impl QuorumView {
     /// Groups `voters` by the origin of their databases. `copies` maps a node to the peer that sent it its database,
     /// for as long as no verification has confirmed that database.
     fn new(voters: BTreeSet<NodeId>, copies: &BTreeMap<NodeId, NodeId>) -> Self {
-        let nodes = voters.iter().chain(copies.keys()).chain(copies.values());
-        let mut origins: BTreeMap<_, _> = nodes.map(|node| (*node, *node)).collect();
+        let origins = voters.iter().map(|node| (*node, *node)).collect();
+        Self { voters, origins }.merge_groups(copies)
+    }
+
+    /// Merges the group of each node in `copies` with the group of the node that it maps to.
+    fn merge_groups(mut self, copies: &BTreeMap<NodeId, NodeId>) -> Self {
         for (copy, source) in copies {
-            let (from, into) = (origins[copy], origins[source]);
-            let moved = origins.values_mut().filter(|origin| **origin == from);
+            let from = *self.origins.entry(*copy).or_insert(*copy);
+            let into = *self.origins.entry(*source).or_insert(*source);
+            let moved = self.origins.values_mut().filter(|origin| **origin == from);
             moved.for_each(|origin| *origin = into);
         }
-        Self { voters, origins }
+        self
     }
 
     fn count_votes(&self, nodes: &BTreeSet<NodeId>) -> usize {

@@ -273,6 +273,9 @@ pub(crate) struct StateHashesResponse {
     pub fitness: Option<Fitness>,
     #[prost(message, optional, tag = "13")]
     pub pass: Option<PassReport>,
+    /// See `HealthReport::root`. 0 if there is none.
+    #[prost(fixed64, tag = "14")]
+    pub root: u64,
 }
 
 /// A hash of the database's state at one index, to be compared between nodes.
@@ -414,6 +417,9 @@ pub(crate) struct SnapshotHeader {
     /// A random number that identifies this copy of the database. Two transfers with the same ID send the same bytes.
     #[prost(fixed64, tag = "5")]
     pub copy_id: u64,
+    /// The `DatabaseOrigin::root` of the sender's database, or 0 if that database is not an unconfirmed copy.
+    #[prost(fixed64, tag = "6")]
+    pub root: u64,
 }
 
 /// The response to a complete snapshot transfer.

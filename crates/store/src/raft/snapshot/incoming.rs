@@ -275,6 +275,8 @@ impl ReceivedFiles {
 pub(super) struct Download {
     files: ReceivedFiles,
     digest: StreamDigest,
+    /// See [`SnapshotHeader::root`].
+    root: Option<NodeId>,
     job: Job,
 }
 
@@ -310,7 +312,13 @@ impl Download {
             let frame = recv_message(&mut duplex.rx).await.map_err(ReceiveError::Interrupted)?;
             if let BulkFrameKind::End(hash) = frame {
                 let (digest, job) = (StreamDigest { bytes, hash }, job.clone());
-                return Ok(Self { files, digest, job });
+                let root = Some(NodeId(header.root)).filter(|root| root.0 != 0);
+                return Ok(Self {
+                    files,
+                    digest,
+                    root,
+                    job,
+                });
             }
             let written = run_transfer_step(raft_node.runner, move || files.write(frame).map(|()| files)).await;
             files = written.map_err(io::Error::other)??;
@@ -324,7 +332,12 @@ impl Download {
         source: NodeId,
         position: Position,
     ) -> Result<PendingGeneration, ReceiveError> {
-        let Self { files, digest, job } = self;
+        let Self {
+            files,
+            digest,
+            root,
+            job,
+        } = self;
         let sent = StreamSummary {
             digest,
             position: Some(position),
@@ -333,7 +346,7 @@ impl Download {
         job.set_progress(JobPhase::Checking, 0, digest.bytes);
         let checked = run_phase(raft_node.runner, job, JobPhase::Checking, move |progress| {
             let pending = files.finish(sent, &databases, progress)?;
-            DatabaseOrigin::record(pending.dir(), source, position.index).map_err(io::Error::other)?;
+            DatabaseOrigin::record(pending.dir(), source, root, position.index).map_err(io::Error::other)?;
             Ok(pending)
         });
         checked.await?

@@ -113,6 +113,7 @@ impl DatabaseSender<'_> {
             membership: copy.header.membership.clone(),
             bytes,
             copy_id: copy.header.id,
+            root: self.progress.health.origin_root().map_or(0, |root| root.0),
         };
         send_message(tx, BulkFrameKind::Header(header)).await?;
         let Ok(start) = start.await else { return Ok(()) };

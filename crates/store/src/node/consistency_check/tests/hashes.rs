@@ -336,3 +336,15 @@ fn corrupt_nodes_have_no_vote_before_any_node_is_known_to_be_intact() {
     let comparison = compare_independent_nodes(&node_ids(&[1, 2, 3]), &reports);
     assert_eq!(comparison, HashComparison::default());
 }
+
+#[test]
+fn copy_of_a_removed_copy_shares_its_vote_with_the_root() {
+    // Node 1 sent its database to node 9, which sent it to node 2 and was then removed.
+    let copies = BTreeMap::from([(NodeId(2), NodeId(9))]);
+    let roots = BTreeMap::from([(NodeId(2), NodeId(1))]);
+    let quorum_view = QuorumView::new(node_ids(&[1, 2, 3]), &copies).merge_groups(&roots);
+    let reports = content_reports(&[(1, 7), (2, 7), (3, 8)]);
+    let comparison = crate::node::consistency_check::compare_hashes(&quorum_view, &reports);
+    assert!(minority_ids(&comparison).is_empty());
+    assert_eq!(comparison.tie, Some((HashKind::Content, 100)));
+}
