@@ -124,6 +124,8 @@ struct JobState {
     phase: JobPhase,
     done_bytes: u64,
     total_bytes: u64,
+    /// See [`Job::steps`].
+    steps: u64,
     started_at: Instant,
     /// When the phase began, and how many bytes were already complete, e.g. in a resumed transfer.
     phase_start: (Instant, u64),
@@ -139,6 +141,7 @@ impl Jobs {
             phase: JobPhase::Preparing,
             done_bytes: 0,
             total_bytes: 0,
+            steps: 0,
             started_at: now,
             phase_start: (now, 0),
             logged_at: now,
@@ -188,6 +191,13 @@ impl Job {
             state.phase_start = (Instant::now(), done_bytes);
         }
         (state.phase, state.done_bytes, state.total_bytes) = (phase, done_bytes, total_bytes);
+        state.steps += 1;
+    }
+
+    /// Returns the number of calls to [`Self::set_progress`]. It also advances during work that `done_bytes` does not
+    /// cover, e.g. while an integrity check reads more pages than estimated.
+    pub(crate) fn steps(&self) -> u64 {
+        self.0.lock().steps
     }
 
     pub(crate) fn status(&self) -> JobStatus {

@@ -378,6 +378,9 @@ pub(crate) struct ReceiverProgress {
     /// The size of the phase, or 0 if it is unknown.
     #[prost(uint64, tag = "3")]
     pub total_bytes: u64,
+    /// A counter that advances while the receiver is working, even if `done_bytes` does not.
+    #[prost(uint64, tag = "4")]
+    pub steps: u64,
 }
 
 /// A request for the leader's database, sent by a node that is in quarantine or has a blocked entry.

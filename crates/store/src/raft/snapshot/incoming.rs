@@ -158,6 +158,7 @@ pub(super) async fn report_progress<T>(tx: &mpsc::Sender<Bytes>, job: &Job, work
             phase: status.phase as u32,
             done_bytes: status.done_bytes,
             total_bytes: status.total_bytes,
+            steps: job.steps(),
         };
         // A complete database is checked and installed even if the connection has failed.
         tx.try_send(encode_bulk_frame(BulkFrameKind::Progress(progress))).ok();

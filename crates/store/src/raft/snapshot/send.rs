@@ -3,11 +3,13 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::Bytes;
 use net::Duplex;
 use sqlite::PendingLoad;
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
 use tracing::info;
 
 use crate::apply::changes::transfer::{self, OutgoingChanges};
@@ -16,7 +18,9 @@ use crate::environment::{Random, Runner, run_transfer_step};
 use crate::member::Peer;
 use crate::metrics::jobs::{Job, JobKind, JobPhase};
 use crate::raft::codec::VoteMessage;
-use crate::raft::messages::{self, BulkFrameKind, InstallResponse, LoadDataChunk, SnapshotHeader, StartRequest};
+use crate::raft::messages::{
+    self, BulkFrameKind, InstallResponse, LoadDataChunk, ReceiverProgress, SnapshotHeader, StartRequest,
+};
 use crate::raft::progress::NodeProgress;
 use crate::raft::proposal::Vote;
 use crate::raft::snapshot::copy::SharedCopy;
@@ -28,6 +32,10 @@ use crate::raft::snapshot::outgoing::{CopyLease, CopyRequest, CopyRequirement};
 /// Size of the first chunk. Later chunks are as large as all earlier chunks together, up to [`CHUNK_BYTES`]. Starting
 /// small lets the simulator, whose databases are tiny, interrupt a transfer between two chunks.
 const FIRST_CHUNK_BYTES: u64 = 16 * 1024;
+
+/// An attempt fails if the receiver's progress is unchanged for this long. This is generous, because an fsync and the
+/// installation report no progress. The copy is kept, and a receiver that has all pages finishes without the sender.
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
 /// Sends this node's database to `peer`.
 pub(crate) struct DatabaseSender<'s> {
@@ -182,6 +190,27 @@ impl DatabaseSender<'_> {
     }
 }
 
+/// Detects a receiver that keeps sending reports but makes no progress, e.g. because its disk hangs.
+#[derive(Default)]
+struct StallDetector {
+    /// The latest report, and when it was first received.
+    latest: Option<(ReceiverProgress, Instant)>,
+}
+
+impl StallDetector {
+    /// Fails with `TimedOut` if `progress` has been unchanged for [`PROGRESS_TIMEOUT`].
+    fn observe(&mut self, progress: ReceiverProgress, now: Instant) -> io::Result<()> {
+        let unchanged = self.latest.filter(|(latest, _)| *latest == progress);
+        let since = unchanged.map_or(now, |(_, since)| since);
+        self.latest = Some((progress, since));
+        if now - since < PROGRESS_TIMEOUT {
+            return Ok(());
+        }
+        let text = format!("peer made no progress for {PROGRESS_TIMEOUT:?} during a database transfer");
+        Err(io::Error::new(io::ErrorKind::TimedOut, text))
+    }
+}
+
 /// Reads the receiver's frames until its response arrives. Passes its request for data to `start`.
 async fn read_reports(
     rx: &mut mpsc::Receiver<Bytes>,
@@ -190,6 +219,7 @@ async fn read_reports(
     job: &Job,
 ) -> io::Result<InstallResponse> {
     let mut start = Some(start);
+    let mut stall_detector = StallDetector::default();
     loop {
         match recv_message(rx).await? {
             BulkFrameKind::Start(request) => {
@@ -197,6 +227,7 @@ async fn read_reports(
                 start.take().ok_or_else(unexpected_frame_error)?.send(request).ok();
             }
             BulkFrameKind::Progress(progress) => {
+                stall_detector.observe(progress, Instant::now())?;
                 let phase = JobPhase::of_transfer(progress.phase).unwrap_or(JobPhase::Preparing);
                 job.set_progress(phase, progress.done_bytes, progress.total_bytes);
                 if matches!(phase, JobPhase::Checking | JobPhase::Installing) {
@@ -218,4 +249,26 @@ fn read_load_frame(load: &PendingLoad, offset: u64) -> Result<Bytes, sqlite::Err
         offset,
         bytes: bytes.into(),
     })))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Instant, PROGRESS_TIMEOUT, ReceiverProgress, StallDetector, io};
+
+    #[test]
+    fn only_unchanged_progress_times_out() {
+        let (mut detector, start) = (StallDetector::default(), Instant::now());
+        let mut observe = |steps: u64, timeouts: u32| {
+            let progress = ReceiverProgress {
+                steps,
+                ..ReceiverProgress::default()
+            };
+            let observed = detector.observe(progress, start + PROGRESS_TIMEOUT * timeouts);
+            observed.map_err(|error| error.kind())
+        };
+        assert_eq!(observe(1, 0), Ok(()));
+        assert_eq!(observe(2, 1), Ok(()));
+        assert_eq!(observe(2, 1), Ok(()));
+        assert_eq!(observe(2, 2), Err(io::ErrorKind::TimedOut));
+    }
 }
