@@ -35,7 +35,7 @@ use protocol::entry::{RangeStart, VerifyEntry};
 use sqlite::{IntegrityStatus, QueryCancelToken, ScanProgress};
 use tokio::time::Instant;
 use tracing::{info, warn};
-use xxhash_rust::xxh3::xxh3_64_with_seed;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 pub(crate) mod scan;
 #[cfg(test)]
@@ -188,6 +188,13 @@ struct ChainLink {
     /// The sum of [`ScanProgress::bytes`].
     #[prost(uint64, tag = "5")]
     read_bytes: u64,
+    /// The [`hash_range_start`] of the position at which the range ended. Absent in the files of earlier versions.
+    #[prost(fixed64, optional, tag = "6")]
+    next_hash: Option<u64>,
+}
+
+fn hash_range_start(start: Option<&RangeStart>) -> u64 {
+    start.map_or(0, |start| xxh3_64(&start.encode_to_vec()))
 }
 
 impl Pass {
@@ -203,12 +210,18 @@ impl Pass {
         !self.is_complete() && self.attempts < RANGE_ATTEMPTS_MAX
     }
 
-    /// Returns the result that a range continues if its entry names `previous_index`.
-    fn find_link(&self, previous_index: u64) -> Option<ChainLink> {
-        match previous_index {
-            0 => Some(ChainLink::default()),
-            _ => self.ranges.iter().rfind(|link| link.index == previous_index).copied(),
+    /// Returns the result that the range of `entry` continues.
+    ///
+    /// Returns `None` if that range does not start where this node's previous range ended, e.g. because the leader took
+    /// the start from a diverged node. The pass would otherwise skip rows. This node keeps requesting its own next
+    /// range, so the leader goes back to it as it does to a missed range.
+    fn find_link(&self, entry: &VerifyEntry) -> Option<ChainLink> {
+        if entry.previous_index == 0 {
+            return entry.start.is_none().then(ChainLink::default);
         }
+        let link = *self.ranges.iter().rfind(|link| link.index == entry.previous_index)?;
+        let start_hash = hash_range_start(entry.start.as_ref());
+        link.next_hash.is_none_or(|hash| hash == start_hash).then_some(link)
     }
 }
 
@@ -322,7 +335,7 @@ impl Verifier {
         }
         let pass = state.record.pass.as_mut().filter(|pass| pass.index == pass_index);
         let previous = pass.and_then(|pass| {
-            let previous = pass.find_link(entry.previous_index)?;
+            let previous = pass.find_link(entry)?;
             pass.attempts += 1;
             Some(previous)
         });
@@ -351,6 +364,7 @@ impl Verifier {
             has_unchecked_table: previous.has_unchecked_table
                 || matches!(result.integrity, Some(IntegrityStatus::Unknown(_))),
             read_bytes: previous.read_bytes + job.progress.bytes(),
+            next_hash: Some(hash_range_start(result.next.as_ref())),
         };
         let pass = state.record.pass.as_mut()?;
         pass.ranges.push(link);

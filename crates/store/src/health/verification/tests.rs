@@ -12,6 +12,7 @@ fn make_entry(previous_index: u64) -> VerifyEntry {
     VerifyEntry {
         pass_index: 10,
         previous_index,
+        start: (previous_index != 0).then(RangeStart::default),
         ..VerifyEntry::default()
     }
 }
@@ -107,4 +108,23 @@ fn time_left_is_extrapolated() {
         (estimate.percent, estimate.time_left.map(|time| time.as_secs()))
     };
     assert_eq!([0, 25, 200].map(estimate), [(0, None), (25, Some(30)), (99, Some(1))]);
+}
+
+#[test]
+fn range_that_starts_elsewhere_does_not_extend_the_chain() {
+    let verifier = Verifier::default();
+    run_range(&verifier, 10, 0, 1).unwrap();
+    let entry = VerifyEntry {
+        start: Some(RangeStart {
+            table: "z".to_owned(),
+            ..RangeStart::default()
+        }),
+        ..make_entry(10)
+    };
+    let job = verifier.begin_range(&entry, 20, 0).unwrap();
+    assert_eq!(verifier.extend_chain(&job, &make_result(2, None), 0), None);
+    let report = verifier.report();
+    assert_eq!((report.finished_index, report.wants_range), (10, true));
+    // The leader goes back to the end of this node's range.
+    assert!(run_range(&verifier, 30, 10, 2).is_some());
 }
