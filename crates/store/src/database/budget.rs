@@ -10,7 +10,8 @@
 //! disk watermark that would be free without them. The other half is needed by the checkpoint that copies the pinned
 //! WAL into the database, and by the writes that arrive in the meantime. For example, with 10 GB free above the
 //! watermark, a transfer may let the WAL and the log grow by 5 GB. Beyond that, the largest claim is *revoked*: its
-//! work is canceled, and the node raises an alarm.
+//! work is canceled, and the node raises an alarm. Scans that pin the WAL are revoked before all other claims, because
+//! a scan is much cheaper to repeat than a transfer.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -66,6 +67,7 @@ struct Usage {
     spill_bytes: u64,
     /// Cancels the work. Without it, the claim cannot be revoked.
     cancel: Option<QueryCancelToken>,
+    is_scan: bool,
 }
 
 /// The size and the use of a node's disk budget.
@@ -102,6 +104,13 @@ impl DiskBudget {
     /// Creates an empty claim. If the claim is revoked, `cancel` is triggered, and the work must release its space.
     pub(crate) fn claim(self: &Arc<Self>, cancel: QueryCancelToken) -> DiskClaim {
         self.register(Some(cancel))
+    }
+
+    /// Like [`Self::claim`], for a scan that hashes or verifies the database. Such claims are revoked first.
+    pub(crate) fn claim_for_scan(self: &Arc<Self>, cancel: QueryCancelToken) -> DiskClaim {
+        let claim = self.claim(cancel);
+        claim.update(|usage| usage.is_scan = true);
+        claim
     }
 
     /// Creates an empty claim for work that only spills, and that therefore cannot exceed the budget by itself.
@@ -145,7 +154,8 @@ impl DiskBudget {
         }
     }
 
-    /// Revokes the largest claims until the remaining claims fit in the budget. Called several times per second.
+    /// Revokes scans and then the largest claims, until the remaining claims fit in the budget. Called
+    /// several times per second.
     pub(crate) fn enforce(&self) {
         let mut state = self.state.lock();
         if state.claims.is_empty() {
@@ -154,9 +164,9 @@ impl DiskBudget {
         let limit_bytes = self.measure(&mut state).limit_bytes;
         while state.used_bytes() > limit_bytes {
             let revocable = state.claims.iter().filter(|(_, usage)| usage.cancel.is_some());
-            let largest = revocable.map(|(id, usage)| (usage.total_bytes(), *id)).max();
-            let largest = largest.filter(|(bytes, _)| *bytes > 0);
-            let Some(usage) = largest.and_then(|(_, id)| state.claims.remove(&id)) else {
+            let ranked = revocable.map(|(id, usage)| (usage.is_scan, usage.total_bytes(), *id));
+            let chosen = ranked.filter(|(_, bytes, _)| *bytes > 0).max();
+            let Some(usage) = chosen.and_then(|(_, _, id)| state.claims.remove(&id)) else {
                 return;
             };
             warn!(
@@ -164,6 +174,7 @@ impl DiskBudget {
                 wal_bytes = usage.wal_bytes,
                 log_bytes = usage.log_bytes,
                 spill_bytes = usage.spill_bytes,
+                is_scan = usage.is_scan,
                 "canceled a transfer or backup because it exceeded the disk budget"
             );
             usage.cancel.iter().for_each(QueryCancelToken::cancel);

@@ -80,3 +80,18 @@ fn snapshot_is_spilled_when_the_wal_is_large_or_the_budget_is_running_out() {
     let decisions = [100, 101, 550, 551, 650, 651].map(|bytes| claim.should_spill(bytes));
     assert_eq!(decisions, [true, false, false, true, true, false]);
 }
+
+#[test]
+fn scan_is_revoked_before_a_larger_transfer() {
+    let dir = tempfile::tempdir().unwrap();
+    let generations = GenerationStore::open(dir.path()).unwrap();
+    let budget = make_budget(dir.path(), 0, 1000);
+    let transfer = budget.claim(QueryCancelToken::new());
+    let [scan, unpinned_scan] = [(); 2].map(|()| budget.claim_for_scan(QueryCancelToken::new()));
+    assert!(transfer.try_add_spill(700));
+    scan.pin_wal(generations.current());
+    std::fs::write(generations.current().dir().join("db.sqlite-wal"), [0; 400]).unwrap();
+    budget.enforce();
+    assert!(scan.is_revoked());
+    assert!(!transfer.is_revoked() && !unpinned_scan.is_revoked());
+}

@@ -44,7 +44,7 @@ const IDLE_READS_MIN: u64 = 2_500;
 
 /// Counts the WAL that a scan's snapshot pins toward the disk budget, until the result is dropped.
 fn claim_wal(databases: &Databases, cancel: &QueryCancelToken) -> impl Send + use<> {
-    let claim = databases.budget.claim(cancel.clone());
+    let claim = databases.budget.claim_for_scan(cancel.clone());
     claim.pin_wal(&databases.current());
     claim
 }
