@@ -516,6 +516,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/restore_tables"
         - $ref: "#/components/parameters/restore_at"
+        - $ref: "#/components/parameters/restore_force"
         - $ref: "#/components/parameters/timeout"
       responses:
         "200":
@@ -537,6 +538,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/restore_tables"
         - $ref: "#/components/parameters/restore_at"
+        - $ref: "#/components/parameters/restore_force"
         - $ref: "#/components/parameters/timeout"
       responses:
         "200":
@@ -1359,6 +1361,7 @@ components:
     backup_name: { name: name, in: query, description: The name of the backup. Defaults to the latest regular backup., schema: { type: string } }
     restore_tables: { name: tables, in: query, required: true, description: A comma-separated list of tables., schema: { type: string } }
     restore_at: { name: at, in: query, required: true, description: "A timestamp, or the last log index to include.", schema: { type: string } }
+    restore_force: { name: force, in: query, allowEmptyValue: true, description: Accept a past state that belongs to another cluster., schema: { type: string } }
   requestBodies:
     Statements:
       required: true

@@ -172,6 +172,8 @@ pub struct TableRestoreRequest {
     pub at: String,
     /// Whether to only report what would change.
     pub is_preview: bool,
+    /// Whether the past state may come from another cluster that archived to the same location.
+    pub allows_other_cluster: bool,
 }
 
 /// The result of a table restore or its preview.
@@ -330,6 +332,16 @@ impl Service {
     ) -> Result<TableRestoreReport, Error> {
         let node = self.backend()?.node.clone();
         let past = self.require_log_archive()?.build(&request.at, progress).await?;
+        let cluster_id = node.status().cluster_id;
+        if past.cluster_id != cluster_id && !request.allows_other_cluster {
+            let reason = format!(
+                "the archived state at {} belongs to cluster {:016x}, not to this cluster ({cluster_id:016x}); choose \
+                 a later target, or use the other cluster's data with quorlite restore tables --force or the force \
+                 parameter",
+                request.at, past.cluster_id
+            );
+            return Err(Error::new(FailureKind::Rejected, reason));
+        }
         let revision = past.replay.revision();
         progress.set(Stage::Comparing);
         let confirmed = node.confirm_read(ReadRequest::new(ReadLevel::Linearizable, caller.timeout));

@@ -439,6 +439,8 @@ pub trait LogArchiveReader: Send + Sync + 'static {
 pub struct RecoveredDatabase {
     /// The rebuilt database.
     pub replay: ArchiveReplay,
+    /// The ID of the cluster whose archive was replayed. Several clusters can archive to the same location.
+    pub cluster_id: u64,
     /// A guard that removes the database's directory when dropped.
     pub dir_guard: Box<dyn Send>,
 }

@@ -491,6 +491,7 @@ impl PastStateBuilder {
         }
         Ok(RecoveredDatabase {
             replay,
+            cluster_id: recovery.select_cluster(until)?,
             dir_guard: Box::new(dir),
         })
     }

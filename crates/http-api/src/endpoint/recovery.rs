@@ -110,6 +110,7 @@ async fn restore_tables(request: &mut ApiRequest) -> HandlerResult {
         tables: parse_tables(&request.params),
         at: request.params.text("at").unwrap_or_default().into_owned(),
         is_preview: GET.contains(&request.method),
+        allows_other_cluster: request.params.has_flag("force"),
     };
     if restore.tables.is_empty() || restore.at.is_empty() {
         let text = "the tables and at parameters are required, e.g. ?tables=customers,orders&at=48212";

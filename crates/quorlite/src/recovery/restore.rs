@@ -81,6 +81,9 @@ struct TablesArguments {
     /// Only show what would change.
     #[arg(long)]
     dry_run: bool,
+    /// Restore even if the past state belongs to another cluster.
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     confirmation: ConfirmationArguments,
     #[command(flatten)]
@@ -221,7 +224,11 @@ fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Re
     let (tables, at) = (arguments.tables.join(","), arguments.point.to_parameter());
     let path = build_path(
         "quorlite/restore/tables",
-        &[("tables", Some(&tables)), ("at", at.as_deref())],
+        &[
+            ("tables", Some(&tables)),
+            ("at", at.as_deref()),
+            ("force", arguments.force.then_some("")),
+        ],
     );
     let mut confirmed = Vec::new();
     if !arguments.dry_run && arguments.confirmation.is_needed() {
