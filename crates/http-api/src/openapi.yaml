@@ -490,6 +490,10 @@ paths:
       operationId: restoreBackup
       parameters:
         - $ref: "#/components/parameters/backup_name"
+        - name: time
+          in: query
+          description: The backup's `time`, exactly as listed. The restore fails if the backup has a different time.
+          schema: { type: string }
         - $ref: "#/components/parameters/timeout"
         - name: force
           in: query

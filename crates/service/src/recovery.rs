@@ -123,6 +123,17 @@ pub struct ListedBackup {
     pub is_regular: bool,
 }
 
+impl ListedBackup {
+    /// Returns the error for a restore whose backup was overwritten after the user selected it.
+    pub fn to_replaced_error(&self) -> Error {
+        let reason = format!(
+            "backup {} was replaced after it was selected; list the backups and select one again",
+            self.name
+        );
+        Error::new(FailureKind::Rejected, reason)
+    }
+}
+
 /// A backup in a temporary SQLite file.
 pub struct DownloadedBackup {
     /// The path of the file.
@@ -293,6 +304,10 @@ impl Service {
         authorize(caller, Permission::Load)?;
         let result = async {
             let downloaded = self.backup_catalog()?.download(backup, progress).await?;
+            // Without timestamps in the names, a new backup may have replaced this backup since it was listed.
+            if self.find_backup(caller, Some(&backup.name)).await? != *backup {
+                return Err(backup.to_replaced_error());
+            }
             let file = File::open(&downloaded.path).map_err(to_read_error)?;
             self.load_file(caller, file, LoadFormat::File, progress).await
         };

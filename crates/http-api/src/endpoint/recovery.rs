@@ -89,6 +89,13 @@ async fn verify_backup(request: &mut ApiRequest) -> HandlerResult {
 
 async fn restore_backup(request: &mut ApiRequest) -> HandlerResult {
     let backup = find_backup(request).await?;
+    if request
+        .params
+        .text("time")
+        .is_some_and(|time| time != format_time(backup.time))
+    {
+        return Err(reject(request)(backup.to_replaced_error()));
+    }
     check_no_application_files(request).await?;
     let (service, caller) = (request.service().clone(), request.caller.clone());
     Ok(stream_task(move |progress| async move {

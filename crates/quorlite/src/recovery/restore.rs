@@ -210,7 +210,12 @@ fn restore_backup(client: &ApiClient, name: Option<&str>, options: &ReplaceArgum
     let question = format!("Replace the entire database at {} with {description}?", client.url());
     options.confirmation.confirm(&question)?;
     client.catch_interrupts();
-    let parameters = [("name", Some(name)), ("force", options.force.then_some(""))];
+    // The name is not enough, because a new backup may reuse it.
+    let parameters = [
+        ("name", Some(name)),
+        ("time", backup["time"].as_str()),
+        ("force", options.force.then_some("")),
+    ];
     let result = run_task(
         client,
         TaskKind::Restore,

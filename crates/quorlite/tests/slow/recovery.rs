@@ -1,8 +1,8 @@
 //! Tests `quorlite backup`, `quorlite history` and `quorlite restore` against real nodes.
 
 use std::fs::File;
-use std::io::Write as _;
-use std::process::{Command, Output};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::process::{Command, Output, Stdio};
 
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use serde_json::{Value, json};
@@ -62,11 +62,7 @@ impl Fixture {
 
     /// Runs a command whose standard input is a terminal, on which `keys` have been typed.
     fn run_on_terminal(&self, line: &str, keys: &str) -> Output {
-        let master = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC).unwrap();
-        grantpt(&master).unwrap();
-        unlockpt(&master).unwrap();
-        let terminal = File::open(ptsname(&master, Vec::new()).unwrap().to_str().unwrap()).unwrap();
-        let mut master = File::from(master);
+        let (mut master, terminal) = open_terminal();
         master.write_all(keys.as_bytes()).unwrap();
         self.command(line).stdin(terminal).output().unwrap()
     }
@@ -85,6 +81,15 @@ impl Fixture {
             .as_u64()
             .unwrap()
     }
+}
+
+/// Returns the master side and the terminal side of a new pseudoterminal.
+fn open_terminal() -> (File, File) {
+    let master = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC).unwrap();
+    grantpt(&master).unwrap();
+    unlockpt(&master).unwrap();
+    let terminal = File::open(ptsname(&master, Vec::new()).unwrap().to_str().unwrap()).unwrap();
+    (File::from(master), terminal)
 }
 
 #[test]
@@ -235,6 +240,26 @@ fn restores_prompt_for_confirmation_on_a_terminal() {
 }
 
 #[test]
+fn backup_that_is_replaced_during_the_prompt_is_not_restored() {
+    let fixture = Fixture::start(1, &[]);
+    fixture.node().execute(SHOP);
+    fixture.run("backup now", 0);
+    let (mut master, terminal) = open_terminal();
+    let mut command = fixture.command("restore backup");
+    let mut child = command.stdin(terminal).stderr(Stdio::piped()).spawn().unwrap();
+    let mut stderr = BufReader::new(child.stderr.take().unwrap());
+    // The prompt ends with `[y/N]`.
+    stderr.read_until(b']', &mut Vec::new()).unwrap();
+    fixture.node().execute("DELETE FROM customers");
+    fixture.run("backup now", 0);
+    master.write_all(b"y\n").unwrap();
+    let mut message = String::new();
+    stderr.read_to_string(&mut message).unwrap();
+    assert_eq!(child.wait().unwrap().code(), Some(1), "{message}");
+    assert!(message.contains("was replaced"), "{message}");
+}
+
+#[test]
 fn restores_require_the_backup_and_load_permissions() {
     let users = tempfile::NamedTempFile::new().unwrap();
     let user = |name: &str, perms: &[&str]| json!({"username": name, "password": "pw", "perms": perms});
@@ -265,7 +290,7 @@ fn lost_response_to_a_restore_is_an_unknown_outcome() {
     command.args(["restore", "tables", "t", "--before", "7", "--json", "-p", &port]);
     let server = std::thread::spawn(move || {
         let (mut stream, _) = listener.accept().unwrap();
-        let head = std::io::BufRead::lines(std::io::BufReader::new(&stream));
+        let head = BufReader::new(&stream).lines();
         head.take_while(|line| !line.as_ref().unwrap().is_empty())
             .for_each(drop);
         let response = "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{\"progress\":{\"stage\":\"applying\"}}\n";
