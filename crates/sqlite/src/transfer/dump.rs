@@ -26,6 +26,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use protocol::rows::CellRef;
+use sql_syntax::TokenKind;
 
 use crate::accounting;
 use crate::clock::MonotonicClock;
@@ -188,7 +189,7 @@ impl Dump {
                     writer.write_virtual_table(&table)?;
                     continue;
                 }
-                TableKind::Ordinary => writer.push(&table.sql)?,
+                TableKind::Ordinary => writer.write_definition(&table.sql)?,
                 TableKind::Sequence => writer.push(b"DELETE FROM \"sqlite_sequence\";")?,
                 TableKind::Statistics => writer.push(b"ANALYZE \"sqlite_master\";")?,
             }
@@ -202,7 +203,7 @@ impl Dump {
             if let [CellRef::Text(table), CellRef::Text(sql)] = cells
                 && self.is_requested(table)
             {
-                writer.push(sql)?;
+                writer.write_definition(sql)?;
                 writer.push(b";\n")?;
             }
             Ok(())
@@ -426,6 +427,19 @@ impl DumpWriter<'_> {
         self.buffer.clear();
         // The sink may have blocked for long enough that the snapshot has expired.
         self.snapshot_guard.check_limits().map_err(DumpError::Aborted)
+    }
+
+    /// Writes a definition from `sqlite_schema`. SQLite can store a trailing comment as part of a definition, e.g.
+    /// `CREATE INDEX i ON t(a) -- note`. Such a comment is closed, so that it does not hide the semicolon that follows.
+    fn write_definition(&mut self, sql: &[u8]) -> Result<(), DumpError> {
+        self.push(sql)?;
+        let text = String::from_utf8_lossy(sql);
+        let last = sql_syntax::lex(&text).last();
+        match last.map(|token| (token.kind, token.text)) {
+            Some((TokenKind::Comment { is_unterminated: true }, _)) => self.push(b"*/"),
+            Some((TokenKind::Comment { .. }, comment)) if comment.starts_with("--") => self.push(b"\n"),
+            _ => Ok(()),
+        }
     }
 
     /// Writes an INSERT that adds a virtual table's definition directly to `sqlite_schema`. Unlike CREATE VIRTUAL

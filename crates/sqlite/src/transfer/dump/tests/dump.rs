@@ -107,6 +107,22 @@ fn dump_has_the_documented_layout() {
 }
 
 #[test]
+fn trailing_comment_does_not_hide_the_semicolon() {
+    let fixture = Fixture::new("CREATE TABLE t(a PRIMARY KEY) WITHOUT ROWID -- note");
+    for sql in [
+        "INSERT INTO t VALUES(1)",
+        "CREATE INDEX i ON t(a) /* note",
+        "CREATE VIEW v AS SELECT a FROM t -- note",
+        "CREATE VIEW w AS SELECT '--' /* note */",
+    ] {
+        fixture.writer.execute_batch(sql).unwrap();
+    }
+    assert!(fixture.dump(&[]).ends_with("SELECT '--' /* note */;\nCOMMIT;\n"));
+    let restored = fixture.dump_and_restore();
+    assert_same_rows(&fixture, &restored, "SELECT * FROM v, w, t INDEXED BY i WHERE t.a=1");
+}
+
+#[test]
 fn empty_database_dumps_as_empty_transaction() {
     let expected = "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCOMMIT;\n";
     assert_eq!(Fixture::new("").dump(&[]), expected);
