@@ -207,6 +207,7 @@ fn format_report(report: &TableRestoreReport) -> Value {
         "tables": Value::from_iter(plan.tables.iter().map(format_change)),
         "foreign_key_violations": Value::from_iter(violations),
         "child_tables": Value::from_iter(plan.child_tables.iter().map(format_change)),
+        "warnings": plan.warnings,
         "index": report.index,
     })
 }

@@ -31,8 +31,8 @@ const FILE_REJECTED_MARKER: &str = "error swapping databases: ";
 #[derive(clap::Args)]
 #[command(
     after_help = "Every restore is atomic. If standard input is a terminal, the command prompts for confirmation.
-Exit status: 0 on success, 1 if nothing was changed, 2 for invalid arguments, 3 if foreign key violations remain
-after a table restore, 4 if it is unknown whether the restore took effect."
+Exit status: 0 on success, 1 if nothing was changed, 2 for invalid arguments, 3 if there are warnings
+about a table restore, 4 if it is unknown whether the restore took effect."
 )]
 pub struct RestoreArguments {
     #[command(subcommand)]
@@ -262,7 +262,7 @@ fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Re
         None => "dry run: nothing was changed".to_owned(),
     });
     Ok(Report {
-        needs_attention: !as_list(&json["foreign_key_violations"]).is_empty(),
+        needs_attention: !as_list(&json["foreign_key_violations"]).is_empty() || !as_list(&json["warnings"]).is_empty(),
         json,
         lines,
     })
@@ -290,6 +290,9 @@ fn format_plan(plan: &Value) -> Vec<String> {
             as_text(&violation["table"]),
             as_text(&violation["parent"])
         ));
+    }
+    for warning in as_list(&plan["warnings"]) {
+        lines.push(format!("warning: {}", as_text(warning)));
     }
     for child in as_list(&plan["child_tables"]) {
         lines.push(format!(

@@ -49,6 +49,12 @@ const SELECT_STORED_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, ?2)
 const SELECT_PRIMARY_KEY: &str = "SELECT name FROM pragma_table_xinfo(?1, ?2) WHERE pk>0 ORDER BY pk";
 const SELECT_FOREIGN_KEYS: &str =
     "SELECT \"table\", \"from\", \"to\", CAST(seq AS TEXT) FROM pragma_foreign_key_list(?1, ?2) ORDER BY id, seq";
+const SELECT_UNIQUE_INDEXES: &str =
+    "SELECT name, origin FROM pragma_index_list(?1, ?2) WHERE \"unique\" AND NOT partial";
+const SELECT_INDEX_COLUMNS: &str = "SELECT name, coll FROM pragma_index_xinfo(?1, ?2) WHERE \"key\"";
+const SELECT_VIEWS: &str = "SELECT name, sql FROM main.sqlite_schema WHERE type='view'";
+const SELECT_VIRTUAL_TABLES: &str =
+    "SELECT name, sql FROM main.sqlite_schema WHERE type='table' AND rootpage=0 ORDER BY name";
 const SELECT_INTERNAL_TABLE: &str = "SELECT name FROM main.sqlite_schema WHERE name=?1";
 const SELECT_STATISTICS: &str = "SELECT tbl FROM main.sqlite_stat1 WHERE tbl=?1 COLLATE NOCASE";
 
@@ -62,6 +68,9 @@ pub struct TableRestorePlan {
     /// The tables that are not restored, although they directly or indirectly reference a restored table, and have rows
     /// that were deleted or updated. A foreign key action may have done that.
     pub child_tables: Vec<TableChange>,
+    /// Other problems that remain after the restore: foreign keys without a unique parent key, and stale full-text
+    /// indexes. Each message includes a remedy.
+    pub warnings: Vec<String>,
 }
 
 /// What restoring one table changes.
@@ -264,7 +273,8 @@ impl<'c> Comparison<'c> {
                 plan.child_tables.push(change);
             }
         }
-        plan.violations = self.find_violations()?;
+        self.check_foreign_keys(&mut plan)?;
+        self.check_full_text_indexes(&mut plan)?;
         Ok(plan)
     }
 
@@ -348,29 +358,89 @@ impl<'c> Comparison<'c> {
         Ok(changes)
     }
 
-    /// Counts what `PRAGMA foreign_key_check` would report after the restore, by reading each restored table from the
-    /// past state and all other tables from the current state.
-    fn find_violations(&self) -> rusqlite::Result<Vec<ForeignKeyViolations>> {
+    /// Warns about each full-text index whose external content comes from a restored table, directly or through views.
+    /// The restore runs no trigger, so it does not update such an index.
+    fn check_full_text_indexes(&self, plan: &mut TableRestorePlan) -> rusqlite::Result<()> {
+        let mut sources: Vec<String> = self.restored.iter().map(|table| table.name.clone()).collect();
+        let mut views = query_rows::<2>(self.connection, SELECT_VIEWS, ())?;
+        while let Some(position) = views.iter().position(|[_, sql]| mentions_any(sql, &sources)) {
+            let [name, _] = views.swap_remove(position);
+            sources.push(name);
+        }
+        for [name, sql] in query_rows::<2>(self.connection, SELECT_VIRTUAL_TABLES, ())? {
+            if find_content_table(&sql).is_some_and(|content| contains_name(&sources, &content)) {
+                let quoted = quote_identifier(&name);
+                plan.warnings.push(format!(
+                    "the restore does not update the full-text index {name}; rebuild it afterward with \
+                     INSERT INTO {quoted}({quoted}) VALUES('rebuild')"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds to `plan` what `PRAGMA foreign_key_check` would report after the restore, by reading each restored table
+    /// from the past state and all other tables from the current state.
+    fn check_foreign_keys(&self, plan: &mut TableRestorePlan) -> rusqlite::Result<()> {
         let is_restored = |name: &str| find_table(&self.restored, name).is_some();
         let unchanged = self
             .current
             .iter()
             .filter(|it| it.is_ordinary && !is_restored(&it.name));
         let tables: Vec<Table> = self.restored.iter().chain(unchanged).cloned().collect();
-        let mut violations = Vec::new();
         for table in &tables {
             for key in self.list_foreign_keys(table)? {
                 if !is_restored(&table.name) && !is_restored(&key.parent) {
                     continue;
                 }
-                let rows = self.count_orphans(table, &key, find_table(&tables, &key.parent))?;
+                let parent = find_table(&tables, &key.parent);
+                if let Some(parent) = parent
+                    && !self.has_parent_key(parent, &key)?
+                {
+                    plan.warnings.push(format!(
+                        "the restore leaves a foreign key of {} without a unique parent key in {}, so writes can fail \
+                         with \"foreign key mismatch\"; create the parent key afterward, or change the foreign key",
+                        table.name, parent.name
+                    ));
+                }
+                let rows = self.count_orphans(table, &key, parent)?;
                 if rows > 0 {
                     let (table, parent) = (table.name.clone(), key.parent);
-                    violations.push(ForeignKeyViolations { table, parent, rows });
+                    plan.violations.push(ForeignKeyViolations { table, parent, rows });
                 }
             }
         }
-        Ok(violations)
+        Ok(())
+    }
+
+    /// Returns whether `parent` has the primary key or the unique index that `key` requires.
+    ///
+    /// Source: <https://sqlite.org/foreignkeys.html#fk_indexes>
+    fn has_parent_key(&self, parent: &Table, key: &ForeignKey) -> rusqlite::Result<bool> {
+        let primary_key = self.list_names(SELECT_PRIMARY_KEY, parent)?;
+        if key.parent_columns.is_empty() {
+            return Ok(primary_key.len() == key.columns.len());
+        }
+        // The index must use each column's default collation.
+        let is_key_column = |[column, collation]: &[String; 2]| {
+            let metadata = self
+                .connection
+                .column_metadata(Some(parent.schema), parent.name.as_str(), column.as_str());
+            let default = metadata.ok().and_then(|metadata| metadata.1);
+            contains_name(&key.parent_columns, column)
+                && default.is_some_and(|default| default.to_bytes().eq_ignore_ascii_case(collation.as_bytes()))
+        };
+        let indexes = query_rows::<2>(self.connection, SELECT_UNIQUE_INDEXES, (&parent.name, parent.schema))?;
+        for [index, _] in &indexes {
+            let columns = query_rows::<2>(self.connection, SELECT_INDEX_COLUMNS, (index, parent.schema))?;
+            if columns.len() == key.columns.len() && columns.iter().all(is_key_column) {
+                return Ok(true);
+            }
+        }
+        // An INTEGER PRIMARY KEY is the only primary key without an index.
+        let has_primary_index = indexes.iter().any(|[_, origin]| origin == "pk");
+        Ok(!has_primary_index
+            && matches!(key.parent_columns.as_slice(), [column] if contains_name(&primary_key, column)))
     }
 
     /// Counts the rows of `table` that violate `key`. If the parent table or its key columns do not exist, that is every
@@ -471,6 +541,35 @@ fn join_terms(columns: &[String], format_term: impl Fn(&str) -> String) -> Strin
     groups
         .reduce(|all, group| all + " AND " + &group)
         .unwrap_or_else(|| "1".to_owned())
+}
+
+/// Returns the value of the `content` option if `sql` defines an FTS4 or FTS5 table.
+fn find_content_table(sql: &str) -> Option<String> {
+    let mut tokens = sql_syntax::tokenize(sql);
+    tokens.find(|token| token.eq_ignore_ascii_case("USING"))?;
+    if !tokens.accept("fts4") && !tokens.accept("fts5") {
+        return None;
+    }
+    while let Some(token) = tokens.next() {
+        if token.eq_ignore_ascii_case("content") && tokens.accept("=") {
+            return tokens.next().map(unquote_name);
+        }
+    }
+    None
+}
+
+/// Returns whether any token of `sql` is one of `names`.
+fn mentions_any(sql: &str, names: &[String]) -> bool {
+    sql_syntax::tokenize(sql).any(|token| contains_name(names, &unquote_name(token)))
+}
+
+fn unquote_name(token: &str) -> String {
+    for quote in ["\"", "'", "`"] {
+        if let Some(name) = token.strip_prefix(quote).and_then(|rest| rest.strip_suffix(quote)) {
+            return name.replace(&quote.repeat(2), quote);
+        }
+    }
+    sql_syntax::unquoted(token).to_owned()
 }
 
 fn find_table<'t>(tables: &'t [Table], name: &str) -> Option<&'t Table> {

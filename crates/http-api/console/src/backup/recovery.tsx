@@ -43,6 +43,7 @@ interface RestorePlan {
   tables: TableChange[];
   foreign_key_violations: { table: string; parent: string; rows: number }[];
   child_tables: TableChange[];
+  warnings: string[];
 }
 
 /** A line of that endpoint's response. */
@@ -121,6 +122,9 @@ function PlanSummary({ plan, addTable }: { plan: RestorePlan; addTable: (name: s
         <p class="warn">
           The restore leaves {pluralize(rows, "row")} in {table} without a parent row in {parent}.
         </p>
+      ))}
+      {plan.warnings.map((warning) => (
+        <p class="warn">Warning: {warning}</p>
       ))}
       {plan.child_tables.map((child) => (
         <p>

@@ -169,6 +169,7 @@ fn restoring_a_child_without_its_parent_reports_the_orphans() {
     let fixture = Fixture::new(SHOP, ACCIDENT);
     let plan = fixture.restore(&["items"]).unwrap();
     assert_eq!(summarize_violations(&plan), [("items", "orders", 2)]);
+    assert_eq!(plan.warnings, [""; 0]);
     assert_eq!(
         fixture.current.query("SELECT count(*) FROM pragma_foreign_key_check"),
         "2"
@@ -257,5 +258,37 @@ fn only_ordinary_tables_can_be_restored() {
             matches!(&error, Error::NoSuchTable { missing, available } if missing == name && available == &["t"]),
             "{error}"
         );
+    }
+}
+
+#[test]
+fn stale_full_text_indexes_are_reported() {
+    let fixture = Fixture::new(
+        "CREATE TABLE docs(body); CREATE TABLE other(body); CREATE VIEW v AS SELECT rowid, body FROM docs;",
+        "CREATE VIRTUAL TABLE direct USING fts5(body, content = 'Docs');
+         CREATE VIRTUAL TABLE indirect USING fts5(body, content=v);
+         CREATE VIRTUAL TABLE unrelated USING fts5(body, content=other);
+         CREATE VIRTUAL TABLE internal USING fts5(content, docs);",
+    );
+    let warnings = fixture.restore(&["docs"]).unwrap().warnings;
+    assert_eq!(warnings.len(), 2, "{warnings:?}");
+    assert!(warnings[0].contains("index direct;") && warnings[1].contains("index indirect;"));
+}
+
+#[test]
+fn parent_key_that_is_not_unique_in_the_past_is_reported() {
+    for (parent, count) in [
+        ("p(k)", 1),
+        ("p(k, b, PRIMARY KEY(k, b))", 1),
+        ("p(k); CREATE UNIQUE INDEX old ON p(k) WHERE k>0", 1),
+        ("p(k); CREATE UNIQUE INDEX old ON p(k COLLATE NOCASE)", 1),
+        ("p(k COLLATE NOCASE UNIQUE)", 0),
+        ("p(k INTEGER PRIMARY KEY)", 0),
+        ("p(k INTEGER PRIMARY KEY) WITHOUT ROWID", 0),
+    ] {
+        let later = "CREATE UNIQUE INDEX later ON p(k); CREATE TABLE c(a REFERENCES p(K));";
+        let fixture = Fixture::new(&format!("CREATE TABLE {parent};"), later);
+        let warnings = fixture.restore(&["p"]).unwrap().warnings;
+        assert_eq!(warnings.len(), count, "{parent}: {warnings:?}");
     }
 }
