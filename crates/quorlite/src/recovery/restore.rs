@@ -74,7 +74,7 @@ struct ReplaceArguments {
 #[derive(clap::Args)]
 struct TablesArguments {
     /// The tables to restore; all later changes to them are lost.
-    #[arg(required = true, value_name = "TABLE")]
+    #[arg(required = true, value_name = "TABLE", value_parser = parse_table_name)]
     tables: Vec<String>,
     #[command(flatten)]
     point: PointArguments,
@@ -115,6 +115,17 @@ impl ConfirmationArguments {
             _ => bail!("not confirmed; nothing was changed"),
         }
     }
+}
+
+/// Rejects a name that would select other tables, because the node splits the list at commas and trims each name.
+fn parse_table_name(name: &str) -> Result<String, &'static str> {
+    if name.contains(',') {
+        return Err("a table name cannot contain a comma; separate tables with spaces");
+    }
+    if name.is_empty() || name.trim() != name {
+        return Err("a table name cannot be empty, or start or end with whitespace");
+    }
+    Ok(name.to_owned())
 }
 
 /// Runs `quorlite restore`.

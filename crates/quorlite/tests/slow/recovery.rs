@@ -283,6 +283,16 @@ fn restores_require_the_backup_and_load_permissions() {
 }
 
 #[test]
+fn table_names_that_would_select_other_tables_are_rejected() {
+    for name in ["a,b", "orders ", " orders", ""] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        command.args(["restore", "tables", name, "--before", "7", "--dry-run"]);
+        let output = command.output().unwrap();
+        assert_eq!(output.status.code(), Some(2), "{name:?}: {output:?}");
+    }
+}
+
+#[test]
 fn lost_response_to_a_restore_is_an_unknown_outcome() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port().to_string();
