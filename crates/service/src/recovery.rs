@@ -16,7 +16,7 @@ use std::time::{Duration, SystemTime};
 use auth::Permission;
 use net::BoxFuture;
 use protocol::entry::LoadFormat;
-use protocol::request::{ReadLevel, WriteReply};
+use protocol::request::{ReadLevel, ReplyOutcome, WriteReply};
 use sqlite::QueryCancelToken;
 use store::Node;
 use store::node::ReadRequest;
@@ -30,6 +30,9 @@ use crate::operation::{Operation, TakeBackupRequest};
 use crate::read::thread::CancelOnDrop;
 use crate::transfer::{LoadUpload, RecoveredDatabase, reserve_backup_memory};
 use crate::{Caller, NonLeaderPolicy, Service, authorize};
+
+#[cfg(test)]
+mod tests;
 
 /// Maximum number of bytes of a restore that one log entry carries.
 const LOAD_CHUNK_BYTES: u64 = 128 * 1024;
@@ -434,13 +437,27 @@ impl Service {
         let reply = finished
             .map_err(|error| Error::new(FailureKind::Unknown, error.to_string()))??
             .response;
-        let statement_error = reply.outcomes.iter().find_map(|outcome| outcome.error());
-        match (&reply.error, statement_error) {
-            (Some(failure), _) => Err(Error::new(FailureKind::Rejected, &failure.message)),
-            (None, Some(error)) => Err(error.clone().into()),
-            (None, None) => Ok(reply.index),
-        }
+        check_load_reply(&reply).map(|()| reply.index)
     }
+}
+
+/// Returns an error unless `reply` shows that a load took effect.
+fn check_load_reply(reply: &WriteReply) -> Result<(), Error> {
+    let statement_error = match (&reply.error, reply.outcome()) {
+        (None, _) => reply.outcomes.iter().find_map(|outcome| outcome.error()),
+        (Some(failure), ReplyOutcome::Summarized) => failure
+            .summary
+            .as_ref()
+            .and_then(|summary| summary.first_error.as_ref()),
+        // This reply describes a retry. An earlier attempt may have been committed.
+        (Some(failure), ReplyOutcome::Evicted | ReplyOutcome::KeyExpired) => {
+            return Err(Error::new(FailureKind::Unknown, &failure.message));
+        }
+        (Some(failure), ReplyOutcome::Complete | ReplyOutcome::Aborted | ReplyOutcome::KeyReused) => {
+            return Err(Error::new(FailureKind::Rejected, &failure.message));
+        }
+    };
+    statement_error.map_or(Ok(()), |error| Err(error.clone().into()))
 }
 
 /// Discards the chunks of an unfinished load, which would otherwise use disk space and block base backups.
