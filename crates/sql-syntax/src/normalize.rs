@@ -171,6 +171,10 @@ struct Normalizer<'q> {
     defined_names: HashSet<&'q str>,
     /// Whether all lexemes since the last BY were column numbers, commas and sort orders.
     is_in_column_numbers: bool,
+    /// Whether the statement is CREATE VIRTUAL TABLE.
+    is_virtual_table: bool,
+    /// Whether the current argument of a virtual table's module has had an `=`, as in `key=secret`.
+    is_in_option_value: bool,
 }
 
 impl<'q> Normalizer<'q> {
@@ -188,6 +192,8 @@ impl<'q> Normalizer<'q> {
             outer_levels: Vec::new(),
             defined_names: HashSet::new(),
             is_in_column_numbers: false,
+            is_virtual_table: false,
+            is_in_option_value: false,
         }
     }
 
@@ -225,6 +231,12 @@ impl<'q> Normalizer<'q> {
                 self.update_clause(lexeme);
             }
         }
+        self.is_virtual_table |= self.previous.is_keyword(&["VIRTUAL"]) && lexeme.is_keyword(&["TABLE"]);
+        match lexeme.text {
+            "=" => self.is_in_option_value = self.is_virtual_table,
+            "," if self.outer_levels.len() == 1 => self.is_in_option_value = false,
+            _ => {}
+        }
         self.previous = lexeme;
     }
 
@@ -234,6 +246,7 @@ impl<'q> Normalizer<'q> {
         match lexeme.kind {
             LexemeKind::Value => true,
             LexemeKind::Symbol => false,
+            _ if self.is_in_option_value => true,
             _ if is_one_of(self.verb, &["PRAGMA"]) => matches!(previous.text, "=" | "("),
             _ if previous.is_keyword(&["DEFAULT"]) => !lexeme.is_keyword(&KEYWORDS_AFTER_DEFAULT),
             LexemeKind::Word => {

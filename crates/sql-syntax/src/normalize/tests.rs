@@ -33,6 +33,10 @@ fn literals_parameters_and_comments_are_removed() {
         ("PRAGMA main.key=secret", "PRAGMA main.key=?"),
         ("PRAGMA key([secret])", "PRAGMA key(?)"),
         (
+            "CREATE VIRTUAL TABLE t USING m(key=secret, a, b = [secret], c=top-secret)",
+            "CREATE VIRTUAL TABLE t USING m(key=?, a, b = ?, c=?-?)",
+        ),
+        (
             "CREATE TABLE t(a DEFAULT secret, b DEFAULT `s`)",
             "CREATE TABLE t(a DEFAULT ?, b DEFAULT ?)",
         ),
