@@ -8,7 +8,6 @@ use std::sync::atomic::Ordering;
 
 use crate::events::{Event, EventKind, EventLog};
 use crate::member::ClusterMember;
-use crate::metrics::jobs::JobKind;
 use crate::node::Inner;
 use crate::node::status::Stall;
 use crate::raft::proposal::LogId;
@@ -28,8 +27,6 @@ pub(super) struct EventObserver {
     /// The latest committed membership entry, and its members.
     membership: Option<LogId>,
     members: Vec<ClusterMember>,
-    /// The names of the nodes to which this node is sending its database.
-    receivers: Vec<String>,
     installed_count: u64,
     quarantine_count: u64,
     was_quarantined: bool,
@@ -140,16 +137,6 @@ impl EventObserver {
             self.was_quarantined = true;
             let summary = format!("{name} entered quarantine");
             events.record(Event::warning(EventKind::Quarantine, summary).with_detail(&health.last_quarantine));
-        }
-        let sending = (inner.databases)
-            .jobs
-            .list()
-            .into_iter()
-            .filter(|job| job.kind == JobKind::SendDatabase);
-        let previous = std::mem::replace(&mut self.receivers, sending.filter_map(|job| job.peer).collect());
-        for receiver in self.receivers.iter().filter(|receiver| !previous.contains(receiver)) {
-            let summary = format!("{name} started to send its database to {receiver}");
-            events.record(Event::info(EventKind::Transfer, summary));
         }
         let installed_count = progress.snapshots_installed.load(Ordering::Relaxed);
         if std::mem::replace(&mut self.installed_count, installed_count) < installed_count {

@@ -103,6 +103,6 @@ async fn resync_is_recorded_as_a_quarantine_and_a_transfer() {
     let quarantine = list_events(&b, "quarantine");
     assert!(quarantine[0].starts_with("b entered quarantine / "), "{quarantine:?}");
     assert_eq!(quarantine.len(), 2, "{quarantine:?}");
-    wait_for_event(&a, "transfer", "a started to send its database").await;
+    wait_for_event(&a, "transfer", "started to send the database to b").await;
     wait_for_event(&b, "transfer", "b installed a copy of the database").await;
 }

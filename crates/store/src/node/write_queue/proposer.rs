@@ -12,7 +12,7 @@
 //! While a batch is executing, the task also checks for timeouts and loss of leadership, because the apply thread
 //! cannot do so in the middle of a statement.
 
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -189,7 +189,7 @@ async fn wait_until_appended(
     while inner.can_append_after(base) {
         tokio::select! {
             biased;
-            first = Pin::new(&mut *results).peek() => return match first {
+            first = std::pin::Pin::new(&mut *results).peek() => return match first {
                 Some(Err(Error::NotLeader { leader: None })) => ProposalOutcome::LeaseExpired,
                 Some(Err(Error::NotLeader { .. } | Error::TransferInProgress)) => ProposalOutcome::Rejected,
                 Some(_) | None => ProposalOutcome::Accepted,
@@ -272,7 +272,9 @@ async fn acknowledge_if_slow(
     requests: &[(Ticket, Position)],
     results: &mut Peekable<ProposalResults>,
 ) {
-    if timeout(CHECK_INTERVAL, Pin::new(results).peek()).await.is_err()
+    if timeout(CHECK_INTERVAL, std::pin::Pin::new(results).peek())
+        .await
+        .is_err()
         && let Some(inner) = node.upgrade()
     {
         let mut state = inner.write_queue.state.lock();

@@ -15,6 +15,7 @@ use tracing::info;
 use crate::apply::changes::transfer::{self, OutgoingChanges};
 use crate::database::Databases;
 use crate::environment::{Random, Runner, run_transfer_step};
+use crate::events::{Event, EventKind};
 use crate::member::Peer;
 use crate::metrics::jobs::{Job, JobKind, JobPhase};
 use crate::raft::codec::VoteMessage;
@@ -79,6 +80,8 @@ impl DatabaseSender<'_> {
         vote: Option<VoteMessage>,
     ) -> io::Result<InstallResponse> {
         let job = self.databases.jobs.begin(JobKind::SendDatabase, Some(&self.peer.name));
+        let summary = format!("started to send the database to {}", self.peer.name);
+        self.progress.events.record(Event::info(EventKind::Transfer, summary));
         let (start_tx, start_rx) = oneshot::channel();
         let response = tokio::select! {
             biased;
