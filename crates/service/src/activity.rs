@@ -82,7 +82,10 @@ impl Service {
         }
         Ok(NodeActivity {
             statistics: (request.wants_statistics).then(|| node.statement_statistics().snapshot()),
-            events: (request.wants_events.then(|| node.events().list())).unwrap_or_default(),
+            events: match request.wants_events {
+                true => node.events().list(),
+                false => Vec::new(),
+            },
         })
     }
 

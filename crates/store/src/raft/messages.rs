@@ -193,6 +193,7 @@ pub(crate) struct ControlResponse {
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
+#[expect(clippy::large_enum_variant, reason = "a response is encoded or consumed at once")]
 pub(crate) enum ControlResponseKind {
     /// The request failed with the given error message.
     #[prost(string, tag = "1")]

@@ -1,5 +1,4 @@
 //! Tests that nodes record elections, membership changes, transfers, quarantines and stalls as events.
-#![expect(clippy::unwrap_used, reason = "test helpers may panic")]
 
 use std::time::Duration;
 

@@ -255,23 +255,4 @@ fn read_load_frame(load: &PendingLoad, offset: u64) -> Result<Bytes, sqlite::Err
 }
 
 #[cfg(test)]
-mod tests {
-    use super::{Instant, PROGRESS_TIMEOUT, ReceiverProgress, StallDetector, io};
-
-    #[test]
-    fn only_unchanged_progress_times_out() {
-        let (mut detector, start) = (StallDetector::default(), Instant::now());
-        let mut observe = |steps: u64, timeouts: u32| {
-            let progress = ReceiverProgress {
-                steps,
-                ..ReceiverProgress::default()
-            };
-            let observed = detector.observe(progress, start + PROGRESS_TIMEOUT * timeouts);
-            observed.map_err(|error| error.kind())
-        };
-        assert_eq!(observe(1, 0), Ok(()));
-        assert_eq!(observe(2, 1), Ok(()));
-        assert_eq!(observe(2, 1), Ok(()));
-        assert_eq!(observe(2, 2), Err(io::ErrorKind::TimedOut));
-    }
-}
+mod tests;
