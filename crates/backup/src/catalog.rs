@@ -12,12 +12,13 @@ use store::Node;
 use store::environment::BoxFuture;
 use tokio::sync::Semaphore;
 
-use crate::Error;
-use crate::archive::SCRATCH_PREFIX;
 use crate::config::AutoBackup;
-use crate::restore::{check_sqlite_header, consume_download, decompress_into_file};
-use crate::storage::{Destination, ListedObject};
-use crate::uploader::parse_timestamp;
+use crate::download::{check_sqlite_header, consume_download, decompress_into_file};
+use crate::error::Error;
+use crate::local_database::SCRATCH_PREFIX;
+use crate::retention::parse_timestamp;
+use crate::storage::Destination;
+use crate::storage::object::ListedObject;
 
 /// The backups at the destination of `-auto-backup`.
 pub struct StoredBackups {

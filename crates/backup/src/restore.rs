@@ -17,44 +17,35 @@
 //!   Only the log entry that completes a restore resumes automatic backups.
 
 use std::fs::File;
-use std::io::{self, BufReader, Cursor, Read, Seek, Write};
+use std::io::{self, Read, Seek};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use common::{Backoff, duration};
-use flate2::read::MultiGzDecoder;
 use futures_util::StreamExt;
 use protocol::entry::{LoadChunk, LoadFormat, SettingsChange};
 use protocol::request::ReadLevel;
+use service::Service;
 use service::counters::{add, increment};
-use service::{Service, is_database};
 use store::Node;
 use store::error::WriteOutcome;
 use store::metrics::jobs::{Job, JobKind, JobPhase};
 use store::node::ReadRequest;
 use store::node::archive::RecoveryTarget;
 use store::node::load::{INVALID_FILE_CODE, LoadRequest};
-use tokio::sync::mpsc;
 use tracing::{info, warn};
 
-use crate::Error;
-use crate::archive::{Recovery, SCRATCH_PREFIX, format_utc};
+use crate::archive::{Recovery, format_utc};
+use crate::blocking::run_blocking;
 use crate::config::AutoRestore;
-use crate::storage::{Download, run_blocking};
+use crate::download::{READ_BACKUP_CONTEXT, check_sqlite_header, consume_download, decompress_into_file};
+use crate::error::Error;
+use crate::local_database::SCRATCH_PREFIX;
 use crate::uploader::BACKUPS_DISABLED_MESSAGE;
 
 #[cfg(test)]
 mod tests;
-
-const GZIP_MAGIC: [u8; 3] = [0x1f, 0x8b, 0x08];
-
-/// Number of bytes to read from the start of a file to recognize a SQLite database.
-const SQLITE_HEADER_PREFIX_BYTES: u64 = 32;
-
-/// Capacity, in chunks, of the channel between the download and the decompression thread.
-const DOWNLOAD_QUEUE_CHUNKS_MAX: usize = 16;
 
 /// Maximum number of bytes of the backup that one log entry carries.
 const LOAD_CHUNK_BYTES: u64 = 128 * 1024;
@@ -71,10 +62,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Maximum delay between attempts to load a backup or a chunk. The delay starts at [`POLL_INTERVAL`] and doubles.
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
-
-/// Completes the error message "could not …" when the downloaded backup cannot be read. The backup is in an anonymous
-/// temporary file, so there is no path to report.
-const READ_BACKUP_CONTEXT: &str = "read the downloaded backup";
 
 /// A pending restore of a new cluster's initial database.
 #[derive(Debug)]
@@ -329,29 +316,6 @@ async fn download_backup(config: &AutoRestore, dir: &Path, job: Job) -> Result<(
     Ok((file.map_err(Error::file(what))?, received))
 }
 
-/// Passes a download to `consume`, which runs on Tokio's blocking pool. Returns the result of `consume` and the number
-/// of bytes received. `what` describes the operation for the error message "could not {what}".
-pub(crate) async fn consume_download<T: Send + 'static>(
-    mut download: Download,
-    what: &str,
-    consume: impl FnOnce(DownloadReader) -> T + Send + 'static,
-) -> Result<(T, usize), Error> {
-    let ((tx, chunks), chunk) = (mpsc::channel(DOWNLOAD_QUEUE_CHUNKS_MAX), Bytes::new());
-    let consumer = tokio::task::spawn_blocking(move || consume(DownloadReader { chunks, chunk }));
-    let mut received = 0;
-    while let Some(chunk) = download.next().await {
-        let chunk = chunk.map_err(Error::bucket(what.to_owned()))?;
-        received += chunk.len();
-        if tx.send(chunk).await.is_err() {
-            // `consume` has stopped reading, normally because it failed. Its result is returned below.
-            break;
-        }
-    }
-    drop(tx);
-    let result = consumer.await.map_err(io::Error::other).map_err(Error::file(what))?;
-    Ok((result, received))
-}
-
 /// Rebuilds the latest state from the log archive. Returns the database file and its size.
 async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Result<(File, usize), Error> {
     let what = format!("build a database in {}", dir.display());
@@ -376,55 +340,6 @@ async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Re
         "replayed log archive"
     );
     Ok((file, usize::try_from(bytes).unwrap_or(usize::MAX)))
-}
-
-/// Writes the received bytes to `file`, and decompresses them if they are gzipped.
-pub(crate) fn decompress_into_file(mut reader: DownloadReader, mut file: File) -> io::Result<File> {
-    let mut start = Vec::new();
-    reader.by_ref().take(GZIP_MAGIC.len() as u64).read_to_end(&mut start)?;
-    let is_gzipped = start == GZIP_MAGIC;
-    let input = Cursor::new(start).chain(reader);
-    match is_gzipped {
-        true => io::copy(&mut MultiGzDecoder::new(BufReader::new(input)), &mut file)?,
-        false => io::copy(&mut BufReader::new(input), &mut file)?,
-    };
-    file.flush()?;
-    Ok(file)
-}
-
-/// Adapts a channel of chunks to a blocking [`Read`].
-pub(crate) struct DownloadReader {
-    chunks: mpsc::Receiver<Bytes>,
-    chunk: Bytes,
-}
-
-impl Read for DownloadReader {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.chunk.is_empty() {
-            match self.chunks.blocking_recv() {
-                Some(chunk) => self.chunk = chunk,
-                None => return Ok(0),
-            }
-        }
-        let length = buffer.len().min(self.chunk.len());
-        buffer[..length].copy_from_slice(&self.chunk.split_to(length));
-        Ok(length)
-    }
-}
-
-/// Checks that `file` starts with a SQLite database header. `source` describes the backup's location for the error.
-pub(crate) fn check_sqlite_header(file: &mut File, source: &str) -> Result<(), Error> {
-    let mut header = Vec::new();
-    let read = file
-        .rewind()
-        .and_then(|()| (&*file).take(SQLITE_HEADER_PREFIX_BYTES).read_to_end(&mut header));
-    read.map_err(Error::file(READ_BACKUP_CONTEXT))?;
-    match is_database(&header) {
-        true => Ok(()),
-        false => Err(Error::Invalid(format!(
-            "{source} is not a SQLite database or a gzip-compressed SQLite database"
-        ))),
-    }
 }
 
 /// Loads a database file on every node through the Raft log, and returns its size.

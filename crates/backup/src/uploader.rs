@@ -19,7 +19,6 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant, SystemTime};
 
-use chrono::{DateTime, NaiveDateTime, Utc};
 use common::duration;
 use futures_util::{StreamExt, stream};
 use service::activity::{Event, EventKind};
@@ -28,20 +27,22 @@ use service::operation::{BackupFormat, BackupRequest};
 use service::read::BodyStream;
 use service::recovery::BackupWaiter;
 use service::transfer::BackupStream;
-use service::{ResponseBody, Service, TruncatedBody};
+use service::{Service, TruncatedBody};
 use store::node::backup::Revision;
 use tokio::sync::watch;
 use tokio::time::Instant as TokioInstant;
 use tracing::{debug, info, warn};
 
-use crate::Error;
 use crate::config::AutoBackup;
-use crate::storage::{BackupMetadata, ListedObject, ObjectUpload, StoredBackup};
+use crate::error::Error;
+use crate::local_database::{abort_on_stop, database_bytes, is_database_corrupt};
+use crate::retention::{Retention, parse_timestamp, timestamped_name};
+use crate::storage::clock::ClockSource;
+use crate::storage::object::{BackupMetadata, ObjectUpload, StoredBackup};
 use crate::uploader::schedule::Schedule;
 
 #[cfg(test)]
 mod tests {
-    mod retention;
     mod schedule;
     mod uploader;
 }
@@ -602,18 +603,6 @@ fn send_outcome(waiters: Vec<BackupWaiter>, outcome: &Result<Option<u64>, Error>
     }
 }
 
-/// Returns the size of the database file, as an estimate of the size of a backup.
-pub(crate) fn database_bytes(service: &Service) -> u64 {
-    let path = service.status().map(|status| status.database);
-    let metadata = path.ok().and_then(|path| std::fs::metadata(path).ok());
-    metadata.map_or(0, |metadata| metadata.len())
-}
-
-/// Returns whether the latest verification found corruption in this node's database.
-pub(crate) fn is_database_corrupt(service: &Service) -> bool {
-    service.status().is_ok_and(|status| status.health.corruption.is_some())
-}
-
 /// Appends an error to the end of `body` if the database is known to be corrupt by then, which aborts the upload.
 fn fail_if_corrupt(body: BodyStream, service: Service) -> BodyStream {
     let corrupt = || {
@@ -636,142 +625,4 @@ fn fail_if_leadership_lost(body: BodyStream, is_leading: impl FnOnce() -> bool +
     };
     let end = end.filter_map(move |is_leader| std::future::ready((!is_leader).then(deposed)));
     Box::pin(body.chain(end))
-}
-
-/// Converts `body` to a stream that returns an error as soon as the sender of `stop` is dropped, which aborts the
-/// upload.
-pub(crate) fn abort_on_stop(stop: watch::Receiver<()>, body: ResponseBody) -> BodyStream {
-    let body: BodyStream = match body {
-        ResponseBody::Complete(bytes) => Box::pin(stream::iter([Ok(bytes)])),
-        ResponseBody::Stream(chunks) => chunks,
-    };
-    Box::pin(stream::unfold(Some((body, stop)), |state| async move {
-        let (mut body, mut stop) = state?;
-        tokio::select! {
-            biased;
-            _ = stop.changed() => Some((Err(TruncatedBody("node is shutting down".to_owned())), None)),
-            chunk = body.next() => chunk.map(|chunk| (chunk, Some((body, stop)))),
-        }
-    }))
-}
-
-/// Format of the timestamp prefix in a name such as `20260731235959_main.sqlite`.
-const TIMESTAMP_FORMAT: &str = "%Y%m%d%H%M%S";
-
-/// Length of a timestamp in [`TIMESTAMP_FORMAT`].
-const TIMESTAMP_LENGTH: usize = 14;
-
-const MICROSECONDS_PER_DAY: i64 = 24 * 3600 * 1_000_000;
-
-/// The clock that determines the age of a backup.
-///
-/// The timestamp in a backup's name comes from the leader's clock, which may have been wrong, so ages are based on the
-/// objects' modification times instead. A bucket sets these times from its own clock. A directory has no independent
-/// clock, so if the interval between two consecutive backups in a directory is longer than the retention period, it is
-/// treated as a clock jump and does not count toward their ages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ClockSource {
-    /// The bucket's clock, which is trusted.
-    Bucket,
-    /// The clock of the machine that wrote the object, which may have been wrong.
-    Machine,
-}
-
-/// The retention policy. A backup is kept if either rule retains it. If neither rule is set, all backups are kept.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Retention {
-    /// Number of most recent backups to keep.
-    pub last: Option<u64>,
-    /// Number of days to keep each backup.
-    pub days: Option<u64>,
-}
-
-/// Prefixes `name` with a timestamp.
-fn timestamped_name(name: &str, time: DateTime<Utc>) -> String {
-    format!("{}_{name}", time.format(TIMESTAMP_FORMAT))
-}
-
-/// Parses the timestamp prefix of the object name `found`. Returns `None` unless `found` has the form
-/// `TIMESTAMP_{name}`.
-pub(crate) fn parse_timestamp(name: &str, found: &str) -> Option<NaiveDateTime> {
-    let (stamp, rest) = found.split_at_checked(TIMESTAMP_LENGTH)?;
-    let is_backup_name = stamp.bytes().all(|byte| byte.is_ascii_digit()) && rest.strip_prefix('_') == Some(name);
-    NaiveDateTime::parse_from_str(stamp, TIMESTAMP_FORMAT)
-        .ok()
-        .filter(|_| is_backup_name)
-}
-
-pub(crate) fn days_to_us(days: u64) -> i64 {
-    MICROSECONDS_PER_DAY.saturating_mul(i64::try_from(days).unwrap_or(i64::MAX))
-}
-
-impl ClockSource {
-    /// Returns the age of each object relative to the last object, given their modification times in creation order. If
-    /// the time goes backward between two objects, no time is counted for that interval. With [`Self::Machine`], the
-    /// same applies to an interval longer than `retention_us`.
-    pub fn ages_us(self, times_us: &[i64], retention_us: i64) -> Vec<i64> {
-        match self {
-            Self::Bucket => ages_us(times_us, i64::MAX),
-            Self::Machine => ages_us(times_us, retention_us),
-        }
-    }
-}
-
-/// Returns the age of each time in `times_us` relative to the last one. An interval between two consecutive times
-/// counts as zero if it is negative or longer than `step_max_us`.
-fn ages_us(times_us: &[i64], step_max_us: i64) -> Vec<i64> {
-    let mut ages = vec![0_i64; times_us.len()];
-    for i in (1..times_us.len()).rev() {
-        let step = times_us[i].saturating_sub(times_us[i - 1]);
-        let elapsed = if (0..=step_max_us).contains(&step) { step } else { 0 };
-        ages[i - 1] = ages[i].saturating_add(elapsed);
-    }
-    ages
-}
-
-impl Retention {
-    /// Returns the names of the expired backups in the listing `found`. `name` is the configured backup name, and
-    /// objects that are not timestamped backups of that name are ignored. The backup called `newest` was just uploaded,
-    /// so it never expires, regardless of the timestamps.
-    pub fn select_expired(
-        &self,
-        name: &str,
-        mut found: Vec<ListedObject>,
-        newest: &str,
-        clock: ClockSource,
-    ) -> Vec<String> {
-        if *self == Self::default() {
-            return Vec::new();
-        }
-        found.retain(|found| parse_timestamp(name, &found.name).is_some());
-        found.sort_unstable();
-        let Some(newest) = found.iter().find(|found| found.name == newest).cloned() else {
-            // The listing does not include the new backup yet, so there is no reference time for the ages.
-            return Vec::new();
-        };
-        // In a directory, modification times come from the clock of the machine that wrote each file. If that clock was
-        // ahead, older backups can have a later modification time than `newest`. Apply the retention policy to those
-        // backups as a separate sequence.
-        let (mut earlier, later): (Vec<_>, Vec<_>) = found
-            .into_iter()
-            .partition(|found| found.modified_us <= newest.modified_us);
-        earlier.retain(|found| *found != newest);
-        earlier.push(newest);
-        [earlier, later]
-            .iter()
-            .flat_map(|backups| self.select_expired_in_sequence(backups, clock))
-            .collect()
-    }
-
-    /// Returns the names of the expired backups in `backups`, which must be in creation order. The last backup never
-    /// expires.
-    fn select_expired_in_sequence(&self, backups: &[ListedObject], clock: ClockSource) -> Vec<String> {
-        let times_us: Vec<i64> = backups.iter().map(|backup| backup.modified_us).collect();
-        let retention_us = self.days.map(days_to_us);
-        let ages = clock.ages_us(&times_us, retention_us.unwrap_or(i64::MAX));
-        let last = usize::try_from(self.last.unwrap_or(0)).unwrap_or(usize::MAX).max(1);
-        let candidates = backups.iter().zip(ages).take(backups.len().saturating_sub(last));
-        let old = candidates.filter(|(_, age_us)| retention_us.is_none_or(|retention_us| *age_us > retention_us));
-        old.map(|(backup, _)| backup.name.clone()).collect()
-    }
 }

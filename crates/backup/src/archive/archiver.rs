@@ -29,12 +29,14 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 use tracing::{info, warn};
 
-use crate::Error;
-use crate::archive::{
-    self, Archive, BASE_BACKUPS_DIR, BaseBackup, CLUSTERS_DIR, ClusterSpan, LogSegment, SCRATCH_PREFIX,
-};
+use crate::archive::heartbeat::{HEARTBEAT_INTERVAL, record_heartbeat};
+use crate::archive::names::{BASE_BACKUPS_DIR, BaseBackup, CLUSTERS_DIR, ClusterSpan, LogSegment};
+use crate::archive::objects::Archive;
 use crate::config::AutoBackup;
-use crate::uploader::{ClockSource, Retention, abort_on_stop, database_bytes, days_to_us, is_database_corrupt};
+use crate::error::Error;
+use crate::local_database::{SCRATCH_PREFIX, abort_on_stop, database_bytes, is_database_corrupt};
+use crate::retention::{Retention, days_to_us};
+use crate::storage::clock::ClockSource;
 
 #[cfg(test)]
 mod tests {
@@ -363,7 +365,7 @@ impl Archiver {
     async fn heartbeat_and_check_archive(&mut self, state: &mut ArchiveState) -> Result<(), Error> {
         let Some(base) = state.base else { return Ok(()) };
         let now_us = chrono::Utc::now().timestamp_micros();
-        self.concurrent_clusters = archive::record_heartbeat(&self.archive, state.cluster, now_us).await?;
+        self.concurrent_clusters = record_heartbeat(&self.archive, state.cluster, now_us).await?;
         if !self.archive.list_base_backups().await?.contains(&base) {
             warn!(
                 index = base.index,
@@ -371,7 +373,7 @@ impl Archiver {
             );
             state.base = None;
         }
-        self.heartbeat_due = Instant::now() + archive::HEARTBEAT_INTERVAL;
+        self.heartbeat_due = Instant::now() + HEARTBEAT_INTERVAL;
         Ok(())
     }
 

@@ -24,11 +24,17 @@ use store::{LocalExtension, Node};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::Error;
-use crate::archive::{self, Archive, BaseBackup, ClusterSpan, LogSegment, SCRATCH_PREFIX, format_utc};
+use crate::archive::heartbeat::describe_spans;
+use crate::archive::names::{BaseBackup, ClusterSpan, LogSegment};
+use crate::archive::objects::Archive;
+use crate::archive::timestamp::{format_utc, parse_time};
+use crate::blocking::run_blocking;
+use crate::cluster_selector::{ClusterSelector, parse_cluster_id};
 use crate::config::{self, AutoBackup};
-use crate::restore::consume_download;
-use crate::storage::{Destination, run_blocking};
+use crate::download::consume_download;
+use crate::error::Error;
+use crate::local_database::SCRATCH_PREFIX;
+use crate::storage::Destination;
 
 /// Number of log segments to prefetch. Segments are small, so request latency dominates the download time.
 const PREFETCHED_SEGMENTS_MAX: usize = 8;
@@ -48,18 +54,6 @@ pub struct Recovery {
     bases: Vec<BaseBackup>,
     spans: Vec<ClusterSpan>,
     selector: ClusterSelector,
-}
-
-/// Selects the cluster to recover when several clusters have archived to the same location.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ClusterSelector {
-    /// The cluster with the most recent base backup before the target. Recovery fails if another cluster was archiving
-    /// concurrently with it.
-    Any,
-    /// The cluster with this ID.
-    Only(u64),
-    /// The cluster with this ID. Falls back to [`Self::Any`] if the target precedes that cluster's first base backup.
-    Prefer(u64),
 }
 
 /// A human-readable summary of an archived log entry.
@@ -89,7 +83,7 @@ impl Recovery {
     pub async fn open(path: &Path, cluster: Option<&str>) -> Result<Self, Error> {
         let selector = match cluster {
             None => ClusterSelector::Any,
-            Some(text) => ClusterSelector::Only(archive::parse_cluster_id(text).ok_or_else(|| {
+            Some(text) => ClusterSelector::Only(parse_cluster_id(text).ok_or_else(|| {
                 Error::Invalid(format!("invalid cluster ID {text:?}; expected 16 hexadecimal digits"))
             })?),
         };
@@ -347,7 +341,7 @@ impl Recovery {
             "{} contains several clusters that ran concurrently: {}; select one with --cluster ID, or with \
              \"cluster\" in the -auto-restore file",
             self.archive.describe(),
-            archive::describe_spans(&concurrent)
+            describe_spans(&concurrent)
         )))
     }
 
@@ -572,9 +566,7 @@ fn normalize_for_search(sql: &str) -> String {
 fn parse_target(at: &str) -> Result<RecoveryTarget, service::Error> {
     match at.parse() {
         Ok(index) => Ok(RecoveryTarget::Index(index)),
-        Err(_) => archive::parse_time(at)
-            .map(RecoveryTarget::Time)
-            .map_err(to_rejected_error),
+        Err(_) => parse_time(at).map(RecoveryTarget::Time).map_err(to_rejected_error),
     }
 }
 
@@ -597,7 +589,7 @@ impl LogArchiveReader for PastStateBuilder {
     ) -> BoxFuture<'a, Result<Vec<ArchivedEntrySummary>, service::Error>> {
         Box::pin(async move {
             let since = Some(filter.since).filter(|since| !since.is_empty());
-            let since_us = since.map(archive::parse_time).transpose().map_err(to_rejected_error)?;
+            let since_us = since.map(parse_time).transpose().map_err(to_rejected_error)?;
             let until = match filter.at {
                 "" => RecoveryTarget::End,
                 at => parse_target(at)?,

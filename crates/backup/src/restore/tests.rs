@@ -13,8 +13,8 @@ use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use service::{ResponseBody, Service};
 
 use super::{Restore, suspend_auto_backups};
-use crate::Error;
 use crate::config::AutoRestore;
+use crate::error::Error;
 
 /// Executes a write and returns its error message, if any.
 async fn execute_write(node: &SingleNode, sql: &str) -> Option<String> {
@@ -147,7 +147,7 @@ async fn failed_download_is_fatal_unless_continue_on_failure_is_set() {
     );
     let keys = tempfile::tempdir().unwrap();
     let key = keys.path().join("backup.key");
-    crate::encryption::create_key_file(&key).unwrap();
+    crate::create_key_file(&key).unwrap();
     let fields = format!(r#""continue_on_failure": true, "key_file": "{}","#, key.display());
     let error = fetch_restore(&make_restore_config(&bucket, &fields), &node)
         .await
@@ -244,7 +244,7 @@ async fn deferred_restore_fails_if_the_backup_cannot_be_decrypted() {
     let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
     let keys = tempfile::tempdir().unwrap();
     let key = keys.path().join("backup.key");
-    crate::encryption::create_key_file(&key).unwrap();
+    crate::create_key_file(&key).unwrap();
     let fields = format!(r#""continue_on_failure": true, "key_file": "{}","#, key.display());
     let result = install_deferred(&make_restore_config(&bucket, &fields), &node).await;
     assert!(matches!(result, Err(Error::Encryption { .. })), "{result:?}");

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use store::node::backup::Revision;
 
-use crate::storage::StoredBackup;
+use crate::storage::object::StoredBackup;
 
 /// Maximum delay before a cluster's first backup, and before a due backup that failed or was skipped is attempted again.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(300);

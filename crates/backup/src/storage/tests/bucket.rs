@@ -10,8 +10,9 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use service::TruncatedBody;
 use service::testing::TEST_TIMEOUT;
 
-use crate::Error;
-use crate::storage::{BackupMetadata, Destination, ListedObject, ObjectUpload};
+use crate::error::Error;
+use crate::storage::Destination;
+use crate::storage::object::{BackupMetadata, ListedObject, ObjectUpload};
 
 fn try_open_destination(kind: &str, sub: &str, timeout: Duration) -> Result<Destination, String> {
     Destination::new(kind, &ConfigObject::parse(sub).unwrap(), Vec::new(), timeout)

@@ -10,8 +10,9 @@ use futures_util::{TryStreamExt, stream};
 use serde_json::{Value, json};
 use service::TruncatedBody;
 
-use crate::Error;
-use crate::storage::{BackupMetadata, Directory, ListedObject, ObjectUpload};
+use crate::error::Error;
+use crate::storage::directory::Directory;
+use crate::storage::object::{BackupMetadata, ListedObject, ObjectUpload};
 
 fn open_directory(dir: &std::path::Path, name: &str) -> Result<Directory, String> {
     let sub = json!({"dir": dir, "name": name}).to_string();

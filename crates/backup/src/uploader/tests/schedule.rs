@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use store::node::backup::Revision;
 
-use crate::storage::{BackupMetadata, StoredBackup};
+use crate::storage::object::{BackupMetadata, StoredBackup};
 use crate::uploader::schedule::Schedule;
 
 const MINUTE: Duration = Duration::from_secs(60);

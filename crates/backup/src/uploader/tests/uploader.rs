@@ -159,7 +159,7 @@ async fn enabling_encryption_replaces_an_unencrypted_backup() {
     running.stop().await;
     let keys = tempfile::tempdir().unwrap();
     let key = keys.path().join("backup.key");
-    crate::encryption::create_key_file(&key).unwrap();
+    crate::create_key_file(&key).unwrap();
     let field = format!(r#""key_file": "{}","#, key.display());
     let running = fixture.start_uploader(&field);
     fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 2).await;

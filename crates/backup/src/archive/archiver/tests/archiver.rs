@@ -623,7 +623,7 @@ async fn enabling_encryption_triggers_a_base_backup() {
 
     let keys = tempfile::tempdir().unwrap();
     let key = keys.path().join("backup.key");
-    crate::encryption::create_key_file(&key).unwrap();
+    crate::create_key_file(&key).unwrap();
     let without = std::fs::read_to_string(fixture.config.path()).unwrap();
     let with = without.replacen('{', &format!(r#"{{"key_file": "{}","#, key.display()), 1);
     std::fs::write(fixture.config.path(), with).unwrap();

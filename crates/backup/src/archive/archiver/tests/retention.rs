@@ -1,7 +1,8 @@
 //! Tests when base backups and the archives of earlier clusters expire.
 
 use crate::archive::archiver::ArchiveRetention;
-use crate::uploader::{ClockSource, Retention, days_to_us};
+use crate::retention::{Retention, days_to_us};
+use crate::storage::clock::ClockSource;
 
 fn make_policy(last: Option<u64>, days: Option<u64>) -> ArchiveRetention {
     ArchiveRetention {

@@ -2,8 +2,9 @@
 
 use chrono::{DateTime, Utc};
 
-use crate::storage::ListedObject;
-use crate::uploader::{ClockSource, Retention, ages_us, days_to_us, parse_timestamp, timestamped_name};
+use crate::retention::{Retention, days_to_us, parse_timestamp, timestamped_name};
+use crate::storage::clock::ClockSource;
+use crate::storage::object::ListedObject;
 
 fn parse_utc(text: &str) -> DateTime<Utc> {
     text.parse().unwrap()
@@ -149,10 +150,4 @@ fn nothing_expires_until_the_new_backup_is_listed() {
         keep.select_expired("db.sqlite", found, "20260103000000_db.sqlite", ClockSource::Bucket)
             .is_empty()
     );
-}
-
-#[test]
-fn ages_ignore_clock_jumps() {
-    assert_eq!(ages_us(&[1, 3, 100, 4, 6], 10), [4, 2, 2, 2, 0]);
-    assert!(ages_us(&[], 10).is_empty());
 }

@@ -30,8 +30,8 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use service::TruncatedBody;
 use service::read::BodyStream;
 
-use crate::storage::Download;
-use crate::{Error, StorageError};
+use crate::error::{Error, StorageError};
+use crate::storage::object::Download;
 
 #[cfg(test)]
 mod tests;

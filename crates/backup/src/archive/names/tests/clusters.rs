@@ -1,6 +1,6 @@
 //! Tests detection of clusters that archived concurrently.
 
-use crate::archive::ClusterSpan;
+use crate::archive::names::ClusterSpan;
 
 const MINUTE_US: i64 = 60_000_000;
 

@@ -11,19 +11,21 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use chrono::DateTime;
-use common::Backoff;
 use common::config_file::{ConfigObject, ConfigResult};
+use common::{Backoff, root_cause};
 use futures_util::{StreamExt, stream};
 use object_store::gcp::GoogleCloudStorageBuilder;
 use reqwest::{Method, RequestBuilder, Response, StatusCode, redirect};
 use serde_json::{Value, json};
 
-use crate::config::{self, BucketAccess, GoogleCredentials};
-use crate::storage::{
-    BackupMetadata, CONNECT_TIMEOUT, Download, LIST_PAGE_SIZE, ListedObject, ObjectUpload, PART_BYTES_MIN,
-    REQUEST_RETRIES_MAX, REVISION_METADATA_KEY, StoredBackup, invalid_config_message, with_default_scheme,
+use crate::error::StorageError;
+use crate::storage::client_settings::{
+    CONNECT_TIMEOUT, PART_BYTES_MIN, REQUEST_RETRIES_MAX, invalid_config_message, with_default_scheme,
 };
-use crate::{StorageError, root_cause};
+use crate::storage::credentials::{BucketAccess, GoogleCredentials, load_google_credentials};
+use crate::storage::object::{
+    BackupMetadata, Download, LIST_PAGE_SIZE, ListedObject, ObjectUpload, REVISION_METADATA_KEY, StoredBackup,
+};
 
 /// The base URL of Google Cloud Storage, which is used unless another endpoint is configured.
 const DEFAULT_ENDPOINT: &str = "https://storage.googleapis.com";
@@ -58,7 +60,7 @@ impl GoogleBucket {
                 builder.build().map_err(invalid_config_message)?.credentials(),
             ))
         } else {
-            config::load_google_credentials(&key)?
+            load_google_credentials(&key)?
         };
         let client = reqwest::Client::builder()
             .connect_timeout(CONNECT_TIMEOUT)

@@ -1,6 +1,6 @@
 //! Tests parsing and reloading of credentials files.
 
-use crate::config::{BucketAccess, S3Credentials, parse_profile};
+use crate::storage::credentials::{BucketAccess, S3Credentials, parse_profile};
 
 const AWS_CREDENTIALS_TEXT: &str = "
 # mine

@@ -1,6 +1,6 @@
 //! Tests that object names round-trip and sort in log order.
 
-use crate::archive::{BaseBackup, LogSegment, listing_offset_after};
+use crate::archive::names::{BaseBackup, LogSegment, listing_offset_after};
 
 #[test]
 fn names_round_trip_and_unrelated_names_are_rejected() {

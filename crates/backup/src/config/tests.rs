@@ -5,7 +5,7 @@ use std::time::Duration;
 use common::config_file::{ConfigObject, ConfigResult};
 
 use crate::config::{AnyConfig, AutoBackup, AutoRestore};
-use crate::uploader::Retention;
+use crate::retention::Retention;
 
 const S3_SUB_FIELD: &str = r#""sub": {"region": "eu-north-1", "bucket": "nightly", "path": "db/main.sqlite", "access_key_id": "k",
                     "secret_access_key": "SECRET"}"#;

@@ -11,7 +11,7 @@ use futures_util::{Stream, StreamExt, stream};
 use ring::digest::{SHA256, digest};
 
 use super::{EncryptionKey, create_key_file, decrypt};
-use crate::Error;
+use crate::error::Error;
 
 /// The secret key that the tests use.
 const TEST_SECRET_KEY: &str = "AGE-SECRET-KEY-1WHU8HXN40WRA6GG5VK3EF83SA9XN20GURHH4ZJ07D9KMDYHAQ38QT0VXFG";

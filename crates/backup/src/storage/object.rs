@@ -1,0 +1,89 @@
+//! A stored object as every storage backend presents it: its entry in a listing, its metadata, and its content during
+//! an upload or a download.
+
+use std::pin::Pin;
+use std::time::SystemTime;
+
+use bytes::Bytes;
+use futures_util::{Stream, StreamExt, stream};
+use service::read::BodyStream;
+
+use crate::error::{Error, StorageError};
+
+/// Number of objects per listing page. Listings are paginated because a log archive can be very large: by default, it
+/// gains an object for every second in which there was a write.
+pub(crate) const LIST_PAGE_SIZE: usize = 10_000;
+
+/// The object metadata key that stores [`BackupMetadata::revision`].
+pub(crate) const REVISION_METADATA_KEY: &str = "quorlite-revision";
+
+/// An object in a listing. Objects sort by modification time.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ListedObject {
+    /// When the object was stored, in microseconds since the Unix epoch. The time comes from the bucket's clock or, for
+    /// a directory, from the clock of the machine that wrote the file.
+    pub modified_us: i64,
+    /// The last segment of the object's path, e.g. `db.sqlite` for `backups/db.sqlite`.
+    pub name: String,
+    /// The stored size.
+    pub bytes: u64,
+}
+
+/// Metadata that is stored with a backup and used to determine whether the backup is up to date.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct BackupMetadata {
+    /// The index of the last log entry in the backup. rqlite stores the same value.
+    pub index: u64,
+    /// A tag that identifies the backup's content; see `Destination::revision_tag`. Empty if Quorlite did not create
+    /// the backup.
+    pub revision: String,
+}
+
+/// A backup at the destination.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct StoredBackup {
+    pub metadata: BackupMetadata,
+    /// When the backup was stored, according to the `ClockSource` of the destination.
+    pub time: SystemTime,
+}
+
+/// An object to upload.
+pub(crate) struct ObjectUpload<'p> {
+    /// The backup's metadata, or `None` for an object that is not a standalone backup, such as a log segment.
+    pub metadata: Option<BackupMetadata>,
+    pub body: BodyStream,
+    /// Approximate length of the body in bytes, which determines the part size of a multipart upload.
+    pub bytes: u64,
+    /// A progress callback, which is called with the number of bytes sent so far.
+    pub progress: &'p (dyn Fn(u64) + Send + Sync),
+}
+
+impl ObjectUpload<'static> {
+    /// Creates an upload of about `bytes` bytes, without metadata or progress reports.
+    pub fn from_stream(body: BodyStream, bytes: u64) -> Self {
+        Self {
+            metadata: None,
+            body,
+            bytes,
+            progress: &|_| {},
+        }
+    }
+
+    /// Like [`Self::from_stream`], for an object that is in memory.
+    pub fn from_bytes(content: Bytes) -> Self {
+        let bytes = content.len() as u64;
+        Self::from_stream(Box::pin(stream::iter([Ok(content)])), bytes)
+    }
+}
+
+/// A stream of an object's bytes.
+pub(crate) type Download = Pin<Box<dyn Stream<Item = Result<Bytes, StorageError>> + Send>>;
+
+/// Reads a whole download into memory. `what` names the operation in an error.
+pub(crate) async fn read_to_end(mut chunks: Download, what: &str) -> Result<Vec<u8>, Error> {
+    let mut bytes = Vec::new();
+    while let Some(chunk) = chunks.next().await {
+        bytes.extend_from_slice(&chunk.map_err(Error::bucket(what.to_owned()))?);
+    }
+    Ok(bytes)
+}
