@@ -35,9 +35,9 @@ use store::member::{NodeId, Peer};
 use tokio::sync;
 use tracing::{info, warn};
 
-use crate::Error;
 use crate::client::PeerClient;
-use crate::join::is_single_node;
+use crate::error::Error;
+use crate::membership::is_single_node;
 use crate::message::{BootstrapAttempt, NotifyRequest, ReleaseRequest, ReleaseResponse};
 use crate::secret::{SecretFile, SecretRecord};
 

@@ -34,14 +34,14 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 use tracing::debug;
 
-use crate::Error;
+use crate::counters::RpcCounters;
+use crate::error::Error;
 use crate::message::{
     BootstrapAttempt, CancelRequest, DescribeRequest, Fragment, JoinRequest, NotifyRequest, PayloadKind, PeerRequest,
     PeerRequestKind, PeerResponse, PeerResponseKind, ReleaseRequest, ReleaseResponse, ResponseHead, VERSION,
     WINDOW_FRAGMENTS,
 };
 use crate::secret::SecretRecord;
-use crate::server::RpcCounters;
 
 /// Maximum number of leader redirects that a join follows.
 const REDIRECTS_MAX: usize = 10;

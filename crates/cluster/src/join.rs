@@ -27,9 +27,11 @@ use tracing::{debug, info, warn};
 
 use crate::bootstrap::Bootstrap;
 use crate::client::PeerClient;
+use crate::error::Error;
+use crate::formation::Formation;
+use crate::membership::{is_member, is_member_at_any_address, is_single_node};
 use crate::message::JoinRequest;
 use crate::secret::SecretRecord;
-use crate::{Error, Formation};
 
 /// Minimum delay between the passes of a node that is already a member.
 const MEMBER_PASS_INTERVAL: Duration = Duration::from_secs(1);
@@ -204,17 +206,6 @@ pub(crate) async fn confirm_membership(formation: &Formation) {
     }
 }
 
-/// Returns whether this node is a member at its current address, according to its own log.
-fn is_member(node: &Node) -> bool {
-    node.members().iter().any(|member| member.peer == *node.peer())
-}
-
-/// Like [`is_member`], but also true if this node has moved, and waits for a leader to admit it at its new address.
-pub(crate) fn is_member_at_any_address(node: &Node) -> bool {
-    let is_former = |peer: &Peer| node.former_member().is_some_and(|former| former.id == peer.id);
-    is_member(node) || node.members().iter().any(|member| is_former(&member.peer))
-}
-
 async fn any_target_in_other_cluster(node: &Node, client: &PeerClient, targets: &[String]) -> bool {
     let probes = targets.iter().map(|target| probe_other_cluster(node, client, target));
     join_all(probes).await.iter().any(Option::is_some)
@@ -253,12 +244,6 @@ pub(crate) async fn probe_other_cluster(node: &Node, client: &PeerClient, target
     };
     let is_other = cluster != 0 && cluster != node.cluster_id() && !node.former_cluster_ids().contains(&cluster);
     is_other.then_some(cluster)
-}
-
-/// Returns whether this node is the only member of its cluster.
-pub fn is_single_node(node: &Node) -> bool {
-    let (me, members) = (node.peer(), node.members());
-    node.is_initialized() && members.iter().all(|member| member.peer.id == me.id) && !members.is_empty()
 }
 
 /// Returns a message that explains why a node may not find a leader after its address changed. `former` is the

@@ -27,8 +27,10 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::client::PeerClient;
+use crate::error::Error;
+use crate::formation::Formation;
 use crate::join::{self, probe_other_cluster};
-use crate::{Error, Formation};
+use crate::membership::is_single_node;
 
 /// Maximum delay between reads of the leader key while a node is searching for its cluster.
 pub const KEY_READ_INTERVAL_MAX: Duration = Duration::from_secs(2);
@@ -155,7 +157,7 @@ impl RegistrySearch<'_> {
         if is_mine && record.is_forming && !node.is_initialized() && formation.is_voter {
             return self.form_cluster().await;
         }
-        if node.is_initialized() && join::is_single_node(node) {
+        if node.is_initialized() && is_single_node(node) {
             return Ok("this node is a single-node cluster and has not become leader yet".to_owned());
         }
         if is_mine {

@@ -29,10 +29,13 @@ use tokio::time::Instant;
 use tracing::{debug, info, warn};
 
 use crate::bootstrap::{BootstrapAction, BootstrapEvent};
+use crate::client::PeerClient;
+use crate::error::Error;
+use crate::formation::Formation;
 use crate::join::{self, TargetProbe, probe_other_cluster};
+use crate::membership::{is_member_at_any_address, is_single_node};
 use crate::message::{BootstrapAttempt, NotifyRequest};
 use crate::secret::SecretRecord;
-use crate::{Error, Formation, PeerClient};
 
 /// Minimum time between two warnings that a member's cluster is unavailable.
 const UNAVAILABLE_WARNING_INTERVAL_MIN: Duration = Duration::from_secs(60);
@@ -84,7 +87,7 @@ impl ClusterSearch<'_> {
     /// Returns [`Error::FormationTimeout`] after the timeout, unless this node is a member whose cluster is only
     /// unreachable or has no leader. Disk and store errors also end the search.
     pub async fn run(&self) -> Result<(), Error> {
-        if self.formation.bootstrap.expect > 1 && join::is_single_node(&self.formation.node) {
+        if self.formation.bootstrap.expect > 1 && is_single_node(&self.formation.node) {
             warn!(
                 "this node is a single-node cluster and will not join another cluster; other nodes can join this \
                  node if they start with empty data directories"
@@ -121,7 +124,7 @@ impl ClusterSearch<'_> {
             let reason = reasons.join("; ");
             if Instant::now() >= deadline {
                 // A single rejection does not stop a member. It may come from a leader that is just losing its quorum.
-                if is_rejected && was_rejected || !join::is_member_at_any_address(&self.formation.node) {
+                if is_rejected && was_rejected || !is_member_at_any_address(&self.formation.node) {
                     let seconds = self.timeout.as_secs();
                     return Err(Error::FormationTimeout { seconds, reason });
                 }

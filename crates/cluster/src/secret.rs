@@ -16,7 +16,7 @@ use common::state_file::{self, StateFileFormat};
 use net::{ClusterSecret, NodeSecrets};
 use tracing::warn;
 
-use crate::Error;
+use crate::error::Error;
 
 const FILE_NAME: &str = "secret";
 const SECRET_FILE_FORMAT: StateFileFormat = StateFileFormat {

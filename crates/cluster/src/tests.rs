@@ -24,7 +24,7 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use crate::server::RpcCounters;
+use crate::counters::RpcCounters;
 use crate::{Bootstrap, Formation, PeerClient, PeerServer, SecretFile};
 
 pub fn make_peer(id: u64, name: &str, address: &str) -> Peer {

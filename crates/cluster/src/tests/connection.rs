@@ -14,11 +14,11 @@ use tokio::sync::mpsc;
 use super::with_timeout;
 use crate::PeerClient;
 use crate::client::{MultiplexedConnection, PendingCall};
+use crate::counters::RpcCounters;
 use crate::message::{
     DescribeRequest, Done, Fragment, PayloadKind, PeerRequest, PeerRequestKind, PeerResponse, PeerResponseKind,
     ResponseHead, WINDOW_FRAGMENTS,
 };
-use crate::server::RpcCounters;
 
 /// The simulated peer's end of a connection.
 struct FakePeer {
