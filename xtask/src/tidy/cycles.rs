@@ -13,7 +13,13 @@ use super::tree::{File, Tree};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The source directories that must not contain import cycles.
-const CHECKED_DIRS: &[&str] = &["crates/sqlite/src/", "crates/http-api/src/", "crates/quorlite/src/"];
+const CHECKED_DIRS: &[&str] = &[
+    "crates/backup/src/",
+    "crates/cluster/src/",
+    "crates/http-api/src/",
+    "crates/quorlite/src/",
+    "crates/sqlite/src/",
+];
 
 /// The names in a path, starting at the crate root, e.g. `["write", "engine"]`.
 type ModulePath<'t> = Vec<&'t str>;
