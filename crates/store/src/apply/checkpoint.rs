@@ -11,6 +11,10 @@
 //!                            └────────────┘
 //! ```
 //!
+//! Large writes can arrive faster than backfills copy them, e.g. during an import. Once they have made the WAL very
+//! large, the writer finishes the checkpoint regardless of how many frames are left, which limits the write rate to what
+//! the disk sustains.
+//!
 //! A checkpoint copies only published commits, so the leader must empty its pipeline before the second phase. Clients
 //! wait during that time, and a busy leader therefore lets the WAL grow larger between two checkpoints.
 //!
@@ -51,6 +55,9 @@ pub(super) const DEFAULT_THRESHOLD_FRAMES: u32 = 2048;
 const FINISH_FRAMES_MAX: u32 = 256;
 /// Maximum number of frames that the writer copies itself when backfills are not catching up.
 const FORCED_FINISH_FRAMES_MAX: u32 = 4096;
+/// If backfills are not catching up when the WAL reaches this multiple of the checkpoint threshold, the writer copies
+/// any number of frames itself. With the server's default threshold, this is 256 MiB.
+const BACKPRESSURE_WAL_FACTOR: u32 = 64;
 /// When the WAL has grown by this multiple of the checkpoint threshold, old interactive transactions are aborted,
 /// because their read snapshots prevent the checkpoint from completing. With the server's default threshold of 4 MiB,
 /// this is 64 MiB.
@@ -97,9 +104,12 @@ pub(super) struct Checkpoints {
     running_backfill: Option<BackfillThread>,
     /// Number of WAL frames known to have been copied to the database file.
     backfilled: u32,
-    /// Number of WAL frames that were still uncopied after the latest backfill of the current checkpoint. `None` before
-    /// the first backfill.
-    remaining: Option<u32>,
+    /// Whether a backfill of the current checkpoint has finished.
+    has_backfilled: bool,
+    /// Number of WAL frames that were uncopied when the latest backfill started.
+    backfill_frames: u32,
+    /// The most frames that were added between two calls to [`Self::advance`] since the WAL restarted.
+    largest_write_frames: u32,
     /// No checkpoint is attempted until the WAL has this many frames.
     retry_at_frames: u32,
     /// WAL size in frames at the previous call to [`Self::advance`]. If the WAL is smaller at the next call, SQLite has
@@ -129,7 +139,9 @@ impl Checkpoints {
             idle_checkpointer: None,
             running_backfill: None,
             backfilled: 0,
-            remaining: None,
+            has_backfilled: false,
+            backfill_frames: 0,
+            largest_write_frames: 0,
             retry_at_frames: 0,
             last_frames: 0,
             is_wal_idle: false,
@@ -167,7 +179,7 @@ impl Checkpoints {
     fn should_checkpoint(&self, frames: u32) -> bool {
         let has_restarted = frames < self.last_frames;
         let is_idle = frames == self.last_frames && self.is_wal_idle;
-        let is_deferred = self.is_executing_ahead && !is_idle && !self.is_disk_space_low && self.remaining.is_none();
+        let is_deferred = self.is_executing_ahead && !is_idle && !self.is_disk_space_low && !self.has_backfilled;
         let factor = if is_deferred { BUSY_LEADER_WAL_FACTOR } else { 1 };
         (frames >= self.threshold_frames.saturating_mul(factor) && (has_restarted || frames >= self.retry_at_frames))
             || (frames > self.wal_file_frames_max() && is_idle)
@@ -214,8 +226,9 @@ impl Checkpoints {
         let growth_frames_max = self.threshold_frames.saturating_mul(TRANSACTION_ABORT_WAL_FACTOR);
         if frames < self.last_frames {
             self.reset();
-            self.last_frames = 0;
+            (self.last_frames, self.largest_write_frames) = (0, 0);
         }
+        self.largest_write_frames = self.largest_write_frames.max(frames - self.last_frames);
         if frames - self.last_frames > self.wal_file_frames_max() {
             // A single large write does not abort interactive transactions. If the WAL was already over the growth
             // limit before this write, abort them, so that they cannot keep a whole series of large writes in the WAL.
@@ -285,15 +298,15 @@ impl Checkpoints {
     ) -> Result<(), Error> {
         self.close_idle_snapshots();
         let remaining = self.last_frames.saturating_sub(self.backfilled);
-        // If a backfill did not halve the number of uncopied frames, writes are arriving too fast for another backfill
-        // to help much. Pause the writer for longer instead, and finish the checkpoint now. Do the same while new
-        // transactions are waiting.
-        let is_stuck = self.remaining.is_some_and(|before| remaining > before / 2);
+        // If writes have added many frames during a backfill, another backfill would not help much. Pause the writer for
+        // longer instead, and finish the checkpoint now. Do the same while new transactions are waiting.
         if remaining <= FINISH_FRAMES_MAX
-            || ((is_stuck || self.pause.is_active()) && remaining <= FORCED_FINISH_FRAMES_MAX)
+            || ((self.has_backfilled || self.pause.is_active()) && remaining <= FORCED_FINISH_FRAMES_MAX)
+            || self.needs_backpressure(remaining)
         {
             return self.finish_checkpoint(writer, options);
         }
+        self.backfill_frames = remaining;
         let mut checkpointer = self.take_checkpointer(writer, options)?;
         if in_background {
             let thread = thread::Builder::new().name("checkpoint".to_owned());
@@ -308,6 +321,14 @@ impl Checkpoints {
         self.idle_checkpointer = Some(checkpointer);
         self.record_backfill(result);
         self.finish_checkpoint(writer, options)
+    }
+
+    /// Returns whether the WAL keeps growing because writes outpace the backfills, which have left `remaining` frames.
+    /// One large write, such as VACUUM, does not count, so the writes that follow it do not wait for its checkpoint.
+    fn needs_backpressure(&self, remaining: u32) -> bool {
+        let is_outpaced = self.has_backfilled && remaining > self.backfill_frames / 2;
+        let frames_max = self.threshold_frames.saturating_mul(BACKPRESSURE_WAL_FACTOR);
+        is_outpaced && self.last_frames > frames_max.max(self.largest_write_frames.saturating_mul(2))
     }
 
     /// Waits for a running backfill, and returns fresh state with the same configuration for the next database.
@@ -349,7 +370,7 @@ impl Checkpoints {
     fn record_backfill(&mut self, result: Option<CheckpointProgress>) {
         if let Some(result) = result {
             self.backfilled = result.backfilled;
-            self.remaining = Some(self.last_frames.saturating_sub(result.backfilled));
+            self.has_backfilled = true;
         }
     }
 
@@ -408,12 +429,12 @@ impl Checkpoints {
     /// reader may have finished by then.
     fn back_off(&mut self) {
         self.retry_at_frames = self.last_frames + self.threshold_frames / RETRY_GROWTH_DIVISOR;
-        self.remaining = None;
+        self.has_backfilled = false;
     }
 
     fn reset(&mut self) {
         self.backfilled = 0;
-        self.remaining = None;
+        self.has_backfilled = false;
         self.retry_at_frames = 0;
         self.large_write_end_frames = 0;
         self.last_pause = None;

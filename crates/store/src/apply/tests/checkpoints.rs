@@ -84,6 +84,23 @@ fn oversized_wal_shrinks_without_another_write_after_its_reader_finishes() {
     }
 }
 
+#[test]
+fn wal_stays_bounded_when_large_writes_follow_each_other() {
+    // More than the writer normally copies itself.
+    const WRITE_BYTES: u64 = 17_000_000;
+    let mut fixture = Fixture::new();
+    fixture.applier().set_checkpoint_threshold(16);
+    fixture.applier().checkpoints_in_background = true;
+    fixture.execute("CREATE TABLE t(a)");
+    for _ in 0..5 {
+        fixture.execute(&format!("INSERT INTO t VALUES(zeroblob({WRITE_BYTES}))"));
+        // The backfill has finished by the time of the next write, but nothing has checked its result yet.
+        fixture.applier().database_mut().checkpoints.wait_for_backfill();
+        let wal_bytes = fixture.applier().wal_bytes();
+        assert!(wal_bytes < 3 * WRITE_BYTES, "the WAL has {wal_bytes} bytes");
+    }
+}
+
 /// Creates a table, and a pool of forks that measures their age with `clock`. The WAL is oversized above 128 frames,
 /// and old transactions are aborted at 256 frames.
 fn create_table_and_forks(fixture: &mut Fixture, clock: MonotonicClock) -> Arc<ForkPool> {
