@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use futures_util::TryStreamExt;
 use service::FailureKind;
-use service::recovery::{BackupCatalog, DownloadedBackup, ListedBackup, Progress, Stage};
+use service::backup_storage::{BackupCatalog, DownloadedBackup, ListedBackup, Progress, Stage};
 use store::Node;
 use store::environment::BoxFuture;
 use tokio::sync::Semaphore;

@@ -2,7 +2,7 @@
 //! stream that copies it.
 
 use futures_util::{StreamExt, stream};
-use service::read::BodyStream;
+use service::BodyStream;
 use service::{ResponseBody, Service, TruncatedBody};
 use tokio::sync::watch;
 

@@ -344,7 +344,7 @@ async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Re
 
 /// Loads a database file on every node through the Raft log, and returns its size.
 async fn load_through_log(mut file: File, node: &Node) -> Result<u64, AttemptError> {
-    let (load_id, mut offset) = (node.generate_load_id(), 0);
+    let (load_id, mut offset) = (node.generate_random_id(), 0);
     let (job, total_bytes) = (
         node.begin_job(JobKind::Restore),
         file.metadata().map_err(read_error)?.len(),

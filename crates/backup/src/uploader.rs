@@ -21,11 +21,11 @@ use std::time::{Duration, Instant, SystemTime};
 
 use common::duration;
 use futures_util::{StreamExt, stream};
+use service::BodyStream;
 use service::activity::{Event, EventKind};
+use service::backup_storage::BackupWaiter;
 use service::counters::{AutoBackupState as BackupStatus, CompletedBackup, add, increment};
-use service::operation::{BackupFormat, BackupRequest};
-use service::read::BodyStream;
-use service::recovery::BackupWaiter;
+use service::message::{BackupFormat, BackupRequest};
 use service::transfer::BackupStream;
 use service::{Service, TruncatedBody};
 use store::node::backup::Revision;

@@ -29,7 +29,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use common::state_file::StateFileFormat;
-use service::route::{NodeDescription, PeerRecord};
+use service::peers::{NodeDescription, PeerRecord};
 use store::Node;
 use store::member::{NodeId, Peer};
 use tokio::sync;

@@ -23,10 +23,11 @@ use futures_util::{StreamExt, stream};
 use memory::{Reservation, Share};
 use net::{BoxFuture, Channel, DeliveryProgress, Dial, Duplex, FRAME_BYTES_MAX, increment_counter};
 use prost::Message;
+use service::BodyStream;
+use service::RouteError;
 use service::activity::{ActivityRequest, NodeActivity};
-use service::operation::{self, ForwardedRequest};
-use service::read::BodyStream;
-use service::route::{NodeDescription, PeerCounters, PeerError, Peers, RouteError};
+use service::message::ForwardedRequest;
+use service::peers::{NodeDescription, Payload, PeerCounters, PeerError, Peers};
 use service::{AccessControl, Permission, ResponseBody, TruncatedBody};
 use store::member::Peer;
 use tokio::runtime::Handle;
@@ -412,7 +413,7 @@ impl PeerClient {
         forwarded: &mut ForwardedRequest,
         retries: u32,
         deadline: Instant,
-    ) -> Result<Result<operation::OperationResponse, RouteError>, PeerError> {
+    ) -> Result<Result<Payload, RouteError>, PeerError> {
         if let Some(operation) = forwarded.operation.as_ref().filter(|_| retries > 0) {
             self.counters().count_retry(operation);
         }
@@ -438,13 +439,11 @@ impl PeerClient {
                     ResponseBody::Stream(call.into_chunks(fragment, start.rest))
                 };
                 match PayloadKind::try_from(payload_kind) {
-                    Ok(PayloadKind::Body) => Ok(Ok(operation::OperationResponse::Body(body))),
-                    Ok(PayloadKind::Reply) => decode_body(body, &leader.address, deadline)
-                        .await
-                        .map(|reply| Ok(operation::OperationResponse::Reply(reply))),
-                    Ok(PayloadKind::Transaction) => decode_body(body, &leader.address, deadline)
-                        .await
-                        .map(|reply| Ok(operation::OperationResponse::Transaction(reply))),
+                    Ok(PayloadKind::Body) => Ok(Ok(Payload::Body(body))),
+                    Ok(PayloadKind::Message) => {
+                        let message = receive_message(body, &leader.address, deadline).await?;
+                        Ok(Ok(Payload::Message(message)))
+                    }
                     Err(_) => Err(PeerError::InvalidResponse(leader.address.clone())),
                 }
             }
@@ -465,7 +464,7 @@ impl Peers for PeerClient {
         forwarded: &'a mut ForwardedRequest,
         retries: u32,
         deadline: Instant,
-    ) -> BoxFuture<'a, Result<Result<operation::OperationResponse, RouteError>, PeerError>> {
+    ) -> BoxFuture<'a, Result<Result<Payload, RouteError>, PeerError>> {
         Box::pin(self.send_forwarded(leader, forwarded, retries, deadline))
     }
 
@@ -568,26 +567,21 @@ fn encode_forwarded_request(id: u64, forwarded: &mut ForwardedRequest) -> Bytes 
     frame
 }
 
-/// Reads and decodes a response that consists of one protobuf message in a single chunk, such as a write's reply.
-async fn decode_body<M: Message + Default>(
-    body: ResponseBody,
-    address: &str,
-    deadline: Instant,
-) -> Result<M, PeerError> {
+/// Receives a response that consists of one protobuf message in a single chunk, such as a write's reply.
+async fn receive_message(body: ResponseBody, address: &str, deadline: Instant) -> Result<Bytes, PeerError> {
     let no_response = |cause| PeerError::NoResponse {
         address: address.to_owned(),
         cause,
     };
-    let bytes = match body {
-        ResponseBody::Complete(bytes) => bytes,
+    match body {
+        ResponseBody::Complete(bytes) => Ok(bytes),
         ResponseBody::Stream(mut chunks) => match timeout_at(deadline, chunks.next()).await {
-            Ok(Some(Ok(bytes))) => bytes,
-            Ok(Some(Err(error))) => return Err(no_response(io::Error::other(error))),
-            Ok(None) => return Err(no_response(connection_broken_error())),
-            Err(_) => return Err(no_response(timeout_error("timed out waiting for response"))),
+            Ok(Some(Ok(bytes))) => Ok(bytes),
+            Ok(Some(Err(error))) => Err(no_response(io::Error::other(error))),
+            Ok(None) => Err(no_response(connection_broken_error())),
+            Err(_) => Err(no_response(timeout_error("timed out waiting for response"))),
         },
-    };
-    M::decode(bytes).map_err(|_| PeerError::InvalidResponse(address.to_owned()))
+    }
 }
 
 /// Converts a response that the caller did not expect into an error.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use net::{increment_counter, read_counter};
-use service::operation::Operation;
+use service::message::OperationMessage;
 
 /// RPC counters for both the server and the client, exposed in `/debug/vars`. They start at zero when the process
 /// starts.
@@ -107,27 +107,27 @@ impl RpcCounters {
     }
 
     /// Counts an operation received from another node. Operations without a counter in `/debug/vars` are ignored.
-    pub fn count_received(&self, operation: &Operation) {
+    pub fn count_received(&self, operation: &OperationMessage) {
         increment_counter(match operation {
-            Operation::Execute(_) => &self.execute_req,
-            Operation::Query(_) => &self.query_req,
-            Operation::Request(_) => &self.request_req,
-            Operation::Remove(_) => &self.remove_node_req,
-            Operation::StepDown(_) => &self.stepdown_req,
-            Operation::Backup(_) => &self.backup_req,
-            Operation::Load(_) => &self.load_req,
+            OperationMessage::Execute(_) => &self.execute_req,
+            OperationMessage::Query(_) => &self.query_req,
+            OperationMessage::Request(_) => &self.request_req,
+            OperationMessage::Remove(_) => &self.remove_node_req,
+            OperationMessage::StepDown(_) => &self.stepdown_req,
+            OperationMessage::Backup(_) => &self.backup_req,
+            OperationMessage::Load(_) => &self.load_req,
             _ => return,
         });
     }
 
     /// Counts a retry of a forwarded operation.
-    pub fn count_retry(&self, operation: &Operation) {
+    pub fn count_retry(&self, operation: &OperationMessage) {
         increment_counter(&self.client_retries);
         increment_counter(match operation {
-            Operation::Execute(_) => &self.client_execute_retries,
-            Operation::Query(_) => &self.client_query_retries,
-            Operation::Request(_) => &self.client_request_retries,
-            Operation::Load(_) => &self.client_load_retries,
+            OperationMessage::Execute(_) => &self.client_execute_retries,
+            OperationMessage::Query(_) => &self.client_query_retries,
+            OperationMessage::Request(_) => &self.client_request_retries,
+            OperationMessage::Load(_) => &self.client_load_retries,
             _ => return,
         });
     }

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use service::route::PeerError;
+use service::peers::PeerError;
 use store::member::Peer;
 
 /// An error while forming, joining or leaving a cluster.

@@ -15,8 +15,8 @@ use common::Backoff;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
-use service::operation::{Operation, RemoveNodeRequest};
-use service::route::{NodeDescription, PeerError};
+use service::message::RemoveNodeRequest;
+use service::peers::{NodeDescription, PeerError};
 use service::{Caller, Service};
 use store::Node;
 use store::member::{AddMemberOutcome, NodeId, Peer, RemovalPolicy};
@@ -525,11 +525,11 @@ async fn remove_with_retries(service: &Service, name: &str, timeout: Duration) -
             identity: service.access().node_identity(),
             ..Caller::internal(deadline.saturating_duration_since(Instant::now()))
         };
-        let operation = Operation::Remove(RemoveNodeRequest {
+        let request = RemoveNodeRequest {
             name: name.to_owned(),
             force: false,
-        });
-        let error = match service.run_on_leader(&caller, operation).await {
+        };
+        let error = match service.remove_node(&caller, request).await {
             Ok(_) => return Ok(()),
             Err(error) => error,
         };

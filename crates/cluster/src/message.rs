@@ -26,8 +26,8 @@ use bytes::Bytes;
 use prost::Message;
 use protocol::entry::ClusterSettings;
 use service::activity::{ActivityRequest, NodeActivity};
-use service::operation::ForwardedRequest;
-use service::route::{NodeDescription, PeerRecord};
+use service::message::ForwardedRequest;
+use service::peers::{NodeDescription, PeerRecord};
 use service::{Credentials, Error, Permission};
 
 use crate::secret::SecretRecord;
@@ -267,12 +267,10 @@ pub struct ResponseHead {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
 pub enum PayloadKind {
-    /// A [`protocol::request::WriteReply`], as one chunk.
-    Reply = 0,
+    /// A protobuf message, as one chunk. Its type depends on the operation.
+    Message = 0,
     /// Chunks of rows, or of a backup.
     Body = 1,
-    /// A [`service::transaction::TransactionReply`], as one chunk.
-    Transaction = 2,
 }
 
 /// The part of a response chunk that fits in one frame. Chunks larger than [`FRAGMENT_BYTES_MAX`] are split into

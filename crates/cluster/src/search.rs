@@ -22,7 +22,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use net::BoxFuture;
 use service::Service;
-use service::route::{NodeDescription, PeerError};
+use service::peers::{NodeDescription, PeerError};
 use store::Node;
 use store::member::{ClusterMember, Peer};
 use tokio::time::Instant;

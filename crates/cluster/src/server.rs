@@ -20,8 +20,9 @@ use futures_util::stream::FuturesUnordered;
 use memory::Share;
 use net::{BoxFuture, Channel, Duplex, increment_counter};
 use prost::Message;
-use service::operation::{self, ForwardedRequest, Operation};
-use service::route::{NodeDescription, PeerRecord, RouteError};
+use service::RouteError;
+use service::message::{ForwardedRequest, OperationMessage};
+use service::peers::{NodeDescription, Payload, PeerRecord};
 use service::{Credentials, Error, FailureKind, Permission, ResponseBody, Service, VERSION};
 use store::Node;
 use store::member::AddMemberOutcome;
@@ -224,7 +225,7 @@ impl PeerServer {
         };
         let control = connection.register_stream(id);
         let respond = async {
-            if matches!(forwarded.operation, Some(Operation::Execute(_))) {
+            if matches!(forwarded.operation, Some(OperationMessage::Execute(_))) {
                 // Handle writes in this task instead of spawning one, so that writes that arrive together are executed
                 // in one batch. Writes use little CPU here.
                 let result = self.service.handle_forwarded(forwarded).await;
@@ -367,25 +368,11 @@ impl Connection {
     }
 
     /// Sends the result of a forwarded operation as the response to request `id`.
-    async fn send_result(&self, id: u64, result: Result<operation::OperationResponse, RouteError>) {
+    async fn send_result(&self, id: u64, result: Result<Payload, RouteError>) {
         match result {
-            Ok(operation::OperationResponse::Reply(mut reply)) => {
-                // The thread that applies log entries does not wait for replies to be sent, so large replies can
-                // accumulate here. If this reply does not fit within the memory limit, send it without its statement
-                // results.
-                if Share::Results.reserve(service::reply_bytes(&reply)).is_err() {
-                    reply = reply.without_results(protocol::request::RESULTS_EXCEED_MEMORY);
-                }
-                self.send_buffered(id, PayloadKind::Reply, encode_reply(reply)).await;
-            }
-            Ok(operation::OperationResponse::Transaction(reply)) => {
-                self.send_buffered(id, PayloadKind::Transaction, encode_reply(reply))
-                    .await
-            }
-            Ok(operation::OperationResponse::Body(ResponseBody::Complete(bytes))) => {
-                self.send_buffered(id, PayloadKind::Body, bytes).await
-            }
-            Ok(operation::OperationResponse::Body(ResponseBody::Stream(mut chunks))) => {
+            Ok(Payload::Message(bytes)) => self.send_buffered(id, PayloadKind::Message, bytes).await,
+            Ok(Payload::Body(ResponseBody::Complete(bytes))) => self.send_buffered(id, PayloadKind::Body, bytes).await,
+            Ok(Payload::Body(ResponseBody::Stream(mut chunks))) => {
                 let mut stream = ResponseStream::new(self, id, PayloadKind::Body);
                 while let Some(chunk) = chunks.next().await {
                     let sent = match chunk {
@@ -426,16 +413,6 @@ impl Connection {
         }
         self.lock_streams().remove(&id);
     }
-}
-
-/// Encodes a reply. The returned buffer counts toward the memory limit for results ([`Share::Results`]) until the
-/// buffer has been sent and dropped.
-#[expect(
-    clippy::needless_pass_by_value,
-    reason = "the reply must be freed as soon as it is encoded"
-)]
-fn encode_reply(reply: impl Message) -> Bytes {
-    Share::Results.track(reply.encode_to_vec())
 }
 
 /// Sends a streamed response as a sequence of frames, subject to flow control.

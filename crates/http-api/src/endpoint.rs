@@ -3,8 +3,7 @@
 //! When you add a route, also document its path in `openapi.yaml` and docs/reference/http-api.md, and add it to
 //! `PERMISSIONS` in `route/tests/route.rs`, which lists the routes in the same order as `route::ROUTES`.
 //!
-//! If a request must run on the leader, its handler passes a [`service::Operation`] to the service, which executes the
-//! operation locally or forwards it to the leader.
+//! If a request must run on the leader, the service executes it locally or forwards it to the leader.
 
 pub(crate) mod activity;
 pub(crate) mod changes;

@@ -188,7 +188,6 @@ fn service_options() -> service::ServiceOptions {
             count_max: 1024,
             readers_max: 32,
             stall_timeout: Duration::from_secs(30),
-            runner: Runner::Threads,
         },
         transaction_idle_timeout: Duration::from_secs(600),
         slow_query_threshold: Duration::ZERO,

@@ -12,7 +12,6 @@ use common::duration;
 use net::tls;
 use service::{queue, read};
 use store::config::ReapTimeouts;
-use store::environment::Runner;
 
 use crate::extensions;
 use crate::flags::{ALL_FLAGS, Flag, FlagSupport, FlagValue, ParsedArgs, default_value};
@@ -293,7 +292,6 @@ fn build_service_options(parsed: &ParsedArgs, identity: &NodeIdentity) -> servic
             count_max: count_flag_value(parsed, "http-max-reads"),
             readers_max: count_flag_value(parsed, "db-max-ro-conns"),
             stall_timeout: parsed.duration("http-stall-timeout"),
-            runner: Runner::Threads,
         },
         transaction_idle_timeout: parsed.duration("txn-idle-timeout"),
         slow_query_threshold: parsed.duration("slow-query-threshold"),

@@ -12,39 +12,16 @@ use sqlite::statistics::StatementStatistics;
 use store::events;
 use store::member::Peer;
 
+use crate::caller::Caller;
 use crate::error::{Error, FailureKind};
-use crate::{Caller, Service};
+use crate::service::Service;
 
+pub use crate::peers::{ActivityRequest, NodeActivity};
 pub use sqlite::statistics::{StatementCounters, StatementSummary, StatisticsSnapshot};
 pub use store::events::{Event, EventKind, ReportedEvent};
 
 /// Maximum number of members to query at a time. Each response can take about a megabyte (invariant D12).
 const CONCURRENT_REQUESTS_MAX: usize = 8;
-
-/// A request for the activity of one node.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct ActivityRequest {
-    /// Requests the statement statistics.
-    #[prost(bool, tag = "1")]
-    pub wants_statistics: bool,
-    /// Requests the recent events.
-    #[prost(bool, tag = "2")]
-    pub wants_events: bool,
-    /// Requests that the node reset its statement statistics.
-    #[prost(bool, tag = "3")]
-    pub resets_statistics: bool,
-}
-
-/// The parts of one node's activity that an [`ActivityRequest`] has selected.
-#[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct NodeActivity {
-    /// The statement statistics.
-    #[prost(message, optional, tag = "1")]
-    pub statistics: Option<StatisticsSnapshot>,
-    /// The recent events, oldest first.
-    #[prost(message, repeated, tag = "2")]
-    pub events: Vec<Event>,
-}
 
 /// Whether a member has responded to an [`ActivityRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]

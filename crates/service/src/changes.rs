@@ -1,8 +1,6 @@
 //! Provides access to captured row changes and to the status of change data capture (CDC).
 
 use std::fmt;
-use std::sync::atomic::AtomicU64;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use auth::Permission;
@@ -10,8 +8,10 @@ use protocol::request::ReadLevel;
 use store::node::ReadRequest;
 use tokio::time::Instant;
 
+use crate::caller::{Caller, authorize};
+use crate::counters::CdcStatus;
 use crate::error::{Error, FailureKind};
-use crate::{Caller, Service, authorize};
+use crate::service::Service;
 
 pub use store::apply::changes::ChangeLog;
 pub use store::apply::changes::reader::{ChangeItem, ChangeReader, ChangeSelection, WithoutValues};
@@ -133,52 +133,5 @@ impl Service {
     /// Returns the CDC status.
     pub fn cdc(&self) -> &CdcStatus {
         &self.0.cdc
-    }
-}
-
-/// The status of change data capture on this node.
-#[derive(Debug, Default)]
-pub struct CdcStatus {
-    sink: Mutex<Option<CdcSink>>,
-    /// Number of JSON documents delivered to the CDC endpoint.
-    pub num_events_tx_ok: AtomicU64,
-    /// Number of JSON documents dropped because every delivery attempt failed.
-    pub num_events_tx_failed: AtomicU64,
-    /// Total number of delivery retries.
-    pub retries: AtomicU64,
-    /// The same count as `num_events_tx_failed`. It is also reported under this name for compatibility with existing
-    /// dashboards.
-    pub dropped_failed_to_send: AtomicU64,
-    /// Number of bytes delivered.
-    pub num_bytes_tx: AtomicU64,
-}
-
-/// The destination of captured changes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CdcSink {
-    /// The webhook's URL with any password removed, or `stdout` if changes are written to standard output.
-    pub endpoint: String,
-    /// The configured `service_id`; may be empty.
-    pub service_id: String,
-    /// The error from the last delivery attempt; `None` after a success.
-    pub last_error: Option<String>,
-}
-
-impl CdcStatus {
-    /// Returns the destination, or `None` if the node was started without `-cdc-config`.
-    pub fn sink(&self) -> Option<CdcSink> {
-        self.sink.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    /// Sets the destination.
-    pub fn set_sink(&self, sink: CdcSink) {
-        *self.sink.lock().unwrap_or_else(PoisonError::into_inner) = Some(sink);
-    }
-
-    /// Records the error from the last delivery attempt, or clears it.
-    pub fn set_error(&self, error: Option<String>) {
-        if let Some(sink) = &mut *self.sink.lock().unwrap_or_else(PoisonError::into_inner) {
-            sink.last_error = error;
-        }
     }
 }

@@ -1,5 +1,5 @@
-//! Request counters and metrics, and the status of automatic backups and cluster discovery. Front ends such as the HTTP
-//! API report these values.
+//! Request counters and metrics, and the status of automatic backups, CDC and cluster discovery. Front ends such as the
+//! HTTP API report these values.
 //!
 //! Counters start at zero when the process starts. They are atomics, so incrementing them never blocks.
 
@@ -7,10 +7,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
+use protocol::request::RequestKind;
 use store::metrics::LatencyHistogram;
 use tracing::info;
 
-use crate::operation::Operation;
+use crate::message::OperationMessage;
 
 /// The counters of one node.
 #[derive(Debug, Default)]
@@ -178,20 +179,33 @@ counters! {
 }
 
 impl ProxyCounters {
-    /// Counts an operation that was forwarded to the leader. Some operations have no counter.
-    pub(crate) fn count_forwarded(&self, operation: &Operation, succeeded: bool) {
-        let (all, failed) = match operation {
-            Operation::Execute(_) => (&self.remote_executions, Some(&self.remote_executions_failed)),
-            Operation::Query(_) => (&self.remote_queries, Some(&self.remote_queries_failed)),
-            Operation::Request(_) => (&self.remote_requests, Some(&self.remote_requests_failed)),
-            Operation::Remove(_) => (&self.remote_remove_node, None),
-            Operation::StepDown(_) => (&self.remote_stepdowns, None),
-            Operation::Backup(_) => (&self.remote_backups, None),
-            Operation::Load(_) => (&self.remote_loads, None),
-            _ => return,
+    /// Returns the counters for forwarding `message`, or `None` if its operation has none.
+    pub(crate) fn select(&self, message: &OperationMessage) -> Option<ForwardCounters<'_>> {
+        let (all, failed) = match message {
+            OperationMessage::Execute(_) => (&self.remote_executions, Some(&self.remote_executions_failed)),
+            OperationMessage::Query(_) => (&self.remote_queries, Some(&self.remote_queries_failed)),
+            OperationMessage::Request(_) => (&self.remote_requests, Some(&self.remote_requests_failed)),
+            OperationMessage::Remove(_) => (&self.remote_remove_node, None),
+            OperationMessage::StepDown(_) => (&self.remote_stepdowns, None),
+            OperationMessage::Backup(_) => (&self.remote_backups, None),
+            OperationMessage::Load(_) => (&self.remote_loads, None),
+            _ => return None,
         };
-        increment(all);
-        if let Some(failed) = failed.filter(|_| !succeeded) {
+        Some(ForwardCounters { all, failed })
+    }
+}
+
+/// The [`ProxyCounters`] of one type of operation.
+pub(crate) struct ForwardCounters<'c> {
+    all: &'c AtomicU64,
+    failed: Option<&'c AtomicU64>,
+}
+
+impl ForwardCounters<'_> {
+    /// Counts a forwarded operation that has ended with `result`.
+    pub fn count<T, E>(&self, result: &Result<T, E>) {
+        increment(self.all);
+        if let Some(failed) = self.failed.filter(|_| result.is_err()) {
             increment(failed);
         }
     }
@@ -283,14 +297,13 @@ pub struct RequestMetrics {
 }
 
 impl RequestMetrics {
-    /// Records the latency of an operation that has just finished or started to stream its response.
-    pub(crate) fn record_latency(&self, operation: &Operation, started_at: Instant) {
+    /// Records the latency of a SQL request that has just finished or started to stream its response.
+    pub(crate) fn record_latency(&self, kind: RequestKind, started_at: Instant) {
         let [execute, query, request] = &self.durations;
-        let durations = match operation {
-            Operation::Execute(_) => execute,
-            Operation::Query(_) => query,
-            Operation::Request(_) => request,
-            _ => return,
+        let durations = match kind {
+            RequestKind::Execute => execute,
+            RequestKind::Query => query,
+            RequestKind::Request => request,
         };
         durations.observe(started_at.elapsed());
     }
@@ -477,4 +490,51 @@ pub struct CompletedBackup {
     pub duration: Duration,
     /// Index of the last entry included in the backup.
     pub index: u64,
+}
+
+/// The status of change data capture on this node.
+#[derive(Debug, Default)]
+pub struct CdcStatus {
+    sink: Mutex<Option<CdcSink>>,
+    /// Number of JSON documents delivered to the CDC endpoint.
+    pub num_events_tx_ok: AtomicU64,
+    /// Number of JSON documents dropped because every delivery attempt failed.
+    pub num_events_tx_failed: AtomicU64,
+    /// Total number of delivery retries.
+    pub retries: AtomicU64,
+    /// The same count as `num_events_tx_failed`. It is also reported under this name for compatibility with existing
+    /// dashboards.
+    pub dropped_failed_to_send: AtomicU64,
+    /// Number of bytes delivered.
+    pub num_bytes_tx: AtomicU64,
+}
+
+/// The destination of captured changes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CdcSink {
+    /// The webhook's URL with any password removed, or `stdout` if changes are written to standard output.
+    pub endpoint: String,
+    /// The configured `service_id`; may be empty.
+    pub service_id: String,
+    /// The error from the last delivery attempt; `None` after a success.
+    pub last_error: Option<String>,
+}
+
+impl CdcStatus {
+    /// Returns the destination, or `None` if the node was started without `-cdc-config`.
+    pub fn sink(&self) -> Option<CdcSink> {
+        self.sink.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Sets the destination.
+    pub fn set_sink(&self, sink: CdcSink) {
+        *self.sink.lock().unwrap_or_else(PoisonError::into_inner) = Some(sink);
+    }
+
+    /// Records the error from the last delivery attempt, or clears it.
+    pub fn set_error(&self, error: Option<String>) {
+        if let Some(sink) = &mut *self.sink.lock().unwrap_or_else(PoisonError::into_inner) {
+            sink.last_error = error;
+        }
+    }
 }

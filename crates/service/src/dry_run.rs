@@ -3,8 +3,11 @@
 use auth::Permission;
 use protocol::request::{RequestKind, WriteReply, WriteRequest};
 
+use crate::caller::{Caller, authorize};
+use crate::error::Error;
+use crate::message::SqlRequest;
+use crate::service::Service;
 use crate::sql::check_request;
-use crate::{Caller, Error, Service, SqlRequest, authorize};
 
 impl Service {
     /// Executes `sql` on this node in a fork (a private copy-on-write view of the database), and ignores the request's

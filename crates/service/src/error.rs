@@ -8,6 +8,7 @@ use std::fmt;
 
 use protocol::error::SqlError;
 use store::error::{WriteOutcome, error_chain};
+use store::member::Peer;
 
 #[cfg(test)]
 mod tests;
@@ -209,5 +210,43 @@ impl From<store::Error> for Error {
             },
         };
         Self::new(kind, message)
+    }
+}
+
+/// Why an operation did not complete on this node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RouteError {
+    /// Another node is the leader, or no leader is known. The operation had no effect here.
+    NotLeader(Option<Peer>),
+    /// A leadership transfer is in progress, so a leader will be known soon. The operation had no effect here.
+    Transferring,
+    /// The operation failed.
+    Failed(Error),
+}
+
+impl From<store::Error> for RouteError {
+    fn from(error: store::Error) -> Self {
+        match error {
+            store::Error::NotLeader { leader } => Self::NotLeader(leader),
+            store::Error::TransferInProgress => Self::Transferring,
+            error => Self::Failed(error.into()),
+        }
+    }
+}
+
+/// Converts a routing error into the error that the client receives, for use when the operation cannot be sent to
+/// another node.
+impl From<RouteError> for Error {
+    fn from(error: RouteError) -> Self {
+        match error {
+            RouteError::NotLeader(_) | RouteError::Transferring => FailureKind::NoLeader.into(),
+            RouteError::Failed(error) => error,
+        }
+    }
+}
+
+impl From<Error> for RouteError {
+    fn from(error: Error) -> Self {
+        Self::Failed(error)
     }
 }

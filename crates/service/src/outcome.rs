@@ -2,7 +2,8 @@
 //!
 //! An error describes only the attempt that received it. For example, a follower forwards an INSERT and receives no
 //! response. Its retry is rejected because the leader's disk is full. The retry had no effect, but the first attempt
-//! may have been committed, or may still be waiting on a frozen node. [`EarlierAttempts`] remembers such an attempt.
+//! may have been committed, or may still be waiting on a frozen node. `route::EarlierAttempts` remembers such
+//! an attempt.
 //!
 //! Only the log can remove the doubt. [`Service::resolve_write`] appends an abort entry with the write's idempotency
 //! key. Whichever entry uses the key first decides the [`Outcome`], and all later entries receive the same reply.
@@ -15,15 +16,16 @@
 //! Invariant: after an attempt with an unknown outcome, a write is reported to have had no effect only if the log has
 //! returned [`Outcome::NoEffect`].
 
+use auth::Permission;
 use protocol::entry::AbortTransaction;
 use protocol::request::{IdempotencyKey, ReplyOutcome, WriteReply};
-use protocol::rows::RowEncoder;
-use store::error::WriteOutcome;
 use store::node::transaction::CommitOutcome;
 
-use crate::operation::Operation;
-use crate::sql::into_reply;
-use crate::{Caller, Error, FailureKind, Service};
+use crate::caller::Caller;
+use crate::error::{Error, FailureKind, RouteError};
+use crate::message::OperationMessage;
+use crate::operation::{Operation, Policy, Resend};
+use crate::service::{Backend, Service};
 
 #[cfg(test)]
 mod tests;
@@ -50,39 +52,22 @@ impl From<WriteReply> for Outcome {
     }
 }
 
-/// The failed attempts of one operation.
-#[derive(Debug, Default)]
-pub(crate) struct EarlierAttempts {
-    /// The error of the last attempt that may have been executed.
-    lost: Option<Error>,
-}
+impl Operation for AbortTransaction {
+    type Response = WriteReply;
 
-impl EarlierAttempts {
-    /// Records an attempt that failed with `error`.
-    pub fn record(&mut self, error: Error) {
-        if error.outcome() == WriteOutcome::Unknown {
-            self.lost = Some(error);
-        }
+    fn policy(&self) -> Policy {
+        Policy::new("Execute", Permission::Execute, Resend::Always)
     }
 
-    /// Records a read that received no response. It may have been executed, but cannot have had an effect.
-    pub fn record_lost_read(&mut self, message: String) {
-        self.lost = Some(Error::new(FailureKind::Rejected, message));
+    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
+        Ok(backend
+            .require_leader()?
+            .resolve_write_outcome(self.clone(), caller.timeout)
+            .await?)
     }
 
-    /// Returns the error of the last attempt that may have been executed, if there was such an attempt.
-    pub fn lost(&self) -> Option<&Error> {
-        self.lost.as_ref()
-    }
-
-    /// Returns the error of the operation as a whole, after its last attempt has failed with `error`.
-    pub fn final_error(&self, error: Error) -> Error {
-        match &self.lost {
-            Some(lost) if lost.outcome() == WriteOutcome::Unknown && error.outcome() != WriteOutcome::Unknown => {
-                Error::new(FailureKind::Unknown, format!("{lost}; retry failed: {error}"))
-            }
-            Some(_) | None => error,
-        }
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::Resolve(self.clone())
     }
 }
 
@@ -94,9 +79,8 @@ impl Service {
     ///
     /// An error describes only the abort entry. The outcome of the write is then still unknown.
     pub(crate) async fn resolve_write(&self, caller: &Caller, key: IdempotencyKey) -> Result<Outcome, Error> {
-        let mut forwarded = Operation::Resolve(AbortTransaction { key: Some(key) }).into();
-        let served = self.run(caller, &mut forwarded, RowEncoder::default).await?;
-        into_reply(served.response).map(Outcome::from)
+        let served = self.run(caller, &mut AbortTransaction { key: Some(key) }).await?;
+        Ok(served.response.into())
     }
 
     /// Like [`Self::resolve_write`], for the COMMIT with `key`.

@@ -1,5 +1,5 @@
-//! Queued writes: buffers write requests in memory and proposes them in batches. A background task, the flusher, builds
-//! the batches.
+//! Queued writes: buffers write requests in memory and proposes them in batches. A background task, the flusher
+//! (`crate::flusher`), proposes the batches.
 //!
 //! ```text
 //!  request ─► parse ─► reserve memory ─► reserve a slot ─► sequence number ─► flusher ─► one proposal ─► waiters
@@ -19,29 +19,19 @@
 //! * Memory for a request is reserved before the request is queued, and released when its batch finishes (invariant
 //!   D12).
 
-use std::mem;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, SystemTime};
 
 use auth::CallerIdentity;
-use common::Backoff;
 use memory::Reservation;
-use protocol::request::{IdempotencyKey, OutcomeKind, ReplyOutcome, Statement, WriteReply};
-use protocol::rows::RowEncoder;
+use protocol::request::Statement;
 use sql_syntax::{begins_with, contains_word};
-use store::error::WriteOutcome;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
-use tracing::{debug, error, warn};
 
 use crate::counters::{ServiceCounters, add, increment};
-use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
-use crate::operation::{ForwardedRequest, Operation, SqlRequest};
-use crate::outcome::{EarlierAttempts, Outcome};
-use crate::{Caller, Service, ServiceInner, sql};
 
-mod shutdown;
 #[cfg(test)]
 mod tests;
 
@@ -54,23 +44,6 @@ const BATCH_BYTES_MAX: usize = BODY_BYTES_MAX;
 /// A request larger than this many bytes is not batched with other requests. It gains nothing from batching, and
 /// would delay the other requests.
 const BATCHABLE_REQUEST_BYTES_MAX: usize = 1 << 20;
-
-/// Timeout for one attempt to send a batch.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Delay between attempts to send a batch.
-const RETRY_DELAY: Duration = Duration::from_millis(100);
-
-/// Maximum delay before a discarded request is retried.
-const RETRY_DELAY_MAX: Duration = Duration::from_secs(15);
-
-/// Number of retries after a request has run out of memory or disk space on the leader. The delay starts at
-/// [`RETRY_DELAY`] and doubles, so the request is dropped only if it keeps failing for 25 seconds.
-const RESOURCE_RETRIES_MAX: u32 = 8;
-
-/// Number of retries after a request has exceeded its timeout or the memory limit for one write. The request itself is
-/// almost always the cause, and each retry delays all other writes.
-const LIMIT_RETRIES_MAX: u32 = 1;
 
 /// A node's write queue.
 pub struct WriteQueue {
@@ -117,14 +90,14 @@ pub struct QueueOptions {
 }
 
 impl WriteQueue {
-    /// Creates a queue and the receiver for its [`QueueFlusher`]. Sequence numbers start at the current Unix time in
+    /// Creates a queue and the receiver for its flusher. Sequence numbers start at the current Unix time in
     /// nanoseconds.
-    pub(crate) fn new(options: QueueOptions, counters: Arc<ServiceCounters>) -> (Self, mpsc::Receiver<QueuedRequest>) {
+    pub(crate) fn new(options: QueueOptions, counters: Arc<ServiceCounters>) -> (Arc<Self>, BatchReceiver) {
         let (tx, rx) = mpsc::channel(options.capacity.max(1));
         let since_epoch = SystemTime::now()
             .duration_since(SystemTime::UNIX_EPOCH)
             .unwrap_or_default();
-        let queue = Self {
+        let queue = Arc::new(Self {
             options,
             tx,
             state: Mutex::new(QueueState {
@@ -135,13 +108,18 @@ impl WriteQueue {
             batch_ready: Notify::new(),
             is_draining: AtomicBool::new(false),
             counters,
+        });
+        let batches = BatchReceiver {
+            rx,
+            leftover: None,
+            queue: Arc::downgrade(&queue),
         };
-        (queue, rx)
+        (queue, batches)
     }
 
     /// Waits until the queue has a free slot, and then queues `statements` on behalf of `identity`. `memory` is the
     /// memory that was reserved for the statements from [`memory::Share::QueuedWrites`]. Returns `None` if the queue
-    /// is closed or the [`QueueFlusher`] task has stopped.
+    /// is closed or the flusher has stopped.
     pub async fn push(
         &self,
         identity: CallerIdentity,
@@ -197,9 +175,32 @@ impl WriteQueue {
         self.lock_state().dropped_count
     }
 
+    /// Makes the queue flush partial batches immediately from now on, instead of waiting for them to fill.
+    pub fn begin_drain(&self) {
+        self.is_draining.store(true, Ordering::Release);
+        self.batch_ready.notify_one();
+    }
+
+    /// Rejects all further requests.
+    pub fn close(&self) {
+        self.lock_state().is_closed = true;
+    }
+
+    /// Returns the number of writes that were queued and are not known to be applied. It includes
+    /// [`Self::dropped_count`].
+    pub fn unapplied_count(&self) -> u64 {
+        let state = self.lock_state();
+        state.unfinished_count + state.dropped_count
+    }
+
+    /// Returns the number of writes that were queued and have no result yet.
+    pub(crate) fn unfinished_count(&self) -> u64 {
+        self.lock_state().unfinished_count
+    }
+
     /// Records the `result` of the proposal that contained `request`, and sends the request's own result to its client.
     /// Must be called in the order of the sequence numbers.
-    fn finish(&self, request: BatchedRequest, result: &QueueResult) {
+    pub(crate) fn finish(&self, request: BatchedRequest, result: &QueueResult) {
         let mut state = self.lock_state();
         state.unfinished_count -= u64::from(request.statement_count > 0);
         let result = match *result {
@@ -281,7 +282,7 @@ pub enum QueueResult {
 
 /// A request in the queue.
 #[derive(Debug)]
-pub(crate) struct QueuedRequest {
+struct QueuedRequest {
     /// The caller's identity, which the leader verifies.
     identity: CallerIdentity,
     statements: Vec<Statement>,
@@ -308,64 +309,27 @@ impl QueuedRequest {
     }
 }
 
-/// Flushes the queue in batches, with one proposal per batch.
-///
-/// ```text
-///  next batch ─► attempt ─┬─ applied ──────────────────────────────────► notify waiters
-///                   ▲     ├─ not appended: wait, use a new key ──┐
-///                   └─────┼─ unknown: wait, keep the same key ───┘
-///                         ├─ rejected: give up ────────────────────────► notify waiters
-///                         └─ timeout, out of resources or crash ───────► retry each request separately
-/// ```
-///
-/// Invariants:
-///
-/// * A batch that may have been applied keeps its idempotency key, so it is applied at most once (invariant D9).
-/// * All requests in a batch have the same caller identity, so the leader can check their permissions.
-/// * A batch is retried only after a temporary failure. A permanent failure drops the batch, so that it does not block
-///   later batches.
-pub(crate) struct QueueFlusher {
-    /// A weak reference, so that an idle flusher does not keep the service alive. It is upgraded only while a batch is
-    /// being collected and sent.
-    service: Weak<ServiceInner>,
+/// The receiving end of the queue, which groups requests into batches.
+pub(crate) struct BatchReceiver {
     rx: mpsc::Receiver<QueuedRequest>,
     /// A dequeued request that did not fit in the previous batch.
     leftover: Option<QueuedRequest>,
+    /// A weak reference, so that waiting for a request does not keep the queue's sender alive.
+    queue: Weak<WriteQueue>,
 }
 
-impl QueueFlusher {
-    /// Creates a flusher for the queue of `service`. `rx` is the queue's receiver.
-    pub fn new(service: &Service, rx: mpsc::Receiver<QueuedRequest>) -> Self {
-        Self {
-            service: Arc::downgrade(&service.0),
-            rx,
-            leftover: None,
+impl BatchReceiver {
+    /// Waits for the next batch. Returns `None` once the queue has been dropped.
+    pub async fn receive(&mut self) -> Option<Batch> {
+        // A request left over from the previous batch has already waited, so flush immediately.
+        if let Some(leftover) = self.leftover.take() {
+            let queue = self.queue.upgrade()?;
+            return Some(self.next_batch(&queue, leftover));
         }
-    }
-
-    /// Flushes batches until the service is dropped.
-    pub async fn run(mut self) {
-        loop {
-            let leftover = self.leftover.take();
-            // A request left over from the previous batch has already waited, so flush immediately.
-            let has_waited = leftover.is_some();
-            let first = match leftover {
-                Some(leftover) => leftover,
-                None => match self.rx.recv().await {
-                    Some(first) => first,
-                    None => return,
-                },
-            };
-            let Some(service) = self.service.upgrade().map(Service) else {
-                return;
-            };
-            let queue = service.queue();
-            if !has_waited {
-                wait_for_full_batch(queue, first.queued_at + queue.options.timeout).await;
-            }
-            let batch = self.next_batch(queue, first);
-            flush_batch(&service, batch).await;
-        }
+        let first = self.rx.recv().await?;
+        let queue = self.queue.upgrade()?;
+        wait_for_full_batch(&queue, first.queued_at + queue.options.timeout).await;
+        Some(self.next_batch(&queue, first))
     }
 
     /// Dequeues the requests that can share a batch with `first`.
@@ -397,233 +361,23 @@ async fn wait_for_full_batch(queue: &WriteQueue, deadline: Instant) {
     }
 }
 
-/// Proposes a batch, and sends the result to the clients that are waiting for it.
-async fn flush_batch(service: &Service, batch: Batch) {
-    let (queue, counters) = (service.queue(), service.counters());
-    increment(&counters.queue.num_flush);
-    let count = batch.requests.len();
-    match propose_batch(service, batch.statements, &batch.identity).await {
-        // The leader has discarded the whole batch, possibly because of a single request. Propose each request
-        // separately, so that only the requests that fail again are dropped.
-        Err(discarded) if count > 1 => {
-            let mut statements = discarded.statements.into_iter();
-            for request in batch.requests {
-                let own = statements.by_ref().take(request.statement_count).collect();
-                let attempt = propose_batch(service, own, &batch.identity).await;
-                let result = retry_while_discarded(service, attempt, &batch.identity).await;
-                record_batch_result(counters, &result, std::slice::from_ref(&request));
-                queue.finish(request, &result);
-            }
-        }
-        attempt => {
-            let result = retry_while_discarded(service, attempt, &batch.identity).await;
-            record_batch_result(counters, &result, &batch.requests);
-            for request in batch.requests {
-                queue.finish(request, &result);
-            }
-        }
-    }
-}
-
-/// Statements that the leader has discarded instead of proposing them. No attempt has taken effect.
-struct DiscardedStatements {
-    error: Error,
-    statements: Vec<Statement>,
-}
-
-/// Returns the result of `attempt`. If the leader discarded that attempt, first retries its statements, which belong to
-/// a single request.
-///
-/// Retrying matters because the request has already been acknowledged, and the cause may be temporary, e.g. a backup
-/// that has filled the leader's disk. The number of retries is limited, because a request that can never succeed would
-/// block the queue.
-async fn retry_while_discarded(
-    service: &Service,
-    mut attempt: Result<QueueResult, DiscardedStatements>,
-    identity: &CallerIdentity,
-) -> QueueResult {
-    let (mut resource_retries, mut limit_retries) = (0, 0);
-    let mut backoff = Backoff::new(RETRY_DELAY, RETRY_DELAY_MAX);
-    loop {
-        let DiscardedStatements { error, statements } = match attempt {
-            Ok(result) => return result,
-            Err(discarded) => discarded,
-        };
-        let retries = match error.kind() {
-            FailureKind::WriteTooExpensive if resource_retries < RESOURCE_RETRIES_MAX => &mut resource_retries,
-            FailureKind::WriteTimeout | FailureKind::WriteExceedsMemoryLimit if limit_retries < LIMIT_RETRIES_MAX => {
-                &mut limit_retries
-            }
-            // Give up: the request was canceled, is too large, has already crashed two server processes, or has no
-            // retries left.
-            _ => return to_failed_result(&error),
-        };
-        record_retry(service, &error);
-        tokio::time::sleep(backoff.next_delay()).await;
-        *retries += 1;
-        attempt = propose_batch(service, statements, identity).await;
-    }
-}
-
-/// Counts the result of one proposal, and logs a failure.
-fn record_batch_result(counters: &ServiceCounters, result: &QueueResult, requests: &[BatchedRequest]) {
-    let statements = requests.iter().map(|request| request.statement_count).sum();
-    match result {
-        QueueResult::Applied(_) | QueueResult::EarlierWriteDropped { .. } => {
-            increment(&counters.requests.queued_executions_ok);
-            add(&counters.requests.queued_executions_num_stmts_tx, statements);
-        }
-        QueueResult::Failed { message, code } => {
-            increment(&counters.requests.queued_executions_failed);
-            let first_sequence = requests.first().map(|request| request.sequence);
-            error!(%message, %code, first_sequence, requests = requests.len(), "dropping queued writes after a permanent failure");
-        }
-    }
-}
-
-/// Proposes a batch, retrying until it is applied or fails permanently.
-///
-/// # Errors
-///
-/// Returns the statements if the leader has discarded them.
-async fn propose_batch(
-    service: &Service,
-    statements: Vec<Statement>,
-    identity: &CallerIdentity,
-) -> Result<QueueResult, DiscardedStatements> {
-    if statements.is_empty() {
-        return Ok(QueueResult::Applied(0));
-    }
-    let caller = Caller {
-        identity: identity.clone(),
-        ..Caller::internal(ATTEMPT_TIMEOUT)
-    };
-    let sql = SqlRequest {
-        statements,
-        atomic: service.queue().options.transaction,
-        client_id: caller.client_id(),
-        ..SqlRequest::default()
-    };
-    let mut forwarded = ForwardedRequest::from(Operation::Execute(sql));
-    let mut earlier = EarlierAttempts::default();
-    loop {
-        // The store rejects idempotency keys that are too old, so each attempt normally gets a new key. If an earlier
-        // attempt may have taken effect, however, the key must stay the same, so that the batch is not applied twice.
-        if earlier.lost().is_none()
-            && let Ok(backend) = service.backend()
-            && let Some(key) = forwarded.operation.as_mut().and_then(Operation::key_mut)
-        {
-            // Only one batch is pending at a time, so no other key can overtake this key.
-            *key = Some(backend.queue_keys.next_key(&backend.node).0);
-        }
-        if !service.is_leader() && service.leader().is_some() {
-            increment(&service.counters().requests.queued_executions_not_leader);
-        }
-        let attempt = service.run(&caller, &mut forwarded, RowEncoder::default).await;
-        let error = match attempt.and_then(|served| sql::into_reply(served.response)) {
-            Ok(reply) => return Ok(reply_to_batch_result(reply)),
-            Err(error) => error,
-        };
-        if let Some(Operation::Execute(sql)) = &mut forwarded.operation
-            && (error.is_discarded_write() || error.kind() == FailureKind::TooLarge)
-        {
-            // The statements may be proposed again with a new key, so an earlier attempt must never take effect.
-            if let Some(key) = sql.key.take().filter(|_| earlier.lost().is_some())
-                && let Some(result) = resolve_batch(service, &caller, key).await
-            {
-                return Ok(result);
-            }
-            let statements = mem::take(&mut sql.statements);
-            return Err(DiscardedStatements { error, statements });
-        }
-        if error.outcome() == WriteOutcome::Rejected {
-            return Ok(to_failed_result(&earlier.final_error(error)));
-        }
-        record_retry(service, &error);
-        earlier.record(error);
-        tokio::time::sleep(RETRY_DELAY).await;
-    }
-}
-
-/// Returns the result of the batch with `key`, or `None` if the batch had no effect and never will.
-async fn resolve_batch(service: &Service, caller: &Caller, key: IdempotencyKey) -> Option<QueueResult> {
-    loop {
-        match service.resolve_write(caller, key.clone()).await {
-            Ok(Outcome::Executed(reply)) => return Some(reply_to_batch_result(reply)),
-            Ok(Outcome::NoEffect) => return None,
-            Err(error) if error.outcome() != WriteOutcome::Rejected => record_retry(service, &error),
-            Ok(Outcome::Undeterminable(_)) | Err(_) => {
-                let text = "the leader can no longer determine whether the write was applied or discarded";
-                return Some(to_failed_result(&Error::new(FailureKind::Unknown, text)));
-            }
-        }
-        tokio::time::sleep(RETRY_DELAY).await;
-    }
-}
-
-/// Logs and counts a failed attempt to propose a batch that will be retried.
-fn record_retry(service: &Service, error: &Error) {
-    let counters = &service.counters().requests;
-    if error.outcome() == WriteOutcome::Unknown {
-        increment(&counters.queued_executions_leadership_lost);
-        warn!(%error, "outcome of queued writes is unknown; retrying with the same idempotency key");
-        return;
-    }
-    if error.kind() == FailureKind::NoLeader {
-        increment(&counters.queued_executions_no_leader);
-    }
-    warn!(%error, "could not append queued writes to the Raft log; retrying");
-}
-
-fn to_failed_result(error: &Error) -> QueueResult {
-    let code = match error.outcome() {
-        WriteOutcome::Unknown => OUTCOME_UNKNOWN,
-        WriteOutcome::NotAppended | WriteOutcome::Rejected => NOT_APPENDED,
-    };
-    QueueResult::Failed {
-        message: error.to_string(),
-        code: code.to_owned(),
-    }
-}
-
-/// Converts a batch's reply to its overall result.
-fn reply_to_batch_result(reply: WriteReply) -> QueueResult {
-    // A batch is not sent again after an abort entry, so a used key means that the batch was executed.
-    if matches!(reply.outcome(), ReplyOutcome::Summarized | ReplyOutcome::Evicted) {
-        return QueueResult::Applied(reply.index);
-    }
-    let Some(failure) = reply.error else {
-        let is_failed = |kind: &&OutcomeKind| matches!(kind, OutcomeKind::Error(_));
-        let kinds = reply.outcomes.iter().filter_map(|outcome| outcome.kind.as_ref());
-        let failed = kinds.filter(is_failed).count();
-        if failed > 0 {
-            debug!(failed, index = reply.index, "queued statements failed");
-        }
-        return QueueResult::Applied(reply.index);
-    };
-    QueueResult::Failed {
-        message: failure.message,
-        code: failure.code,
-    }
-}
-
 /// Requests that are sent as one proposal.
 #[derive(Default)]
-struct Batch {
+pub(crate) struct Batch {
     /// The identity shared by all requests in the batch.
-    identity: CallerIdentity,
-    statements: Vec<Statement>,
+    pub identity: CallerIdentity,
+    pub statements: Vec<Statement>,
     bytes: usize,
     /// Whether the batch contains a request that needs its own log entry.
     needs_own_entry: bool,
-    requests: Vec<BatchedRequest>,
+    pub requests: Vec<BatchedRequest>,
 }
 
 /// A request whose statements are in a [`Batch`].
-struct BatchedRequest {
-    sequence: u64,
+pub(crate) struct BatchedRequest {
+    pub sequence: u64,
     dropped_at_arrival: u64,
-    statement_count: usize,
+    pub statement_count: usize,
     done: oneshot::Sender<QueueResult>,
     _memory: Reservation,
 }

@@ -9,27 +9,26 @@
 
 use std::fs::File;
 use std::io::Read as _;
-use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use auth::Permission;
-use net::BoxFuture;
 use protocol::entry::LoadFormat;
 use protocol::request::{ReadLevel, ReplyOutcome, WriteReply};
 use sqlite::QueryCancelToken;
-use store::Node;
 use store::node::ReadRequest;
 use tokio::runtime::Handle;
-use tokio::sync::{Notify, oneshot};
 
 pub use sqlite::transfer::table_restore::{ForeignKeyViolations, TableChange, TableRestorePlan};
 
-use crate::error::{Error, FailureKind};
-use crate::operation::{Operation, TakeBackupRequest};
-use crate::read::thread::CancelOnDrop;
-use crate::transfer::{LoadUpload, RecoveredDatabase, reserve_backup_memory};
-use crate::{Caller, NonLeaderPolicy, Service, authorize};
+use crate::backup_storage::{BackupCatalog, BackupRequests, ListedBackup, Progress, RecoveredDatabase, Stage};
+use crate::body::CancelOnDrop;
+use crate::caller::{Caller, NonLeaderPolicy, authorize};
+use crate::error::{Error, FailureKind, RouteError};
+use crate::message::{OperationMessage, TakeBackupRequest};
+use crate::operation::{Operation, Policy, Resend};
+use crate::service::{Backend, Service};
+use crate::transfer::{LoadUpload, reserve_backup_memory};
 
 #[cfg(test)]
 mod tests;
@@ -40,142 +39,6 @@ const LOAD_CHUNK_BYTES: u64 = 128 * 1024;
 /// Stands for "no timeout" while a follower waits for the leader's backup, whose duration depends on the size of the
 /// database. The upload has its own timeouts, and the follower notices if the leader fails.
 const BACKUP_WAIT_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
-
-/// What a task is doing.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Stage {
-    /// Waiting for the leader, the storage service or another task.
-    #[default]
-    Waiting,
-    /// The leader is uploading a backup.
-    Uploading {
-        /// Bytes uploaded so far, if this node is the leader.
-        bytes: Option<u64>,
-    },
-    /// Downloading a backup.
-    Downloading {
-        /// Bytes received so far.
-        bytes: u64,
-        /// The stored size of the backup.
-        total_bytes: u64,
-    },
-    /// Checking the integrity of a backup.
-    Checking,
-    /// Rebuilding a past state from the log archive.
-    Replaying {
-        /// The last entry that was replayed.
-        index: u64,
-    },
-    /// Comparing the past state with the current state.
-    Comparing,
-    /// Sending the restored data to all nodes.
-    Replicating {
-        /// Bytes sent so far.
-        bytes: u64,
-        /// Size of the data.
-        total_bytes: u64,
-    },
-    /// Committing the restore.
-    Applying,
-}
-
-/// The current [`Stage`] of a task, shared between the task and its observer.
-#[derive(Clone, Debug, Default)]
-pub struct Progress(Arc<Mutex<Stage>>);
-
-impl Progress {
-    /// Records the current stage.
-    pub fn set(&self, stage: Stage) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = stage;
-    }
-
-    /// Returns the current stage.
-    pub fn stage(&self) -> Stage {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// Read access to the stored automatic backups. Implemented by the `backup` crate.
-pub trait BackupCatalog: Send + Sync + 'static {
-    /// Describes the location of the backups.
-    fn describe(&self) -> String;
-
-    /// Lists the backups, oldest first.
-    fn list(&self) -> BoxFuture<'_, Result<Vec<ListedBackup>, Error>>;
-
-    /// Downloads, decrypts and decompresses a backup. Fails with [`FailureKind::InvalidDatabase`] if its content makes
-    /// that impossible.
-    fn download<'a>(
-        &'a self,
-        backup: &'a ListedBackup,
-        progress: &'a Progress,
-    ) -> BoxFuture<'a, Result<DownloadedBackup, Error>>;
-}
-
-/// A stored backup.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ListedBackup {
-    /// The name of the object or file, without its directory.
-    pub name: String,
-    /// When the backup was stored.
-    pub time: SystemTime,
-    /// The stored size, after compression and encryption.
-    pub bytes: u64,
-    /// Whether the backup can be selected as the latest one. False for the backup of a corrupt database, and for a
-    /// preserved backup of another cluster.
-    pub is_regular: bool,
-}
-
-impl ListedBackup {
-    /// Returns the error for a restore whose backup was overwritten after the user selected it.
-    pub fn to_replaced_error(&self) -> Error {
-        let reason = format!(
-            "backup {} was replaced after it was selected; list the backups and select one again",
-            self.name
-        );
-        Error::new(FailureKind::Rejected, reason)
-    }
-}
-
-/// A backup in a temporary SQLite file.
-pub struct DownloadedBackup {
-    /// The path of the file.
-    pub path: PathBuf,
-    /// A guard that removes the file's directory when dropped.
-    pub dir_guard: Box<dyn Send + Sync>,
-}
-
-/// Receives the log index of a requested backup, or 0 if the database has never been written to.
-pub type BackupWaiter = oneshot::Sender<Result<u64, Error>>;
-
-/// The requests for an immediate backup that the uploader has not started to serve yet.
-#[derive(Debug, Default)]
-pub struct BackupRequests {
-    waiters: Mutex<Vec<BackupWaiter>>,
-    added: Notify,
-}
-
-impl BackupRequests {
-    /// Waits for at least one request, and returns all of them, so that they share one backup. Cancel safe.
-    pub async fn receive(&self) -> Vec<BackupWaiter> {
-        loop {
-            let mut waiters = std::mem::take(&mut *self.waiters.lock().unwrap_or_else(PoisonError::into_inner));
-            waiters.retain(|waiter| !waiter.is_closed());
-            if !waiters.is_empty() {
-                return waiters;
-            }
-            self.added.notified().await;
-        }
-    }
-
-    async fn submit(&self) -> Result<u64, Error> {
-        let (waiter, result) = oneshot::channel();
-        self.waiters.lock().unwrap_or_else(PoisonError::into_inner).push(waiter);
-        self.added.notify_one();
-        let stopped = |_| Error::new(FailureKind::Failed, "the backup task has stopped; see the leader's log");
-        result.await.map_err(stopped)?
-    }
-}
 
 /// The tables to restore, and the point in time.
 #[derive(Clone, Debug)]
@@ -233,7 +96,7 @@ impl Service {
             timeout: BACKUP_WAIT_MAX,
             ..caller.clone()
         };
-        let mut taken = std::pin::pin!(self.run_on_leader(&caller, Operation::TakeBackup(TakeBackupRequest {})));
+        let mut taken = std::pin::pin!(self.authorize_and_run(&caller, TakeBackupRequest {}));
         loop {
             let bytes = self
                 .auto_backup()
@@ -241,21 +104,9 @@ impl Service {
                 .and_then(|state| state.uploaded_bytes);
             progress.set(Stage::Uploading { bytes });
             if let Ok(served) = tokio::time::timeout(Duration::from_secs(1), &mut taken).await {
-                return Ok(Some(served?.response.index).filter(|index| *index > 0));
+                return Ok(Some(served?.response).filter(|index| *index > 0));
             }
         }
-    }
-
-    /// Runs [`Operation::TakeBackup`] on the leader.
-    pub(crate) async fn take_backup_as_leader(&self, node: &Node, timeout: Duration) -> Result<WriteReply, Error> {
-        self.backup_catalog()?;
-        // A new leader may not have applied all acknowledged writes yet.
-        node.confirm_read(ReadRequest::new(ReadLevel::Linearizable, timeout))
-            .await?;
-        Ok(WriteReply {
-            index: self.backup_requests().submit().await?,
-            ..WriteReply::default()
-        })
     }
 
     /// Returns the backup called `name`, or the latest regular backup if `name` is `None`.
@@ -438,6 +289,34 @@ impl Service {
             .map_err(|error| Error::new(FailureKind::Unknown, error.to_string()))??
             .response;
         check_load_reply(&reply).map(|()| reply.index)
+    }
+}
+
+impl Operation for TakeBackupRequest {
+    type Response = u64;
+
+    fn policy(&self) -> Policy {
+        Policy {
+            is_read: true,
+            ..Policy::new("backup", Permission::Snapshot, Resend::Always)
+        }
+    }
+
+    async fn run(&mut self, service: &Service, backend: &Backend, caller: &Caller) -> Result<u64, RouteError> {
+        let node = backend.require_leader()?;
+        service.backup_catalog()?;
+        // A new leader may not have applied all acknowledged writes yet.
+        let confirmed = node.confirm_read(ReadRequest::new(ReadLevel::Linearizable, caller.timeout));
+        confirmed.await.map_err(Error::from)?;
+        Ok(service.backup_requests().submit().await?)
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::TakeBackup(*self)
+    }
+
+    fn audit_description(&self) -> Option<String> {
+        Some("take an automatic backup".to_owned())
     }
 }
 

@@ -36,16 +36,20 @@ use protocol::request::{
 };
 use sql_syntax::{BeginMode, Control, Setting, StatementKind, TimeoutPragma};
 
-use crate::read::{ResponseBody, ResultEncoder, run_cpu_bound};
+use crate::caller::{Caller, Served};
+use crate::error::{Error, FailureKind};
+use crate::message::SqlRequest;
+use crate::read::{ResultEncoder, run_cpu_bound};
+use crate::service::Service;
 use crate::sql::make_rejected_reply;
 use crate::transaction::{
     BeginTransaction, TransactionMode, TransactionReply, TransactionStatements, TransactionToken,
 };
-use crate::{Caller, Error, FailureKind, OperationResponse, Served, Service, SqlRequest};
 
 pub use self::plan::{EntryPlanner, PlannedEntries, is_write};
 pub use self::retry::{Attempt, AttemptError, KeyedRequest};
 pub use self::state::SessionState;
+pub use crate::sql::SqlResponse;
 
 const TEMP_TABLE_EXISTS_MESSAGE: &str = "cannot commit while a TEMP table exists, because the table cannot outlast its transaction; move COMMIT after \
      the last use of the table, and drop the table before COMMIT";
@@ -73,15 +77,6 @@ pub struct Session<'r> {
     pub can_report_autocommit: bool,
     /// If set, the request that is being handled can be resent without applying any of its writes twice.
     pub keyed: Option<Box<KeyedRequest>>,
-}
-
-/// The results of a request.
-#[derive(Debug)]
-pub enum SqlResponse {
-    /// The buffered results of statements that ran through the log or in a transaction, or that changed the session.
-    Reply(WriteReply),
-    /// The encoded results of statements that ran on a reader.
-    Rows(ResponseBody),
 }
 
 /// The statements of a request that change the session state, each with the index of the request's SQL string that
@@ -322,17 +317,10 @@ impl<'r> Session<'r> {
             is_last_request: self.is_last_request,
             ..context
         });
-        let served = match &mut self.keyed {
-            Some(keyed) => Box::pin(keyed.run_statements(self.service, self.caller, kind, sql, encoder)).await?,
-            None => self.service.run_statements(self.caller, kind, sql, encoder).await?,
-        };
-        served.try_map(|response| match response {
-            OperationResponse::Reply(reply) => Ok(SqlResponse::Reply(reply)),
-            OperationResponse::Body(body) => Ok(SqlResponse::Rows(body)),
-            OperationResponse::Transaction(_) => {
-                Err(Error::new(FailureKind::Unknown, "unexpected response type from leader"))
-            }
-        })
+        match &mut self.keyed {
+            Some(keyed) => Box::pin(keyed.run_statements(self.service, self.caller, kind, sql, encoder)).await,
+            None => self.service.run_statements(self.caller, kind, sql, encoder).await,
+        }
     }
 
     /// Finds the statements that will change the session if they succeed. Fails if the session

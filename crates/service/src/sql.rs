@@ -13,25 +13,229 @@ use std::time::{Duration, Instant};
 
 use auth::Permission;
 use protocol::error::{SQLITE_INTERRUPT, SqlError};
-use protocol::request::{KeyOrigin, OutcomeKind, RequestKind, Statement, StatementResult, WriteReply, WriteRequest};
-use protocol::rows::RowEncoder;
+use protocol::request::{
+    IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, RequestKind, Statement, StatementResult, WriteReply,
+    WriteRequest,
+};
 use sqlite::QueryOptions;
+use store::Node;
 use store::node::ReadRequest;
 use store::node::write_queue::WriteOptions;
 
+use crate::body::ResponseBody;
+use crate::caller::{Caller, Served, authorize};
 use crate::counters::increment;
-use crate::error::{Error, FailureKind};
-use crate::operation::{ForwardedRequest, Operation, OperationResponse, SqlRequest};
+use crate::error::{Error, FailureKind, RouteError};
+use crate::message::{OperationMessage, SqlRequest};
+use crate::operation::{Operation, Policy, Resend, Response, RunsOn};
 use crate::outcome::Outcome;
-use crate::read::{self, ConfirmedRead, ExecutionPath, ResponseBody, ResultEncoder};
-use crate::route::RouteError;
-use crate::{Backend, Caller, Served, Service, authorize};
+use crate::peers::Payload;
+use crate::read::query::{ConfirmedRead, ExecutionPath, classify_execution_path, now, read_error, thread_exited_error};
+use crate::read::{self, ResultEncoder, SlowQueryLog};
+use crate::service::{Backend, Service};
 
 #[cfg(test)]
 mod tests;
 
 const LEADER_FAILED_MESSAGE: &str =
     "the leader failed or changed while this request was in progress; the request had no effect and can be retried";
+
+/// The results of a request.
+#[derive(Debug)]
+pub enum SqlResponse {
+    /// The buffered results of statements that ran through the log or in a transaction, or that changed the session.
+    Reply(WriteReply),
+    /// The encoded results of statements that ran on a reader.
+    Rows(ResponseBody),
+}
+
+impl Response for SqlResponse {
+    fn into_payload(self) -> Payload {
+        match self {
+            Self::Reply(reply) => reply.into_payload(),
+            Self::Rows(rows) => rows.into_payload(),
+        }
+    }
+
+    fn from_payload(payload: Payload) -> Option<Self> {
+        match payload {
+            Payload::Message(_) => WriteReply::from_payload(payload).map(Self::Reply),
+            Payload::Body(rows) => Some(Self::Rows(rows)),
+        }
+    }
+
+    fn clear_timings(&mut self) {
+        if let Self::Reply(reply) = self {
+            reply.clear_timings();
+        }
+    }
+}
+
+/// Runs statements through the log.
+pub(crate) struct Execute(pub SqlRequest);
+
+impl Operation for Execute {
+    type Response = WriteReply;
+
+    fn policy(&self) -> Policy {
+        Policy {
+            wants_timings: self.0.timings,
+            ..Policy::new(
+                "Execute",
+                Permission::Execute,
+                Resend::Once.if_keyed(self.0.key.as_ref()),
+            )
+        }
+    }
+
+    async fn run(&mut self, service: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
+        service.count_request(RequestKind::Execute, &self.0);
+        let result = service
+            .run_write(backend, caller, &mut self.0, RequestKind::Execute)
+            .await;
+        service.record_latency(RequestKind::Execute, caller, result)
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::Execute(mem::take(&mut self.0))
+    }
+
+    fn restore_message(&mut self, message: OperationMessage) {
+        if let OperationMessage::Execute(taken) = message {
+            self.0 = taken;
+        }
+    }
+
+    fn key_mut(&mut self) -> Option<&mut Option<IdempotencyKey>> {
+        Some(&mut self.0.key)
+    }
+
+    fn execution_time_max(&self, node: &Node) -> Duration {
+        self.0.execution_time_max(node)
+    }
+}
+
+/// Runs statements on a read connection. `encoder` creates the encoder for their results.
+pub(crate) struct Query<F> {
+    pub sql: SqlRequest,
+    pub encoder: F,
+}
+
+impl<E: ResultEncoder, F: Fn() -> E> Operation for Query<F> {
+    type Response = ResponseBody;
+
+    fn policy(&self) -> Policy {
+        Policy {
+            runs_on: locate_read(&self.sql),
+            is_read: true,
+            wants_timings: self.sql.timings,
+            ..Policy::new("query", Permission::Query, Resend::Once)
+        }
+    }
+
+    async fn run(&mut self, service: &Service, backend: &Backend, caller: &Caller) -> Result<ResponseBody, RouteError> {
+        service.count_request(RequestKind::Query, &self.sql);
+        let result = service.run_read(backend, caller, &mut self.sql, &self.encoder).await;
+        service.record_latency(RequestKind::Query, caller, result)
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::Query(mem::take(&mut self.sql))
+    }
+
+    fn restore_message(&mut self, message: OperationMessage) {
+        if let OperationMessage::Query(taken) = message {
+            self.sql = taken;
+        }
+    }
+
+    async fn convert_remote(
+        &self,
+        service: &Service,
+        caller: &Caller,
+        rows: ResponseBody,
+    ) -> Result<ResponseBody, Error> {
+        read::render(rows, (self.encoder)(), service.reads().result_bytes_max(caller)).await
+    }
+}
+
+/// Runs statements like [`Query`] if all of them are reads, and otherwise like [`Execute`].
+pub(crate) struct Request<F> {
+    pub sql: SqlRequest,
+    pub encoder: F,
+}
+
+impl<E: ResultEncoder, F: Fn() -> E> Operation for Request<F> {
+    type Response = SqlResponse;
+
+    fn policy(&self) -> Policy {
+        Policy {
+            runs_on: locate_read(&self.sql),
+            wants_timings: self.sql.timings,
+            ..Policy::new(
+                "Request",
+                Permission::Request,
+                Resend::Once.if_keyed(self.sql.key.as_ref()),
+            )
+        }
+    }
+
+    async fn run(&mut self, service: &Service, backend: &Backend, caller: &Caller) -> Result<SqlResponse, RouteError> {
+        let Self { sql, encoder } = self;
+        service.count_request(RequestKind::Request, sql);
+        let result = match service.choose_execution_path(backend, sql).await {
+            Ok(ExecutionPath::Readers) => service
+                .run_read(backend, caller, sql, &*encoder)
+                .await
+                .map(SqlResponse::Rows),
+            Ok(ExecutionPath::Log) => service
+                .run_write(backend, caller, sql, RequestKind::Request)
+                .await
+                .map(SqlResponse::Reply),
+            Err(error) => Err(error.into()),
+        };
+        service.record_latency(RequestKind::Request, caller, result)
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::Request(mem::take(&mut self.sql))
+    }
+
+    fn restore_message(&mut self, message: OperationMessage) {
+        if let OperationMessage::Request(taken) = message {
+            self.sql = taken;
+        }
+    }
+
+    async fn convert_remote(
+        &self,
+        service: &Service,
+        caller: &Caller,
+        response: SqlResponse,
+    ) -> Result<SqlResponse, Error> {
+        let SqlResponse::Rows(rows) = response else {
+            return Ok(response);
+        };
+        let rendered = read::render(rows, (self.encoder)(), service.reads().result_bytes_max(caller));
+        rendered.await.map(SqlResponse::Rows)
+    }
+
+    fn key_mut(&mut self) -> Option<&mut Option<IdempotencyKey>> {
+        Some(&mut self.sql.key)
+    }
+
+    fn execution_time_max(&self, node: &Node) -> Duration {
+        self.sql.execution_time_max(node)
+    }
+}
+
+/// Returns where the reads of `sql` can run at their consistency level.
+fn locate_read(sql: &SqlRequest) -> RunsOn {
+    match sql.read.unwrap_or_default().level() {
+        ReadLevel::None | ReadLevel::Auto | ReadLevel::Linearizable => RunsOn::AnyNode,
+        ReadLevel::Weak | ReadLevel::Strong => RunsOn::Leader,
+    }
+}
 
 impl Service {
     /// Runs write statements through the log, forwarding them to the leader if necessary.
@@ -40,8 +244,15 @@ impl Service {
     ///
     /// [`Error::outcome`] reports whether the statements may have taken effect.
     pub async fn execute(&self, caller: &Caller, sql: SqlRequest) -> Result<Served<WriteReply>, Error> {
-        let served = self.run_statements(caller, RequestKind::Execute, sql, RowEncoder::default);
-        served.await?.try_map(into_reply)
+        authorize(caller, Permission::Execute)?;
+        check_request(caller, &sql)?;
+        let (client_id, started_at) = (caller.client_id(), now());
+        let mut execute = Execute(SqlRequest { client_id, ..sql });
+        let error = match self.run(caller, &mut execute).await {
+            Ok(served) => return Ok(served),
+            Err(error) => error,
+        };
+        Box::pin(self.recover_write(caller, &execute.0, started_at, error)).await
     }
 
     /// Runs read statements, and encodes their results with an encoder created by `encoder`. If this function fails,
@@ -52,53 +263,58 @@ impl Service {
         sql: SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<Served<ResponseBody>, Error> {
-        let served = self.run_statements(caller, RequestKind::Query, sql, encoder);
-        served.await?.try_map(into_body)
+        authorize(caller, Permission::Query)?;
+        check_request(caller, &sql)?;
+        check_no_row_conditions(&sql.statements, "row count conditions are not supported in a query")?;
+        self.run(caller, &mut Query { sql, encoder }).await
     }
 
-    /// Runs statements under the rules of `kind`. If all statements are reads and `kind` allows it, they bypass the log
-    /// and the response is an [`OperationResponse::Body`]. Otherwise the response is an [`OperationResponse::Reply`].
-    /// Returns the same errors as [`Self::execute`].
+    /// Runs a mix of reads and writes. The statements bypass the log if all of them are reads.
+    async fn request<E: ResultEncoder>(
+        &self,
+        caller: &Caller,
+        sql: SqlRequest,
+        encoder: impl Fn() -> E,
+    ) -> Result<Served<SqlResponse>, Error> {
+        authorize(caller, Permission::Request)?;
+        check_request(caller, &sql)?;
+        let (client_id, started_at) = (caller.client_id(), now());
+        let sql = SqlRequest { client_id, ..sql };
+        let mut request = Request { sql, encoder };
+        let error = match self.run(caller, &mut request).await {
+            Ok(served) => return Ok(served),
+            Err(error) => error,
+        };
+        let recovered = Box::pin(self.recover_write(caller, &request.sql, started_at, error));
+        Ok(recovered.await?.map(SqlResponse::Reply))
+    }
+
+    /// Runs statements under the rules of `kind`. Returns the same errors as [`Self::execute`].
     pub(crate) async fn run_statements<E: ResultEncoder>(
         &self,
         caller: &Caller,
         kind: RequestKind,
         sql: SqlRequest,
         encoder: impl Fn() -> E,
-    ) -> Result<Served<OperationResponse>, Error> {
-        let (permission, operation): (_, fn(SqlRequest) -> Operation) = match kind {
-            RequestKind::Execute => (Permission::Execute, Operation::Execute),
-            RequestKind::Request => (Permission::Request, Operation::Request),
-            RequestKind::Query => (Permission::Query, Operation::Query),
-        };
-        authorize(caller, permission)?;
-        check_request(caller, &sql)?;
-        if kind == RequestKind::Query {
-            check_no_row_conditions(&sql.statements, "row count conditions are not supported in a query")?;
-            return self.run(caller, &mut operation(sql).into(), encoder).await;
+    ) -> Result<Served<SqlResponse>, Error> {
+        match kind {
+            RequestKind::Execute => Ok(self.execute(caller, sql).await?.map(SqlResponse::Reply)),
+            RequestKind::Query => Ok(self.query(caller, sql, encoder).await?.map(SqlResponse::Rows)),
+            RequestKind::Request => self.request(caller, sql, encoder).await,
         }
-        let client_id = caller.client_id();
-        self.route_write(caller, operation(SqlRequest { client_id, ..sql }), encoder)
-            .await
     }
 
-    /// Runs a request that may write. A write timeout is reported as the error of each statement instead of as a
-    /// failure of the request, as in rqlite. If the outcome is unknown, tries to determine it with
-    /// [`Self::resolve_write`].
-    async fn route_write<E: ResultEncoder>(
+    /// Converts the `error` of a request that may write to a reply, if possible. A write timeout is reported as the
+    /// error of each statement instead of as a failure of the request, as in rqlite. If the outcome is unknown, tries to
+    /// determine it with [`Self::resolve_write`].
+    async fn recover_write(
         &self,
         caller: &Caller,
-        operation: Operation,
-        encoder: impl Fn() -> E,
-    ) -> Result<Served<OperationResponse>, Error> {
-        let started_at = tokio::time::Instant::now();
-        let mut forwarded = ForwardedRequest::from(operation);
-        let served = self.run(caller, &mut forwarded, encoder).await;
-        let (Err(error), Some(Operation::Execute(sql) | Operation::Request(sql))) = (&served, forwarded.operation)
-        else {
-            return served;
-        };
-        let timeout = caller.timeout.saturating_sub(started_at.elapsed());
+        sql: &SqlRequest,
+        started_at: Instant,
+        error: Error,
+    ) -> Result<Served<WriteReply>, Error> {
+        let timeout = caller.timeout.saturating_sub(now() - started_at);
         // Resolve the outcome only if this node generated the idempotency key. Resolving aborts a write that has not
         // been applied, so a client could no longer retry the write with its own key.
         let key = sql
@@ -107,25 +323,22 @@ impl Service {
             .filter(|key| matches!(key.origin, Some(KeyOrigin::Forward(_))));
         let reply = match (error.kind(), key) {
             (FailureKind::WriteTimeout, _) => {
-                make_rejected_reply(&sql, SqlError::with_code(SQLITE_INTERRUPT, error.to_string()))
+                make_rejected_reply(sql, SqlError::with_code(SQLITE_INTERRUPT, error.to_string()))
             }
             (FailureKind::Unknown, Some(key)) if !timeout.is_zero() => {
                 let caller = Caller {
                     timeout,
                     ..caller.clone()
                 };
-                match Box::pin(self.resolve_write(&caller, key)).await {
+                match self.resolve_write(&caller, key).await {
                     Ok(Outcome::Executed(reply)) => reply,
                     Ok(Outcome::NoEffect) => return Err(Error::new(FailureKind::NotAppended, LEADER_FAILED_MESSAGE)),
-                    Ok(Outcome::Undeterminable(_)) | Err(_) => return served,
+                    Ok(Outcome::Undeterminable(_)) | Err(_) => return Err(error),
                 }
             }
-            _ => return served,
+            _ => return Err(error),
         };
-        Ok(Served {
-            response: OperationResponse::Reply(reply),
-            served_by: None,
-        })
+        Ok(Served::locally(reply))
     }
 
     /// Waits until this node's own database satisfies the read consistency of `sql`, without forwarding anything.
@@ -139,25 +352,6 @@ impl Service {
         Ok(())
     }
 
-    /// Runs the statements of `operation` on this node.
-    pub(crate) async fn run_sql<E: ResultEncoder>(
-        &self,
-        backend: &Backend,
-        caller: &Caller,
-        operation: &mut Operation,
-        encoder: impl Fn() -> E,
-    ) -> Result<OperationResponse, RouteError> {
-        match operation {
-            Operation::Execute(sql) => self.run_write(backend, caller, sql, RequestKind::Execute).await,
-            Operation::Query(sql) => self.run_read(backend, caller, sql, encoder).await,
-            Operation::Request(sql) => match self.choose_execution_path(backend, sql).await? {
-                ExecutionPath::Readers => self.run_read(backend, caller, sql, encoder).await,
-                ExecutionPath::Log => self.run_write(backend, caller, sql, RequestKind::Request).await,
-            },
-            _ => unreachable!("only Execute, Query and Request operations are dispatched to the `sql` module"),
-        }
-    }
-
     /// Proposes a write and waits until it is applied. The statements and the idempotency key are moved out of `sql`.
     /// On failure, they are moved back, so that the request can be forwarded to another node.
     async fn run_write(
@@ -166,7 +360,7 @@ impl Service {
         caller: &Caller,
         sql: &mut SqlRequest,
         kind: RequestKind,
-    ) -> Result<OperationResponse, RouteError> {
+    ) -> Result<WriteReply, RouteError> {
         let options = WriteOptions {
             execution_time_max: sql.execution_time_max(&backend.node),
             busy_timeout_ms: sql.busy_timeout_ms,
@@ -184,10 +378,15 @@ impl Service {
             Ok(reply) => {
                 let ns = reply.outcomes.iter().map(|outcome| outcome.elapsed_ns).sum();
                 let time = Duration::from_nanos(ns);
-                if self.is_slow(time) {
-                    self.log_slow_in_background(backend, submitted.into_write().statements, time, caller);
+                if self.reads().slow_queries.is_slow(time) {
+                    SlowQueryLog::log_in_background(
+                        &backend.node,
+                        submitted.into_write().statements,
+                        time,
+                        caller.client,
+                    );
                 }
-                Ok(OperationResponse::Reply(reply))
+                Ok(reply)
             }
             Err(error) => {
                 let write = submitted.into_write();
@@ -204,7 +403,7 @@ impl Service {
         caller: &Caller,
         sql: &mut SqlRequest,
         encoder: impl Fn() -> E,
-    ) -> Result<OperationResponse, RouteError> {
+    ) -> Result<ResponseBody, RouteError> {
         let confirmed = backend.node.confirm_read(make_read_request(caller, sql)).await?;
         let (mut session, bit) = (sql.session.unwrap_or_default(), sql_syntax::Setting::ForeignKeys.bit());
         if session.setting(bit).is_none() {
@@ -225,7 +424,7 @@ impl Service {
             index: confirmed.index,
             caller,
         };
-        Ok(OperationResponse::Body(read::run(self, backend, query, encoder).await?))
+        Ok(read::run(&self.0.reads, &backend.node, query, encoder).await?)
     }
 
     /// Determines whether a request can run on read connections or must go through the log.
@@ -233,32 +432,45 @@ impl Service {
         if is_obvious_write(&sql.statements) {
             return Ok(ExecutionPath::Log);
         }
-        if read::are_short_reads(&backend.node, self.reads().limits.runner, &sql.statements) {
+        if backend.node.readers().are_all_short(&sql.statements) {
             return Ok(ExecutionPath::Readers);
         }
         // Classifying prepares each statement, which needs a read connection and may block.
         let _permit = self.reads().admit(query_deadline(sql)).await?;
         let (node, statements) = (backend.node.clone(), mem::take(&mut sql.statements));
-        let classified =
-            tokio::task::spawn_blocking(move || (read::classify_execution_path(&node, &statements), statements));
-        let (execution_path, statements) = classified.await.map_err(|_| read::thread_exited_error())?;
+        let classified = node
+            .runner()
+            .run_blocking(move || (classify_execution_path(&node, &statements), statements));
+        let (execution_path, statements) = classified.await.map_err(|_| thread_exited_error())?;
         sql.statements = statements;
-        execution_path.map_err(read::read_error)
+        execution_path.map_err(read_error)
     }
 
-    /// Increments the `db` counters for a SQL operation that runs on this node.
-    pub(crate) fn count_local_operation(&self, operation: &Operation) {
+    /// Increments the `db` counters for a request that runs on this node.
+    fn count_request(&self, kind: RequestKind, sql: &SqlRequest) {
         let db = &self.counters().db;
-        let (requests, transactions, sql) = match operation {
-            Operation::Execute(sql) => (&db.executions, &db.execute_transactions, sql),
-            Operation::Query(sql) => (&db.queries, &db.query_transactions, sql),
-            Operation::Request(sql) => (&db.requests, &db.request_transactions, sql),
-            _ => return,
+        let (requests, transactions) = match kind {
+            RequestKind::Execute => (&db.executions, &db.execute_transactions),
+            RequestKind::Query => (&db.queries, &db.query_transactions),
+            RequestKind::Request => (&db.requests, &db.request_transactions),
         };
         increment(requests);
         if sql.atomic {
             increment(transactions);
         }
+    }
+
+    /// Records the latency of a request that has ended on this node with `result`, and returns `result`.
+    fn record_latency<T>(
+        &self,
+        kind: RequestKind,
+        caller: &Caller,
+        result: Result<T, RouteError>,
+    ) -> Result<T, RouteError> {
+        if matches!(result, Ok(_) | Err(RouteError::Failed(_))) {
+            self.metrics().record_latency(kind, caller.started_at);
+        }
+        result
     }
 }
 
@@ -270,27 +482,6 @@ pub(crate) fn make_rejected_reply(sql: &SqlRequest, error: SqlError) -> WriteRep
     WriteReply {
         outcomes: vec![StatementResult::new(OutcomeKind::Error(error)); count],
         ..WriteReply::default()
-    }
-}
-
-/// Returns the [`WriteReply`] in `response`. Any other type of response causes an error instead of a panic, because the
-/// response may come from another node.
-pub(crate) fn into_reply(response: OperationResponse) -> Result<WriteReply, Error> {
-    match response {
-        OperationResponse::Reply(reply) => Ok(reply),
-        OperationResponse::Body(_) | OperationResponse::Transaction(_) => {
-            Err(Error::new(FailureKind::Unknown, "unexpected response type from leader"))
-        }
-    }
-}
-
-/// Extracts the body from the response to a read or a backup.
-pub(crate) fn into_body(response: OperationResponse) -> Result<ResponseBody, Error> {
-    match response {
-        OperationResponse::Body(body) => Ok(body),
-        OperationResponse::Reply(_) | OperationResponse::Transaction(_) => {
-            Err(Error::new(FailureKind::Failed, "unexpected response type from leader"))
-        }
     }
 }
 
@@ -322,7 +513,7 @@ fn make_read_request(caller: &Caller, sql: &SqlRequest) -> ReadRequest {
 fn query_deadline(sql: &SqlRequest) -> Option<Instant> {
     match sql.db_timeout_us {
         0 => None,
-        us => Instant::now().checked_add(Duration::from_micros(us)),
+        us => now().checked_add(Duration::from_micros(us)),
     }
 }
 

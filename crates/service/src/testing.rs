@@ -17,10 +17,9 @@ use store::member::Peer;
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-use crate::activity::{ActivityRequest, NodeActivity};
-use crate::operation::{ForwardedRequest, OperationResponse};
-use crate::route::{NodeDescription, PeerCounters, PeerError, Peers, RouteError};
-use crate::{Service, ServiceOptions, queue, read};
+use crate::message::ForwardedRequest;
+use crate::peers::{ActivityRequest, NodeActivity, NodeDescription, Payload, PeerCounters, PeerError, Peers};
+use crate::{RouteError, Service, ServiceOptions, queue, read};
 
 /// Timeout for any condition that a test waits for.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(120);
@@ -117,7 +116,6 @@ pub fn test_options() -> ServiceOptions {
             count_max: 16,
             readers_max: 4,
             stall_timeout: TEST_TIMEOUT,
-            runner: Runner::Threads,
         },
         transaction_idle_timeout: Duration::from_secs(600),
         slow_query_threshold: Duration::ZERO,
@@ -148,7 +146,7 @@ impl Peers for NoPeers {
         _: &'a mut ForwardedRequest,
         _: u32,
         _: Instant,
-    ) -> BoxFuture<'a, Result<Result<OperationResponse, RouteError>, PeerError>> {
+    ) -> BoxFuture<'a, Result<Result<Payload, RouteError>, PeerError>> {
         Box::pin(std::future::ready(Err(unreachable_error(&leader.address))))
     }
 

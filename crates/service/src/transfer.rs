@@ -14,22 +14,19 @@
 
 use std::io::{self, Write};
 use std::ops::ControlFlow;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use auth::Permission;
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use memory::{Reservation, Share};
-use net::BoxFuture;
 use protocol::entry;
 use protocol::request::ReadLevel;
 use protocol::request::{IdempotencyKey, WriteReply};
-use protocol::rows::RowEncoder;
 use sqlite::{JournalMode, QueryCancelToken};
 use store::error::error_chain;
 use store::metrics::jobs::{Job, JobKind, JobPhase};
-use store::node::archive::ArchiveReplay;
 use store::node::backup::{BackupChunk, BackupKind, BackupSnapshot, Revision};
 use store::node::{ReadRequest, load};
 use store::{Node, environment};
@@ -38,12 +35,13 @@ use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::{mpsc, oneshot};
 use tracing::{info, warn};
 
-use crate::error::{Error, FailureKind};
-use crate::operation::{self, BackupFormat, BackupRequest, Operation};
-use crate::read::thread::{BodyReceiver, CancelOnDrop};
-use crate::read::{BodyChunk, CHUNKS_MAX, ResponseBody, TruncatedBody};
-use crate::recovery::Progress;
-use crate::{Caller, NonLeaderPolicy, Served, Service, authorize, sql};
+use crate::backup_storage::{ArchiveFilter, ArchivedEntrySummary, LogArchiveReader, Progress, RecoveredDatabase};
+use crate::body::{BodyChunk, BodyReceiver, CHUNKS_MAX, CancelOnDrop, ResponseBody, TruncatedBody};
+use crate::caller::{Caller, NonLeaderPolicy, Served, authorize};
+use crate::error::{Error, FailureKind, RouteError};
+use crate::message::{BackupFormat, BackupRequest, FinishLoadRequest, OperationMessage};
+use crate::operation::{Operation, Policy, Resend};
+use crate::service::{Backend, Service};
 
 /// Size of the chunks in which a backup is sent. Smaller writes are buffered until they fill a chunk.
 const CHUNK_BYTES: usize = 64 * 1024;
@@ -89,7 +87,7 @@ impl Service {
     async fn begin_backup(
         &self,
         caller: &Caller,
-        backup: BackupRequest,
+        mut backup: BackupRequest,
         source: BackupSource,
     ) -> Result<(ResponseBody, u64), Error> {
         let backend = self.backend()?;
@@ -100,11 +98,9 @@ impl Service {
         if let Some(result) = try_backup_on_follower(&backend.node, &backup, caller.timeout).await {
             return result;
         }
-        let mut forwarded = Operation::Backup(backup).into();
         // The leader has applied at least as much as this node, so its backup includes everything through this index.
         let applied = backend.node.applied();
-        let served = self.run(caller, &mut forwarded, RowEncoder::default).await?;
-        Ok((sql::into_body(served.response)?, applied))
+        Ok((self.run(caller, &mut backup).await?.response, applied))
     }
 
     /// Starts a backup of the local database. Returns the backup's byte stream together with its revision, which
@@ -128,6 +124,30 @@ impl Service {
     /// Returns the revision of the local database, which identifies the version of its content.
     pub async fn revision(&self) -> Result<Revision, Error> {
         Ok(self.backend()?.node.fetch_revision().await?)
+    }
+}
+
+impl Operation for BackupRequest {
+    type Response = ResponseBody;
+
+    fn policy(&self) -> Policy {
+        Policy {
+            is_read: true,
+            ..Policy::new("backup", Permission::Backup, Resend::Always)
+        }
+    }
+
+    async fn run(&mut self, _: &Service, backend: &Backend, _: &Caller) -> Result<ResponseBody, RouteError> {
+        Ok(start_local_backup(backend.require_leader()?, self).await?.body)
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::Backup(self.clone())
+    }
+
+    fn execution_time_max(&self, _: &Node) -> Duration {
+        // The leader may have to vacuum the whole database before it responds.
+        Duration::MAX
     }
 }
 
@@ -179,7 +199,7 @@ async fn try_backup_on_follower(
 }
 
 /// Starts a backup of the local database for a client. Resolves when the first bytes are ready.
-pub(crate) async fn start_local_backup(node: &Node, backup: &BackupRequest) -> Result<BackupStream, store::Error> {
+async fn start_local_backup(node: &Node, backup: &BackupRequest) -> Result<BackupStream, store::Error> {
     check_vacuum_space(node, backup)?;
     let memory = reserve_backup_memory()?;
     stream_backup(node.clone(), backup_kind(backup), backup.compress, Some(memory)).await
@@ -426,55 +446,10 @@ impl Service {
     }
 }
 
-/// Read access to the log archive, for point-in-time recovery. Implemented by the `backup` crate.
-pub trait LogArchiveReader: Send + Sync + 'static {
-    /// Rebuilds the database as of `at`, a timestamp or a log index. The live database is not affected.
-    fn build<'a>(&'a self, at: &'a str, progress: &'a Progress) -> BoxFuture<'a, Result<RecoveredDatabase, Error>>;
-
-    /// Lists matching entries, oldest first.
-    fn list<'a>(&'a self, filter: ArchiveFilter<'a>) -> BoxFuture<'a, Result<Vec<ArchivedEntrySummary>, Error>>;
-}
-
-/// A database rebuilt as of a past point in time.
-pub struct RecoveredDatabase {
-    /// The rebuilt database.
-    pub replay: ArchiveReplay,
-    /// The ID of the cluster whose archive was replayed. Several clusters can archive to the same location.
-    pub cluster_id: u64,
-    /// A guard that removes the database's directory when dropped.
-    pub dir_guard: Box<dyn Send>,
-}
-
 impl BackupOrigin for RecoveredDatabase {
     fn begin(&self, kind: &BackupKind, cancel: &QueryCancelToken) -> Result<BackupSnapshot, sqlite::Error> {
         self.replay.begin_backup(kind, cancel)
     }
-}
-
-/// Selects the log archive entries to list.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct ArchiveFilter<'a> {
-    /// The time of the earliest entry to list. If empty, defaults to one hour before the last entry.
-    pub since: &'a str,
-    /// The time or log index of the last entry to list. If empty, defaults to the latest archived entry.
-    pub at: &'a str,
-    /// A substring that the statements must contain, ignoring case, identifier quotes and repeated whitespace.
-    pub contains: &'a str,
-    /// Maximum number of entries. If more match, the latest are returned.
-    pub count_max: usize,
-}
-
-/// A summary of an entry in the log archive.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ArchivedEntrySummary {
-    /// The entry's index.
-    pub index: u64,
-    /// When the entry was proposed, according to the leader's clock.
-    pub time: SystemTime,
-    /// The entry's statements without parameters, or a description if it has no statements.
-    pub text: String,
-    /// Whether the entry or any of its statements returned an error. Other statements may still have taken effect.
-    pub has_error: bool,
 }
 
 impl Service {
@@ -495,7 +470,7 @@ impl Service {
                 non_leader_policy: NonLeaderPolicy::Forward,
                 ..caller.clone()
             },
-            load_id: self.backend()?.node.generate_load_id(),
+            load_id: self.backend()?.node.generate_random_id(),
             bytes: 0,
             job: self.backend()?.node.begin_job(JobKind::Restore),
             expected_bytes: 0,
@@ -577,12 +552,12 @@ impl LoadUpload {
         self.job.set_progress(JobPhase::Copying, offset, self.expected_bytes);
         self.bytes += chunk.len() as u64;
         loop {
-            let operation = Operation::LoadChunk(entry::LoadChunk {
+            let operation = entry::LoadChunk {
                 load_id: self.load_id,
                 offset,
                 bytes: chunk.clone(),
-            });
-            let error = match self.service.run_on_leader(&self.caller, operation).await {
+            };
+            let error = match self.service.authorize_and_run(&self.caller, operation).await {
                 Ok(served) => match served.response.error {
                     None => return Ok(()),
                     Some(failure) => return Err(Error::new(FailureKind::Rejected, failure.message)),
@@ -617,7 +592,7 @@ impl LoadUpload {
         timeout: Duration,
     ) -> Result<Served<WriteReply>, Error> {
         self.job.set_progress(JobPhase::Installing, 0, 0);
-        let request = operation::FinishLoadRequest {
+        let request = FinishLoadRequest {
             load_id: self.load_id,
             bytes: self.bytes,
             form: form.into(),
@@ -626,7 +601,7 @@ impl LoadUpload {
             db_timeout_us: self.db_timeout_us,
         };
         let caller = Caller { timeout, ..self.caller };
-        self.service.run_on_leader(&caller, Operation::Load(request)).await
+        self.service.authorize_and_run(&caller, request).await
     }
 
     /// Returns the default timeout for [`Self::finish`]. It grows with the load's size, because the file must be
@@ -641,6 +616,64 @@ impl LoadUpload {
         if let Err(error) = self.finish(entry::LoadFormat::Cancel, None, timeout).await {
             info!(load = load_id, %error, "could not cancel the database load");
         }
+    }
+}
+
+impl Operation for entry::LoadChunk {
+    type Response = WriteReply;
+
+    fn policy(&self) -> Policy {
+        Policy::new("load", Permission::Load, Resend::Always)
+    }
+
+    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
+        let node = backend.require_leader()?;
+        // The chunks of a client's load could evict the chunks of a pending restore.
+        node.check_not_restoring()?;
+        Ok(node.append_chunk(self.clone(), caller.timeout).await?)
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::LoadChunk(self.clone())
+    }
+}
+
+impl Operation for FinishLoadRequest {
+    type Response = WriteReply;
+
+    fn policy(&self) -> Policy {
+        let resend = match self.form() {
+            entry::LoadFormat::Sql => Resend::Once,
+            _ => Resend::Always,
+        };
+        Policy {
+            wants_timings: self.timings,
+            ..Policy::new("load", Permission::Load, resend.if_keyed(self.key.as_ref()))
+        }
+    }
+
+    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
+        Ok(backend
+            .require_leader()?
+            .finish_load((&*self).into(), caller.timeout)
+            .await?)
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::Load(self.clone())
+    }
+
+    fn key_mut(&mut self) -> Option<&mut Option<IdempotencyKey>> {
+        Some(&mut self.key)
+    }
+
+    fn execution_time_max(&self, _: &Node) -> Duration {
+        // The leader validates the whole file, or executes the whole dump, before it responds.
+        Duration::MAX
+    }
+
+    fn audit_description(&self) -> Option<String> {
+        (self.form() != entry::LoadFormat::Cancel).then(|| format!("load {} bytes", self.bytes))
     }
 }
 

@@ -75,11 +75,13 @@ impl Databases {
             read_age_max: config.read_age_max,
             ..ReaderPoolOptions::default()
         };
+        // Tokio's clock is virtual in the simulator.
+        let clock: MonotonicClock = Arc::new(|| tokio::time::Instant::now().into_std());
         let readers = ReaderPool::new(
             generations.current().clone(),
             options.clone(),
             readers_options,
-            Arc::new(Instant::now),
+            Arc::clone(&clock),
         );
         let readers = Arc::new(readers);
         Ok(Self {
@@ -92,8 +94,7 @@ impl Databases {
                 // The transaction that acquires the write lock briefly has two forks, while it moves to the latest
                 // data.
                 config.transactions.open_max.saturating_add(1),
-                // Tokio's clock is virtual in the simulator.
-                Arc::new(|| tokio::time::Instant::now().into_std()),
+                clock,
             )),
             transaction_pause: Arc::default(),
             readers,
@@ -187,34 +188,5 @@ impl Databases {
         let (generation, previous_dir) = self.generations.lock().replace_corrupt(pending)?;
         self.readers.switch(generation.clone());
         Ok((generation, previous_dir))
-    }
-}
-
-/// Runs blocking work on Tokio's blocking pool, or inline in the simulator.
-///
-/// # Errors
-///
-/// Returns [`Error::Stopped`] if `work` panics or the runtime is shutting down.
-pub(crate) async fn run_blocking<R: Send + 'static>(
-    runner: Runner,
-    work: impl FnOnce() -> R + Send + 'static,
-) -> Result<R, Error> {
-    match runner {
-        Runner::Inline => Ok(work()),
-        Runner::Threads => tokio::task::spawn_blocking(work)
-            .await
-            .map_err(|error| Error::Stopped(error.to_string())),
-    }
-}
-
-/// Like [`run_blocking`], but runs `work` at a lower priority than the threads that apply entries and serve client
-/// requests. Use this for long-running work.
-pub(crate) async fn run_low_priority<R: Send + 'static>(
-    runner: Runner,
-    work: impl FnOnce() -> R + Send + 'static,
-) -> Result<R, Error> {
-    match runner {
-        Runner::Inline => Ok(work()),
-        Runner::Threads => (runner.spawn_low_priority(work).await).map_err(|error| Error::Stopped(error.to_string())),
     }
 }

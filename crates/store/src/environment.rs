@@ -133,15 +133,49 @@ static QUERY_THREADS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
 });
 
 impl Runner {
-    /// Runs the blocking function `work` on a thread that has a lower priority than apply and client requests. `work`
-    /// must not spawn tasks, because the runtime of that thread does not poll them.
-    pub fn spawn_low_priority<R: Send + 'static>(self, work: impl FnOnce() -> R + Send + 'static) -> JoinHandle<R> {
-        // New threads inherit the priority of the calling thread. A caller whose priority is already lowered, such as
-        // the transfer runtime, therefore uses its own runtime's pool instead of adding threads to the query pool.
-        match (self == Self::Threads && !is_priority_lowered()).then(|| &*QUERY_THREADS) {
-            Some(Ok(runtime)) => runtime.spawn_blocking(work),
-            Some(Err(_)) | None => tokio::task::spawn_blocking(work),
+    /// Runs blocking work on Tokio's blocking pool, or inline in the simulator.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Stopped`] if `work` panics or the runtime is shutting down.
+    pub async fn run_blocking<R: Send + 'static>(self, work: impl FnOnce() -> R + Send + 'static) -> Result<R, Error> {
+        match self {
+            Self::Inline => Ok(work()),
+            Self::Threads => {
+                (tokio::task::spawn_blocking(work).await).map_err(|error| Error::Stopped(error.to_string()))
+            }
         }
+    }
+
+    /// Like [`Self::run_blocking`], but at a lower priority than the threads that apply entries and serve client
+    /// requests. Use this for long-running work.
+    pub(crate) async fn run_low_priority<R: Send + 'static>(
+        self,
+        work: impl FnOnce() -> R + Send + 'static,
+    ) -> Result<R, Error> {
+        match self {
+            Self::Inline => Ok(work()),
+            Self::Threads => (spawn_low_priority(work).await).map_err(|error| Error::Stopped(error.to_string())),
+        }
+    }
+
+    /// Starts blocking work at a low priority, and does not wait for it unless it runs inline.
+    pub fn start_low_priority(self, work: impl FnOnce() + Send + 'static) {
+        match self {
+            Self::Inline => work(),
+            Self::Threads => drop(spawn_low_priority(work)),
+        }
+    }
+}
+
+/// Runs the blocking function `work` on a thread that has a lower priority than apply and client requests. `work`
+/// must not spawn tasks, because the runtime of that thread does not poll them.
+fn spawn_low_priority<R: Send + 'static>(work: impl FnOnce() -> R + Send + 'static) -> JoinHandle<R> {
+    // New threads inherit the priority of the calling thread. A caller whose priority is already lowered, such as
+    // the transfer runtime, therefore uses its own runtime's pool instead of adding threads to the query pool.
+    match (!is_priority_lowered()).then(|| &*QUERY_THREADS) {
+        Some(Ok(runtime)) => runtime.spawn_blocking(work),
+        Some(Err(_)) | None => tokio::task::spawn_blocking(work),
     }
 }
 

@@ -50,9 +50,9 @@ use tracing::warn;
 use crate::apply::changes::ChangeLog;
 use crate::apply::thread::Executor;
 use crate::config::{Config, FlagSettings};
+use crate::database::Databases;
 use crate::database::spill::SpillFile;
-use crate::database::{Databases, run_blocking};
-use crate::environment::Environment;
+use crate::environment::{Environment, Runner};
 use crate::error::Error;
 use crate::events::EventLog;
 use crate::member::{AddMemberOutcome, ClusterMember, Peer, RemovalPolicy};
@@ -387,6 +387,16 @@ impl Node {
     /// worker thread.
     pub fn readers(&self) -> Arc<ReaderPool> {
         self.inner.databases.readers()
+    }
+
+    /// Returns where this node runs its blocking work.
+    pub fn runner(&self) -> Runner {
+        self.inner.environment.runner
+    }
+
+    /// Returns a cryptographically secure random number, e.g. for the ID of a load or a transaction.
+    pub fn generate_random_id(&self) -> u64 {
+        self.inner.environment.random.next()
     }
 
     /// Computes the content hash of a database snapshot in the background. This reads the entire database, unless
@@ -819,7 +829,7 @@ impl Node {
             if let Some(flush_thread) = flush_thread {
                 // The flush thread completes its pending writes before it exits. The data directory must stay locked
                 // until then.
-                let joined = run_blocking(inner.environment.runner, move || flush_thread.join()).await;
+                let joined = inner.environment.runner.run_blocking(move || flush_thread.join()).await;
                 if !matches!(joined, Ok(Ok(()))) {
                     warn!("the log flush thread did not exit cleanly");
                 }

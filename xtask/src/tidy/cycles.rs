@@ -18,6 +18,7 @@ const CHECKED_DIRS: &[&str] = &[
     "crates/cluster/src/",
     "crates/http-api/src/",
     "crates/quorlite/src/",
+    "crates/service/src/",
     "crates/sqlite/src/",
 ];
 

@@ -7,7 +7,7 @@ use flate2::Compression;
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
 use futures_util::StreamExt;
-use service::read::BodyStream;
+use service::BodyStream;
 use store::node::archive::ArchiveSegment;
 
 use crate::archive::names::{

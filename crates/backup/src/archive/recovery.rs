@@ -13,8 +13,8 @@ use std::time::{Duration, SystemTime};
 
 use flate2::read::MultiGzDecoder;
 use futures_util::{Stream, StreamExt, stream};
-use service::recovery::{Progress, Stage};
-use service::transfer::{ArchiveFilter, ArchivedEntrySummary, LogArchiveReader, RecoveredDatabase};
+use service::backup_storage::{ArchiveFilter, ArchivedEntrySummary, LogArchiveReader, RecoveredDatabase};
+use service::backup_storage::{Progress, Stage};
 use store::environment::{BoxFuture, Runner};
 use store::node::archive::{
     ArchiveReplay, ArchiveSegment, ClockRegression, MonotonicRange, RecoveryTarget, ReplayStop,

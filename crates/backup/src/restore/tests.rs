@@ -8,7 +8,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures_util::StreamExt;
 use protocol::request::{RequestKind, Statement};
-use service::operation::BackupRequest;
+use service::message::BackupRequest;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use service::{ResponseBody, Service};
 

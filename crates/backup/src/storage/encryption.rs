@@ -27,8 +27,8 @@ use age::{DecryptError, Decryptor, Encryptor};
 use bytes::{Buf, Bytes, BytesMut};
 use common::config_file::ConfigResult;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use service::BodyStream;
 use service::TruncatedBody;
-use service::read::BodyStream;
 
 use crate::error::{Error, StorageError};
 use crate::storage::object::Download;

@@ -6,7 +6,7 @@ use std::time::SystemTime;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
-use service::read::BodyStream;
+use service::BodyStream;
 
 use crate::error::{Error, StorageError};
 

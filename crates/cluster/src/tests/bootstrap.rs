@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use net::NodeSecrets;
-use service::route::PeerRecord;
+use service::peers::PeerRecord;
 use service::testing::TEST_TIMEOUT;
 
 use super::{TestNode, make_peer, wait_until, with_timeout};

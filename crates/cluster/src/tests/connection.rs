@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use net::{BoxFuture, Channel, Dial, Duplex};
 use prost::Message;
-use service::route::{PeerError, Peers as _};
+use service::peers::{PeerError, Peers as _};
 use tokio::sync::mpsc;
 
 use super::with_timeout;
@@ -62,7 +62,7 @@ fn make_streaming_head(text: &str, continues: bool) -> PeerResponseKind {
     })
 }
 
-async fn receive_chunks(mut call: PendingCall) -> service::read::BodyStream {
+async fn receive_chunks(mut call: PendingCall) -> service::BodyStream {
     let start = with_timeout(call.wait_for_response()).await.unwrap();
     let PeerResponseKind::Head(response_head) = start.kind else {
         panic!("expected a response head");

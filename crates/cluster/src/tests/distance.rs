@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use net::{BoxFuture, Channel, Dial, Duplex};
 use prost::Message;
-use service::route::{NodeDescription, Peers as _};
+use service::peers::{NodeDescription, Peers as _};
 use service::testing::TEST_TIMEOUT;
 use tokio::sync::mpsc;
 use tokio::time::Instant;

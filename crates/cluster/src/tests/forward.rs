@@ -7,10 +7,12 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use net::{BoxFuture, Channel, Dial, NodeSecrets, TcpTransport};
+use service::RouteError;
 use service::activity::{ActivityRequest, NodeActivity};
-use service::operation::{ForwardedRequest, Operation, OperationResponse, StepDownRequest};
+use service::message::{ForwardedRequest, StepDownRequest};
+use service::peers::Payload;
+use service::peers::{NodeDescription, PeerCounters, PeerError, Peers};
 use service::queue::QueueResult;
-use service::route::{NodeDescription, PeerCounters, PeerError, Peers, RouteError};
 use service::testing::test_options;
 use service::{Caller, CallerIdentity, Error, FailureKind, OUTCOME_UNKNOWN, ResponseBody, Service};
 use store::member::Peer;
@@ -93,7 +95,7 @@ impl Peers for RejectingPeers {
         forwarded: &'a mut ForwardedRequest,
         retries: u32,
         deadline: Instant,
-    ) -> BoxFuture<'a, Result<Result<OperationResponse, RouteError>, PeerError>> {
+    ) -> BoxFuture<'a, Result<Result<Payload, RouteError>, PeerError>> {
         Box::pin(async move {
             if self.had_request.swap(true, Ordering::Relaxed) {
                 return Ok(Err(Error::new(FailureKind::Rejected, "not any more").into()));
@@ -160,12 +162,12 @@ async fn leadership_transfer_with_lost_response_is_not_retried() {
     let (leader, followers) = start_cluster(1).await;
     let follower = &followers[0];
     follower.drop_next_response.store(true, Ordering::Relaxed);
-    let step_down = Operation::StepDown(StepDownRequest {
+    let step_down = StepDownRequest {
         name: "nobody".to_owned(),
         wait: true,
-    });
+    };
     let caller = Caller::internal(TEST_TIMEOUT);
-    let result = with_timeout(follower.service.run_on_leader(&caller, step_down)).await;
+    let result = with_timeout(follower.service.step_down(&caller, step_down)).await;
     assert!(
         matches!(&result, Err(error) if error.kind() == FailureKind::Unknown),
         "{result:?}"
@@ -246,7 +248,7 @@ impl Peers for DelayingPeers {
         forwarded: &'a mut ForwardedRequest,
         retries: u32,
         deadline: Instant,
-    ) -> BoxFuture<'a, Result<Result<OperationResponse, RouteError>, PeerError>> {
+    ) -> BoxFuture<'a, Result<Result<Payload, RouteError>, PeerError>> {
         Box::pin(async move {
             if !self.had_request.swap(true, Ordering::Relaxed) {
                 self.release.notified().await;

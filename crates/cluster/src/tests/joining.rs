@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use net::BoxFuture;
 use protocol::entry::ExtensionId;
-use service::route::{PeerError, Peers as _};
+use service::peers::{PeerError, Peers as _};
 use service::testing::TEST_TIMEOUT;
 use store::Node;
 use store::member::{Peer, RemovalPolicy};

@@ -12,15 +12,15 @@ use futures_util::future::join_all;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode};
 use protocol::entry::SettingsChange;
-use protocol::request::{Statement, WriteReply};
+use protocol::request::Statement;
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use service::message::{RemoveNodeRequest, StepDownRequest};
 use service::node::ClusterMember;
-use service::operation::{self, Operation, StepDownRequest, VerifyRequest};
-use service::route::StallRecord;
-use service::route::{NodeDescription, PeerError};
-use service::{Error, FailureKind, Permission, Service};
+use service::peers::StallRecord;
+use service::peers::{NodeDescription, PeerError};
+use service::{Error, FailureKind, Permission, Served, Service};
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};
 use crate::endpoint::status::describe_stall;
@@ -208,8 +208,8 @@ async fn handle_step_down(request: &mut ApiRequest) -> ApiResponse {
         Err(response) => return response,
     };
     let wait = request.params.has_flag("wait");
-    let operation = Operation::StepDown(StepDownRequest { name, wait });
-    match request.service().run_on_leader(&request.caller, operation).await {
+    let step_down = StepDownRequest { name, wait };
+    match request.service().step_down(&request.caller, step_down).await {
         Ok(served) => {
             endpoint::with_served_by(request, ApiResponse::empty(StatusCode::OK), served.served_by.as_deref())
         }
@@ -251,8 +251,8 @@ async fn handle_remove(request: &mut ApiRequest) -> ApiResponse {
     };
     let unknown = unknown_node_notice(request.service(), &name);
     let force = request.params.has_flag("force");
-    let remove = Operation::Remove(operation::RemoveNodeRequest { name, force });
-    match request.service().run_on_leader(&request.caller, remove).await {
+    let remove = RemoveNodeRequest { name, force };
+    match request.service().remove_node(&request.caller, remove).await {
         Ok(served) => {
             let response = unknown.map_or(ApiResponse::empty(StatusCode::OK), |text| {
                 ApiResponse::text(StatusCode::OK, text)
@@ -493,22 +493,21 @@ async fn handle_hash(request: &mut ApiRequest) -> ApiResponse {
 
 /// Makes all nodes hash and check their databases range by range, and compare the results.
 async fn handle_verify(request: &mut ApiRequest) -> ApiResponse {
-    let verify = Operation::Verify(VerifyRequest {});
+    let served = request.service().verify(&request.caller).await;
     respond_from_leader(
         request,
-        verify,
-        |reply| json!({ "index": reply.index, "message": VERIFY_NOTICE }),
+        served,
+        |index| json!({ "index": index, "message": VERIFY_NOTICE }),
     )
-    .await
 }
 
-/// Runs `operation` on the leader, and responds with the JSON that `render` builds from the leader's reply.
-async fn respond_from_leader(
+/// Responds with the JSON that `render` builds from the leader's response.
+fn respond_from_leader<T>(
     request: &ApiRequest,
-    operation: Operation,
-    render: impl FnOnce(WriteReply) -> Value,
+    served: Result<Served<T>, service::Error>,
+    render: impl FnOnce(T) -> Value,
 ) -> ApiResponse {
-    match request.service().run_on_leader(&request.caller, operation).await {
+    match served {
         Ok(served) => {
             let served_by = served.served_by.as_deref().unwrap_or(&request.state.options.advertised);
             json_response(&render(served.response)).with_served_by(served_by)
@@ -626,13 +625,14 @@ async fn change_settings(request: &mut ApiRequest) -> ApiResponse {
         (None, None, Some(_)) => CHANGES_NOTICE,
         (None, None, None) => return invalid_settings_response("no setting specified"),
     };
-    let change = Operation::ChangeSettings(SettingsChange {
+    let change = SettingsChange {
         foreign_keys: requested.foreign_keys,
         auto_backups: requested.auto_backups,
         captures_changes: requested.changes,
         ..SettingsChange::default()
-    });
-    respond_from_leader(request, change, |reply| {
+    };
+    let served = request.service().change_settings(&request.caller, change).await;
+    respond_from_leader(request, served, |reply| {
         let mut changed = json!({ "index": reply.index, "message": notice });
         let settings = [
             ("foreign_keys", requested.foreign_keys),
@@ -644,7 +644,6 @@ async fn change_settings(request: &mut ApiRequest) -> ApiResponse {
         }
         changed
     })
-    .await
 }
 
 fn invalid_settings_response(reason: &str) -> ApiResponse {

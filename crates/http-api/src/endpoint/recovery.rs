@@ -17,7 +17,8 @@ use bytes::Bytes;
 use futures_util::stream;
 use hyper::StatusCode;
 use serde_json::{Value, json};
-use service::recovery::{ListedBackup, Progress, Stage, TableChange, TableRestoreReport, TableRestoreRequest};
+use service::backup_storage::{ListedBackup, Progress, Stage};
+use service::recovery::{TableChange, TableRestoreReport, TableRestoreRequest};
 use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, ResponseBody, authorize};
 
 use crate::endpoint::PathMatch::Exactly;

@@ -16,7 +16,7 @@ use service::node::{
     ClusterMember, Config, DatabaseHealth, INTACT, JobStatus, KnownKeys, NodeStatus, ProgressEstimate, Role, StateHash,
     panic_counts, sqlite_version,
 };
-use service::route::StallRecord;
+use service::peers::StallRecord;
 use service::{Error, Permission, Service, VERSION};
 
 use crate::endpoint::PathMatch::Prefix;

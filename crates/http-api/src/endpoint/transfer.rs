@@ -16,8 +16,9 @@ use protocol::entry::LoadFormat;
 use protocol::request::{IdempotencyKey, WriteReply};
 use serde_json::json;
 use service::activity::{Event, EventKind};
-use service::operation::{BackupFormat, BackupRequest};
-use service::transfer::{ArchiveFilter, ArchivedEntrySummary, BackupSource};
+use service::backup_storage::{ArchiveFilter, ArchivedEntrySummary};
+use service::message::{BackupFormat, BackupRequest};
+use service::transfer::BackupSource;
 use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, is_database};
 use xxhash_rust::xxh3::Xxh3;
 

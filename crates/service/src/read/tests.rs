@@ -7,17 +7,22 @@ use futures_util::{StreamExt, stream};
 use protocol::request::Statement;
 use protocol::rows::{RowEncoder, replay};
 
-use super::{AdmissionError, Reads, ResponseBody, TruncatedBody, render};
+use super::admission::AdmissionError;
+use super::{Reads, SlowQueryLog, render};
 use crate::error::{Error, FailureKind};
-use crate::operation::SqlRequest;
 use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
-use crate::{Caller, Service, ServiceOptions};
+use crate::{Caller, ResponseBody, Service, ServiceOptions, SqlRequest, TruncatedBody};
 
 #[tokio::test]
 async fn read_waiting_for_a_connection_fails_at_its_deadline() {
     let mut limits = test_options().reads;
     limits.readers_max = 1;
-    let reads = Reads::new(limits);
+    let reads = Reads::new(
+        limits,
+        SlowQueryLog {
+            threshold: Duration::ZERO,
+        },
+    );
     let permit = reads.admit(None).await.unwrap();
     let deadline = Instant::now().checked_add(Duration::from_millis(1));
     assert_eq!(

@@ -13,37 +13,35 @@
 use std::io;
 use std::mem;
 use std::ops::ControlFlow;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use futures_util::Stream;
 use memory::Share;
 use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use sqlite::read::scheduler;
 use sqlite::{QueryCancelToken, QueryOptions};
+use store::environment::Runner;
 use store::{Node, SpillFile};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::{SendTimeoutError, TrySendError};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tracing::error;
 
+use crate::body::{BodyChunk, BodyReceiver, CHUNKS_MAX, CancelOnDrop, ResponseBody, TruncatedBody};
 use crate::error::{Error, FailureKind};
-use crate::read::queries::{QueryRegistration, RunningQuery, log_slow_statements};
-use crate::read::{
-    self, BodyChunk, CHUNKS_MAX, ConfirmedRead, MeteredEncoder, ResponseBody, ResultEncoder, TruncatedBody, read_error,
-    result_too_large_error, thread_exited_error,
-};
-use crate::{Backend, Service};
+use crate::read::admission::Reads;
+use crate::read::encoder::{MeteredEncoder, ResultEncoder, result_too_large_error};
+use crate::read::queries::{QueryRegistration, RunningQuery};
+use crate::read::query::{ConfirmedRead, read_error, run_query, thread_exited_error};
+use crate::read::slow_log::SlowQueryLog;
 
 /// A read spills its result to a file once its total time waiting for the client exceeds the stall timeout
-/// ([`read::ReadLimits::stall_timeout`]) divided by this value.
+/// ([`super::ReadLimits::stall_timeout`]) divided by this value.
 const STALL_TIMEOUT_DIVISOR_FOR_SPILL: u32 = 6;
 
-/// A spill file may hold this many bytes for each millisecond of [`read::ReadLimits::stall_timeout`], so a longer
+/// A spill file may hold this many bytes for each millisecond of [`super::ReadLimits::stall_timeout`], so a longer
 /// timeout allows a larger file.
 const SPILL_BYTES_PER_STALL_TIMEOUT_MS: u64 = 32 * 1024;
 
@@ -56,14 +54,13 @@ const STALLED_CLIENT_MESSAGE: &str = "timed out waiting for the client to read t
 
 /// Runs `query` on a reader thread. Returns as soon as the response is complete or its first chunk is full.
 pub(super) async fn run<E: ResultEncoder>(
-    service: &Service,
-    backend: &Backend,
+    reads: &Arc<Reads>,
+    node: &Node,
     query: ConfirmedRead<'_>,
     encoder: E,
 ) -> Result<ResponseBody, Error> {
-    let reads = service.reads();
     let cancel = CancelOnDrop(QueryCancelToken::new());
-    let id = backend.node.next_query_id();
+    let id = node.next_query_id();
     let registered = reads
         .queries
         .register(id, query.statements, query.caller, cancel.0.clone());
@@ -79,20 +76,20 @@ pub(super) async fn run<E: ResultEncoder>(
             bytes_max: reads.result_bytes_max(query.caller),
             stall_timeout: reads.limits.stall_timeout,
             waited: Duration::ZERO,
-            service: service.clone(),
-            node: backend.node.clone(),
+            reads: Arc::clone(reads),
+            node: node.clone(),
             bytes: 0,
             state: SenderState::NotStarted(tx),
         },
         has_begun: false,
     };
-    let (service, node, cancel_token) = (service.clone(), backend.node.clone(), cancel.0.clone());
+    let (slow_queries, node, cancel_token) = (reads.slow_queries, node.clone(), cancel.0.clone());
     let (options, index, client) = (query.options, query.index, query.caller.client);
-    reads.limits.runner.spawn_low_priority(move || {
+    node.runner().start_low_priority(move || {
         let started_at = Instant::now();
         execute_read(&node, &running, &options, sink, index, &cancel_token);
-        if service.is_slow(started_at.elapsed()) {
-            log_slow_statements(&node, &running.statements, started_at.elapsed(), client);
+        if slow_queries.is_slow(started_at.elapsed()) {
+            SlowQueryLog::log(&node, &running.statements, started_at.elapsed(), client);
         }
         drop(permit);
     });
@@ -116,7 +113,7 @@ fn execute_read<E: ResultEncoder>(
     index: u64,
     cancel: &QueryCancelToken,
 ) {
-    let error = match read::run_query(node, &registered.statements, options, &mut sink, cancel) {
+    let error = match run_query(node, &registered.statements, options, &mut sink, cancel) {
         Ok(()) => None,
         Err(sqlite::Error::Interrupted) if registered.is_canceled() => {
             let message = "query was canceled by an operator".to_owned();
@@ -188,7 +185,7 @@ enum ResponseStart {
 /// The sending half of a response body, owned by the reader thread.
 struct BodySender {
     /// Dropped before the response ends, so that a client's next request does not find its previous read still listed
-    /// and counted toward [`read::ReadLimits::count_max`].
+    /// and counted toward [`super::ReadLimits::count_max`].
     registration: Option<QueryRegistration>,
     runtime: Handle,
     /// Maximum response size; 0 means no limit.
@@ -196,7 +193,7 @@ struct BodySender {
     stall_timeout: Duration,
     /// Total time spent waiting for the client.
     waited: Duration,
-    service: Service,
+    reads: Arc<Reads>,
     node: Node,
     /// Total bytes sent or spilled.
     bytes: u64,
@@ -230,7 +227,7 @@ impl BodySender {
         }
         let is_large = chunk.len() >= LARGE_CHUNK_BYTES_MIN;
         self.state = match mem::replace(&mut self.state, SenderState::Ended) {
-            SenderState::NotStarted(start) => Self::start_streaming(start, chunk),
+            SenderState::NotStarted(start) => self.start_streaming(start, chunk),
             SenderState::Streaming { tx, last_permit } => match self.send(&tx, chunk) {
                 Ok(()) => SenderState::Streaming { tx, last_permit },
                 Err(Some(chunk)) => match SpilledChunks::new(&self.node, self.spill_bytes_max()) {
@@ -277,7 +274,7 @@ impl BodySender {
                 last_permit,
                 mut spill_file,
             } => {
-                self.service.reads().spilled.fetch_add(1, Ordering::Relaxed);
+                self.reads.spilled.fetch_add(1, Ordering::Relaxed);
                 spill_file.push(rest);
                 let sent = self.send_spill_file(&tx, spill_file);
                 drop(registration);
@@ -321,9 +318,13 @@ impl BodySender {
     }
 
     /// Starts streaming the response with its first chunk.
-    fn start_streaming(start: oneshot::Sender<ResponseStart>, first: Bytes) -> SenderState {
-        // Give the channel one extra slot, which is reserved for the final chunk or an error.
-        let (tx, rx) = mpsc::channel(CHUNKS_MAX + 1);
+    fn start_streaming(&self, start: oneshot::Sender<ResponseStart>, first: Bytes) -> SenderState {
+        let (tx, rx) = mpsc::channel(match self.node.runner() {
+            // One extra slot is reserved for the final chunk or an error.
+            Runner::Threads => CHUNKS_MAX + 1,
+            // The client runs on this thread too, so the read must never wait for it.
+            Runner::Inline => Semaphore::MAX_PERMITS,
+        });
         let Ok(last_permit) = tx.clone().try_reserve_owned() else {
             return SenderState::Ended;
         };
@@ -371,7 +372,7 @@ impl BodySender {
     /// happens within `timeout`.
     fn wait_until_empty(&self, tx: &mpsc::Sender<BodyChunk>, timeout: Duration) -> bool {
         let emptied = async { tokio::time::timeout(timeout, tx.reserve_many(CHUNKS_MAX)).await };
-        self.runtime.block_on(emptied).is_ok()
+        tx.capacity() >= CHUNKS_MAX || self.runtime.block_on(emptied).is_ok()
     }
 
     /// Writes a chunk to the spill file. If that fills the file, sends the file's contents to the client and resumes
@@ -443,29 +444,6 @@ fn end_with_error(last_permit: mpsc::OwnedPermit<BodyChunk>, error: TruncatedBod
 #[expect(clippy::needless_pass_by_value, reason = "for use with `map_err`")]
 fn spill_error(error: io::Error) -> TruncatedBody {
     TruncatedBody(format!("could not buffer the response for a slow client: {error}"))
-}
-
-/// The receiving half of a response body. Dropping the receiver cancels the read or backup that produces the body.
-pub(crate) struct BodyReceiver {
-    pub chunks: mpsc::Receiver<BodyChunk>,
-    pub _cancel: CancelOnDrop,
-}
-
-impl Stream for BodyReceiver {
-    type Item = BodyChunk;
-
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<BodyChunk>> {
-        self.chunks.poll_recv(context)
-    }
-}
-
-/// Cancels a read or a backup when dropped.
-pub(crate) struct CancelOnDrop(pub QueryCancelToken);
-
-impl Drop for CancelOnDrop {
-    fn drop(&mut self) {
-        self.0.cancel();
-    }
 }
 
 /// Size of the length prefix of a chunk in [`SpilledChunks`].

@@ -15,7 +15,7 @@ use protocol::request::Statement;
 use sql_syntax::{Control, StatementKind};
 
 use crate::read::run_cpu_bound;
-use crate::session::SessionState;
+use crate::session::state::SessionState;
 
 #[cfg(test)]
 mod tests;

@@ -27,14 +27,15 @@ use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, ReadLevel, ReplyOu
 use store::error::WriteOutcome;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use crate::caller::{Caller, NonLeaderPolicy, Served, authorize};
+use crate::error::{Error, FailureKind};
+use crate::message::{ReadConsistency, SqlRequest};
 use crate::outcome::Outcome;
 use crate::read::ResultEncoder;
+use crate::service::Service;
 use crate::session::plan::PlannedEntries;
+use crate::sql::SqlResponse;
 use crate::transaction::{BeginAttempt, TransactionReply, TransactionToken};
-use crate::{
-    Caller, Error, FailureKind, NonLeaderPolicy, OperationResponse, ReadConsistency, Served, Service, SqlRequest,
-    authorize,
-};
 
 const UNDETERMINABLE_MESSAGE: &str = "could not determine whether this request was applied: its idempotency key or stored response has expired, \
      or the key was already used for different statements; check whether the changes are in the database before you retry";
@@ -237,7 +238,7 @@ impl KeyedRequest {
         if let Some(key) = key.as_mut().filter(|_| self.plan == PlannedEntries::Several) {
             // The later entries have no key. If the client resends the request without marking it, that attempt must
             // stop at its first entry, so make the key look as if it belonged to a different request.
-            key.body_hash ^= service.backend()?.node.generate_load_id();
+            key.body_hash ^= service.backend()?.node.generate_random_id();
         }
         Ok(key)
     }
@@ -250,7 +251,7 @@ impl KeyedRequest {
         kind: RequestKind,
         mut sql: SqlRequest,
         encoder: impl Fn() -> E,
-    ) -> Result<Served<OperationResponse>, Error> {
+    ) -> Result<Served<SqlResponse>, Error> {
         let may_write = match self.plan {
             _ if kind == RequestKind::Query => false,
             PlannedEntries::WholeRequest { may_write } => may_write,
@@ -282,7 +283,7 @@ impl KeyedRequest {
                 return served;
             };
             served = Ok(Served {
-                response: OperationResponse::Reply(reply),
+                response: SqlResponse::Reply(reply),
                 served_by: None,
             });
         } else if is_rejected_before_log(&served) {
@@ -292,20 +293,20 @@ impl KeyedRequest {
     }
 
     /// Records the response to statements that have run on a reader or reached the log.
-    fn record_response(&mut self, response: OperationResponse) -> Result<OperationResponse, Error> {
-        let OperationResponse::Reply(reply) = response else {
+    fn record_response(&mut self, response: SqlResponse) -> Result<SqlResponse, Error> {
+        let SqlResponse::Reply(reply) = response else {
             return Ok(response);
         };
         self.has_used_key = true;
         match Outcome::from(reply) {
             Outcome::Executed(reply) => {
                 self.has_effects = true;
-                Ok(OperationResponse::Reply(reply))
+                Ok(SqlResponse::Reply(reply))
             }
             Outcome::NoEffect => Err(Error::new(FailureKind::WriteDiscarded, KEY_ABORTED_MESSAGE)),
             Outcome::Undeterminable(reply) => {
                 self.stop_undeterminable();
-                Ok(OperationResponse::Reply(reply))
+                Ok(SqlResponse::Reply(reply))
             }
         }
     }
@@ -394,9 +395,9 @@ fn to_idempotency_key(key: ClientKey) -> IdempotencyKey {
 }
 
 /// Returns whether a write has failed without reaching the log, for a reason that does not stop its request.
-fn is_rejected_before_log(served: &Result<Served<OperationResponse>, Error>) -> bool {
+fn is_rejected_before_log(served: &Result<Served<SqlResponse>, Error>) -> bool {
     match served {
-        Ok(served) => matches!(&served.response, OperationResponse::Reply(reply) if reply.index == 0),
+        Ok(served) => matches!(&served.response, SqlResponse::Reply(reply) if reply.index == 0),
         Err(error) => error.outcome() == WriteOutcome::Rejected || error.kind() == FailureKind::DiskFull,
     }
 }

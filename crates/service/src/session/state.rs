@@ -11,8 +11,8 @@ use prost::Message as _;
 use protocol::request::SessionContext;
 use sql_syntax::{Control, Setting};
 
+use crate::error::{Error, FailureKind};
 use crate::transaction::TransactionToken;
-use crate::{Error, FailureKind};
 
 /// Maximum encoded size of the state after a SAVEPOINT. The state must fit in an HTTP header.
 const ENCODED_BYTES_MAX: usize = 16 * 1024;

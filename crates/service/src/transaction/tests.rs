@@ -5,8 +5,8 @@ use std::time::Duration;
 use auth::{AccessControl, Credentials, Permission};
 use protocol::request::{OutcomeKind, RequestKind, Statement, StatementResult, Value};
 
-use super::capacity::EVICTION_IDLE_MIN;
 use super::{BeginTransaction, TransactionMode, TransactionToken};
+use crate::open_transactions::capacity::EVICTION_IDLE_MIN;
 use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use crate::{Caller, Error, FailureKind, Service, ServiceOptions, SqlRequest};
 
@@ -139,7 +139,7 @@ async fn transaction_is_aborted_after_owner_restarts() {
     client.run_statement(token, INSERT_SQL).await.unwrap();
     // Simulate a restart by removing the node's open transactions. The outcome can then be determined only through the
     // log.
-    client.service().transactions().lock_table().open.clear();
+    client.service().transactions().remove(token.id());
     let error = client.run_statement(token, INSERT_SQL).await.unwrap_err();
     assert_eq!(error.kind(), FailureKind::TransactionAborted);
     assert_eq!(client.commit(token).await, Err(FailureKind::TransactionAborted));
@@ -157,7 +157,7 @@ async fn rollback_after_commit_fails() {
     assert!(error.to_string().contains("already committed"), "{error}");
     // Simulate a restart by clearing the node's cached outcomes. The outcome can then be determined only through the
     // log.
-    client.service().transactions().lock_table().ended.clear();
+    client.service().transactions().clear_outcomes();
     let error = client.service().rollback(&client.caller, token).await.unwrap_err();
     assert!(error.to_string().contains("already committed"), "{error}");
     assert_eq!(client.count_committed_rows().await, 1);

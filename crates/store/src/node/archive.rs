@@ -35,7 +35,7 @@ use sqlite::{HashedRange, JournalMode, LocalExtension, QueryCancelToken};
 use crate::apply::state_hash::HashKind;
 use crate::apply::{Applier, Entry, EntryBody};
 use crate::config::Config;
-use crate::database::{Databases, run_blocking, run_low_priority};
+use crate::database::Databases;
 use crate::environment::{Environment, Runner};
 use crate::error::Error;
 use crate::health::verification::scan;
@@ -66,9 +66,11 @@ impl Node {
             }
             let log = self.inner.log.clone();
             let range = index + 1..revision.index + 1;
-            let read = run_low_priority(self.inner.environment.runner, move || {
-                read_entries(&log, range, bytes_max)
-            });
+            let read = self
+                .inner
+                .environment
+                .runner
+                .run_low_priority(move || read_entries(&log, range, bytes_max));
             let entries = read.await??;
             let Some(last) = entries.last() else {
                 return Ok(NextSegment::Gap);
@@ -124,7 +126,7 @@ impl Node {
                 })?;
                 Ok(Some(bytes))
             };
-            run_low_priority(runner, build).await?
+            runner.run_low_priority(build).await?
         })
     }
 
@@ -132,7 +134,7 @@ impl Node {
     pub fn contains_entry(&self, entry: ArchivedEntry) -> BoxFuture<'_, Result<bool, Error>> {
         Box::pin(async move {
             let log = self.inner.log.clone();
-            let read = run_low_priority(self.inner.environment.runner, move || {
+            let read = self.inner.environment.runner.run_low_priority(move || {
                 let stored = log.read(entry.index..entry.index + 1, 0)?;
                 let is_match =
                     |stored: &raft_log::LogRecord| stored.position.term == entry.term && stored.bytes == entry.body;
@@ -676,7 +678,7 @@ impl ArchiveReplay {
         node.wait_ready(READY_TIMEOUT).await?;
         let mut boot = node.begin_boot()?;
         let runner = node.inner.environment.runner;
-        let written = run_blocking(runner, move || {
+        let written = runner.run_blocking(move || {
             let hash = self.content_hash()?;
             self.stream_database(&mut |chunk| boot.upload.write(chunk))?;
             Ok::<_, Error>((hash, boot))

@@ -25,7 +25,7 @@ use tracing::info;
 
 use crate::apply::load::Generations;
 use crate::apply::{Applier, GenerationSwitch};
-use crate::database::{Databases, run_low_priority};
+use crate::database::Databases;
 use crate::error::Error;
 use crate::node::write_lock::WriteAccess;
 use crate::node::write_queue::WriteOptions;
@@ -62,11 +62,6 @@ pub const INVALID_FILE_CODE: &str = "load_invalid";
 const VALIDATION_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 impl Node {
-    /// Returns a random ID for a new load.
-    pub fn generate_load_id(&self) -> u64 {
-        self.inner.environment.random.next()
-    }
-
     /// Sets whether a restore from backup is pending. Until it is cleared, this node proposes no command that writes to
     /// the database, except for a [`LoadFormat::Restore`].
     pub fn set_restoring(&self, is_restoring: bool) {
@@ -142,7 +137,7 @@ impl Node {
         }
         let (databases, load, progress_callback) =
             (self.inner.databases.clone(), request.load_id, guard.progress_callback());
-        let checked = run_low_priority(self.inner.environment.runner, move || {
+        let checked = self.inner.environment.runner.run_low_priority(move || {
             let path = staging::staging_path(&databases.generations_dir(), load);
             let _use = LoadFileGuard::acquire(&path);
             load::validate(&path, databases.options(), progress_callback)
@@ -216,7 +211,7 @@ impl Node {
     pub fn begin_boot(&self) -> Result<PendingBoot, Error> {
         self.ensure_single_node_leader()?;
         self.check_not_restoring()?;
-        let load = self.generate_load_id();
+        let load = self.generate_random_id();
         let upload = DatabaseUpload::new(staging::staging_path(&self.inner.databases.generations_dir(), load))?;
         Ok(PendingBoot { upload, load_id: load })
     }
@@ -235,9 +230,11 @@ impl Node {
             let bytes = boot.upload.bytes();
             let guard = self.inner.load_checks.begin(bytes).await;
             let progress_callback = guard.progress_callback();
-            let checked = run_low_priority(self.inner.environment.runner, move || {
-                boot.upload.finish(databases.options(), progress_callback)
-            });
+            let checked = self
+                .inner
+                .environment
+                .runner
+                .run_low_priority(move || boot.upload.finish(databases.options(), progress_callback));
             checked.await??;
             drop(guard);
             let request = LoadRequest {

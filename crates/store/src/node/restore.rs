@@ -10,7 +10,6 @@ use sqlite::transfer::load;
 use sqlite::transfer::table_restore::{TableRestore, TableRestorePlan};
 use sqlite::{Dump, QueryCancelToken, SnapshotLimits, TemporaryFile};
 
-use crate::database::run_low_priority;
 use crate::error::Error;
 use crate::node::Node;
 use crate::node::archive::ArchiveReplay;
@@ -56,7 +55,7 @@ impl Node {
         Box::pin(async move {
             let databases = self.inner.databases.clone();
             let validate = move || load::validate(&path, databases.options(), move || !cancel.is_cancelled());
-            Ok(run_low_priority(self.inner.environment.runner, validate).await??)
+            Ok(self.inner.environment.runner.run_low_priority(validate).await??)
         })
     }
 }

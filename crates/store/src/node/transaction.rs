@@ -39,7 +39,6 @@ use protocol::request::{
 use sqlite::{CONFLICT_CODE, Fork, ForkError, ForkHandle, ForkOptions, ForkStatementResult, SqlError, result_bytes};
 use tokio::time::Instant;
 
-use crate::database::run_low_priority;
 use crate::error::{Error, WriteOutcome};
 use crate::node::maintenance::wait_for_transaction_pause;
 use crate::node::write_lock::{RunningRequest, WriteLockGuard, busy_deadline};
@@ -259,7 +258,13 @@ impl Node {
         let forks = self.inner.databases.forks();
         let opened = match forks.open_inline(&options) {
             Some(opened) => opened,
-            None => run_low_priority(self.inner.environment.runner, move || forks.open(&options)).await?,
+            None => {
+                self.inner
+                    .environment
+                    .runner
+                    .run_low_priority(move || forks.open(&options))
+                    .await?
+            }
         };
         opened.map_err(|error| match error {
             sqlite::Error::Busy => {
@@ -413,7 +418,7 @@ impl InteractiveTransaction {
                 }
             };
             let describe = move || (state.fork.describe(&statement), state);
-            let (described, state) = run_low_priority(self.node.inner.environment.runner, describe).await?;
+            let (described, state) = self.node.inner.environment.runner.run_low_priority(describe).await?;
             self.phase = Phase::Open(state);
             Ok(described)
         })
@@ -670,7 +675,7 @@ impl InteractiveTransaction {
         work: impl FnOnce() -> Result<T, String> + Send + 'static,
     ) -> Result<T, Error> {
         let mut cancel = CancelOnDrop(Some(fork));
-        let running = run_low_priority(self.node.inner.environment.runner, work);
+        let running = self.node.inner.environment.runner.run_low_priority(work);
         let Ok(executed) = tokio::time::timeout(time_max, running).await else {
             return Err(self.end_with_reason(&Error::WriteTimeout.to_string()));
         };

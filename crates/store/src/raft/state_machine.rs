@@ -37,7 +37,7 @@ use crate::apply::publisher::Remainder;
 use crate::apply::thread::Executor;
 use crate::apply::{self, EntryBody, LastApplied};
 use crate::config::FlagSettings;
-use crate::database::{Databases, run_blocking};
+use crate::database::Databases;
 use crate::environment::Runner;
 use crate::error::error_chain;
 use crate::health::verification::scan;
@@ -116,7 +116,7 @@ impl StateMachine {
             let (publisher, progress) = (self.executor.publisher.clone(), self.progress.clone());
             let mut taken = std::mem::take(batch);
             // Publishing writes to the WAL. A stalled disk must not block the threads that send heartbeats.
-            let published = run_blocking(self.entry_source.runner, move || {
+            let published = self.entry_source.runner.run_blocking(move || {
                 let (replies, remainder) = publisher.publish_committed(&taken.entries);
                 taken.record_commits(replies.len(), &progress);
                 taken.reply_to_clients(replies, &progress, committed);

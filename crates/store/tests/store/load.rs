@@ -108,7 +108,7 @@ async fn finish_load(node: &Node, load_id: u64, bytes: &[u8], form: LoadFormat) 
 }
 
 pub async fn load_bytes(node: &Node, bytes: &[u8], form: LoadFormat) -> WriteReply {
-    let load_id = node.generate_load_id();
+    let load_id = node.generate_random_id();
     append_chunks(node, &split_into_chunks(load_id, bytes)).await;
     finish_load(node, load_id, bytes, form).await
 }
@@ -235,7 +235,7 @@ async fn chunks_must_be_contiguous_and_may_be_repeated() {
     let cluster = Cluster::form(&["a"]).await;
     let leader = cluster.leader().await;
     let file = make_database_file(1).await;
-    let id = leader.generate_load_id();
+    let id = leader.generate_random_id();
     let chunks = split_into_chunks(id, &file);
     append_chunks(&leader, &chunks[..3]).await;
     let gap = leader
@@ -271,7 +271,7 @@ async fn restore_requires_an_unmodified_cluster() {
     assert_eq!(corrupt.error.expect("rejected").code, "load_invalid");
     assert!(is_pristine().await);
 
-    let late = leader.generate_load_id();
+    let late = leader.generate_random_id();
     append_chunks(&leader, &split_into_chunks(late, &file)).await;
     assert!(is_pristine().await);
     assert_eq!(load_bytes(&leader, &file, LoadFormat::Restore).await.error, None);
@@ -299,7 +299,7 @@ async fn third_concurrent_load_evicts_the_least_recently_used_load() {
     let cluster = Cluster::form(&["a"]).await;
     let leader = cluster.leader().await;
     let file = make_database_file(1).await;
-    let ids: Vec<u64> = (0..3).map(|_| leader.generate_load_id()).collect();
+    let ids: Vec<u64> = (0..3).map(|_| leader.generate_random_id()).collect();
     append_chunks(&leader, &split_into_chunks(ids[0], &file)[..1]).await;
     append_chunks(&leader, &split_into_chunks(ids[1], &file)[..1]).await;
     append_chunks(&leader, &split_into_chunks(ids[0], &file)[1..]).await;
@@ -317,7 +317,7 @@ async fn pending_load_survives_restarts_log_purges_and_node_joins() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     let file = make_database_file(1).await;
-    let id = leader.generate_load_id();
+    let id = leader.generate_random_id();
     let chunks = split_into_chunks(id, &file);
     let third = chunks.len() / 3;
     append_chunks(&leader, &chunks[..third]).await;
@@ -378,7 +378,7 @@ async fn retried_load_returns_its_original_reply() {
     };
     let file = make_database_file(1).await;
     for form in [LoadFormat::File, LoadFormat::File, LoadFormat::Sql] {
-        let load_id = leader.generate_load_id();
+        let load_id = leader.generate_random_id();
         append_chunks(&leader, &split_into_chunks(load_id, &file)).await;
         let request = LoadRequest {
             load_id,
@@ -412,7 +412,7 @@ async fn retry_of_invalid_load_with_same_idempotency_key_is_rejected_again() {
     };
     let whole = make_database_file(1).await;
     let half = &whole[..whole.len() / 2];
-    let load_id = leader.generate_load_id();
+    let load_id = leader.generate_random_id();
     append_chunks(&leader, &split_into_chunks(load_id, half)).await;
     let first = LoadRequest {
         load_id,
@@ -422,7 +422,7 @@ async fn retry_of_invalid_load_with_same_idempotency_key_is_rejected_again() {
         execution_time_max: None,
     };
     // Quorlite's own client retries by uploading everything again under a new load ID.
-    let load_id = leader.generate_load_id();
+    let load_id = leader.generate_random_id();
     append_chunks(&leader, &split_into_chunks(load_id, half)).await;
     let second = LoadRequest {
         load_id,
@@ -512,7 +512,7 @@ async fn concurrently_finished_load_is_applied_once() {
     let leader = cluster.leader().await;
     let file = make_database_file(1).await;
     for _ in 0..5 {
-        let id = leader.generate_load_id();
+        let id = leader.generate_random_id();
         append_chunks(&leader, &split_into_chunks(id, &file)).await;
         let finish_tasks = (0..4).map(|_| {
             let (node, file) = (leader.clone(), file.clone());
@@ -542,7 +542,7 @@ async fn node_that_lost_staged_chunks_and_log_resyncs() {
     run_while_node_is_stopped(&mut cluster, position, || copy_files(&log, flushed.path())).await;
 
     let file = make_database_file(1).await;
-    let id = leader.generate_load_id();
+    let id = leader.generate_random_id();
     append_chunks(&leader, &split_into_chunks(id, &file)).await;
     cluster.nodes[position]
         .wait_applied(leader.applied(), TIMEOUT)

@@ -18,10 +18,11 @@ use protocol::request::{
     Statement, StatementResult, Value, WriteCounters, WriteRequest,
 };
 use quorlited::flags::ALL_FLAGS;
-use service::operation::{
-    self, BackupRequest, ForwardedRequest, Operation, ReadConsistency, RemoveNodeRequest, SqlRequest, StepDownRequest,
+use service::message::{
+    BackupRequest, FinishLoadRequest, ForwardedRequest, OperationMessage, ReadConsistency, RemoveNodeRequest,
+    SqlRequest, StepDownRequest,
 };
-use service::route::{NodeDescription, PeerRecord};
+use service::peers::{NodeDescription, PeerRecord};
 
 use crate::frames::encode_handshake;
 
@@ -413,7 +414,7 @@ fn sample_peer_requests() -> impl Iterator<Item = PeerRequestKind> {
     }))
 }
 
-fn sample_operations() -> impl Iterator<Item = Operation> {
+fn sample_operations() -> impl Iterator<Item = OperationMessage> {
     let sql = SqlRequest {
         client_id: 9,
         statements: sample_statements(),
@@ -438,7 +439,7 @@ fn sample_operations() -> impl Iterator<Item = Operation> {
         application_tables: true,
         session: None,
     };
-    let load = operation::FinishLoadRequest {
+    let load = FinishLoadRequest {
         load_id: 5,
         bytes: 9,
         form: 1,
@@ -447,29 +448,29 @@ fn sample_operations() -> impl Iterator<Item = Operation> {
         db_timeout_us: 0,
     };
     [
-        Operation::Execute(sql.clone()),
-        Operation::Query(sql.clone()),
-        Operation::Request(sql),
-        Operation::Remove(RemoveNodeRequest {
+        OperationMessage::Execute(sql.clone()),
+        OperationMessage::Query(sql.clone()),
+        OperationMessage::Request(sql),
+        OperationMessage::Remove(RemoveNodeRequest {
             name: "n2".to_owned(),
             force: true,
         }),
-        Operation::StepDown(StepDownRequest {
+        OperationMessage::StepDown(StepDownRequest {
             name: "n2".to_owned(),
             wait: true,
         }),
-        Operation::Backup(BackupRequest {
+        OperationMessage::Backup(BackupRequest {
             form: 3,
             tables: vec!["pet".to_owned()],
             compress: true,
         }),
-        Operation::LoadChunk(LoadChunk {
+        OperationMessage::LoadChunk(LoadChunk {
             load_id: 5,
             offset: 0,
             bytes: "piece".into(),
         }),
-        Operation::Load(load),
-        Operation::ChangeSettings(sample_settings_change()),
+        OperationMessage::Load(load),
+        OperationMessage::ChangeSettings(sample_settings_change()),
     ]
     .into_iter()
 }

@@ -5,8 +5,8 @@
 //!                                        └──► cluster ══simulated network══► cluster ─► service ─► leader's store
 //! ```
 //!
-//! This differs from a real server in two main ways: there are no sockets, and reads run on the calling thread
-//! ([`Runner::Inline`]), because reader threads would make the trace nondeterministic.
+//! This differs from a real server in two main ways: there are no sockets, and long reads run on the calling thread
+//! (`Runner::Inline`), because reader threads would make the trace nondeterministic.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -21,7 +21,6 @@ use net::{Channel, Duplex};
 use service::{Service, queue, read};
 use store::Node;
 use store::config::Config;
-use store::environment::Runner;
 use tokio::io::DuplexStream;
 
 use crate::network::ProcessTransport;
@@ -163,7 +162,6 @@ fn service_options(config: &Config) -> service::ServiceOptions {
             count_max: 4096,
             readers_max: 0,
             stall_timeout: Duration::from_secs(30),
-            runner: Runner::Inline,
         },
         transaction_idle_timeout: Duration::from_secs(600),
         // Disable the slow query log, because it uses the real clock, which is not deterministic.

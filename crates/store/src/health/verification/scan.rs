@@ -31,7 +31,7 @@ use tracing::{debug, info, warn};
 
 use super::{ChainLink, PROGRESS_LOG_INTERVAL, ProgressEstimate, RANGE_ATTEMPTS_MAX, RangeJob, RangeResult};
 use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
-use crate::database::{Databases, run_blocking, run_low_priority};
+use crate::database::Databases;
 use crate::environment::{ClockMonitor, Runner};
 use crate::error::{Error, error_chain};
 use crate::health::ReplicaHealth;
@@ -92,7 +92,7 @@ pub(crate) async fn start_range(
         .each_ref()
         .map(|cancel| claim_wal(databases, cancel));
     let (databases, [idle_cancel, cancel]) = (databases.clone(), scan.job.cancel_tokens.clone());
-    let pinned = run_blocking(runner, move || {
+    let pinned = runner.run_blocking(move || {
         let idle = uses_idle_priority.then(|| pin_snapshot(&databases, &idle_cancel));
         Ok((
             idle.transpose()?.map(|(idle, _)| idle),
@@ -158,7 +158,7 @@ impl RangeScan {
         snapshot: ContentSnapshot,
     ) -> Result<(), Error> {
         let scan = self.clone();
-        run_blocking(Runner::Threads, move || scan.save_attempt()).await?;
+        Runner::Threads.run_blocking(move || scan.save_attempt()).await?;
         let scanned_at_idle = match idle {
             Some(idle) => self.scan_unless_starved(idle).await?,
             None => None,
@@ -167,11 +167,12 @@ impl RangeScan {
             Some(scanned) => (Some(snapshot), scanned),
             None => (None, self.scan_on_thread(snapshot, BackgroundWork::Transfer).await?),
         };
-        run_blocking(Runner::Threads, move || {
-            drop((unused, scanned));
-            self.finish(result);
-        })
-        .await
+        Runner::Threads
+            .run_blocking(move || {
+                drop((unused, scanned));
+                self.finish(result);
+            })
+            .await
     }
 
     async fn scan_unless_starved(&self, snapshot: ContentSnapshot) -> Result<Option<ScannedSnapshot>, Error> {
@@ -338,7 +339,7 @@ impl HashRequests {
     pub(crate) async fn hash(&self, databases: &Arc<Databases>, runner: Runner) -> Result<SnapshotHash, Error> {
         let (databases, cancel) = (databases.clone(), QueryCancelToken::new());
         let (token, _claim) = (cancel.clone(), claim_wal(&databases, &cancel));
-        let (snapshot, database_bytes) = run_blocking(runner, move || pin_snapshot(&databases, &token)).await??;
+        let (snapshot, database_bytes) = runner.run_blocking(move || pin_snapshot(&databases, &token)).await??;
         let request = Arc::new(HashRequest {
             progress: Arc::default(),
             cancel,
@@ -351,7 +352,7 @@ impl HashRequests {
             requests.push(Arc::downgrade(&request));
         }
         let progress = request.progress.clone();
-        let mut hashed = pin!(run_low_priority(runner, move || snapshot.hash(&progress)));
+        let mut hashed = pin!(runner.run_low_priority(move || snapshot.hash(&progress)));
         loop {
             if let Ok(hashed) = timeout(PROGRESS_LOG_INTERVAL, &mut hashed).await {
                 return Ok(hashed??);

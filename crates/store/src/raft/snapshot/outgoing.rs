@@ -32,8 +32,8 @@ use sqlite::QueryCancelToken;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::database::Databases;
 use crate::database::budget::DiskClaim;
-use crate::database::{Databases, run_blocking};
 use crate::environment::Runner;
 use crate::member::NodeId;
 use crate::raft::dialer::AbortOnDrop;
@@ -145,7 +145,7 @@ impl OutgoingTransfers {
             }
         }
         let databases = databases.clone();
-        let pinned = run_blocking(runner, move || copy::pin(&databases, new_id)).await;
+        let pinned = runner.run_blocking(move || copy::pin(&databases, new_id)).await;
         let copy = SharedCopy::new(pinned.map_err(io::Error::other)?.map_err(io::Error::other)?, runner);
         if copy.header.position.index < request.requirement.index_min() {
             return Err(io::Error::other(

@@ -62,7 +62,7 @@ pub async fn load_sql_text(world: &World, rng: &mut SeededRng) {
     }
     text.push_str("COMMIT;\n");
     let data = LoadData {
-        load_id: leader.node.generate_load_id(),
+        load_id: leader.node.generate_random_id(),
         number,
         bytes: text.into(),
         format: LoadFormat::Sql,
@@ -95,7 +95,7 @@ pub async fn load_file(world: &World, rng: &mut SeededRng) {
         bytes.truncate(bytes.len() / 2);
     }
     let data = LoadData {
-        load_id: leader.node.generate_load_id(),
+        load_id: leader.node.generate_random_id(),
         number,
         bytes: bytes.into(),
         format: LoadFormat::File,

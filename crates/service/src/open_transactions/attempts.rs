@@ -6,57 +6,19 @@
 //! Invariant: an attempt never aborts or delays the transaction of a later attempt. Attempts can arrive in any order,
 //! e.g. from a node that was frozen, so the client numbers them.
 
-use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use super::{OpenTransaction, TransactionEnd, Transactions, aborted_error, lock_transaction};
-use crate::{Caller, Error};
-
-/// Maximum number of resent requests whose latest attempt is remembered.
-const RESENDS_MAX: usize = 4096;
+use crate::caller::Caller;
+use crate::error::Error;
+use crate::message::transaction::BeginAttempt;
 
 const REPLACED_REASON: &str = "the client has resent the request that began it";
-
-/// Identifies one attempt of a request that begins a transaction.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct BeginAttempt {
-    /// A hash of the request's user, idempotency key and body.
-    #[prost(fixed64, tag = "1")]
-    pub request_id: u64,
-    /// 0 for a first attempt, and higher for each resend.
-    #[prost(uint32, tag = "2")]
-    pub number: u32,
-}
-
-/// The highest attempt number of each recently resent request, and the IDs of those requests, oldest first.
-#[derive(Default)]
-pub(super) struct RecentResends(Mutex<(HashMap<u64, u32>, VecDeque<u64>)>);
-
-impl RecentResends {
-    /// Records `attempt`, and returns whether a later attempt of its request has been recorded.
-    fn record(&self, attempt: BeginAttempt) -> bool {
-        let (numbers, order) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(latest) = numbers.get_mut(&attempt.request_id) {
-            *latest = attempt.number.max(*latest);
-            return *latest > attempt.number;
-        }
-        if attempt.number > 0 {
-            numbers.insert(attempt.request_id, attempt.number);
-            order.push_back(attempt.request_id);
-        }
-        if order.len() > RESENDS_MAX
-            && let Some(oldest) = order.pop_front()
-        {
-            numbers.remove(&oldest);
-        }
-        false
-    }
-}
 
 impl Transactions {
     /// Aborts the transactions of earlier attempts, before `attempt` begins its own. Fails if a later attempt has
     /// already arrived.
-    pub(super) async fn start_attempt(&self, attempt: BeginAttempt, caller: &Caller) -> Result<(), Error> {
+    pub(crate) async fn start_attempt(&self, attempt: BeginAttempt, caller: &Caller) -> Result<(), Error> {
         if self.resends.record(attempt) {
             return Err(aborted_error(REPLACED_REASON));
         }
@@ -69,7 +31,7 @@ impl Transactions {
 
     /// Aborts the transaction that `attempt` has just begun, and fails, if a later attempt arrived while `attempt` was
     /// waiting for the write lock. The later attempt could not find the transaction at that time.
-    pub(super) async fn abort_if_replaced(&self, attempt: BeginAttempt, caller: &Caller) -> Result<(), Error> {
+    pub(crate) async fn abort_if_replaced(&self, attempt: BeginAttempt, caller: &Caller) -> Result<(), Error> {
         if !self.resends.record(attempt) {
             return Ok(());
         }

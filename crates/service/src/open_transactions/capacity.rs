@@ -16,18 +16,20 @@ use auth::Permission;
 use store::node::transaction::InteractiveTransaction;
 use tracing::warn;
 
-use super::{BeginAttempt, OpenTransaction, TransactionEnd, Transactions, aborted_error, is_read_only};
-use crate::{Caller, Error, FailureKind};
+use super::{OpenTransaction, TransactionEnd, Transactions, aborted_error};
+use crate::caller::Caller;
+use crate::error::{Error, FailureKind};
+use crate::message::transaction::{BeginAttempt, is_read_only};
 
 /// How long a transaction must have been idle before a new transaction can evict it.
-pub(super) const EVICTION_IDLE_MIN: Duration = Duration::from_secs(10);
+pub(crate) const EVICTION_IDLE_MIN: Duration = Duration::from_secs(10);
 
 const EVICTED_REASON: &str = "it was idle, and was aborted because too many transactions were open on its node";
 
 impl Transactions {
     /// Checks whether [`Self::admit`] would currently succeed, so that a BEGIN can fail before it waits for the write
     /// lock.
-    pub(super) fn check_capacity(&self, caller: &Caller, open_max: usize) -> Result<(), Error> {
+    pub(crate) fn check_capacity(&self, caller: &Caller, open_max: usize) -> Result<(), Error> {
         match self.has_free_slot(caller, open_max) || !self.list_evictable(caller).is_empty() {
             true => Ok(()),
             false => Err(too_many_transactions_error()),
@@ -39,7 +41,7 @@ impl Transactions {
     /// # Errors
     ///
     /// Returns [`FailureKind::Busy`] if there is no free slot and `caller` cannot evict any transaction.
-    pub(super) fn admit(
+    pub(crate) fn admit(
         &self,
         caller: &Caller,
         open_max: usize,

@@ -1,4 +1,4 @@
-//! Flushes the write queue when the node shuts down.
+//! Opens the service once its store is open, and flushes the write queue when the node shuts down.
 //!
 //! A container runtime kills the process about 10 seconds after SIGTERM, but a write may run for a minute or longer.
 //! Three measures keep slow writes that are not in the log yet from delaying the shutdown:
@@ -11,43 +11,47 @@
 
 use std::convert::Infallible;
 use std::future::pending;
-use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
+use store::Node;
+use store::supervisor::stop_on_panic;
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::{debug, warn};
 
-use crate::operation::{ExpediteRequest, Operation};
-use crate::queue::WriteQueue;
-use crate::{Caller, Service};
+use crate::caller::Caller;
+use crate::flusher;
+use crate::forward_keys::KeyGenerator;
+use crate::message::ExpediteRequest;
+use crate::peers::Peers;
+use crate::service::{Backend, Service};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-impl WriteQueue {
-    /// Makes the queue flush partial batches immediately from now on, instead of waiting for them to fill.
-    pub fn begin_drain(&self) {
-        self.is_draining.store(true, Ordering::Release);
-        self.batch_ready.notify_one();
-    }
-
-    /// Rejects all further requests.
-    pub fn close(&self) {
-        self.lock_state().is_closed = true;
-    }
-
-    /// Returns the number of writes that were queued and are not known to be applied. It includes
-    /// [`Self::dropped_count`].
-    pub fn unapplied_count(&self) -> u64 {
-        let state = self.lock_state();
-        state.unfinished_count + state.dropped_count
-    }
-
-    fn unfinished_count(&self) -> u64 {
-        self.lock_state().unfinished_count
-    }
-}
-
 impl Service {
+    /// Provides the service with its store, `node`, once the store is open, and starts flushing queued writes. Later
+    /// calls are ignored.
+    ///
+    /// `boot_id` must be a random number that is generated each time the process starts (it is unrelated to `/boot`).
+    /// The number keeps this process's idempotency keys distinct from the keys used before a restart.
+    pub fn open(&self, node: Node, peers: Arc<dyn Peers>, boot_id: u64) {
+        let backend = Backend {
+            node,
+            peers,
+            forward_keys: KeyGenerator::new(boot_id),
+            queue_keys: KeyGenerator::new(!boot_id),
+        };
+        // A process has only one store, so ignore a second call.
+        self.0.backend.set(backend).ok();
+        let batches = self.0.batches.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if let Some(batches) = batches {
+            tokio::spawn(stop_on_panic(
+                "queued writes",
+                flusher::run(Arc::downgrade(&self.0), batches),
+            ));
+        }
+    }
+
     /// Waits until `requests` has completed and the write queue is empty, and interrupts slow writes as necessary.
     /// Returns false if `timeout` expires first.
     pub async fn drain(&self, requests: impl Future<Output = ()>, timeout: Duration) -> bool {
@@ -86,7 +90,7 @@ impl Service {
                         .filter(|_| unfinished_count > 1),
                 };
                 let caller = Caller::internal(time_max);
-                if let Err(error) = self.run_on_leader(&caller, Operation::Expedite(request)).await {
+                if let Err(error) = self.authorize_and_run(&caller, request).await {
                     debug!(%error, "could not expedite the queued writes");
                 }
             }

@@ -1,0 +1,206 @@
+//! The operations that manage the cluster. All of them run on the leader.
+
+use std::time::Duration;
+
+use auth::Permission;
+use protocol::entry::SettingsChange;
+use protocol::request::WriteReply;
+use store::Node;
+use store::member::RemovalPolicy;
+use tracing::info;
+
+use crate::caller::{Caller, Served};
+use crate::error::{Error, FailureKind, RouteError};
+use crate::message::{ExpediteRequest, OperationMessage, RemoveNodeRequest, StepDownRequest, VerifyRequest};
+use crate::operation::{Operation, Policy, Resend};
+use crate::service::{Backend, Service};
+
+/// After an error from any of these methods, [`Error::outcome`] reports whether the operation may have taken effect.
+impl Service {
+    /// Removes a node from the cluster.
+    pub async fn remove_node(&self, caller: &Caller, request: RemoveNodeRequest) -> Result<Served<()>, Error> {
+        self.authorize_and_run(caller, request).await
+    }
+
+    /// Transfers leadership to another voter.
+    pub async fn step_down(&self, caller: &Caller, request: StepDownRequest) -> Result<Served<()>, Error> {
+        self.authorize_and_run(caller, request).await
+    }
+
+    /// Starts a verification of all databases, and returns the index of its first log entry.
+    pub async fn verify(&self, caller: &Caller) -> Result<Served<u64>, Error> {
+        self.authorize_and_run(caller, VerifyRequest {}).await
+    }
+
+    /// Changes cluster settings.
+    pub async fn change_settings(&self, caller: &Caller, change: SettingsChange) -> Result<Served<WriteReply>, Error> {
+        self.authorize_and_run(caller, change).await
+    }
+}
+
+impl Operation for RemoveNodeRequest {
+    type Response = ();
+
+    fn policy(&self) -> Policy {
+        Policy::new("remove node", Permission::Remove, Resend::Always)
+    }
+
+    async fn run(&mut self, _: &Service, backend: &Backend, _: &Caller) -> Result<(), RouteError> {
+        let policy = match self.force {
+            true => RemovalPolicy::Force,
+            false => RemovalPolicy::PreserveQuorum,
+        };
+        Ok(backend.require_leader()?.remove_member(&self.name, policy).await?)
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::Remove(self.clone())
+    }
+
+    fn audit_description(&self) -> Option<String> {
+        Some(format!("remove node {}", self.name))
+    }
+}
+
+impl Operation for StepDownRequest {
+    type Response = ();
+
+    fn policy(&self) -> Policy {
+        // A second transfer would make the new leader step down.
+        Policy::new("stepdown", Permission::LeaderOps, Resend::Never)
+    }
+
+    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<(), RouteError> {
+        step_down(backend.require_leader()?, self, caller.timeout).await
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::StepDown(self.clone())
+    }
+
+    fn audit_description(&self) -> Option<String> {
+        Some(match self.name.as_str() {
+            "" => "transfer leadership".to_owned(),
+            name => format!("transfer leadership to {name}"),
+        })
+    }
+}
+
+impl Operation for VerifyRequest {
+    type Response = u64;
+
+    fn policy(&self) -> Policy {
+        Policy::new("verify", Permission::Snapshot, Resend::Always)
+    }
+
+    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<u64, RouteError> {
+        Ok(backend.require_leader()?.verify(caller.timeout).await?.index)
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::Verify(*self)
+    }
+
+    fn audit_description(&self) -> Option<String> {
+        Some("verify".to_owned())
+    }
+}
+
+impl Operation for SettingsChange {
+    type Response = WriteReply;
+
+    fn policy(&self) -> Policy {
+        Policy::new("change settings", Permission::Load, Resend::Always)
+    }
+
+    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
+        Ok(backend
+            .require_leader()?
+            .change_settings(self.clone(), caller.timeout)
+            .await?)
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::ChangeSettings(self.clone())
+    }
+
+    fn audit_description(&self) -> Option<String> {
+        Some(format!("change settings: {}", format_settings_change(self)))
+    }
+}
+
+impl Operation for ExpediteRequest {
+    type Response = ();
+
+    fn policy(&self) -> Policy {
+        // No client can start this operation, and only cluster members can forward operations.
+        Policy::new("expedite", Permission::Public, Resend::Always)
+    }
+
+    async fn run(&mut self, _: &Service, backend: &Backend, _: &Caller) -> Result<(), RouteError> {
+        let time_max = self.execution_time_max_us.map_or(Duration::MAX, Duration::from_micros);
+        backend.require_leader()?.expedite_writes(self.series_id, time_max);
+        Ok(())
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::Expedite(*self)
+    }
+}
+
+/// Formats the changed settings, e.g. `foreign_keys=on`.
+fn format_settings_change(change: &SettingsChange) -> String {
+    let boolean_settings = [
+        ("foreign_keys", change.foreign_keys),
+        ("auto_backups", change.auto_backups),
+        ("changes", change.captures_changes),
+    ];
+    let boolean_settings = boolean_settings.into_iter().filter_map(|(name, is_on)| {
+        let value = if is_on? { "on" } else { "off" };
+        Some(format!("{name}={value}"))
+    });
+    let extensions = change.extensions.as_ref().map(|set| {
+        let names: Vec<&str> = set.extensions.iter().map(|extension| extension.name.as_str()).collect();
+        format!("extensions={}", names.join(","))
+    });
+    let changes: Vec<String> = boolean_settings.chain(extensions).collect();
+    changes.join(" ")
+}
+
+/// Transfers leadership. If `request.wait` is false, returns immediately and performs the transfer in the background.
+async fn step_down(node: &Node, request: &StepDownRequest, timeout: Duration) -> Result<(), RouteError> {
+    let target = (!request.name.is_empty()).then(|| request.name.clone());
+    if let Some(target) = &target {
+        check_transfer_target(node, target)?;
+    }
+    if !request.wait {
+        let node = node.clone();
+        tokio::spawn(async move {
+            if let Err(error) = node.transfer_leadership(target.as_deref(), timeout).await {
+                info!(%error, "could not transfer leadership");
+            }
+        });
+        return Ok(());
+    }
+    match node.transfer_leadership(target.as_deref(), timeout).await {
+        // Another node became the leader in the meantime, which is what the caller wanted.
+        Err(store::Error::NotLeader { leader: Some(leader) }) if leader.id != node.peer().id => Ok(()),
+        result => Ok(result?),
+    }
+}
+
+/// Checks that the node `target` is a voter other than this node. This check runs before the transfer starts, so that
+/// the error also reaches a client that does not wait for the transfer.
+fn check_transfer_target(node: &Node, target: &str) -> Result<(), Error> {
+    if node.peer().name == target {
+        return Err(store::Error::AlreadyLeader.into());
+    }
+    match node.members().iter().find(|member| member.peer.name == target) {
+        None => Err(store::Error::UnknownNode.into()),
+        Some(member) if !member.voter => Err(Error::new(
+            FailureKind::Rejected,
+            format!("{target} is a read replica and cannot become the leader"),
+        )),
+        Some(_) => Ok(()),
+    }
+}

@@ -1,0 +1,196 @@
+//! The interface to the `backup` crate, which stores the automatic backups and the log archive.
+//!
+//! That crate depends on this one, so it registers its implementations of [`BackupCatalog`] and [`LogArchiveReader`]
+//! with the service at startup, and receives [`BackupRequests`] from it.
+
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::SystemTime;
+
+use net::BoxFuture;
+use store::node::archive::ArchiveReplay;
+use tokio::sync::{Notify, oneshot};
+
+use crate::error::{Error, FailureKind};
+
+/// What a recovery task is doing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Stage {
+    /// Waiting for the leader, the storage service or another task.
+    #[default]
+    Waiting,
+    /// The leader is uploading a backup.
+    Uploading {
+        /// Bytes uploaded so far, if this node is the leader.
+        bytes: Option<u64>,
+    },
+    /// Downloading a backup.
+    Downloading {
+        /// Bytes received so far.
+        bytes: u64,
+        /// The stored size of the backup.
+        total_bytes: u64,
+    },
+    /// Checking the integrity of a backup.
+    Checking,
+    /// Rebuilding a past state from the log archive.
+    Replaying {
+        /// The last entry that was replayed.
+        index: u64,
+    },
+    /// Comparing the past state with the current state.
+    Comparing,
+    /// Sending the restored data to all nodes.
+    Replicating {
+        /// Bytes sent so far.
+        bytes: u64,
+        /// Size of the data.
+        total_bytes: u64,
+    },
+    /// Committing the restore.
+    Applying,
+}
+
+/// The current [`Stage`] of a task, shared between the task and its observer.
+#[derive(Clone, Debug, Default)]
+pub struct Progress(Arc<Mutex<Stage>>);
+
+impl Progress {
+    /// Records the current stage.
+    pub fn set(&self, stage: Stage) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = stage;
+    }
+
+    /// Returns the current stage.
+    pub fn stage(&self) -> Stage {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Read access to the stored automatic backups. Implemented by the `backup` crate.
+pub trait BackupCatalog: Send + Sync + 'static {
+    /// Describes the location of the backups.
+    fn describe(&self) -> String;
+
+    /// Lists the backups, oldest first.
+    fn list(&self) -> BoxFuture<'_, Result<Vec<ListedBackup>, Error>>;
+
+    /// Downloads, decrypts and decompresses a backup. Fails with [`FailureKind::InvalidDatabase`] if its content makes
+    /// that impossible.
+    fn download<'a>(
+        &'a self,
+        backup: &'a ListedBackup,
+        progress: &'a Progress,
+    ) -> BoxFuture<'a, Result<DownloadedBackup, Error>>;
+}
+
+/// A stored backup.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedBackup {
+    /// The name of the object or file, without its directory.
+    pub name: String,
+    /// When the backup was stored.
+    pub time: SystemTime,
+    /// The stored size, after compression and encryption.
+    pub bytes: u64,
+    /// Whether the backup can be selected as the latest one. False for the backup of a corrupt database, and for a
+    /// preserved backup of another cluster.
+    pub is_regular: bool,
+}
+
+impl ListedBackup {
+    /// Returns the error for a restore whose backup was overwritten after the user selected it.
+    pub fn to_replaced_error(&self) -> Error {
+        let reason = format!(
+            "backup {} was replaced after it was selected; list the backups and select one again",
+            self.name
+        );
+        Error::new(FailureKind::Rejected, reason)
+    }
+}
+
+/// A backup in a temporary SQLite file.
+pub struct DownloadedBackup {
+    /// The path of the file.
+    pub path: PathBuf,
+    /// A guard that removes the file's directory when dropped.
+    pub dir_guard: Box<dyn Send + Sync>,
+}
+
+/// Receives the log index of a requested backup, or 0 if the database has never been written to.
+pub type BackupWaiter = oneshot::Sender<Result<u64, Error>>;
+
+/// The requests for an immediate backup that the uploader has not started to serve yet.
+#[derive(Debug, Default)]
+pub struct BackupRequests {
+    waiters: Mutex<Vec<BackupWaiter>>,
+    added: Notify,
+}
+
+impl BackupRequests {
+    /// Waits for at least one request, and returns all of them, so that they share one backup. Cancel safe.
+    pub async fn receive(&self) -> Vec<BackupWaiter> {
+        loop {
+            let mut waiters = std::mem::take(&mut *self.waiters.lock().unwrap_or_else(PoisonError::into_inner));
+            waiters.retain(|waiter| !waiter.is_closed());
+            if !waiters.is_empty() {
+                return waiters;
+            }
+            self.added.notified().await;
+        }
+    }
+
+    /// Requests a backup, and returns its log index.
+    pub(crate) async fn submit(&self) -> Result<u64, Error> {
+        let (waiter, result) = oneshot::channel();
+        self.waiters.lock().unwrap_or_else(PoisonError::into_inner).push(waiter);
+        self.added.notify_one();
+        let stopped = |_| Error::new(FailureKind::Failed, "the backup task has stopped; see the leader's log");
+        result.await.map_err(stopped)?
+    }
+}
+
+/// Read access to the log archive, for point-in-time recovery. Implemented by the `backup` crate.
+pub trait LogArchiveReader: Send + Sync + 'static {
+    /// Rebuilds the database as of `at`, a timestamp or a log index. The live database is not affected.
+    fn build<'a>(&'a self, at: &'a str, progress: &'a Progress) -> BoxFuture<'a, Result<RecoveredDatabase, Error>>;
+
+    /// Lists matching entries, oldest first.
+    fn list<'a>(&'a self, filter: ArchiveFilter<'a>) -> BoxFuture<'a, Result<Vec<ArchivedEntrySummary>, Error>>;
+}
+
+/// A database rebuilt as of a past point in time.
+pub struct RecoveredDatabase {
+    /// The rebuilt database.
+    pub replay: ArchiveReplay,
+    /// The ID of the cluster whose archive was replayed. Several clusters can archive to the same location.
+    pub cluster_id: u64,
+    /// A guard that removes the database's directory when dropped.
+    pub dir_guard: Box<dyn Send>,
+}
+
+/// Selects the log archive entries to list.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ArchiveFilter<'a> {
+    /// The time of the earliest entry to list. If empty, defaults to one hour before the last entry.
+    pub since: &'a str,
+    /// The time or log index of the last entry to list. If empty, defaults to the latest archived entry.
+    pub at: &'a str,
+    /// A substring that the statements must contain, ignoring case, identifier quotes and repeated whitespace.
+    pub contains: &'a str,
+    /// Maximum number of entries. If more match, the latest are returned.
+    pub count_max: usize,
+}
+
+/// A summary of an entry in the log archive.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ArchivedEntrySummary {
+    /// The entry's index.
+    pub index: u64,
+    /// When the entry was proposed, according to the leader's clock.
+    pub time: SystemTime,
+    /// The entry's statements without parameters, or a description if it has no statements.
+    pub text: String,
+    /// Whether the entry or any of its statements returned an error. Other statements may still have taken effect.
+    pub has_error: bool,
+}

@@ -1,0 +1,130 @@
+//! Inspects the local database and prepares statements against its schema. Nothing here is forwarded to the leader.
+
+use std::time::Duration;
+
+use auth::Permission;
+use protocol::request::{ReadLevel, Statement, StatementDescription};
+use protocol::rows::RowSink;
+use sqlite::{QueryCancelToken, QueryOptions, SqlClass};
+use store::Node;
+use store::node::ReadRequest;
+
+use crate::caller::{Caller, authorize};
+use crate::error::{Error, FailureKind};
+use crate::read::query::{now, read_error, run_query, thread_exited_error};
+use crate::service::Service;
+
+impl Service {
+    /// Runs `statements` on the local database without enforcing any consistency level, so it works even if there is no
+    /// leader. Blocks the calling thread.
+    ///
+    /// # Errors
+    ///
+    /// The error of an individual statement is passed to `sink`. This method returns an error only if the read as a
+    /// whole fails, e.g. because the store is not open.
+    pub fn query_local(
+        &self,
+        statements: &[Statement],
+        timeout: Option<Duration>,
+        sink: &mut dyn RowSink,
+    ) -> Result<(), Error> {
+        let options = QueryOptions {
+            deadline: timeout.and_then(|timeout| now().checked_add(timeout)),
+            is_internal: true,
+            ..QueryOptions::default()
+        };
+        let result = run_query(
+            &self.backend()?.node,
+            statements,
+            &options,
+            sink,
+            &QueryCancelToken::new(),
+        );
+        result.map_err(|error| Error::new(FailureKind::Rejected, error.to_string()))
+    }
+
+    /// Returns whether the database contains application files stored by `quorlite run`.
+    pub async fn has_application_files(&self) -> Result<bool, Error> {
+        let node = self.backend()?.node.clone();
+        let result = node.runner().run_blocking(move || {
+            let reader = node.readers();
+            let reader = reader.check_out(Duration::MAX)?;
+            // Preparing the statement fails if the table is missing. Do not run the statement, because this connection
+            // is not allowed to read the table.
+            match reader.classify("SELECT id FROM quorlite_run_app") {
+                SqlClass::Unprepared(error) if error.message == "out of memory" => Err(sqlite::Error::Busy),
+                class => Ok(matches!(class, SqlClass::Read | SqlClass::Write)),
+            }
+        });
+        result.await.map_err(|_| thread_exited_error())?.map_err(read_error)
+    }
+
+    /// Checks the syntax of `statements`. A reference to a table or column that does not exist is not an error. Returns
+    /// the statements, and one result for each of them.
+    pub async fn check_syntax(&self, statements: Vec<Statement>) -> Result<(Vec<Statement>, Vec<SyntaxCheck>), Error> {
+        let node = self.backend()?.node.clone();
+        let checked = node.runner().run_blocking(move || {
+            let syntaxes = check_syntax_of_each(&node, &statements)?;
+            Ok((statements, syntaxes))
+        });
+        checked.await.map_err(|_| thread_exited_error())?.map_err(read_error)
+    }
+
+    /// Describes the first statement of `sql` without running it. The schema reflects every write acknowledged before
+    /// the call.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`FailureKind::Rejected`] with SQLite's message if the statement cannot be prepared.
+    pub(crate) async fn describe_statement(&self, caller: &Caller, sql: &str) -> Result<StatementDescription, Error> {
+        authorize(caller, Permission::Query)?;
+        // Wait until there is a leader, which the linearizable read below needs. This node does not have to be the
+        // leader itself, so ignore the return value, which reports whether it is.
+        self.wait_and_check_leadership(caller).await?;
+        let node = self.backend()?.node.clone();
+        let linearizable = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
+        node.confirm_read(linearizable).await?;
+        let sql = sql.to_owned();
+        let described = node.runner().run_blocking(move || {
+            let reader = node.readers().check_out(Duration::MAX).map_err(read_error)?;
+            reader.describe(&sql).map_err(Error::from)
+        });
+        described.await.map_err(|_| thread_exited_error())?
+    }
+
+    /// Returns the number of open read connections and the configured maximum. A maximum of 0 means no limit.
+    pub fn read_connection_counts(&self) -> Result<(usize, usize), Error> {
+        let readers = self.backend()?.node.readers();
+        Ok((readers.open_count(), readers.options().connections_max))
+    }
+}
+
+/// The result of checking SQL text against SQLite's grammar.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SyntaxCheck {
+    /// The text contains no statement.
+    Empty,
+    /// The syntax is valid.
+    Valid,
+    /// The syntax is invalid. Contains SQLite's message.
+    Invalid(String),
+}
+
+fn check_syntax_of_each(node: &Node, statements: &[Statement]) -> Result<Vec<SyntaxCheck>, sqlite::Error> {
+    let readers = node.readers();
+    let reader = readers.check_out(Duration::MAX)?;
+    let syntax = |statement: &Statement| match reader.classify(&statement.sql) {
+        SqlClass::Empty => SyntaxCheck::Empty,
+        SqlClass::Read | SqlClass::Write | SqlClass::Forbidden(_) => SyntaxCheck::Valid,
+        SqlClass::Unprepared(error) if is_syntax_error(&error.message) => SyntaxCheck::Invalid(error.message),
+        // The statement could not be prepared for a reason other than its syntax, e.g. because it refers to a table
+        // that does not exist.
+        SqlClass::Unprepared(_) => SyntaxCheck::Valid,
+    };
+    Ok(statements.iter().map(syntax).collect())
+}
+
+/// Returns whether a SQLite error message reports a syntax error.
+fn is_syntax_error(message: &str) -> bool {
+    message.ends_with("syntax error") || message == "incomplete input" || message.starts_with("unrecognized token")
+}

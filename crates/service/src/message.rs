@@ -1,0 +1,294 @@
+//! The arguments of each operation, in the form in which a node forwards them to another node.
+//!
+//! Protobuf fields may be added but are never renumbered (invariant D11).
+
+pub(crate) mod transaction;
+
+use std::time::Duration;
+
+use auth::Credentials;
+use protocol::entry::{self, AbortTransaction, LoadChunk, LoadFormat, SettingsChange};
+use protocol::request::{IdempotencyKey, ReadLevel, SessionContext, Statement};
+use store::Node;
+use store::node::load::LoadRequest;
+
+use self::transaction::{BeginTransaction, EndTransaction, TransactionStatements};
+
+/// An operation as it is forwarded to the leader.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct ForwardedRequest {
+    /// The operation to run; `None` if this release does not recognize it.
+    #[prost(
+        oneof = "OperationMessage",
+        tags = "1, 2, 3, 4, 5, 8, 10, 11, 13, 15, 16, 17, 18, 19, 30, 40, 41"
+    )]
+    pub operation: Option<OperationMessage>,
+    /// The time that remains of the client's timeout, in milliseconds. Set by the forwarding node.
+    #[prost(uint64, tag = "7")]
+    pub timeout_ms: u64,
+    /// The client's credentials, which the leader checks against its own users file. Set by the forwarding node.
+    #[prost(message, optional, tag = "14")]
+    pub credentials: Option<Credentials>,
+}
+
+impl ForwardedRequest {
+    /// Returns whether the operation is addressed to the node that owns a transaction, instead of to the leader.
+    pub fn is_for_transaction_owner(&self) -> bool {
+        matches!(
+            self.operation,
+            Some(OperationMessage::Transact(_) | OperationMessage::End(_))
+        )
+    }
+
+    /// Returns the size that counts toward memory limits: the encoded length plus [`Statement::overhead_bytes`].
+    pub fn size(&self) -> usize {
+        let overhead_bytes: usize = match &self.operation {
+            Some(
+                OperationMessage::Execute(SqlRequest { statements, .. })
+                | OperationMessage::Query(SqlRequest { statements, .. })
+                | OperationMessage::Request(SqlRequest { statements, .. })
+                | OperationMessage::Transact(TransactionStatements { statements, .. }),
+            ) => statements.iter().map(Statement::overhead_bytes).sum(),
+            Some(OperationMessage::Commit(commit)) => {
+                let statements = commit.statements.iter().flat_map(|stamped| &stamped.statement);
+                statements.map(Statement::overhead_bytes).sum()
+            }
+            _ => 0,
+        };
+        prost::Message::encoded_len(self) + overhead_bytes
+    }
+}
+
+/// The arguments of an operation, tagged with its type.
+#[derive(Clone, PartialEq, prost::Oneof)]
+pub enum OperationMessage {
+    /// Runs writes.
+    #[prost(message, tag = "1")]
+    Execute(SqlRequest),
+    /// Runs reads, on any node if the consistency level allows it.
+    #[prost(message, tag = "2")]
+    Query(SqlRequest),
+    /// Runs a mix of reads and writes.
+    #[prost(message, tag = "3")]
+    Request(SqlRequest),
+    /// Removes a node from the cluster.
+    #[prost(message, tag = "4")]
+    Remove(RemoveNodeRequest),
+    /// Transfers leadership.
+    #[prost(message, tag = "5")]
+    StepDown(StepDownRequest),
+    /// Takes a backup.
+    #[prost(message, tag = "8")]
+    Backup(BackupRequest),
+    /// Stores one chunk of the data uploaded to `/db/load`.
+    #[prost(message, tag = "10")]
+    LoadChunk(LoadChunk),
+    /// Finishes a load: imports the stored chunks into the database, or discards them.
+    #[prost(message, tag = "11")]
+    Load(FinishLoadRequest),
+    /// Runs a consistency check: every node hashes its database at the same log index.
+    #[prost(message, tag = "13")]
+    Verify(VerifyRequest),
+    /// Changes cluster settings.
+    #[prost(message, tag = "15")]
+    ChangeSettings(SettingsChange),
+    /// Begins an interactive transaction.
+    #[prost(message, tag = "16")]
+    Begin(BeginTransaction),
+    /// Runs statements in an interactive transaction, on the node that owns the transaction.
+    #[prost(message, tag = "17")]
+    Transact(TransactionStatements),
+    /// Commits or rolls back an interactive transaction, on the node that owns the transaction.
+    #[prost(message, tag = "18")]
+    End(EndTransaction),
+    /// Appends a transaction's COMMIT entry to the log. The node that owns the transaction sends this operation to the
+    /// leader if it is not the leader itself.
+    #[prost(message, tag = "19")]
+    Commit(entry::TransactionCommit),
+    /// Returns the stored reply of a write or COMMIT whose outcome is unknown, or makes sure that it never takes
+    /// effect.
+    #[prost(message, tag = "30")]
+    Resolve(AbortTransaction),
+    /// Gives priority to the queued writes of a node that is shutting down.
+    #[prost(message, tag = "40")]
+    Expedite(ExpediteRequest),
+    /// Uploads an automatic backup now.
+    #[prost(message, tag = "41")]
+    TakeBackup(TakeBackupRequest),
+}
+
+/// SQL statements and their execution options.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct SqlRequest {
+    /// The statements.
+    #[prost(message, repeated, tag = "1")]
+    pub statements: Vec<Statement>,
+    /// For writes, whether all statements succeed or fail together. For reads, whether all statements see the same
+    /// snapshot.
+    #[prost(bool, tag = "2")]
+    pub atomic: bool,
+    /// Idempotency key, which makes a write safe to retry.
+    #[prost(message, optional, tag = "3")]
+    pub key: Option<IdempotencyKey>,
+    /// Consistency requirements for reads.
+    #[prost(message, optional, tag = "4")]
+    pub read: Option<ReadConsistency>,
+    /// The limit on the execution time of the whole request, in microseconds. 0 means no limit for a read, and the
+    /// server's default for a write.
+    #[prost(uint64, tag = "5")]
+    pub db_timeout_us: u64,
+    /// The limit on the wait for the write lock, in milliseconds, if the session has set `PRAGMA busy_timeout`.
+    #[prost(uint32, optional, tag = "21")]
+    pub busy_timeout_ms: Option<u32>,
+    /// Whether column names are qualified with their table names.
+    #[prost(bool, tag = "6")]
+    pub qualify_columns: bool,
+    /// Whether to report each statement's execution time.
+    #[prost(bool, tag = "7")]
+    pub timings: bool,
+    /// Whether the statements may access the tables used by `quorlite run`.
+    #[prost(bool, tag = "8")]
+    pub application_tables: bool,
+    /// The settings and counters, such as `last_insert_rowid()`, of the client's session. If absent, the statements use
+    /// the cluster-wide settings and counters.
+    #[prost(message, optional, tag = "12")]
+    pub session: Option<SessionContext>,
+    /// Identifies the client, so that the leader can serve clients round-robin. Set by the service.
+    #[prost(fixed64, tag = "20")]
+    pub client_id: u64,
+}
+
+impl SqlRequest {
+    /// Returns how long the request may execute as a write on `node`.
+    pub(crate) fn execution_time_max(&self, node: &Node) -> Duration {
+        let requested = (self.db_timeout_us > 0).then(|| Duration::from_micros(self.db_timeout_us));
+        node.execution_time_max(&self.statements, requested)
+    }
+}
+
+/// The consistency requirements of a read.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct ReadConsistency {
+    /// The consistency level.
+    #[prost(enumeration = "ReadLevel", tag = "1")]
+    pub level: i32,
+    /// A log index that must be applied before the read runs; 0 for none.
+    #[prost(uint64, tag = "2")]
+    pub min_index: u64,
+    /// Timeout in microseconds for each wait before the read begins, such as the wait to confirm leadership or to reach
+    /// `min_index`. 0 means that the request's timeout is used.
+    #[prost(uint64, tag = "3")]
+    pub wait_us: u64,
+    /// The read is rejected if this node's last contact with the leader was more than this many microseconds ago; 0
+    /// means no limit. Ignored on the leader.
+    #[prost(uint64, tag = "4")]
+    pub freshness_us: u64,
+    /// If true, `freshness_us` limits not only the time since the last contact with the leader, but also how far this
+    /// node's data may lag behind the leader's.
+    #[prost(bool, tag = "5")]
+    pub freshness_strict: bool,
+}
+
+/// The parameters of a backup.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct BackupRequest {
+    /// The backup format.
+    #[prost(enumeration = "BackupFormat", tag = "1")]
+    pub form: i32,
+    /// The tables to include in a SQL dump; empty for all tables.
+    #[prost(string, repeated, tag = "2")]
+    pub tables: Vec<String>,
+    /// Whether the backup is compressed with gzip.
+    #[prost(bool, tag = "3")]
+    pub compress: bool,
+}
+
+/// The format of a backup. The discriminants are part of the wire format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
+#[repr(i32)]
+pub enum BackupFormat {
+    /// A SQLite file in WAL mode.
+    Wal = 0,
+    /// A SQLite file with a rollback journal.
+    Rollback = 1,
+    /// A vacuumed SQLite file with a rollback journal.
+    Compact = 2,
+    /// A SQL dump.
+    Sql = 3,
+}
+
+/// A request to import the stored chunks of a load, or to discard them.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct FinishLoadRequest {
+    /// The ID of the load, as given in each of its chunks.
+    #[prost(fixed64, tag = "1")]
+    pub load_id: u64,
+    /// Total size of all chunks, in bytes.
+    #[prost(uint64, tag = "2")]
+    pub bytes: u64,
+    /// The data format, which determines how the data is loaded.
+    #[prost(enumeration = "LoadFormat", tag = "3")]
+    pub form: i32,
+    /// Idempotency key, which makes the load safe to retry.
+    #[prost(message, optional, tag = "4")]
+    pub key: Option<IdempotencyKey>,
+    /// Whether to report the load's execution time.
+    #[prost(bool, tag = "5")]
+    pub timings: bool,
+    /// Maximum execution time of a SQL dump in microseconds, or 0 for no limit.
+    #[prost(uint64, tag = "6")]
+    pub db_timeout_us: u64,
+}
+
+/// A request to remove a node from the cluster; see [`OperationMessage::Remove`].
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct RemoveNodeRequest {
+    /// The user-assigned ID of the node to remove. The request succeeds even if the cluster has no such node.
+    #[prost(string, tag = "1")]
+    pub name: String,
+    /// Whether to remove the node even if the remaining reachable voters would not form a quorum.
+    #[prost(bool, tag = "2")]
+    pub force: bool,
+}
+
+/// A request to transfer leadership to another voter; see [`OperationMessage::StepDown`].
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct StepDownRequest {
+    /// The user-assigned ID of the node that should become the leader. If empty, the most up-to-date voter is chosen.
+    #[prost(string, tag = "1")]
+    pub name: String,
+    /// Whether to wait for the transfer to complete before responding.
+    #[prost(bool, tag = "2")]
+    pub wait: bool,
+}
+
+/// A request to run a consistency check; see [`OperationMessage::Verify`].
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct VerifyRequest {}
+
+/// A request to upload an automatic backup; see [`OperationMessage::TakeBackup`].
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct TakeBackupRequest {}
+
+/// The arguments of [`Node::expedite_writes`]; see [`OperationMessage::Expedite`].
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct ExpediteRequest {
+    /// The series of the idempotency keys that the node attaches to its queued writes.
+    #[prost(fixed64, tag = "1")]
+    pub series_id: u64,
+    /// The execution timeout of such a write, in microseconds, or `None` for no limit.
+    #[prost(uint64, optional, tag = "2")]
+    pub execution_time_max_us: Option<u64>,
+}
+
+impl From<&FinishLoadRequest> for LoadRequest {
+    fn from(load: &FinishLoadRequest) -> Self {
+        Self {
+            load_id: load.load_id,
+            bytes: load.bytes,
+            form: load.form(),
+            key: load.key.clone(),
+            execution_time_max: (load.db_timeout_us > 0).then(|| Duration::from_micros(load.db_timeout_us)),
+        }
+    }
+}

@@ -1,0 +1,251 @@
+//! The interactive transactions that this node owns, and the cached outcomes of those that have ended.
+//!
+//! A transaction that stays idle for `-txn-idle-timeout` is aborted.
+
+mod attempts;
+pub(crate) mod capacity;
+mod resends;
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::mem;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
+
+use common::duration;
+use store::node::transaction::InteractiveTransaction;
+use tokio::time::Instant;
+
+use crate::caller::Caller;
+use crate::error::{Error, FailureKind};
+use crate::message::transaction::BeginAttempt;
+
+/// Maximum number of finished transactions whose outcome is cached for client retries.
+const CACHED_OUTCOMES_MAX: usize = 4096;
+
+/// Delay before rechecking a transaction that is past its idle timeout but is still running a statement.
+const BUSY_RECHECK_DELAY: Duration = Duration::from_secs(1);
+
+/// A node's open transactions, and the outcomes of recently finished transactions.
+#[derive(Default)]
+pub struct Transactions {
+    state: Mutex<TransactionTable>,
+    /// Held while a transaction is admitted, so that two transactions cannot take the same free slot.
+    admission: Mutex<()>,
+    /// The numbers of committed, rolled back, conflicted and aborted transactions, in that order; see
+    /// [`TransactionCounts`].
+    counts: [AtomicU64; 4],
+    resends: resends::RecentResends,
+}
+
+#[derive(Default)]
+struct TransactionTable {
+    /// The open transactions by ID. The map is ordered so that transactions expire in a deterministic order in the
+    /// simulator.
+    open: BTreeMap<u128, Arc<OpenTransaction>>,
+    /// Whether the task that expires idle transactions is running.
+    has_expiry_task: bool,
+    ended: HashMap<u128, TransactionEnd>,
+    /// The IDs in `ended`, oldest first.
+    ended_order: VecDeque<u128>,
+}
+
+/// An open transaction and the time of its last use.
+pub(crate) struct OpenTransaction {
+    /// `None` once the transaction has ended. Locked for the duration of each request.
+    pub transaction: tokio::sync::Mutex<Option<InteractiveTransaction>>,
+    pub last_used: Mutex<Instant>,
+    /// The name of the user who began the transaction; `None` for an anonymous user.
+    user: Option<String>,
+    /// The highest [`crate::transaction::TransactionStatements::number`] so far.
+    pub last_number: AtomicU64,
+    attempt: Option<BeginAttempt>,
+}
+
+/// How a transaction ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum TransactionEnd {
+    Committed {
+        index: u64,
+    },
+    RolledBack,
+    /// The server aborted the transaction, or its COMMIT failed.
+    Failed(Error),
+}
+
+/// Transaction statistics since the node started.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TransactionCounts {
+    /// Currently open transactions.
+    pub open: usize,
+    /// Committed transactions.
+    pub committed: u64,
+    /// Transactions rolled back by the client.
+    pub rolled_back: u64,
+    /// Transactions that failed with a conflict.
+    pub conflicts: u64,
+    /// Transactions aborted by the server.
+    pub aborted: u64,
+}
+
+impl TransactionEnd {
+    /// Returns the error for a request that arrives after the transaction has ended.
+    pub(crate) fn into_error(self) -> Error {
+        match self {
+            Self::Committed { .. } => Error::new(
+                FailureKind::TransactionCommitted,
+                "transaction has ended: it was already committed",
+            ),
+            Self::RolledBack => aborted_error("it was rolled back"),
+            Self::Failed(error) => error,
+        }
+    }
+}
+
+pub(crate) fn aborted_error(reason: &str) -> Error {
+    let text = format!("transaction has ended: {reason}");
+    Error::new(FailureKind::TransactionAborted, text)
+}
+
+impl Transactions {
+    /// Returns the statistics for `/metrics`.
+    pub fn counts(&self) -> TransactionCounts {
+        let [committed, rolled_back, conflicts, aborted] = &self.counts;
+        TransactionCounts {
+            open: self.lock_table().open.len(),
+            committed: committed.load(Ordering::Relaxed),
+            rolled_back: rolled_back.load(Ordering::Relaxed),
+            conflicts: conflicts.load(Ordering::Relaxed),
+            aborted: aborted.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Locks the table. Nothing panics under this lock, so the data is valid even if the lock is poisoned.
+    fn lock_table(&self) -> MutexGuard<'_, TransactionTable> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the open transaction with this ID. If the transaction is not open, the error contains its cached
+    /// outcome, or `None` if this process does not know the ID.
+    pub(crate) fn find(&self, id: u128) -> Result<Arc<OpenTransaction>, Option<TransactionEnd>> {
+        let table = self.lock_table();
+        match table.open.get(&id) {
+            Some(open) => Ok(Arc::clone(open)),
+            None => Err(table.ended.get(&id).cloned()),
+        }
+    }
+
+    /// Removes a finished transaction and caches its outcome.
+    pub(crate) fn record_end(&self, id: u128, end: TransactionEnd) {
+        let mut table = self.lock_table();
+        if table.open.remove(&id).is_none() {
+            return;
+        }
+        let counter = match &end {
+            TransactionEnd::Committed { .. } => 0,
+            TransactionEnd::RolledBack => 1,
+            TransactionEnd::Failed(error) if error.kind() == FailureKind::TransactionConflict => 2,
+            TransactionEnd::Failed(_) => 3,
+        };
+        self.counts[counter].fetch_add(1, Ordering::Relaxed);
+        table.ended.insert(id, end);
+        table.ended_order.push_back(id);
+        if table.ended_order.len() > CACHED_OUTCOMES_MAX
+            && let Some(oldest) = table.ended_order.pop_front()
+        {
+            table.ended.remove(&oldest);
+        }
+    }
+
+    /// Removes a finished transaction whose outcome is unknown.
+    pub(crate) fn remove(&self, id: u128) {
+        self.lock_table().open.remove(&id);
+    }
+
+    /// Discards the cached outcomes, as a restart would.
+    #[cfg(test)]
+    pub(crate) fn clear_outcomes(&self) {
+        self.lock_table().ended.clear();
+    }
+
+    /// Adds a transaction. Returns true if the caller must start the task that expires idle transactions.
+    fn insert(
+        &self,
+        caller: &Caller,
+        id: u128,
+        transaction: InteractiveTransaction,
+        attempt: Option<BeginAttempt>,
+    ) -> bool {
+        let open = OpenTransaction {
+            transaction: tokio::sync::Mutex::new(Some(transaction)),
+            last_used: Mutex::new(Instant::now()),
+            user: caller.identity.name().map(str::to_owned),
+            last_number: AtomicU64::new(0),
+            attempt,
+        };
+        let mut table = self.lock_table();
+        table.open.insert(id, Arc::new(open));
+        !mem::replace(&mut table.has_expiry_task, true)
+    }
+
+    /// Aborts transactions that have been idle for `idle_timeout`. Returns the delay until the next check, or `None` if
+    /// no transaction is open.
+    fn abort_idle_transactions(&self, idle_timeout: Duration) -> Option<Duration> {
+        let open: Vec<_> = {
+            let mut table = self.lock_table();
+            table.has_expiry_task = !table.open.is_empty();
+            table.open.iter().map(|(id, open)| (*id, Arc::clone(open))).collect()
+        };
+        let next_checks = open.into_iter().map(|(id, open)| {
+            let remaining = idle_timeout.saturating_sub(open.idle_time());
+            if !remaining.is_zero() {
+                return remaining;
+            }
+            // Abort the transaction only if its mutex is free. If the mutex is locked, a long request is still running,
+            // so the transaction is not idle.
+            if let Ok(mut transaction) = open.transaction.try_lock() {
+                transaction.take();
+                let reason = format!("it was idle for {}", duration::format_duration(idle_timeout));
+                self.record_end(id, TransactionEnd::Failed(aborted_error(&reason)));
+            }
+            BUSY_RECHECK_DELAY
+        });
+        next_checks.min()
+    }
+}
+
+impl OpenTransaction {
+    pub(crate) fn reset_idle_timer(&self) {
+        *self.last_used.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+    }
+
+    fn idle_time(&self) -> Duration {
+        self.last_used.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
+    }
+}
+
+/// Aborts idle transactions periodically. Exits when no transaction is open.
+pub(crate) async fn expire_idle_transactions(transactions: Weak<Transactions>, idle_timeout: Duration) {
+    let mut next_check = Some(idle_timeout);
+    while let Some(delay) = next_check {
+        tokio::time::sleep(delay).await;
+        next_check = transactions
+            .upgrade()
+            .and_then(|transactions| transactions.abort_idle_transactions(idle_timeout));
+    }
+}
+
+/// Locks the transaction, waiting for any other request that is using it.
+pub(crate) async fn lock_transaction<'s>(
+    open: &'s OpenTransaction,
+    caller: &Caller,
+) -> Result<tokio::sync::MutexGuard<'s, Option<InteractiveTransaction>>, Error> {
+    open.reset_idle_timer();
+    let locked = tokio::time::timeout(caller.timeout, open.transaction.lock()).await;
+    locked.map_err(|_| {
+        Error::new(
+            FailureKind::Busy,
+            "another request in this transaction is still running",
+        )
+    })
+}

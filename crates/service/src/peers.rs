@@ -1,0 +1,269 @@
+//! The interface to the other nodes, and the messages in which a node describes itself to them.
+
+use std::io;
+use std::time::Duration;
+
+use bytes::Bytes;
+use net::{BoxFuture, ConnectionError};
+use sqlite::statistics::StatisticsSnapshot;
+use store::events::Event;
+use store::member::{NodeId, Peer};
+use store::node::status::Stall;
+use tokio::time::Instant;
+
+use crate::body::ResponseBody;
+use crate::error::RouteError;
+use crate::message::ForwardedRequest;
+
+/// Connections to the other nodes. This is the crate's only interface to the network.
+///
+/// The `cluster` crate implements this trait, and tests provide their own implementations to inject failures.
+pub trait Peers: Send + Sync + 'static {
+    /// Sends an operation to `leader` once, and resolves when the response begins. Rows are encoded with
+    /// [`protocol::rows::RowEncoder`]. `attempts` is the number of earlier attempts. The outer error is a transport
+    /// failure, and the inner error was returned by the peer.
+    ///
+    /// The implementation takes the operation out of `forwarded` to encode it, and puts it back for a possible retry.
+    fn forward<'a>(
+        &'a self,
+        leader: &'a Peer,
+        forwarded: &'a mut ForwardedRequest,
+        attempts: u32,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<Result<Payload, RouteError>, PeerError>>;
+    /// Fetches the description of the node at an inter-node address.
+    fn describe<'a>(&'a self, address: &'a str, timeout: Duration)
+    -> BoxFuture<'a, Result<NodeDescription, PeerError>>;
+    /// Carries out `request` on the node at an inter-node address.
+    fn fetch_activity<'a>(
+        &'a self,
+        address: &'a str,
+        request: ActivityRequest,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Result<NodeActivity, PeerError>>;
+    /// Returns when a part of a slow request last reached the node at `address`; see [`net::DeliveryProgress`].
+    fn last_delivery_at(&self, _address: &str) -> Option<Instant> {
+        None
+    }
+    /// Returns the counters of requests to and from the other nodes.
+    fn counters(&self) -> PeerCounters;
+    /// Returns the peer's address and the number of pending requests for each open connection to another node.
+    fn connections(&self) -> Vec<(String, usize)>;
+}
+
+/// The encoded response to a forwarded operation. The operation determines how it is decoded.
+#[derive(Debug)]
+pub enum Payload {
+    /// One protobuf message, such as the reply to a write.
+    Message(Bytes),
+    /// Rows or backup data, streamed as they are produced.
+    Body(ResponseBody),
+}
+
+/// An error from a request to another node.
+#[derive(Debug, thiserror::Error)]
+pub enum PeerError {
+    /// The request was definitely not delivered.
+    #[error("could not reach {address}: {cause}")]
+    Unreachable {
+        /// The node's address.
+        address: String,
+        /// The underlying I/O error.
+        cause: io::Error,
+    },
+    /// The request may have been delivered, and the node may have run the operation.
+    #[error("no response from {address}: {cause}")]
+    NoResponse {
+        /// The node's address.
+        address: String,
+        /// The underlying I/O error.
+        cause: io::Error,
+    },
+    /// The node rejected the request without running it.
+    #[error("{address} rejected the request: {message}")]
+    Rejected {
+        /// The node's address.
+        address: String,
+        /// The node's error message.
+        message: String,
+    },
+    /// The node sent a response that this release cannot interpret.
+    #[error("unrecognized response from {0}")]
+    InvalidResponse(String),
+}
+
+impl PeerError {
+    /// Returns a message if the peer is incompatible with this node because of a different release, cluster, secret or
+    /// TLS configuration. Retrying does not help in that case.
+    pub fn incompatibility_reason(&self) -> Option<String> {
+        match self {
+            Self::Unreachable { address, cause } if cause.kind() == io::ErrorKind::InvalidData => {
+                Some(format!("node at {address} is incompatible: {cause}"))
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the peer's cluster ID if the connection failed because the peer belongs to a different cluster.
+    pub fn foreign_cluster_id(&self) -> Option<u64> {
+        let Self::Unreachable { cause, .. } = self else {
+            return None;
+        };
+        match cause.get_ref()?.downcast_ref() {
+            Some(ConnectionError::ClusterMismatch {
+                remote: remote_cluster_id,
+                ..
+            }) => Some(*remote_cluster_id),
+            _ => None,
+        }
+    }
+}
+
+/// Inter-node counters, grouped by the section of `/debug/vars` in which they appear.
+#[derive(Clone, Debug, Default)]
+pub struct PeerCounters {
+    /// Names and values of the counters in the `cluster` section of `/debug/vars`.
+    pub cluster: Vec<(&'static str, u64)>,
+    /// Names and values of the counters in the `mux` section of `/debug/vars`.
+    pub mux: Vec<(&'static str, u64)>,
+    /// Names and values of the inter-node counters in the `store` section of `/debug/vars`.
+    pub store: Vec<(&'static str, u64)>,
+}
+
+/// The status that a node reports to its peers.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct NodeDescription {
+    /// The node's identity.
+    #[prost(message, optional, tag = "1")]
+    pub peer: Option<PeerRecord>,
+    /// The URL of the node's HTTP API, with scheme.
+    #[prost(string, tag = "2")]
+    pub api_url: String,
+    /// The node's release version.
+    #[prost(string, tag = "3")]
+    pub version: String,
+    /// The last index that the node knows to be committed.
+    #[prost(uint64, tag = "4")]
+    pub commit_index: u64,
+    /// Whether the node is the leader.
+    #[prost(bool, tag = "5")]
+    pub is_leader: bool,
+    /// The leader, if the node knows one.
+    #[prost(message, optional, tag = "6")]
+    pub leader: Option<PeerRecord>,
+    /// Whether the node is or was part of a cluster.
+    #[prost(bool, tag = "7")]
+    pub initialized: bool,
+    /// Why the node is in quarantine (has stopped serving because its data is corrupt or has diverged), or an empty
+    /// string if it is not in quarantine.
+    #[prost(string, tag = "8")]
+    pub quarantine: String,
+    /// The node's applied index; 0 if the node runs an earlier release that does not report this field.
+    #[prost(uint64, tag = "9")]
+    pub applied_index: u64,
+    /// The incarnations (internal node IDs) of the members known to the node; empty if the node runs an earlier release
+    /// that does not report this field.
+    #[prost(fixed64, repeated, tag = "10")]
+    pub members: Vec<u64>,
+    /// The node's cluster ID; 0 if it is not in a cluster.
+    #[prost(fixed64, tag = "11")]
+    pub cluster: u64,
+    /// A node that has not applied this index lacks the backup that `-auto-restore` loads. `u64::MAX` while this node
+    /// has a restore pending, and 0 if it never had one.
+    #[prost(uint64, tag = "12")]
+    pub restore_index: u64,
+    /// The stalls that the node observes, on itself or on other nodes.
+    #[prost(message, repeated, tag = "20")]
+    pub stalls: Vec<StallRecord>,
+}
+
+/// A [`Stall`], as it is encoded in messages between nodes and in the HTTP API.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct StallRecord {
+    /// The user-assigned ID of the affected node.
+    #[prost(string, tag = "1")]
+    pub node_id: String,
+    /// The identifier of the probable cause, e.g. `slow_fsync`.
+    #[prost(string, tag = "2")]
+    pub cause: String,
+    /// The problem, for an operator.
+    #[prost(string, tag = "3")]
+    pub description: String,
+    /// What an operator can do about the problem.
+    #[prost(string, tag = "4")]
+    pub hint: String,
+    /// The number of seconds since the stall was first reported.
+    #[prost(uint64, tag = "5")]
+    pub seconds: u64,
+}
+
+impl From<&Stall> for StallRecord {
+    fn from(stall: &Stall) -> Self {
+        Self {
+            node_id: stall.node.clone(),
+            cause: stall.cause.name().to_owned(),
+            description: stall.cause.description().to_owned(),
+            hint: stall.cause.hint().to_owned(),
+            seconds: stall.duration.as_secs(),
+        }
+    }
+}
+
+/// A node's identity, as it is encoded in messages between nodes.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, prost::Message)]
+pub struct PeerRecord {
+    /// The node's incarnation: the internal ID that Raft uses, as opposed to the user-assigned `name`.
+    #[prost(fixed64, tag = "1")]
+    pub id: u64,
+    /// The user-assigned node ID.
+    #[prost(string, tag = "2")]
+    pub name: String,
+    /// The advertised inter-node address.
+    #[prost(string, tag = "3")]
+    pub address: String,
+}
+
+impl From<&Peer> for PeerRecord {
+    fn from(peer: &Peer) -> Self {
+        Self {
+            id: peer.id.0,
+            name: peer.name.clone(),
+            address: peer.address.clone(),
+        }
+    }
+}
+
+impl From<&PeerRecord> for Peer {
+    fn from(record: &PeerRecord) -> Self {
+        Self {
+            id: NodeId(record.id),
+            name: record.name.clone(),
+            address: record.address.clone(),
+        }
+    }
+}
+
+/// A request for the activity of one node.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct ActivityRequest {
+    /// Requests the statement statistics.
+    #[prost(bool, tag = "1")]
+    pub wants_statistics: bool,
+    /// Requests the recent events.
+    #[prost(bool, tag = "2")]
+    pub wants_events: bool,
+    /// Requests that the node reset its statement statistics.
+    #[prost(bool, tag = "3")]
+    pub resets_statistics: bool,
+}
+
+/// The parts of one node's activity that an [`ActivityRequest`] has selected.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct NodeActivity {
+    /// The statement statistics.
+    #[prost(message, optional, tag = "1")]
+    pub statistics: Option<StatisticsSnapshot>,
+    /// The recent events, oldest first.
+    #[prost(message, repeated, tag = "2")]
+    pub events: Vec<Event>,
+}

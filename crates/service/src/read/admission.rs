@@ -1,0 +1,109 @@
+//! Limits how many reads run or wait at a time, and how large their results may be.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::{Duration, Instant};
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use crate::caller::Caller;
+use crate::error::{Error, FailureKind};
+use crate::read::queries::QueryRegistry;
+use crate::read::query::{now, read_error};
+use crate::read::slow_log::SlowQueryLog;
+
+/// Maximum number of reader threads. The rest of the 512 low-priority threads is left for interactive transactions,
+/// loads and snapshots.
+const READER_THREADS_MAX: usize = 384;
+
+/// Maximum time that a read waits for a thread and a connection.
+const ADMISSION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A node's reads in progress, and their limits.
+#[derive(Debug)]
+pub struct Reads {
+    /// The configured limits.
+    pub limits: ReadLimits,
+    /// The reads in progress.
+    pub queries: Arc<QueryRegistry>,
+    /// Number of reads whose results were spilled to a file for a slow client.
+    pub spilled: AtomicU64,
+    pub(crate) slow_queries: SlowQueryLog,
+    /// One permit for each reader thread that may run at the same time.
+    threads: Arc<Semaphore>,
+}
+
+/// Limits on reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReadLimits {
+    /// Maximum size of an encoded result; 0 means no limit.
+    pub result_bytes_max: u64,
+    /// Maximum number of running or waiting reads.
+    pub count_max: usize,
+    /// Maximum number of read connections; 0 means no limit. Additional reads wait without occupying a thread.
+    pub readers_max: usize,
+    /// How long a client may go without consuming data before its response is aborted. Once a read has waited for its
+    /// client for a total of one sixth of this time, it writes the rest of its result to a temporary file, so that it
+    /// can release its SQLite snapshot (invariant D10).
+    pub stall_timeout: Duration,
+}
+
+impl Reads {
+    pub(crate) fn new(limits: ReadLimits, slow_queries: SlowQueryLog) -> Self {
+        let threads = match limits.readers_max {
+            0 => READER_THREADS_MAX,
+            limit => limit.min(READER_THREADS_MAX),
+        };
+        Self {
+            limits,
+            slow_queries,
+            queries: Arc::new(QueryRegistry::new(limits.count_max)),
+            spilled: AtomicU64::new(0),
+            threads: Arc::new(Semaphore::new(threads)),
+        }
+    }
+
+    /// Waits until a thread and a connection are available for a read. The read must keep the returned permit until it
+    /// finishes.
+    pub(crate) async fn admit(&self, deadline: Option<Instant>) -> Result<OwnedSemaphorePermit, AdmissionError> {
+        if memory::is_under_pressure() {
+            return Err(AdmissionError::MemoryPressure);
+        }
+        let (until, failure) = match (deadline, now() + ADMISSION_TIMEOUT) {
+            (Some(deadline), longest) if deadline < longest => (deadline, AdmissionError::DeadlineExceeded),
+            (_, longest) => (longest, AdmissionError::Busy),
+        };
+        let permit = tokio::time::timeout_at(until.into(), Arc::clone(&self.threads).acquire_owned()).await;
+        // The semaphore is never closed.
+        permit.ok().and_then(Result::ok).ok_or(failure)
+    }
+
+    /// Returns the result size limit for `caller`, where 0 means no limit. Forwarded reads have no limit here, because
+    /// the node that the client is connected to enforces it.
+    pub(crate) fn result_bytes_max(&self, caller: &Caller) -> u64 {
+        caller.client.map_or(0, |_| self.limits.result_bytes_max)
+    }
+}
+
+/// Why a read could not get a thread.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AdmissionError {
+    /// The read's own deadline expired first.
+    DeadlineExceeded,
+    /// No thread became available within [`ADMISSION_TIMEOUT`].
+    Busy,
+    /// The memory use of the process is near its limit.
+    MemoryPressure,
+}
+
+impl From<AdmissionError> for Error {
+    fn from(error: AdmissionError) -> Self {
+        match error {
+            AdmissionError::DeadlineExceeded => Self::new(FailureKind::Rejected, "context deadline exceeded"),
+            AdmissionError::MemoryPressure => {
+                Self::new(FailureKind::Busy, "the node is low on memory; try again later")
+            }
+            AdmissionError::Busy => read_error(sqlite::Error::Busy),
+        }
+    }
+}

@@ -1,0 +1,347 @@
+//! The [`Service`] handle, and the state that it shares between all requests. Other modules add the operations.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use auth::AccessControl;
+use protocol::entry::ClusterSettings;
+use store::Node;
+use store::member::{ClusterMember, Peer};
+use store::metrics::StoreMetrics;
+use store::node::status::NodeStatus;
+use store::node::write_queue::ActiveWrite;
+
+use crate::backup_storage::{BackupCatalog, BackupRequests, LogArchiveReader};
+use crate::caller::Caller;
+use crate::counters::{BackupStatus, CdcStatus, ClusterSearchStatus, RequestMetrics, ServiceCounters, increment};
+use crate::error::{Error, FailureKind, RouteError};
+use crate::forward_keys::KeyGenerator;
+use crate::open_transactions::Transactions;
+use crate::peers::{NodeDescription, PeerCounters, PeerError, Peers};
+use crate::queue::{self, BatchReceiver, QueueOptions, WriteQueue};
+use crate::read::{ReadLimits, Reads, SlowQueryLog};
+
+/// The release version reported to clients and operators.
+pub const VERSION: &str = concat!("v", env!("CARGO_PKG_VERSION"));
+
+/// The entry point for client operations on a node. Cheap to clone.
+#[derive(Clone)]
+pub struct Service(pub(crate) Arc<ServiceInner>);
+
+/// Configuration of a [`Service`].
+#[derive(Clone, Debug)]
+pub struct ServiceOptions {
+    /// This node's API URL, as advertised to other nodes and redirected clients.
+    pub api_url: String,
+    /// Write queue configuration.
+    pub queue: QueueOptions,
+    /// Limits on reads.
+    pub reads: ReadLimits,
+    /// Idle timeout for open transactions.
+    pub transaction_idle_timeout: Duration,
+    /// Execution time threshold for the slow query log; zero disables the log.
+    pub slow_query_threshold: Duration,
+}
+
+pub(crate) struct ServiceInner {
+    pub options: ServiceOptions,
+    pub access: Arc<AccessControl>,
+    pub counters: Arc<ServiceCounters>,
+    /// Request latency histograms.
+    pub metrics: RequestMetrics,
+    pub reads: Arc<Reads>,
+    pub queue: Arc<WriteQueue>,
+    pub auto_backup: BackupStatus,
+    pub cdc: CdcStatus,
+    pub log_archive: OnceLock<Box<dyn LogArchiveReader>>,
+    pub backup_catalog: OnceLock<Box<dyn BackupCatalog>>,
+    pub backup_requests: BackupRequests,
+    pub transactions: Arc<Transactions>,
+    cluster_search: ClusterSearchStatus,
+    /// The commit index at the time of [`Service::finish_restore`].
+    restore_index: AtomicU64,
+    /// The write queue's receiver. It is moved to the flusher task when the store opens.
+    pub batches: Mutex<Option<BatchReceiver>>,
+    pub backend: OnceLock<Backend>,
+}
+
+impl Service {
+    /// Creates a service without a store. Until [`Self::open`] is called, operations fail with
+    /// [`FailureKind::NotOpen`], but queued writes are accepted.
+    pub fn new(options: ServiceOptions) -> Self {
+        Self::with_access(options, Arc::new(AccessControl::disabled()))
+    }
+
+    /// Like [`Self::new`], but authenticates clients with `access`.
+    pub fn with_access(options: ServiceOptions, access: Arc<AccessControl>) -> Self {
+        let counters = Arc::<ServiceCounters>::default();
+        let (queue, batches) = WriteQueue::new(options.queue, Arc::clone(&counters));
+        Self(Arc::new(ServiceInner {
+            metrics: RequestMetrics::default(),
+            reads: Arc::new(Reads::new(
+                options.reads,
+                SlowQueryLog {
+                    threshold: options.slow_query_threshold,
+                },
+            )),
+            queue,
+            auto_backup: BackupStatus::default(),
+            cdc: CdcStatus::default(),
+            log_archive: OnceLock::new(),
+            backup_catalog: OnceLock::new(),
+            backup_requests: BackupRequests::default(),
+            transactions: Arc::default(),
+            cluster_search: ClusterSearchStatus::default(),
+            restore_index: AtomicU64::new(0),
+            batches: Mutex::new(Some(batches)),
+            backend: OnceLock::new(),
+            access,
+            counters,
+            options,
+        }))
+    }
+
+    pub(crate) fn backend(&self) -> Result<&Backend, Error> {
+        self.0.backend.get().ok_or_else(|| FailureKind::NotOpen.into())
+    }
+
+    /// Fails with [`FailureKind::NotOpen`] unless the store is open.
+    pub fn check_open(&self) -> Result<(), Error> {
+        self.backend().map(drop)
+    }
+
+    /// Returns the service's configuration.
+    pub fn options(&self) -> &ServiceOptions {
+        &self.0.options
+    }
+
+    /// Returns the access control configuration.
+    pub fn access(&self) -> &AccessControl {
+        &self.0.access
+    }
+
+    /// Writes an operation and its result to the audit log, if audit logging is enabled.
+    pub(crate) fn audit<T>(&self, caller: &Caller, action: &str, result: &Result<T, Error>) {
+        if let Some(log) = self.access().audit_log() {
+            let outcome = result.as_ref().map(drop).map_err(ToString::to_string);
+            log.log_action(caller.identity.name(), caller.client, action, outcome);
+        }
+    }
+
+    /// Returns the counters of this service.
+    pub fn counters(&self) -> &ServiceCounters {
+        &self.0.counters
+    }
+
+    /// Returns the request latency metrics.
+    pub fn metrics(&self) -> &RequestMetrics {
+        &self.0.metrics
+    }
+
+    /// Returns the reads in progress on this node, and their limits.
+    pub fn reads(&self) -> &Reads {
+        &self.0.reads
+    }
+
+    /// Returns the writes that are waiting or executing on this node. Only the leader has any.
+    pub fn active_writes(&self) -> Vec<ActiveWrite> {
+        self.backend()
+            .map(|backend| backend.node.active_writes())
+            .unwrap_or_default()
+    }
+
+    /// Cancels the read or write with this ID. Returns false if it has finished or can no longer be canceled.
+    pub fn cancel_query(&self, id: u64) -> bool {
+        self.reads().queries.cancel(id) || self.backend().is_ok_and(|backend| backend.node.cancel_write(id))
+    }
+
+    /// Returns the write queue.
+    pub fn queue(&self) -> &WriteQueue {
+        &self.0.queue
+    }
+
+    /// Returns the state of automatic backups.
+    pub fn auto_backup(&self) -> &BackupStatus {
+        &self.0.auto_backup
+    }
+
+    pub(crate) fn log_archive(&self) -> &OnceLock<Box<dyn LogArchiveReader>> {
+        &self.0.log_archive
+    }
+
+    /// Returns whether this node is the leader and a restore from backup is about to replace its database.
+    pub fn is_restoring(&self) -> bool {
+        let is_pending = self
+            .backend()
+            .is_ok_and(|backend| backend.node.check_not_restoring().is_err());
+        is_pending && self.is_leader()
+    }
+
+    /// Records that the restore from backup has completed or is not needed, and accepts writes again.
+    pub fn finish_restore(&self) {
+        if let Ok(Backend { node, .. }) = self.backend() {
+            let index = node.committed().max(node.applied());
+            self.0.restore_index.store(index, Ordering::Release);
+            node.set_restoring(false);
+        }
+    }
+
+    /// Returns the cluster settings as of this node's applied index. If the cluster has not stored any settings yet,
+    /// returns the settings from this node's command-line flags.
+    pub async fn cluster_settings(&self) -> Result<ClusterSettings, Error> {
+        let node = &self.backend()?.node;
+        Ok(node
+            .cluster_settings()
+            .await?
+            .unwrap_or_else(|| node.initial_settings()))
+    }
+
+    /// Returns whether automatic backups are enabled for the cluster.
+    pub async fn auto_backups_enabled(&self) -> Result<bool, Error> {
+        let settings = self.backend()?.node.cluster_settings().await?;
+        Ok(settings.is_none_or(|settings| !settings.auto_backups_off))
+    }
+
+    /// Returns this node's progress in finding a cluster to join.
+    pub fn cluster_search(&self) -> &ClusterSearchStatus {
+        &self.0.cluster_search
+    }
+
+    /// Returns this node's full status. Does not block.
+    pub fn status(&self) -> Result<NodeStatus, Error> {
+        Ok(self.backend()?.node.status())
+    }
+
+    /// Returns the cluster members, or an empty list if the store is not open.
+    pub fn members(&self) -> Vec<ClusterMember> {
+        self.backend().map(|backend| backend.node.members()).unwrap_or_default()
+    }
+
+    /// Returns the leader, if one is known.
+    pub fn leader(&self) -> Option<Peer> {
+        self.backend().ok()?.node.leader()
+    }
+
+    /// Returns the maximum size of a queued write in bytes. A queued write is acknowledged before it is proposed, so it
+    /// must fit within the size limit of every voter that could become the leader.
+    pub fn queued_write_bytes_max(&self) -> usize {
+        let command_bytes_max = self
+            .backend()
+            .map_or(usize::MAX, |backend| backend.node.command_bytes_max());
+        command_bytes_max.min(queue::BODY_BYTES_MAX)
+    }
+
+    /// Returns whether this node is the leader.
+    pub fn is_leader(&self) -> bool {
+        self.backend().is_ok_and(|backend| backend.node.is_active_leader())
+    }
+
+    /// Returns the store's metrics.
+    pub fn store_metrics(&self) -> Result<Arc<StoreMetrics>, Error> {
+        Ok(Arc::clone(self.backend()?.node.metrics()))
+    }
+
+    /// Computes the content hash of the local database, along with the applied index that it reflects. This reads the
+    /// whole database.
+    pub async fn compute_content_hash(&self) -> Result<sqlite::SnapshotHash, Error> {
+        Ok(self.backend()?.node.content_hash().await?)
+    }
+
+    /// Takes a Raft snapshot: makes all applied entries durable in SQLite, and compacts the log. If `trailing` is
+    /// `Some(n)`, the log keeps `n` trailing entries instead of the configured number. Returns false if there was no
+    /// need to take a snapshot.
+    pub async fn take_snapshot(&self, trailing: Option<u64>) -> Result<bool, Error> {
+        Ok(self.backend()?.node.take_snapshot(trailing).await?)
+    }
+
+    /// Starts a resync, in which this node discards its database and downloads a fresh copy from the leader.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`FailureKind::Conflict`] if no other node can provide a database.
+    pub fn resync(&self, caller: &Caller) -> Result<(), Error> {
+        let result = match self.backend()?.node.request_resync() {
+            Ok(()) => Ok(()),
+            Err(store::Error::Membership(reason)) => Err(Error::new(FailureKind::Conflict, reason)),
+            Err(error) => Err(error.into()),
+        };
+        self.audit(caller, "resync this node", &result);
+        result
+    }
+
+    /// Returns the status that this node reports to other nodes, including its API URL, version and log indexes.
+    pub fn describe(&self) -> Result<NodeDescription, Error> {
+        let status = self.status()?;
+        let leader = status.leader.as_ref();
+        Ok(NodeDescription {
+            is_leader: leader.is_some_and(|leader| leader.id == status.peer.id),
+            peer: Some((&status.peer).into()),
+            api_url: self.0.options.api_url.clone(),
+            version: VERSION.to_owned(),
+            commit_index: status.committed,
+            leader: leader.map(Into::into),
+            initialized: self.backend()?.node.is_initialized(),
+            quarantine: status.health.quarantine.unwrap_or_default(),
+            applied_index: status.applied.0,
+            members: status.members.iter().map(|member| member.peer.id.0).collect(),
+            cluster: status.cluster_id,
+            stalls: status.stalls.iter().map(Into::into).collect(),
+            restore_index: match self.backend()?.node.check_not_restoring() {
+                Ok(()) => self.0.restore_index.load(Ordering::Acquire),
+                Err(_) => u64::MAX,
+            },
+        })
+    }
+
+    /// Fetches the description of the node at an inter-node address. If `address` is this node's own address, no
+    /// network request is made.
+    pub async fn describe_peer(&self, address: &str, timeout: Duration) -> Result<NodeDescription, PeerError> {
+        let to_peer_error = |error: Error| PeerError::Rejected {
+            address: address.to_owned(),
+            message: error.to_string(),
+        };
+        let backend = self.backend().map_err(to_peer_error)?;
+        if address == backend.node.peer().address {
+            increment(&self.0.counters.cluster.num_get_node_api_req_local);
+            return self.describe().map_err(to_peer_error);
+        }
+        backend.peers.describe(address, timeout).await
+    }
+
+    /// Returns the counters for inter-node requests.
+    pub fn peer_counters(&self) -> Result<PeerCounters, Error> {
+        let mut counters = self.backend()?.peers.counters();
+        counters.cluster.extend(self.0.counters.cluster.all());
+        Ok(counters)
+    }
+
+    /// Returns the peer's address and the number of pending requests for each open connection to another node.
+    pub fn connections(&self) -> Vec<(String, usize)> {
+        self.backend()
+            .map(|backend| backend.peers.connections())
+            .unwrap_or_default()
+    }
+}
+
+/// The parts of a service that exist once the store is open.
+pub(crate) struct Backend {
+    pub node: Node,
+    pub peers: Arc<dyn Peers>,
+    /// Generates the idempotency keys for writes that this node forwards to the leader.
+    pub forward_keys: KeyGenerator,
+    /// Generates the idempotency keys for queued writes. The store remembers only the most recent keys from each
+    /// generator. Using a separate generator therefore keeps a burst of forwarded writes from evicting the key of a
+    /// queued batch.
+    pub queue_keys: KeyGenerator,
+}
+
+impl Backend {
+    /// Returns this node if it is the leader.
+    pub fn require_leader(&self) -> Result<&Node, RouteError> {
+        match self.node.is_active_leader() {
+            true => Ok(&self.node),
+            false => Err(RouteError::NotLeader(self.node.leader())),
+        }
+    }
+}
