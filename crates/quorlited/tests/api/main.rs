@@ -15,6 +15,7 @@ mod extensions;
 mod monitoring;
 mod node;
 mod peer_authentication;
+mod protected_tables;
 mod reads;
 mod reference;
 mod resource_exhaustion;
