@@ -29,7 +29,7 @@ impl Service {
         let node = &self.backend()?.node;
         let execution_time_max = sql.execution_time_max(node);
         let request = WriteRequest {
-            application_tables: sql.application_tables,
+            is_privileged: sql.is_privileged,
             ..node.stamp(sql.statements, kind, sql.atomic)
         };
         Ok(node.dry_run(request, caller.timeout, execution_time_max).await?)

@@ -51,7 +51,7 @@ impl Service {
             let reader = reader.check_out(Duration::MAX)?;
             // Preparing the statement fails if the table is missing. Do not run the statement, because this connection
             // is not allowed to read the table.
-            match reader.classify("SELECT id FROM quorlite_run_app") {
+            match reader.classify(sqlite::protected_tables::APPLICATION_FILES_PROBE) {
                 SqlClass::Unprepared(error) if error.message == "out of memory" => Err(sqlite::Error::Busy),
                 class => Ok(matches!(class, SqlClass::Read | SqlClass::Write)),
             }

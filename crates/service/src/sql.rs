@@ -369,7 +369,7 @@ impl Service {
         };
         let write = WriteRequest {
             key: sql.key.take(),
-            application_tables: sql.application_tables,
+            is_privileged: sql.is_privileged,
             session: sql.session,
             ..backend.node.stamp(mem::take(&mut sql.statements), kind, sql.atomic)
         };
@@ -416,7 +416,7 @@ impl Service {
                 qualify_columns: sql.qualify_columns,
                 deadline: query_deadline(sql),
                 tables: caller.identity.tables().cloned(),
-                application_tables: sql.application_tables,
+                is_privileged: sql.is_privileged,
                 is_internal: false,
                 session,
             },
@@ -552,7 +552,7 @@ pub fn check_no_row_conditions(statements: &[Statement], reason: &str) -> Result
 /// the internal tables of `quorlite run`, unless the caller has [`Permission::Run`].
 pub(crate) fn check_request(caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
     check_pragmas(&sql.statements)?;
-    match sql.application_tables {
+    match sql.is_privileged {
         true => authorize(caller, Permission::Run),
         false => Ok(()),
     }

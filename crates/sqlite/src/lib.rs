@@ -16,6 +16,7 @@
 //!  accounting                    counts SQLite's memory toward the node's budget
 //!  limits, complexity            limits on the size and nesting of statements
 //!  callback_state, row_changes   the state that SQL functions and hooks update
+//!  protected_tables              who may access the system tables and the tables of `quorlite run`
 //!  generations, wal, disk        database files, fsync, disk failures
 //! ```
 //!
@@ -50,6 +51,7 @@ pub mod limits;
 mod lru_cache;
 pub mod open;
 mod opened_tables;
+pub mod protected_tables;
 pub mod read;
 mod read_ahead;
 mod row_changes;

@@ -33,7 +33,7 @@ use protocol::changes::{ChangeGroup, ChangeKind, ChangeRef, ChangedTable};
 use protocol::fault;
 
 use crate::disk::{self, TemporaryFile};
-use crate::identifier;
+use crate::protected_tables;
 
 /// Target size of a part. A log entry's changes are split into parts, each of which becomes one [`ChangeGroup`]. A part
 /// ends once it reaches this many encoded bytes.
@@ -223,13 +223,12 @@ impl RowChanges {
     }
 }
 
-/// Returns whether changes to `table` are captured. SQLite's internal tables, Quorlite's system tables and the tables
-/// in which `quorlite run` stores application files are excluded.
+/// Returns whether changes to `table` are captured. SQLite's internal tables and the protected tables are excluded.
 pub(crate) fn is_captured_table(table: &[u8]) -> bool {
     let is_internal = table
         .get(..7)
         .is_some_and(|start| start.eq_ignore_ascii_case(b"sqlite_"));
-    !is_internal && !std::str::from_utf8(table).is_ok_and(identifier::is_application_table)
+    !is_internal && !protected_tables::is_protected(table)
 }
 
 impl CapturedChanges {

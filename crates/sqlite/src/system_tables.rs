@@ -13,7 +13,7 @@
 //!
 //! SQLite reserves the `sqlite_` prefix. Users therefore cannot drop or alter these tables or create indexes or
 //! triggers on them, and the shell commands `.tables` and `.dump` omit them. The tables are not part of the content
-//! hash.
+//! hash. [`crate::protected_tables`] prevents clients from reading or modifying their rows.
 
 use bytes::Bytes;
 use protocol::Position;
@@ -33,11 +33,6 @@ mod tests;
 
 /// Version of the system table format that this release writes.
 const FORMAT_VERSION: i64 = 1;
-/// Error message for a client statement that accesses the tables in which `quorlite run` stores application files. Only
-/// requests that are marked as coming from `quorlite run` may access those tables. They are ordinary tables rather than
-/// system tables, so that backups include them.
-pub(crate) const APPLICATION_TABLES_ERROR: &str =
-    "tables named quorlite_run_… store application files and can only be accessed by `quorlite run`";
 
 const CREATE_TABLES: &str = "
 CREATE TABLE sqlite_quorlite(

@@ -21,8 +21,8 @@ use rusqlite::{Connection, ffi};
 use crate::allowlist::{self, AllowedOn};
 use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
-use crate::identifier;
 use crate::opened_tables::TableNames;
+use crate::protected_tables;
 use crate::statistics::normalized;
 
 #[cfg(test)]
@@ -180,12 +180,10 @@ struct AuthorizerState {
     foreign_keys: Option<bool>,
     /// Set if the statement has any action other than a PRAGMA.
     has_non_pragma_action: bool,
-    /// Set if the statement reads one of the tables in which `quorlite run` stores application files.
-    has_application_table: bool,
-    /// See [`ReadAuthorizer::is_tainted`]. Only this field and `allows_application_tables` persist across statements.
+    /// See [`ReadAuthorizer::is_tainted`]. Only this field and `is_privileged` persist across statements.
     is_tainted: bool,
-    /// See [`ReadAuthorizer::allow_application_tables`].
-    allows_application_tables: bool,
+    /// See [`ReadAuthorizer::set_privileged`].
+    is_privileged: bool,
 }
 
 impl fmt::Display for ForbiddenStatement {
@@ -307,9 +305,9 @@ impl ReadAuthorizer {
         self.tables.get_or_init(|| Arc::clone(tables));
     }
 
-    /// Sets whether statements may read the tables in which `quorlite run` stores application files.
-    pub(crate) fn allow_application_tables(&self, is_allowed: bool) {
-        self.state.lock().allows_application_tables = is_allowed;
+    /// Sets whether the next statements belong to a privileged request; see [`protected_tables`].
+    pub(crate) fn set_privileged(&self, is_privileged: bool) {
+        self.state.lock().is_privileged = is_privileged;
     }
 
     /// Prepares the first statement of `sql`.
@@ -322,7 +320,7 @@ impl ReadAuthorizer {
             let mut state = self.state.lock();
             *state = AuthorizerState {
                 is_tainted: state.is_tainted,
-                allows_application_tables: state.allows_application_tables,
+                is_privileged: state.is_privileged,
                 ..AuthorizerState::default()
             };
         }
@@ -342,10 +340,10 @@ impl ReadAuthorizer {
                 Err(PrepareError::Denied(DenyReason::Write))
             }
             Ok((mut statement, tail)) => {
-                if state.has_pragma || state.has_application_table || state.uses_settings {
+                if state.has_pragma || state.is_privileged || state.uses_settings {
                     // Do not cache these statements, because a cached statement is not prepared or authorized again. A
-                    // PRAGMA takes effect when it is prepared, so a cached PRAGMA would do nothing. A cached read of
-                    // application tables could be run by a client that may not read them.
+                    // PRAGMA takes effect when it is prepared, so a cached PRAGMA would do nothing. A cached statement of
+                    // a privileged request could be run by any client.
                     statement.iter_mut().for_each(CachedStatement::exclude_from_cache);
                 }
                 // SQLite ignores `PRAGMA foreign_keys` inside a transaction, and every read runs in a transaction, so
@@ -404,9 +402,7 @@ impl ReadAuthorizer {
     /// be called before [`Self::prepare`] whenever the schema or the table restriction has changed.
     pub(crate) fn load_schema(&self, cached_connection: &CachedConnection) -> Result<(), SqlError> {
         let listed = self.tables.get();
-        let is_protected = |name: &str| {
-            listed.is_some() || identifier::is_system_table(name) || identifier::is_application_table(name)
-        };
+        let is_protected = |name: &str| listed.is_some() || protected_tables::is_protected(name);
         let virtual_tables = listed.map_or(&[][..], |tables| tables);
         *self.table_names.lock() = self.bypass(|| TableNames::load(cached_connection, is_protected, virtual_tables))?;
         Ok(())
@@ -478,14 +474,11 @@ impl AuthorizerState {
             AuthAction::Unknown { code, .. } if [ffi::SQLITE_ATTACH, ffi::SQLITE_DETACH].contains(code) => {
                 return self.deny(DenyReason::Forbidden(ForbiddenStatement::Attach));
             }
-            AuthAction::Read { table_name, .. } if allowlist::table_allowed_on(table_name) == AllowedOn::Neither => {
+            AuthAction::Read { table_name, .. }
+                if allowlist::table_allowed_on(table_name) == AllowedOn::Neither
+                    || !self.is_privileged && protected_tables::needs_privilege(table_name) =>
+            {
                 return self.deny(DenyReason::Table((*table_name).to_owned()));
-            }
-            AuthAction::Read { table_name, .. } if identifier::is_application_table(table_name) => {
-                self.has_application_table = true;
-                if !self.allows_application_tables {
-                    return self.deny(DenyReason::Table((*table_name).to_owned()));
-                }
             }
             AuthAction::Function { function_name }
                 if allowlist::function_allowed_on(function_name) == AllowedOn::Neither =>

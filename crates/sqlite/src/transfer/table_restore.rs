@@ -26,8 +26,9 @@ use crate::clock::MonotonicClock;
 use crate::error::Error;
 use crate::ffi::statement::to_sql_error;
 use crate::generations::Generation;
-use crate::identifier::{is_application_table, quote_identifier};
+use crate::identifier::quote_identifier;
 use crate::open::DatabaseOptions;
+use crate::protected_tables;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::transfer::dump::{Dump, find_rowid_name};
 
@@ -160,7 +161,7 @@ impl TableRestore {
 struct Table {
     schema: &'static str,
     name: String,
-    /// False for a view, a virtual table or its shadow table, and the tables of `quorlite run`.
+    /// False for a view, a virtual table or its shadow table, and a protected table.
     is_ordinary: bool,
 }
 
@@ -197,7 +198,7 @@ impl<'c> Comparison<'c> {
             let rows = query_rows(connection, SELECT_TABLES, [schema])?.into_iter();
             let tables = rows.map(|[name, kind]| Table {
                 schema,
-                is_ordinary: kind == "table" && !is_application_table(&name),
+                is_ordinary: kind == "table" && !protected_tables::is_protected(&name),
                 name,
             });
             Ok(tables.collect())

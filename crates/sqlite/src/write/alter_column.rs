@@ -40,8 +40,9 @@ use self::structure::{Affinity, Storage, TableStructure};
 use self::syntax::ColumnText;
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
-use crate::identifier::{self, quote_identifier};
+use crate::identifier::quote_identifier;
 use crate::integrity;
+use crate::protected_tables;
 use crate::write::context::{EnabledSettings, StatementFlags};
 use crate::write::engine::Engine;
 
@@ -181,8 +182,7 @@ impl<'e, 'c> Table<'e, 'c> {
                 }
             })
         })?;
-        let is_protected = identifier::is_system_table(name) || identifier::is_application_table(name);
-        let found = found.filter(|_| !is_protected);
+        let found = found.filter(|_| !protected_tables::is_protected(name));
         let (name, sql) = found.ok_or_else(|| SqlError::new(format!("no such table: {name}")))?;
         let context = engine.context;
         if name.starts_with("sqlite_") || context.is_virtual_table(&name) || context.is_shadow_table(&name) {

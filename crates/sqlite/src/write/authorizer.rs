@@ -1,7 +1,7 @@
 //! Decides what a user statement may do on the write connection, and collects the statement's [`StatementFlags`].
 //!
 //! While SQLite prepares a statement, it calls the authorizer for each action in the statement. The authorizer denies
-//! anything that could make replicas diverge, reach outside the database, or access Quorlite's system tables. For
+//! anything that could make replicas diverge, reach outside the database, or access a protected table. For
 //! example, `INSERT INTO t SELECT page_count FROM pragma_page_count` would store a different value on each node. SQLite
 //! enforces its own restrictions as well, e.g. against dropping or indexing a `sqlite_` table.
 //!
@@ -15,9 +15,8 @@ use rusqlite::hooks::{AuthAction, AuthContext, Authorization, TransactionOperati
 use sql_syntax::Setting;
 
 use crate::allowlist::{self, AllowedOn};
-use crate::identifier;
 use crate::opened_tables::OpenedTables;
-use crate::system_tables;
+use crate::protected_tables;
 use crate::write::context::{StatementFlags, WriterContext};
 
 #[cfg(test)]
@@ -31,7 +30,6 @@ pub(super) const RESERVED_NAME_MESSAGE: &str =
 const SAVEPOINT_NEEDS_TRANSACTION_MESSAGE: &str = "SAVEPOINT, RELEASE and ROLLBACK TO require an interactive transaction; a single request is rolled back as a \
      whole if it fails";
 const RESERVED_SAVEPOINT_MESSAGE: &str = "savepoint names that begin with quorlite_ are reserved; choose another name";
-const RESERVED_TABLE_MESSAGE: &str = "table sqlite_quorlite is reserved for Quorlite and cannot be used in a write";
 const NODE_LOCAL_TABLE_MESSAGE: &str = "this table describes one node's physical storage and cannot be used in a write";
 const ROOT_PAGE_MESSAGE: &str = "sqlite_schema.rootpage differs between nodes, so it cannot be used in a write request or a transaction; select \
      only the other columns, or send the query on its own";
@@ -88,14 +86,11 @@ pub(super) fn authorize_opened_tables(
     }
     for table_name in &opened.names {
         let column_name = "";
-        check_application_tables(
-            context,
-            &AuthAction::Read {
-                table_name,
-                column_name,
-            },
-            false,
-        )?;
+        let read = AuthAction::Read {
+            table_name,
+            column_name,
+        };
+        check_protected_tables(context, &read, None)?;
         authorize_read(context, table_name, column_name)?;
     }
     Ok(())
@@ -109,15 +104,15 @@ fn needs_root_pages(context: &WriterContext) -> bool {
 
 fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Result<Authorization, &'static str> {
     let is_vacuuming = context.is_vacuuming.load(Relaxed);
-    check_application_tables(context, &request.action, is_vacuuming)?;
+    check_protected_tables(context, &request.action, request.database_name)?;
     if let Some(flags) = authorize_schema_change(request)? {
         if !is_vacuuming && created_object_name(&request.action).is_some_and(|name| context.is_reserved_name(name)) {
             return Err(RESERVED_NAME_MESSAGE);
         }
         context.add_flags(flags);
         return Ok(match request.action {
-            // ANALYZE copies index keys to `sqlite_stat4`, which needs no `run` permission.
-            AuthAction::Analyze { table_name } if identifier::is_application_table(table_name) => Authorization::Ignore,
+            // ANALYZE copies index keys to `sqlite_stat4`, which every client can read.
+            AuthAction::Analyze { table_name } if protected_tables::is_protected(table_name) => Authorization::Ignore,
             _ => Authorization::Allow,
         });
     }
@@ -224,50 +219,18 @@ fn created_object_name<'t>(action: &AuthAction<'t>) -> Option<&'t str> {
     }
 }
 
-/// Returns the table that an action reads, modifies, creates or drops, or `None` for any other action. ANALYZE and
-/// REINDEX deliberately return `None`: they may visit every table, including protected tables, but expose no rows.
-fn affected_table<'t>(action: &AuthAction<'t>) -> Option<&'t str> {
-    match *action {
-        AuthAction::Insert { table_name }
-        | AuthAction::Delete { table_name }
-        | AuthAction::Update { table_name, .. }
-        | AuthAction::Read { table_name, .. }
-        | AuthAction::CreateTable { table_name }
-        | AuthAction::DropTable { table_name }
-        | AuthAction::AlterTable { table_name, .. }
-        | AuthAction::CreateIndex { table_name, .. }
-        | AuthAction::DropIndex { table_name, .. }
-        | AuthAction::CreateTrigger { table_name, .. }
-        | AuthAction::DropTrigger { table_name, .. } => Some(table_name),
-        _ => None,
-    }
-}
-
-/// Denies access to the tables in which `quorlite run` stores application files, unless the request's
-/// `application_tables` flag is set or VACUUM is running.
-fn check_application_tables(
+fn check_protected_tables(
     context: &WriterContext,
     action: &AuthAction<'_>,
-    is_vacuuming: bool,
+    database: Option<&str>,
 ) -> Result<(), &'static str> {
-    if affected_table(action).is_some_and(identifier::is_application_table) {
-        context.add_flags(StatementFlags::APPLICATION_TABLES);
-        if !is_vacuuming && !context.allows_application_tables.load(Relaxed) {
-            return Err(system_tables::APPLICATION_TABLES_ERROR);
-        }
+    if protected_tables::authorize_on_writer(action, database, context.table_access())? {
+        context.add_flags(StatementFlags::NEEDS_PRIVILEGE);
     }
     Ok(())
 }
 
 fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &str) -> Result<(), &'static str> {
-    if identifier::is_system_table(table) {
-        let is_vacuum_copy = request.database_name.is_some_and(|name| name.starts_with("vacuum_"));
-        return if is_vacuum_copy && context.is_vacuuming.load(Relaxed) {
-            Ok(())
-        } else {
-            Err(RESERVED_TABLE_MESSAGE)
-        };
-    }
     // Do not collect flags from the statements that a virtual table module prepares internally.
     let is_temp = request.database_name == Some("temp");
     if !context.is_preparing.load(Relaxed) || !is_temp && context.is_shadow_table(table) {
@@ -301,7 +264,7 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
 /// no-op instead of an error.
 fn authorize_drop_table(context: &WriterContext, table: &str) -> Authorization {
     context.add_flags(StatementFlags::SCHEMA.union(StatementFlags::MAY_REWRITE_ROWS));
-    if identifier::is_system_table(table) || table.eq_ignore_ascii_case("sqlite_sequence") {
+    if protected_tables::is_system_table(table) || table.eq_ignore_ascii_case("sqlite_sequence") {
         return Authorization::Ignore;
     }
     if context.is_preparing.load(Relaxed) {
@@ -346,9 +309,6 @@ fn authorize_savepoint(context: &WriterContext, action: &AuthAction<'_>) -> Resu
 }
 
 fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<Authorization, &'static str> {
-    if identifier::is_system_table(table) && !context.is_vacuuming.load(Relaxed) {
-        return Err(RESERVED_TABLE_MESSAGE);
-    }
     if let Some(name) = strip_prefix_ignore_case(table, "pragma_") {
         if name.eq_ignore_ascii_case(ALTER_TABLE_PRAGMA) && context.has_flags(StatementFlags::ALTER_TABLE) {
             return Ok(Authorization::Allow);
@@ -357,7 +317,7 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
             return Err(reason);
         }
     }
-    if !identifier::is_system_table(table) && allowlist::table_allowed_on(table) != AllowedOn::Both {
+    if !protected_tables::is_system_table(table) && allowlist::table_allowed_on(table) != AllowedOn::Both {
         return Err(NODE_LOCAL_TABLE_MESSAGE);
     }
     if column.eq_ignore_ascii_case("rootpage") && SCHEMA_TABLE_NAMES.iter().any(|name| table.eq_ignore_ascii_case(name))

@@ -74,9 +74,9 @@ impl Engine<'_> {
         sql: &str,
     ) -> Result<Option<SchemaChange>, Error> {
         let (row_changes, flags) = (&self.context.callbacks.row_changes, info.flags);
-        // Clients of the change feed may not read the `quorlite run` tables, so omit their schema changes.
+        // Clients of the change feed are not privileged, so omit the schema changes that needed a privilege.
         let is_captured =
-            row_changes.is_enabled() && !flags.has_any(StatementFlags::APPLICATION_TABLES.union(StatementFlags::TEMP));
+            row_changes.is_enabled() && !flags.has_any(StatementFlags::NEEDS_PRIVILEGE.union(StatementFlags::TEMP));
         if !flags.has(StatementFlags::SCHEMA)
             || info.is_explain
             || !(is_captured || flags.has(StatementFlags::ALTER_TABLE))

@@ -11,10 +11,10 @@ use protocol::request::SessionContext;
 use sql_syntax::Setting;
 
 use crate::callback_state::CallbackState;
-use crate::identifier;
 use crate::interrupt::Interrupt;
 use crate::open::DatabaseOptions;
 use crate::opened_tables::TableNames;
+use crate::protected_tables::{self, TableAccess};
 use crate::statistics::recorder::StatementRecorder;
 use crate::write::schema_summary::SchemaSummary;
 
@@ -129,8 +129,8 @@ pub(crate) struct WriterContext {
     pub(super) protected_tables: Mutex<TableNames>,
     pub(crate) interrupt: Interrupt,
     pub(crate) callbacks: Arc<CallbackState>,
-    /// Whether the current entry may access the `quorlite run` tables.
-    pub(crate) allows_application_tables: AtomicBool,
+    /// Whether the current entry is a privileged request; see [`protected_tables`].
+    pub(crate) is_privileged: AtomicBool,
     pub(crate) recorder: Mutex<StatementRecorder>,
 }
 
@@ -185,8 +185,8 @@ impl StatementFlags {
     pub(crate) const ROLLBACK_TO: Self = Self(1 << 19);
     /// If the statement succeeds, its result may differ between nodes.
     pub(crate) const NODE_LOCAL: Self = Self(1 << 20);
-    /// The statement accesses `quorlite run` tables.
-    pub(crate) const APPLICATION_TABLES: Self = Self(1 << 21);
+    /// The statement accesses a table that only a privileged request may access.
+    pub(crate) const NEEDS_PRIVILEGE: Self = Self(1 << 21);
     /// The statement changes the TEMP schema instead of the main schema.
     pub(crate) const TEMP: Self = Self(1 << 22);
     /// The statement or one of its triggers contains a query, and can therefore contain a join.
@@ -257,7 +257,7 @@ impl WriterContext {
             protected_tables: Mutex::default(),
             interrupt: Interrupt::default(),
             callbacks: Arc::new(CallbackState::new()),
-            allows_application_tables: AtomicBool::new(false),
+            is_privileged: AtomicBool::new(false),
             recorder: Mutex::new(StatementRecorder::new(options.statistics.clone())),
         }
     }
@@ -273,11 +273,22 @@ impl WriterContext {
             || self.has_enforced_foreign_keys.load(Relaxed) && self.schema.lock().has_deferred_foreign_keys
     }
 
+    /// Returns which protected tables the current statement may access.
+    pub(super) fn table_access(&self) -> TableAccess {
+        if self.is_vacuuming.load(Relaxed) {
+            TableAccess::Vacuum
+        } else if self.is_privileged.load(Relaxed) {
+            TableAccess::Privileged
+        } else {
+            TableAccess::Ordinary
+        }
+    }
+
     /// Returns whether `name` is reserved, so that the current entry may not use it for a table, view or index.
     pub(crate) fn is_reserved_name(&self, name: &str) -> bool {
         let is_internal_pragma =
             (INTERNAL_PRAGMA_TABLES.iter().chain(&MODULE_PRAGMA_TABLES)).any(|table| name.eq_ignore_ascii_case(table));
-        is_internal_pragma || identifier::is_application_table(name) && !self.allows_application_tables.load(Relaxed)
+        is_internal_pragma || protected_tables::needs_privilege(name) && !self.is_privileged.load(Relaxed)
     }
 
     /// Returns the settings that are active on the connection.

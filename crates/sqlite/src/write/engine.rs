@@ -25,10 +25,10 @@ use crate::accounting;
 use crate::disk;
 use crate::error::{self, Error};
 use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError, to_sql_error};
-use crate::identifier;
 use crate::limits::SQLITE_LENGTH_MAX;
 use crate::open::LengthLimitGuard;
 use crate::opened_tables::TableNames;
+use crate::protected_tables;
 use crate::system_tables;
 use crate::write::authorizer;
 use crate::write::context::{EnabledSettings, MODULE_PRAGMA_TABLES, StatementFlags, VirtualTables, WriterContext};
@@ -39,9 +39,8 @@ const SELECT_VIRTUAL_TABLES: &str = "SELECT lower(name), lower(sql) FROM sqlite_
                               WHERE type='table' AND lower(substr(sql, 1, 20))='create virtual table'";
 const SELECT_TABLE_NAMES: &str = "SELECT name FROM sqlite_schema WHERE type='table'";
 const SELECT_SHADOW_TABLES: &str = "SELECT lower(name) FROM pragma_table_list WHERE schema='main' AND type='shadow'";
-const SELECT_SYSTEM_TABLE_REFERENCE: &str = "SELECT 1 FROM sqlite_schema AS s, pragma_foreign_key_list(s.name, 'main') AS f \
-                              WHERE s.type='table' AND (lower(substr(f.\"table\", 1, 15))='sqlite_quorlite' \
-                              OR lower(substr(f.\"table\", 1, 13))='quorlite_run_') LIMIT 1";
+const SELECT_PARENT_TABLES: &str =
+    "SELECT f.\"table\" FROM sqlite_schema AS s, pragma_foreign_key_list(s.name, 'main') AS f WHERE s.type='table'";
 const SELECT_DEFINITIONS: &str =
     "SELECT rowid, lower(type), lower(name), lower(tbl_name), lower(sql) FROM main.sqlite_schema WHERE rowid>=?1";
 const SELECT_TEMP_DEFINITIONS: &str = "SELECT type, lower(sql) FROM sqlite_temp_schema";
@@ -108,7 +107,7 @@ impl<'a> Engine<'a> {
                 // Do not cache statements that the authorizer must see every time. The authorizer also turns a user's
                 // COMMIT into a no-op, which must not be reused for an internal COMMIT.
                 let uncacheable = StatementFlags::PRAGMA
-                    .union(StatementFlags::APPLICATION_TABLES)
+                    .union(StatementFlags::NEEDS_PRIVILEGE)
                     .union(StatementFlags::DROP_TABLE)
                     .union(StatementFlags::SAVEPOINT);
                 if flags.has_any(uncacheable) || flags.is_transaction_control() {
@@ -419,7 +418,7 @@ impl<'a> Engine<'a> {
         self.context.callbacks.row_changes.invalidate_columns();
         *self.context.protected_tables.lock() =
             self.run_internal_operation("read the schema", |cached_connection| {
-                TableNames::load(cached_connection, identifier::is_protected_table, &MODULE_PRAGMA_TABLES)
+                TableNames::load(cached_connection, protected_tables::is_protected, &MODULE_PRAGMA_TABLES)
             })?;
         let mut found = VirtualTables::default();
         self.run_internal_operation("read the schema", |cached_connection| {
@@ -506,15 +505,17 @@ impl<'a> Engine<'a> {
         })
     }
 
-    /// Returns whether any foreign key references a system table or a `quorlite run` table. Such a key could prevent
-    /// Quorlite from deleting rows in the referenced table.
-    pub(crate) fn references_system_table(&self) -> Result<bool, Error> {
-        if !self.context.schema.lock().may_reference_system_table {
+    /// Returns whether any foreign key references a protected table. Such a key could prevent Quorlite from
+    /// deleting rows in the referenced table.
+    pub(crate) fn references_protected_table(&self) -> Result<bool, Error> {
+        if !self.context.schema.lock().may_reference_protected_table {
             return Ok(false);
         }
         let mut found = false;
         self.run_internal_operation("read the foreign keys", |cached_connection| {
-            cached_connection.for_each_row(SELECT_SYSTEM_TABLE_REFERENCE, &[], |_| found = true)
+            cached_connection.for_each_row(SELECT_PARENT_TABLES, &[], |row| {
+                found |= matches!(row, [CellRef::Text(parent)] if protected_tables::is_protected(parent));
+            })
         })?;
         Ok(found)
     }

@@ -46,14 +46,13 @@ use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::{CachedStatement, SqlError, StepStatus};
 use crate::limits::SqlLimits;
+use crate::protected_tables;
 use crate::system_tables::ReplicaState;
 use crate::values::{Bindings, CollectedRows, truncate_error_for_reply};
 use crate::write::context::{EnabledSettings, StatementFlags};
 use crate::write::engine::Engine;
 
 pub(super) const FOREIGN_KEY_FAILED_MESSAGE: &str = "FOREIGN KEY constraint failed";
-pub(super) const SYSTEM_TABLE_REFERENCE_MESSAGE: &str =
-    "foreign key refers to sqlite_quorlite or quorlite_run_…, which are reserved for Quorlite";
 const MAX_ROWID_MESSAGE: &str =
     "rowid 9223372036854775807 is not allowed, because SQLite would pick subsequent rowids at random";
 const FTS_RANK_IN_WRITE_MESSAGE: &str =
@@ -324,8 +323,7 @@ impl<'a> EntryExecutor<'a> {
         fault!(LocalRandom, let seed = seed ^ local_random());
         engine.context.callbacks.seed_random(seed);
         engine.context.callbacks.max_rowid_used.store(false, Relaxed);
-        let application_tables = &engine.context.allows_application_tables;
-        application_tables.store(request.application_tables, Relaxed);
+        engine.context.is_privileged.store(request.is_privileged, Relaxed);
         let counters = request
             .session
             .map_or_else(|| state.counters(), |session| session.counters);
@@ -894,8 +892,8 @@ impl<'a> EntryExecutor<'a> {
         if context.callbacks.max_rowid_used.load(Relaxed) {
             return Ok(Some(SqlError::new(MAX_ROWID_MESSAGE)));
         }
-        if flags.has(StatementFlags::ADDS_FOREIGN_KEY) && self.engine.references_system_table()? {
-            return Ok(Some(SqlError::new(SYSTEM_TABLE_REFERENCE_MESSAGE)));
+        if flags.has(StatementFlags::ADDS_FOREIGN_KEY) && self.engine.references_protected_table()? {
+            return Ok(Some(SqlError::new(protected_tables::FOREIGN_KEY_MESSAGE)));
         }
         if let Some(error) = self.engine.check_schema(flags)? {
             return Ok(Some(error));

@@ -18,7 +18,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use protocol::rows::CellRef;
 
 use crate::error::Error;
-use crate::identifier;
+use crate::protected_tables;
 use crate::write::context::StatementFlags;
 use crate::write::engine::Engine;
 use crate::write::execute::{ReloadPoint, StatementProperties};
@@ -46,7 +46,7 @@ const LAZY_MODULES: [&str; 5] = ["carray", "json_each", "json_tree", "jsonb_each
 /// A schema statement with any of these flags does more than create or drop one ordinary object.
 const IRREGULAR_CHANGE: StatementFlags = StatementFlags::TEMP
     .union(StatementFlags::ALTER_TABLE)
-    .union(StatementFlags::APPLICATION_TABLES);
+    .union(StatementFlags::NEEDS_PRIVILEGE);
 
 impl Engine<'_> {
     /// Updates the connection after a statement has succeeded. Does nothing unless the statement has changed the schema
@@ -165,7 +165,7 @@ impl Engine<'_> {
             || self.context.schema.lock().has_unconnected_virtual_table
             || definition.sql.starts_with("create virtual table")
             || virtual_tables.may_be_shadow_table(definition.table)
-            || identifier::is_protected_table(definition.table)
+            || protected_tables::is_protected(definition.table)
     }
 
     /// Returns whether the lowercase `name` may also be the name of a table-valued function.
@@ -216,7 +216,7 @@ impl Engine<'_> {
         self.run_internal_operation("read the schema", |cached_connection| {
             // With `auto_vacuum`, SQLite moves the root page of another table into the freed page.
             (self.context.protected_tables.lock())
-                .reload_root_pages(cached_connection, identifier::is_protected_table)?;
+                .reload_root_pages(cached_connection, protected_tables::is_protected)?;
             cached_connection.for_each_row(SELECT_LAST_ROWID, &[], |row| {
                 if let [CellRef::Integer(rowid)] = row {
                     self.context.schema.lock().last_rowid = *rowid;

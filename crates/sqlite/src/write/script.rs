@@ -24,6 +24,7 @@ use crate::accounting::MemoryCharge;
 use crate::error::Error;
 use crate::ffi::statement::{SqlError, StepStatus};
 use crate::limits::{SQLITE_LENGTH_MAX, SqlLimits};
+use crate::protected_tables::SELECT_DUMP_RESTRICTION;
 use crate::system_tables::ReplicaState;
 use crate::write::context::StatementFlags;
 use crate::write::dump_parser::{DumpDirective, DumpParser, DumpReadError};
@@ -55,9 +56,6 @@ const NOTHING_TO_ROLL_BACK_MESSAGE: &str = "cannot rollback - no transaction is 
 const INSERT_SCHEMA_ROW: &str = "INSERT INTO sqlite_schema(type, name, tbl_name, rootpage, sql) \
                                  SELECT 'table', ?1, ?1, 0, ?2 \
                                  WHERE NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name=?1 COLLATE NOCASE)";
-/// Query that returns a row if the `quorlite run` tables exist. A dump may create these tables, but may not modify them
-/// if they already exist.
-const SELECT_APPLICATION_TABLE: &str = "SELECT 1 FROM sqlite_schema WHERE name='quorlite_run_app'";
 const FORCE_SCHEMA_PARSE_SQL: &str = "SELECT 1 FROM sqlite_schema LIMIT 1";
 
 /// The outcome of loading a dump.
@@ -86,8 +84,8 @@ pub(crate) struct ScriptRun<'a> {
     flags: StatementFlags,
     /// The result of the last statement, which becomes the result of the dump.
     last_result: Option<StatementResult>,
-    /// Whether the dump may use the tables of `quorlite run`.
-    allows_application_tables: bool,
+    /// Whether the dump's statements are privileged; see [`SELECT_DUMP_RESTRICTION`].
+    is_privileged: bool,
 }
 
 /// The result of one step in loading a dump. The outer error is a node failure, and the inner error aborts the dump.
@@ -112,19 +110,19 @@ impl<'a> ScriptRun<'a> {
             virtual_table_memory: MemoryCharge::default(),
             flags: StatementFlags::default(),
             last_result: None,
-            allows_application_tables: false,
+            is_privileged: false,
         }
     }
 
     /// Executes all of `text` inside the writer's transaction.
     pub(crate) fn run(mut self, text: &mut dyn Read) -> Result<ScriptOutcome, Error> {
         self.engine.run_internal(ENTRY_SAVEPOINT.open)?;
-        let mut has_application_tables = false;
+        let mut is_restricted = false;
         self.engine
             .run_internal_operation("check for application tables", |cached_connection| {
-                cached_connection.for_each_row(SELECT_APPLICATION_TABLE, &[], |_| has_application_tables = true)
+                cached_connection.for_each_row(SELECT_DUMP_RESTRICTION, &[], |_| is_restricted = true)
             })?;
-        self.allows_application_tables = !has_application_tables;
+        self.is_privileged = !is_restricted;
         let length_guard = self.engine.allow_long_values()?;
         let result = self.run_statements(text)?;
         drop(length_guard);
@@ -198,7 +196,7 @@ impl<'a> ScriptRun<'a> {
             statements: vec![Text::new(sql)],
             kind: RequestKind::Execute.into(),
             seed: self.seed,
-            application_tables: self.allows_application_tables,
+            is_privileged: self.is_privileged,
             ..WriteRequest::default()
         };
         if sql_syntax::begins_with(sql, &["ROLLBACK"]) {

@@ -436,7 +436,7 @@ fn sample_operations() -> impl Iterator<Item = OperationMessage> {
         busy_timeout_ms: Some(300),
         qualify_columns: true,
         timings: true,
-        application_tables: true,
+        is_privileged: true,
         session: None,
     };
     let load = FinishLoadRequest {
@@ -529,7 +529,7 @@ fn sample_commands() -> impl Iterator<Item = Command> {
             body_hash: 3,
             ..ClientKey::default()
         }))),
-        application_tables: false,
+        is_privileged: false,
         session: None,
         recorded_failures: Vec::new(),
     };

@@ -28,7 +28,7 @@ impl Fixture {
             atomic,
             kind: RequestKind::Execute as i32,
             clock_us: 1_700_000_000_000_000,
-            application_tables: true,
+            is_privileged: true,
             ..WriteRequest::default()
         };
         let (mut policy, mut state) = (SavepointPolicy::AsNeeded, RetryState::default());

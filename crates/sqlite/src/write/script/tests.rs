@@ -8,8 +8,9 @@ use rusqlite::Connection;
 use super::ScriptOutcome;
 use crate::limits::SqlLimits;
 use crate::open::{self, DatabaseOptions};
+use crate::protected_tables;
 use crate::system_tables::ReplicaState;
-use crate::write::execute::{self, AttemptOutcome, RetryState, SavepointPolicy};
+use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 use crate::write::writer::DatabaseWriter;
 
 struct Fixture {
@@ -345,7 +346,7 @@ fn deferred_foreign_keys_are_checked_at_the_end_of_the_dump_unless_disabled() {
     );
     assert_eq!(
         db.load("CREATE TABLE bad(x REFERENCES sqlite_quorlite(id))"),
-        execute::SYSTEM_TABLE_REFERENCE_MESSAGE
+        protected_tables::FOREIGN_KEY_MESSAGE
     );
 }
 

@@ -34,14 +34,14 @@ fn system_tables_are_inaccessible() {
     assert_eq!(db.execute("INSERT INTO t VALUES(1)"), "1/1");
 }
 
-/// Access to the `quorlite run` tables is granted by the request's `application_tables` flag. The flag is part of the
+/// Access to the `quorlite run` tables is granted by the request's `is_privileged` flag. The flag is part of the
 /// log entry, so all replicas make the same decision.
 #[test]
-fn quorlite_run_tables_require_the_application_tables_flag() {
+fn quorlite_run_tables_require_a_privileged_request() {
     let mut db = Fixture::new();
     let execute_with_flag = |db: &mut Fixture, sql: &str| {
         let mut write = make_write_request(RequestKind::Execute, false, &[sql]);
-        write.application_tables = true;
+        write.is_privileged = true;
         format_reply(&db.apply(&write))
     };
     execute_with_flag(&mut db, "CREATE TABLE quorlite_run_log(k INTEGER PRIMARY KEY, body)");
@@ -509,7 +509,7 @@ fn analyze_copies_no_keys_of_protected_tables() {
     let create =
         "CREATE TABLE quorlite_run_file(path TEXT PRIMARY KEY); INSERT INTO quorlite_run_file VALUES('secret')";
     db.apply(&WriteRequest {
-        application_tables: true,
+        is_privileged: true,
         ..make_write_request(RequestKind::Execute, false, &[create])
     });
     db.execute("CREATE TABLE t(a TEXT PRIMARY KEY); INSERT INTO t VALUES('a')");
@@ -529,7 +529,7 @@ fn join_using_in_a_write_cannot_read_protected_tables() {
     db.execute("CREATE TABLE t(n); CREATE TABLE fires(n)");
     let create = "CREATE TABLE quorlite_run_page(k)";
     db.apply(&WriteRequest {
-        application_tables: true,
+        is_privileged: true,
         ..make_write_request(RequestKind::Execute, false, &[create])
     });
     for (table, column, error) in [
