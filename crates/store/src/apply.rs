@@ -47,32 +47,30 @@ pub mod transaction_pause;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::{mem, slice};
 
 use bytes::Bytes;
-use parking_lot::Mutex;
 use prost::Message;
 use protocol::entry::{ClusterSettings, Command, CommandAction, SettingsChange};
 use protocol::error::SqlError;
 use protocol::fault;
 use protocol::request::{IdempotencyKey, WriteReply, WriteRequest};
 use sqlite::{
-    AttemptOutcome, DatabaseOptions, DatabaseWriter, ForkPool, Interrupt, ReaderPool, RetryState, SavepointPolicy,
-    reply_bytes,
+    AttemptOutcome, DatabaseOptions, DatabaseWriter, ForkPool, ReaderPool, RetryState, SavepointPolicy, reply_bytes,
 };
 use tokio::time::Instant;
 
 use crate::apply::changes::ChangeWriter;
 use crate::apply::checkpoint::{Checkpoints, DEFAULT_THRESHOLD_FRAMES};
-use crate::apply::idempotency::{IdempotencyKeys, KeyLookup, KnownKeys};
+use crate::apply::idempotency::{IdempotencyKeys, KeyLookup};
 use crate::apply::load::{Loads, as_load};
 use crate::apply::publisher::{ExecutedEntries, Publication, Publisher};
 use crate::apply::recovery_hints::RecoveryHints;
 use crate::apply::state_hash::{StateHash, StateHashes};
 use crate::apply::transaction_pause::TransactionPause;
-use crate::environment::ClockMonitor;
 use crate::environment::crash_guard::CrashGuard;
+use crate::state::{KnownKeys, NodeState};
 
 pub use crate::apply::load::{BOOT_FILE_HINT, GenerationSwitch, Generations};
 #[cfg(debug_assertions)]
@@ -115,8 +113,8 @@ pub struct Applier {
     needs_rollback: bool,
     /// Set if that rollback must also discard the pending commits.
     needs_discard: bool,
-    /// State that is shared with the rest of the node. `None` until [`Self::set_published_state`] is called.
-    published: Option<PublishedState>,
+    /// State that is shared with the rest of the node. `None` until [`Self::set_node_state`] is called.
+    node_state: Option<Arc<NodeState>>,
     /// Writes captured row changes to the change log.
     changes: Option<ChangeWriter>,
 }
@@ -158,60 +156,6 @@ pub struct LastApplied {
     /// The timestamp of the latest applied write, in microseconds since the Unix epoch, or 0 if nothing has been
     /// written.
     pub clock_us: i64,
-}
-
-/// State of the applied database, shared with the rest of the node.
-#[derive(Clone)]
-pub(crate) struct PublishedState {
-    /// The range of client idempotency keys that are still stored.
-    pub known_keys: Arc<Mutex<KnownKeys>>,
-    pub enforces_foreign_keys: Arc<AtomicBool>,
-    /// Monitors clock skew between nodes. The applier notifies the monitor when write timestamps go backward.
-    pub clocks: Arc<ClockMonitor>,
-    /// Why a change to the enabled SQLite extensions is still pending, e.g. because only some members were started with
-    /// the new set. `None` if no change is pending.
-    pub extensions_pending_reason: Arc<Mutex<Option<String>>>,
-    pub last_maintenance: Arc<Mutex<MaintenanceTimes>>,
-    /// Index of the last entry whose row changes were delivered to the CDC endpoint.
-    pub cdc_delivered_index: Arc<AtomicU64>,
-    pub captures_changes: Arc<AtomicBool>,
-    /// Whether a client or this node's configuration has requested change capture. Cleared once capture is enabled.
-    pub wants_changes: Arc<AtomicBool>,
-    /// The index of the committed entry that is being applied, and when its first attempt started.
-    pub applying: Arc<Mutex<Option<(u64, Instant)>>>,
-    /// Interrupts the statements of the current write connection.
-    pub interrupt: Arc<Mutex<Interrupt>>,
-    /// The longest time that this process has spent on one batch of entries, in milliseconds.
-    pub apply_time_max_ms: Arc<AtomicU64>,
-    /// The applied index when the current database was opened. This process has executed every later entry itself.
-    pub opened_at_index: Arc<AtomicU64>,
-    /// Number of times that this node had to discard its pending commits, because Raft did not commit exactly their
-    /// entries.
-    pub mispredicted_batches: Arc<AtomicU64>,
-    /// Set when SQLite has reported corruption to a write. Cleared once a verification has been requested.
-    pub has_seen_corruption: Arc<AtomicBool>,
-    /// The applied index after the last transaction that ran a schema statement, such as REINDEX, or that replaced the
-    /// database.
-    pub schema_changed_index: Arc<AtomicU64>,
-}
-
-impl PublishedState {
-    /// If `write` is a VACUUM or a whole-database ANALYZE, records the current time for the maintenance schedule.
-    fn record_maintenance(&self, write: &WriteRequest) {
-        let [only] = &write.statements[..] else { return };
-        match only.sql.as_str() {
-            "VACUUM" => self.last_maintenance.lock().vacuum = Some(Instant::now()),
-            "ANALYZE" => self.last_maintenance.lock().analyze = Some(Instant::now()),
-            _ => {}
-        }
-    }
-}
-
-/// When this process last applied a VACUUM, and when it last applied a whole-database ANALYZE.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct MaintenanceTimes {
-    pub vacuum: Option<Instant>,
-    pub analyze: Option<Instant>,
 }
 
 /// The write connection and the state that is rebuilt whenever the database is reopened.
@@ -260,7 +204,7 @@ impl Applier {
             recovery_hints: None,
             publisher: Arc::default(),
             executed_ahead: None,
-            published: None,
+            node_state: None,
             changes: None,
             needs_rollback: false,
             needs_discard: false,
@@ -336,48 +280,48 @@ impl Applier {
     }
 
     /// Registers the shared state that the applier updates after each commit.
-    pub(crate) fn set_published_state(&mut self, published: PublishedState) {
-        self.publisher.set_status(published.clone());
-        self.published = Some(published);
+    pub(crate) fn set_node_state(&mut self, node_state: Arc<NodeState>) {
+        self.publisher.set_node_state(node_state.clone());
+        self.node_state = Some(node_state);
         self.publish_opened_database();
     }
 
     fn publish_opened_database(&self) {
         self.publish_state();
-        if let Some(published) = &self.published {
-            *published.interrupt.lock() = self.interrupt_handle();
+        if let Some(node_state) = &self.node_state {
+            *node_state.interrupt.lock() = self.interrupt_handle();
             let index = self.applied().position.map_or(0, |at| at.index);
-            published.opened_at_index.store(index, Ordering::Relaxed);
-            published.schema_changed_index.store(index, Ordering::Relaxed);
+            node_state.opened_at_index.store(index, Ordering::Relaxed);
+            node_state.schema_changed_index.store(index, Ordering::Relaxed);
         }
     }
 
     /// Publishes the state of the write connection. No commit may be pending.
     fn publish_state(&self) {
-        if let Some(published) = &self.published {
-            *published.applying.lock() = None;
-            *published.known_keys.lock() = self.known_keys();
+        if let Some(node_state) = &self.node_state {
+            *node_state.applying.lock() = None;
+            *node_state.known_keys.lock() = self.known_keys();
             let enforces = self.database().writer.enforces_foreign_keys();
-            published.enforces_foreign_keys.store(enforces, Ordering::Relaxed);
+            node_state.enforces_foreign_keys.store(enforces, Ordering::Relaxed);
             let captures = self.database().writer.captures_changes();
-            published.captures_changes.store(captures, Ordering::Relaxed);
+            node_state.captures_changes.store(captures, Ordering::Relaxed);
         }
         self.publish_corruption_flag();
     }
 
     /// Requests a verification if SQLite has reported corruption to a write.
     pub(crate) fn publish_corruption_flag(&self) {
-        if let Some(published) = &self.published
+        if let Some(node_state) = &self.node_state
             && self.database().writer.take_corruption_flag()
         {
-            published.has_seen_corruption.store(true, Ordering::Relaxed);
+            node_state.has_seen_corruption.store(true, Ordering::Relaxed);
         }
     }
 
     fn record_apply_time(&self, started_at: Instant) {
-        if let Some(published) = &self.published {
+        if let Some(node_state) = &self.node_state {
             let elapsed_ms = started_at.elapsed().as_millis() as u64;
-            published.apply_time_max_ms.fetch_max(elapsed_ms, Ordering::Relaxed);
+            node_state.apply_time_max_ms.fetch_max(elapsed_ms, Ordering::Relaxed);
         }
     }
 
@@ -673,8 +617,8 @@ impl Applier {
     /// Records in the shared state that `entry` is being applied, and since when. Does nothing if the leader is
     /// executing the entry before Raft has committed it.
     fn publish_applying(&self, entry: &Entry) {
-        if let Some(published) = self.published.as_ref().filter(|_| self.executed_ahead.is_none()) {
-            let mut applying = published.applying.lock();
+        if let Some(node_state) = self.node_state.as_ref().filter(|_| self.executed_ahead.is_none()) {
+            let mut applying = node_state.applying.lock();
             if applying.is_none_or(|(index, _)| index != entry.position.index) {
                 *applying = Some((entry.position.index, Instant::now()));
             }
@@ -805,8 +749,8 @@ impl Applier {
     }
 
     fn record_maintenance(&self, write: &WriteRequest) {
-        if let Some(published) = &self.published {
-            published.record_maintenance(write);
+        if let Some(node_state) = &self.node_state {
+            node_state.record_maintenance(write);
         }
     }
 

@@ -39,12 +39,14 @@ use tracing::{error, info, warn};
 
 use crate::apply::state_hash::{HashKind, INTACT, StateHash, StateHashes};
 use crate::config::Config;
+use crate::database::Databases;
 use crate::environment::crash_guard::RequestCrash;
-use crate::error::Error;
+use crate::error::{Error, error_chain};
 use crate::health::corruption::KnownCorruption;
 use crate::health::verification::scan::HashRequests;
 use crate::health::verification::{PassReport, ProgressEstimate, VerificationStatus, Verifier};
 use crate::member::NodeId;
+use crate::state::NodeState;
 
 mod corruption;
 pub mod verification;
@@ -94,6 +96,11 @@ pub struct DatabaseHealth {
 /// Number of alarm messages to keep, which should be enough to last until an operator investigates. Older alarms appear
 /// only in the node's log output.
 const ALARM_HISTORY_MAX: usize = 16;
+
+/// The hint for a node whose database is corrupt when there is no other voter to resync from.
+const ONLY_VOTER_CORRUPT_HINT: &str = "there is no other voter to resync from, so this may be the last copy of the data: back up the data directory, \
+     run `quorlited check --reindex` on it to rebuild corrupt indexes, and restart the node; if that does not help, \
+     see docs/operations/disaster-recovery.md";
 
 /// The health of this node's database, and the latest reports from its peers. Shared by the tasks that compare replicas
 /// and report status.
@@ -224,6 +231,48 @@ impl ReplicaHealth {
         })
     }
 
+    /// Returns whether this node is in quarantine. Cheap enough to call for every request.
+    pub(crate) fn is_quarantined(&self) -> bool {
+        self.quarantine.is_active()
+    }
+
+    /// Handles a failure of the write connection. Enters quarantine if the database is corrupt and another voter can
+    /// supply a copy. Ignores an interrupt if the node is already in quarantine.
+    ///
+    /// # Errors
+    ///
+    /// For any other failure, returns the reason with which the caller must stop the node (invariant D4).
+    pub(crate) fn quarantine_if_corrupt(
+        &self,
+        error: &sqlite::Error,
+        databases: &Databases,
+        has_other_voters: bool,
+    ) -> Result<(), String> {
+        if matches!(error, sqlite::Error::Interrupted) && self.is_quarantined() {
+            return Ok(());
+        }
+        let reason = format!("apply: {}", error_chain(error));
+        if !matches!(error, sqlite::Error::CorruptDatabase { .. }) {
+            return Err(reason);
+        }
+        if !has_other_voters {
+            return Err(format!("{reason}; {ONLY_VOTER_CORRUPT_HINT}"));
+        }
+        self.quarantine.enter(databases.current().number(), &reason);
+        Ok(())
+    }
+
+    /// Interrupts the committed entry that is being applied, if this node is in quarantine. The entry may never finish
+    /// on a diverged database, and a resync replaces that database anyway.
+    pub(crate) fn interrupt_if_quarantined(&self, state: &NodeState) {
+        // Keep the `applying` lock while interrupting. A resync needs the same lock to publish its new write
+        // connection, so the new connection cannot be interrupted by mistake.
+        let applying = state.applying.lock();
+        if applying.is_some() && self.is_quarantined() {
+            state.interrupt.lock().request();
+        }
+    }
+
     /// Returns this node's report on its own database. Only the hashes, the SQLite version, the fitness and the
     /// quarantine and verification state are set. The caller fills in the other fields.
     pub(crate) fn report(&self) -> HealthReport {
@@ -265,7 +314,7 @@ impl ReplicaHealth {
     }
 
     /// Returns whether `peer` reported that it is in quarantine. Such a node must not become the leader.
-    pub(crate) fn is_in_quarantine(&self, peer: NodeId) -> bool {
+    pub(crate) fn is_peer_quarantined(&self, peer: NodeId) -> bool {
         let state = self.state.lock();
         state.peers.get(&peer).is_some_and(|report| report.quarantine.is_some())
     }

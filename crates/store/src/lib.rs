@@ -26,6 +26,7 @@ pub mod metrics;
 pub mod node;
 mod raft;
 pub mod recovery;
+mod state;
 pub mod supervisor;
 
 pub use crate::database::spill::SpillFile;

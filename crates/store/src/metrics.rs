@@ -66,6 +66,13 @@ pub struct StoreMetrics {
     pub started_with_existing_database: AtomicU64,
     /// Number of times that this process replaced the membership to recover from quorum loss.
     pub recoveries: AtomicU64,
+    /// Number of batches that this node executed as the leader and then had to discard, because Raft did not commit
+    /// exactly those entries.
+    pub mispredicted_batches: AtomicU64,
+    /// Number of snapshots taken.
+    pub snapshots_taken: AtomicU64,
+    /// Number of snapshots from other nodes that this node has installed.
+    pub snapshots_installed: AtomicU64,
     /// Number of leader changes that this node has observed.
     pub leader_changes: AtomicU64,
     /// Number of times that this node became the leader.
@@ -106,6 +113,9 @@ impl Default for StoreMetrics {
             consistency_wait: Default::default(),
             started_with_existing_database: AtomicU64::new(0),
             recoveries: AtomicU64::new(0),
+            mispredicted_batches: AtomicU64::new(0),
+            snapshots_taken: AtomicU64::new(0),
+            snapshots_installed: AtomicU64::new(0),
             leader_changes: AtomicU64::new(0),
             elections_won: AtomicU64::new(0),
             nodes_reaped: AtomicU64::new(0),

@@ -55,6 +55,7 @@ use crate::database::spill::SpillFile;
 use crate::environment::{Environment, Runner};
 use crate::error::Error;
 use crate::events::EventLog;
+use crate::health::ReplicaHealth;
 use crate::member::{AddMemberOutcome, ClusterMember, Peer, RemovalPolicy};
 use crate::metrics;
 use crate::metrics::jobs::{Job, JobKind};
@@ -67,6 +68,7 @@ use crate::node::write_queue::{WriteOptions, WriteQueue};
 use crate::raft::transfer::TransferOrigin;
 use crate::raft::{RaftMetrics, RaftNode, control, membership};
 use crate::recovery::identity::DirectoryLock;
+use crate::state::NodeState;
 
 pub use crate::recovery::identity::is_data_directory;
 
@@ -87,6 +89,8 @@ pub(crate) struct Inner {
     pub former_member: Option<Peer>,
     /// IDs of the earlier clusters from whose data this cluster was rebuilt after quorum loss.
     pub former_cluster_ids: Vec<u64>,
+    pub state: Arc<NodeState>,
+    pub health: Arc<ReplicaHealth>,
     pub raft_node: Arc<RaftNode>,
     pub executor: Executor,
     pub log: raft_log::Log,
@@ -184,7 +188,7 @@ impl Node {
     /// compares the results of the nodes.
     pub fn verify(&self, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
-            let health = &self.inner.raft_node.progress.health;
+            let health = &self.inner.health;
             if !health.verifier.report().wants_range {
                 let first_range = VerifyEntry {
                     bytes_max: self.inner.config.verify_range_bytes,
@@ -305,7 +309,7 @@ impl Node {
     }
 
     async fn confirm_unless_quarantined(&self, read: &ReadRequest) -> Result<ReadConfirmation, Error> {
-        if self.is_in_quarantine() {
+        if self.inner.health.is_quarantined() {
             self.reject_quarantined_read(read.level)?;
         }
         let confirmed = self.wait_for_read_level(read).await?;
@@ -367,7 +371,7 @@ impl Node {
         if contact.request_at.is_none_or(|at| at.elapsed() > freshness) {
             return Err(Error::StaleRead);
         }
-        let applied = *self.inner.raft_node.progress.applied.borrow();
+        let applied = *self.inner.state.applied.borrow();
         if read.freshness_strict && contact.committed > applied && contact.time_behind(applied) > freshness {
             return Err(Error::StaleRead);
         }
@@ -409,7 +413,7 @@ impl Node {
     pub fn content_hash(&self) -> BoxFuture<'_, Result<sqlite::SnapshotHash, Error>> {
         Box::pin(async move {
             self.check_quarantine()?;
-            let requests = &self.inner.raft_node.progress.health.hash_requests;
+            let requests = &self.inner.health.hash_requests;
             requests
                 .hash(&self.inner.databases, self.inner.environment.runner)
                 .await
@@ -626,7 +630,7 @@ impl Node {
 
     /// Returns this node's applied index.
     pub fn applied(&self) -> u64 {
-        *self.inner.raft_node.progress.applied.borrow()
+        *self.inner.state.applied.borrow()
     }
 
     /// Returns the highest log index that this node knows to be committed, which it may not have applied yet.
@@ -662,14 +666,10 @@ impl Node {
 
     /// Fails with [`Error::Quarantined`] if this node must not serve reads or accept writes.
     pub fn check_quarantine(&self) -> Result<(), Error> {
-        match self.inner.raft_node.progress.health.quarantine.reason() {
+        match self.inner.health.quarantine.reason() {
             Some(reason) => Err(Error::Quarantined(reason)),
             None => Ok(()),
         }
-    }
-
-    fn is_in_quarantine(&self) -> bool {
-        self.inner.raft_node.progress.health.quarantine.is_active()
     }
 
     /// Quarantines this node on an operator's request, so that it resyncs its database from the leader.
@@ -678,12 +678,12 @@ impl Node {
     ///
     /// Returns [`Error::Membership`] if there is no other voter outside quarantine to resync from.
     pub fn request_resync(&self) -> Result<(), Error> {
-        let health = &self.inner.raft_node.progress.health;
+        let health = &self.inner.health;
         let members = self.members();
         let mut others = members
             .iter()
             .filter(|member| member.is_active_voter() && member.peer.id != self.inner.peer.id);
-        if others.all(|member| health.is_in_quarantine(member.peer.id)) {
+        if others.all(|member| health.is_peer_quarantined(member.peer.id)) {
             let message = "could not resync this node: no other voter has a usable database";
             return Err(Error::Membership(message.to_owned()));
         }
@@ -694,7 +694,7 @@ impl Node {
 
     /// Returns the store metrics.
     pub fn metrics(&self) -> &Arc<metrics::StoreMetrics> {
-        &self.inner.raft_node.progress.metrics
+        &self.inner.state.metrics
     }
 
     /// Returns the statistics of the statements that this node has executed for clients.
@@ -704,7 +704,7 @@ impl Node {
 
     /// Returns the recent events that this node has observed.
     pub fn events(&self) -> &EventLog {
-        &self.inner.raft_node.progress.events
+        &self.inner.state.events
     }
 
     /// Returns this node's current status without blocking.
@@ -714,9 +714,8 @@ impl Node {
         let log = inner.log.status();
         let voter = self.is_voter();
         let pair = |at: Option<protocol::Position>| at.map_or((0, 0), |at| (at.index, at.term));
-        let snapshot = *inner.raft_node.progress.last_snapshot.borrow();
+        let snapshot = *inner.state.last_snapshot.borrow();
         let applied_term = metrics.last_applied.as_ref().map_or(0, |id| id.leader_id.term);
-        let applied_state = &inner.raft_node.progress.apply_status;
         let members = membership::members(metrics.membership_config.membership());
         let round_trip = |member: &ClusterMember| {
             let link = inner.raft_node.links.find(member.peer.id.0)?;
@@ -732,7 +731,7 @@ impl Node {
             last_log: pair(log.last.or(log.purged)),
             flushed: log.flushed.map_or(0, |at| at.index),
             committed: metrics.cluster_committed.as_ref().map_or(0, |id| id.index),
-            applied: (*inner.raft_node.progress.applied.borrow(), applied_term),
+            applied: (*inner.state.applied.borrow(), applied_term),
             snapshot: (snapshot.1, snapshot.0).max(inner.snapshot_at_start),
             purged: log.purged.map_or(0, |at| at.index),
             stalls: inner.stalls.lock().clone(),
@@ -749,24 +748,25 @@ impl Node {
             database: inner.databases.path(),
             log_bytes: log.disk_bytes,
             log_flushes: log.flushes,
-            applying: applied_state
+            applying: inner
+                .state
                 .applying
                 .lock()
                 .map(|(index, since)| (index, since.elapsed())),
-            mispredicted_batches: applied_state.mispredicted_batches.load(Ordering::Relaxed),
-            apply_wait_reason: inner.raft_node.progress.apply_wait.reason(),
-            blocked_entry: inner.raft_node.progress.apply_wait.blocked_index(),
+            mispredicted_batches: inner.state.metrics.mispredicted_batches.load(Ordering::Relaxed),
+            apply_wait_reason: inner.state.apply_wait.reason(),
+            blocked_entry: inner.state.apply_wait.blocked_index(),
             matched: membership::follower_match_indexes(&metrics, inner.peer.id),
-            snapshots: inner.raft_node.progress.snapshots_taken.load(Ordering::Relaxed),
-            restores: inner.raft_node.progress.snapshots_installed.load(Ordering::Relaxed),
-            health: inner.raft_node.progress.health.summary(applied_state.clocks.now_us()),
-            clock_skews_us: applied_state.clocks.skews_us(),
-            known_keys: *applied_state.known_keys.lock(),
+            snapshots: inner.state.metrics.snapshots_taken.load(Ordering::Relaxed),
+            restores: inner.state.metrics.snapshots_installed.load(Ordering::Relaxed),
+            health: inner.health.summary(inner.state.clocks.now_us()),
+            clock_skews_us: inner.state.clocks.skews_us(),
+            known_keys: *inner.state.known_keys.lock(),
             jobs: inner.databases.jobs.list(),
             disk_budget: inner.databases.budget.status(),
             load_check: inner.load_checks.running(),
             extensions: extensions::status(inner),
-            enforces_foreign_keys: applied_state.enforces_foreign_keys.load(Ordering::Relaxed),
+            enforces_foreign_keys: inner.state.enforces_foreign_keys.load(Ordering::Relaxed),
         }
     }
 }
@@ -797,7 +797,7 @@ impl Node {
     /// Waits until the node stops itself to protect its data, and returns the reason. The process must then exit.
     pub fn wait_stopped(&self) -> BoxFuture<'_, String> {
         Box::pin(async move {
-            let mut stopped = self.inner.raft_node.progress.stopped.subscribe();
+            let mut stopped = self.inner.state.stopped.subscribe();
             // Clone immediately, because holding the borrow would make the future `!Send`.
             let reason = stopped.wait_for(Option::is_some).await.map(|reason| reason.clone());
             match reason {
@@ -815,11 +815,11 @@ impl Node {
         Box::pin(async move {
             let inner = &self.inner;
             inner.raft_node.shutdown().await;
-            inner.raft_node.progress.health.verifier.cancel_range();
+            inner.health.verifier.cancel_range();
             inner.databases.forks().abort_before(u64::MAX);
             // Close peer streams only after Raft has stopped, so that Raft does not see the closed streams as failures.
             inner.closing.send_replace(true);
-            inner.raft_node.progress.outgoing.discard_all();
+            inner.raft_node.outgoing.discard_all();
             if let Err(error) = inner.executor.make_durable().await {
                 warn!(%error, "could not make the database durable; the log will be replayed at the next startup");
             }

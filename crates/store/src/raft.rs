@@ -26,7 +26,6 @@ pub(crate) mod log_storage;
 pub(crate) mod membership;
 pub(crate) mod messages;
 pub(crate) mod network;
-pub(crate) mod progress;
 pub(crate) mod proposal;
 mod read_index;
 pub(crate) mod runtime;
@@ -55,8 +54,9 @@ use tokio::sync::Semaphore;
 use tracing::warn;
 
 use crate::database::Databases;
-use crate::environment::{Environment, Random, Runner};
+use crate::environment::{Random, Runner};
 use crate::error::{Error, error_chain};
+use crate::health::ReplicaHealth;
 use crate::member::Role;
 use crate::member::{ClusterMember, NodeId, Peer};
 use crate::raft::codec::VoteMessage;
@@ -67,11 +67,14 @@ use crate::raft::link::PeerLinks;
 use crate::raft::log_check::LogConsistencyCheck;
 use crate::raft::log_storage::LogStorage;
 use crate::raft::messages::StreamHeader;
-use crate::raft::progress::{ApplyRetryMode, NodeProgress};
+use crate::raft::network::NetworkFactory;
 use crate::raft::proposal::{AppendRequest, Membership, Proposal, TypeConfig, position};
 use crate::raft::read_index::{ConfirmationRounds, FollowerReadIndex, LeaderReadIndex};
+use crate::raft::snapshot::incoming::IncomingTransfers;
+use crate::raft::snapshot::outgoing::OutgoingTransfers;
 use crate::raft::state_machine::StateMachine;
 use crate::raft::timeouts::Timeouts;
+use crate::state::{ApplyRetryMode, NodeState};
 
 #[cfg(test)]
 mod tests;
@@ -119,7 +122,12 @@ pub(crate) struct RaftNode {
     membership_lock: Arc<Semaphore>,
     pub(crate) links: Arc<PeerLinks>,
     pub(crate) timeouts: Timeouts,
-    pub(crate) progress: Arc<NodeProgress>,
+    pub(crate) state: Arc<NodeState>,
+    pub(crate) health: Arc<ReplicaHealth>,
+    /// The copies of the database that this node is sending, and the log entries that it retains for their receivers.
+    pub(crate) outgoing: Arc<OutgoingTransfers>,
+    /// The database that this node is receiving.
+    pub(crate) incoming: IncomingTransfers,
     pub(crate) databases: Arc<Databases>,
     pub(crate) runner: Runner,
 }
@@ -135,18 +143,18 @@ impl From<Fatal<TypeConfig>> for RaftStopped {
 }
 
 impl RaftNode {
+    /// Wraps `raft`, which must have been started with a clone of `network`.
     pub(crate) fn new(
         raft: Raft,
-        progress: Arc<NodeProgress>,
-        databases: Arc<Databases>,
-        links: Arc<PeerLinks>,
-        environment: &Environment,
-        (storage, log_check): (LogStorage, LogConsistencyCheck),
+        network: NetworkFactory,
+        storage: LogStorage,
+        log_check: LogConsistencyCheck,
     ) -> Self {
+        let links = network.links;
         let timeouts = links.dialer.timeouts;
         let leader_source = LeaderReadIndex {
             raft: raft.clone(),
-            ledger: progress.confirmations.clone(),
+            ledger: links.dialer.confirmations.clone(),
             timeout: timeouts.stall,
         };
         let follower_source = FollowerReadIndex {
@@ -166,14 +174,17 @@ impl RaftNode {
             manually_ended_term: AtomicU64::new(0),
             storage,
             log_check,
-            random: environment.random.clone(),
+            random: network.random,
             join_lock: Semaphore::new(1),
             membership_lock: Arc::new(Semaphore::new(1)),
             links,
             timeouts,
-            progress,
-            databases,
-            runner: environment.runner,
+            state: network.state,
+            health: network.health,
+            outgoing: network.outgoing,
+            incoming: IncomingTransfers::default(),
+            databases: network.databases,
+            runner: network.runner,
         }
     }
 
@@ -337,7 +348,7 @@ impl RaftNode {
     pub(crate) async fn shutdown(&self) {
         // openraft waits for the current batch to be applied. If that batch is paused and being retried, e.g. because
         // the disk is full, the retries must stop first.
-        self.progress.apply_wait.set_retry_mode(ApplyRetryMode::Closing);
+        self.state.apply_wait.set_retry_mode(ApplyRetryMode::Closing);
         let raft = self.raft.clone();
         let stopping = tokio::spawn(async move { raft.shutdown().await });
         if let Err(error) = stopping.await.flatten() {
@@ -356,11 +367,11 @@ impl RaftNode {
     ///
     /// Returns the reason for stopping. The request must then not be passed to openraft.
     pub(crate) async fn check_log_consistency(&self, request: &AppendRequest, acknowledged: u64) -> io::Result<()> {
-        let applied = *self.progress.applied.borrow();
+        let applied = *self.state.applied.borrow();
         let checked = self.log_check.check(request, acknowledged, applied);
         let Err(reason) = checked else { return Ok(()) };
         self.shutdown().await;
-        self.progress.stop(reason.clone());
+        self.state.stop(reason.clone());
         Err(io::Error::other(reason))
     }
 
@@ -405,7 +416,7 @@ impl RaftNode {
             return;
         }
         self.shutdown().await;
-        self.progress.stop(format!(
+        self.state.stop(format!(
             "another process is running at {address} with this node's identity, so one of the two processes uses a \
              copy of the data directory; stop the other process first, or start this one with a new data directory \
              and its own address"
@@ -429,7 +440,7 @@ impl RaftNode {
     ///   from this node, and openraft publishes its new state before it handles the next message.
     /// * An entry from the current term has been applied, so all entries that were acknowledged in earlier terms have
     ///   been applied too.
-    /// * [`NodeProgress::applied`] covers every write that this process has acknowledged. openraft's metrics do not,
+    /// * [`NodeState::applied`] covers every write that this process has acknowledged. openraft's metrics do not,
     ///   because openraft learns that a batch is applied only after the replies are sent.
     ///
     /// A read replica can apply a committed entry and return its data to a client before this node applies the entry.
@@ -448,13 +459,13 @@ impl RaftNode {
         } else {
             0
         };
-        Some(visible_index.max(*self.progress.applied.borrow()))
+        Some(visible_index.max(*self.state.applied.borrow()))
     }
 
     /// Returns the highest index that this node knows to be committed.
     pub(crate) fn commit_index(&self) -> u64 {
         let leader_committed = self.with_metrics(|metrics| metrics.cluster_committed.as_ref().map_or(0, |id| id.index));
-        let applied = *self.progress.applied.borrow();
+        let applied = *self.state.applied.borrow();
         applied.max(leader_committed).max(self.last_leader_contact().committed)
     }
 
@@ -492,10 +503,10 @@ impl RaftNode {
 
     /// Waits until this node has applied `index`, or returns [`Error::ReadTimeout`].
     pub(crate) async fn wait_applied(&self, index: u64, timeout: Duration) -> Result<(), Error> {
-        if *self.progress.applied.borrow() >= index {
+        if *self.state.applied.borrow() >= index {
             return Ok(());
         }
-        let mut applied = self.progress.applied.subscribe();
+        let mut applied = self.state.applied.subscribe();
         let reached = applied.wait_for(|applied| *applied >= index);
         match tokio::time::timeout(timeout, reached).await {
             Ok(Ok(_)) => Ok(()),
@@ -510,7 +521,7 @@ impl RaftNode {
         let Ok(results) = self.raft.client_write_many(proposals).await else {
             return stream::empty().boxed();
         };
-        let metrics = self.progress.metrics.clone();
+        let metrics = self.state.metrics.clone();
         let converted = results.map(move |result| {
             let result = result.map_err(|error| convert_fatal_error(&error))?;
             let written = result.map_err(|error| convert_write_error(RaftError::APIError(error)))?;
@@ -525,9 +536,9 @@ impl RaftNode {
     /// Converts [`Error::Stopped`] to [`Error::QuarantinedDuringWrite`] if an appended entry got no reply because this
     /// node entered quarantine, rather than because it stopped.
     pub(crate) fn attribute_to_quarantine(&self, error: Error) -> Error {
-        let reason = self.progress.health.quarantine.reason();
+        let reason = self.health.quarantine.reason();
         match (error, reason) {
-            (Error::Stopped(_), Some(reason)) if self.progress.stopped.borrow().is_none() => {
+            (Error::Stopped(_), Some(reason)) if self.state.stopped.borrow().is_none() => {
                 Error::QuarantinedDuringWrite(reason)
             }
             (error, _) => error,

@@ -90,6 +90,7 @@ const STORE_MODULES: &[&str] = &[
     "environment",
     "metrics",
     "events",
+    "state",
     "apply",
     "database",
     "health",

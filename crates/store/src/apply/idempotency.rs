@@ -46,6 +46,8 @@ use protocol::request::{
 use sqlite::{DatabaseWriter, Error};
 use sqlite::{StoredKey, StoredReply, StoredWindow};
 
+use crate::state::KnownKeys;
+
 /// Maximum size of a stored reply. A larger reply is stored [without its results](WriteReply::without_results).
 const STORED_REPLY_BYTES_MAX: usize = 16 * 1024;
 /// Number of sequence numbers that a sliding window of forward keys covers. The forwarding node keeps its pending
@@ -87,19 +89,6 @@ pub(super) struct IdempotencyKeys {
     /// window.
     undo_log: BTreeMap<WindowKey, Option<StoredWindow>>,
     replies: VecDeque<(ForwardKey, WriteReply)>,
-}
-
-/// The range of client idempotency keys that are still stored. The oldest keys are evicted first, so the range always
-/// ends at the most recent key.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct KnownKeys {
-    /// The client keys of all writes after this log index are still stored. This field is 0 if no key has ever been
-    /// evicted.
-    pub since_index: u64,
-    /// Timestamp of the oldest stored key, in microseconds since the Unix epoch. 0 if no key has ever been evicted.
-    pub since_us: i64,
-    /// Number of stored keys.
-    pub count: u64,
 }
 
 impl KnownKeys {

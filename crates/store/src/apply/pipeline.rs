@@ -287,8 +287,8 @@ impl Applier {
         fault!(KeepPendingCommits, self.publish_without_entries(&pending)?);
         if !pending.is_empty() {
             (self.needs_rollback, self.needs_discard) = (true, true);
-            if let Some(published) = &self.published {
-                published.mispredicted_batches.fetch_add(1, Ordering::Relaxed);
+            if let Some(node_state) = &self.node_state {
+                node_state.metrics.mispredicted_batches.fetch_add(1, Ordering::Relaxed);
             }
         }
         self.rollback_ahead()

@@ -23,9 +23,9 @@ use protocol::request::WriteReply;
 use sqlite::{Error, PendingCommit};
 
 use crate::apply::changes::PendingChanges;
-use crate::apply::idempotency::KnownKeys;
 use crate::apply::state_hash::{StateHash, StateHashes};
-use crate::apply::{Entry, EntryBody, PublishedState, as_write};
+use crate::apply::{Entry, EntryBody, as_write};
+use crate::state::{KnownKeys, NodeState};
 
 /// The pending commits of a node, shared by the apply thread and the state machine.
 #[derive(Default)]
@@ -38,7 +38,7 @@ pub(crate) struct Publisher {
 
 #[derive(Default)]
 struct State {
-    status: Option<PublishedState>,
+    node_state: Option<Arc<NodeState>>,
     /// Oldest first.
     pending: VecDeque<(Publication, ExecutedEntries)>,
     /// The error that prevented a commit from being published. The apply thread reports it.
@@ -77,14 +77,14 @@ pub(crate) enum Remainder {
 }
 
 impl Publisher {
-    pub(super) fn set_status(&self, status: PublishedState) {
-        self.state.lock().status = Some(status);
+    pub(super) fn set_node_state(&self, node_state: Arc<NodeState>) {
+        self.state.lock().node_state = Some(node_state);
     }
 
     /// Publishes a commit of entries that Raft has already committed. No commit may be pending.
     pub(super) fn publish(&self, publication: &Publication) -> Result<(), Error> {
         publication.commit.publish()?;
-        publication.announce(self.state.lock().status.as_ref());
+        publication.announce(self.state.lock().node_state.as_deref());
         Ok(())
     }
 
@@ -118,12 +118,12 @@ impl Publisher {
                 state.failure = Some(error);
                 return (replies, Remainder::Unexecuted);
             }
-            publication.announce(state.status.as_ref());
+            publication.announce(state.node_state.as_deref());
             #[cfg(debug_assertions)]
             super::thread::notify_batch_listener(&executed.entries);
-            if let Some(status) = &state.status {
+            if let Some(node_state) = &state.node_state {
                 let writes = executed.entries.iter().filter_map(as_write);
-                writes.for_each(|write| status.record_maintenance(write));
+                writes.for_each(|write| node_state.record_maintenance(write));
             }
             replies.extend(state.pending.pop_front().into_iter().flat_map(|(_, it)| it.replies));
             if state.pending.is_empty() {
@@ -164,17 +164,17 @@ impl Publisher {
 
 impl Publication {
     /// Updates the rest of the node after the commit has been published.
-    fn announce(&self, status: Option<&PublishedState>) {
+    fn announce(&self, node_state: Option<&NodeState>) {
         let state = self.commit.state();
         let index = state.applied.map_or(0, |at| at.index);
-        if let Some(status) = status {
+        if let Some(node_state) = node_state {
             if state.clock_us < self.previous_clock_us {
-                (status.clocks).warn_time_went_backward(index, self.previous_clock_us, state.clock_us);
+                (node_state.clocks).warn_time_went_backward(index, self.previous_clock_us, state.clock_us);
             }
-            *status.known_keys.lock() = self.known_keys;
-            (status.enforces_foreign_keys).store(self.commit.enforces_foreign_keys(), Ordering::Relaxed);
+            *node_state.known_keys.lock() = self.known_keys;
+            (node_state.enforces_foreign_keys).store(self.commit.enforces_foreign_keys(), Ordering::Relaxed);
             if self.has_changed_schema {
-                status.schema_changed_index.store(index, Ordering::Relaxed);
+                node_state.schema_changed_index.store(index, Ordering::Relaxed);
             }
         }
         let (hashes, destination) = &self.hashes;

@@ -17,7 +17,7 @@
 //!                 └─ one entry ──► count the crash; block the entry after two crashes
 //! ```
 //!
-//! A blocked entry pauses apply, just like a full disk does (see `raft::progress::ApplyWait`), until this node has
+//! A blocked entry pauses apply, just like a full disk does (see `state::ApplyWait`), until this node has
 //! resynced from a node that applied the entry. The next restart tries the entry once more.
 //!
 //! Invariants:

@@ -76,7 +76,7 @@ impl Node {
                 return Ok(NextSegment::Gap);
             };
             let is_latest = last.index == revision.index;
-            let state_hashes = self.inner.raft_node.progress.health.state_hashes.all();
+            let state_hashes = self.inner.health.state_hashes.all();
             let content_hashes = state_hashes
                 .iter()
                 .filter(|state_hash| state_hash.kind == HashKind::Range);

@@ -27,15 +27,13 @@ impl Node {
 
     /// Returns whether change capture is enabled as of this node's applied index.
     pub fn captures_changes(&self) -> bool {
-        let published = &self.inner.raft_node.progress.apply_status;
-        published.captures_changes.load(Ordering::Relaxed)
+        self.inner.state.captures_changes.load(Ordering::Relaxed)
     }
 
     /// Requests change capture for the cluster. The leader normally receives the request at its next consistency check,
     /// within a few seconds.
     pub fn request_change_capture(&self) {
-        let published = &self.inner.raft_node.progress.apply_status;
-        published.wants_changes.store(true, Ordering::Relaxed);
+        self.inner.state.wants_changes.store(true, Ordering::Relaxed);
     }
 
     /// Enables change capture starting with the next entry, unless capture is already enabled. Must be called on the
@@ -65,7 +63,7 @@ pub(crate) async fn handle_capture_reports(inner: &Arc<Inner>, reports: &BTreeMa
     let delivered = reports.values().map(|report| report.delivered).max();
     inner.changes.set_delivered(delivered.unwrap_or(0));
     let node = Node { inner: inner.clone() };
-    let requested = &inner.raft_node.progress.apply_status.wants_changes;
+    let requested = &inner.state.wants_changes;
     if node.captures_changes() {
         // Capture is enabled, so clear this node's request for it. Otherwise the request would re-enable capture after
         // an operator disables capture.
@@ -73,7 +71,7 @@ pub(crate) async fn handle_capture_reports(inner: &Arc<Inner>, reports: &BTreeMa
         return;
     }
     let is_requested = requested.load(Ordering::Relaxed) || reports.values().any(|report| report.wants_changes);
-    if !is_requested || !node.is_active_leader() || inner.raft_node.progress.apply_wait.reason().is_some() {
+    if !is_requested || !node.is_active_leader() || inner.state.apply_wait.reason().is_some() {
         return;
     }
     if let Err(error) = node.enable_change_capture(inner.config.progress_timeout()).await {

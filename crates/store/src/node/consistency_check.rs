@@ -73,7 +73,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         // The first check runs without a delay, because its requests also notify the leader that this node is up.
         let delay = {
             let Some(inner) = inner.upgrade() else { return };
-            if inner.raft_node.progress.stopped.borrow().is_some() || *inner.closing.borrow() {
+            if inner.state.stopped.borrow().is_some() || *inner.closing.borrow() {
                 return;
             }
             health_monitor.run_once(&inner).await;
@@ -128,7 +128,7 @@ impl HealthMonitor {
 
     /// Runs one consistency check and acts on the result.
     async fn run_once(&mut self, inner: &Arc<Inner>) {
-        let health = &inner.raft_node.progress.health;
+        let health = &inner.health;
         if self.corruption.request_verification(inner) {
             self.verification_requested_at = None;
         }
@@ -144,17 +144,12 @@ impl HealthMonitor {
         let clock_offsets = reports
             .iter()
             .filter_map(|(id, report)| Some((*id, report.clock_offset_us?)));
-        inner
-            .raft_node
-            .progress
-            .apply_status
-            .clocks
-            .update_offsets(me, &members, clock_offsets);
+        inner.state.clocks.update_offsets(me, &members, clock_offsets);
         update_write_restrictions(inner, &members, &reports);
         self.compare_reports(inner, &members, &reports);
         self.corruption.raise_alarm(health, &reports);
         quarantine_if_too_slow(inner, &members, &reports);
-        inner.raft_node.progress.interrupt_if_quarantined();
+        health.interrupt_if_quarantined(&inner.state);
         self.compare_sqlite_versions(inner, &members, &reports);
         changes::handle_capture_reports(inner, &reports).await;
         extensions::enable_if_agreed(inner, &members, &reports).await;
@@ -171,7 +166,7 @@ impl HealthMonitor {
         members: &[ClusterMember],
         reports: &BTreeMap<NodeId, HealthReport>,
     ) {
-        let health = &inner.raft_node.progress.health;
+        let health = &inner.health;
         let version_of = |id: NodeId| match id == inner.peer.id {
             true => Some(inner.config.sqlite_version.as_str()),
             false => reports.get(&id).map(|report| report.sqlite_version.as_str()),
@@ -196,7 +191,7 @@ impl HealthMonitor {
         reports: &BTreeMap<NodeId, HealthReport>,
     ) {
         fault!(NoComparison, return);
-        let health = &inner.raft_node.progress.health;
+        let health = &inner.health;
         let mut state_hashes: BTreeMap<_, _> = reports
             .iter()
             .filter(|(_, report)| report.quarantine.is_none())
@@ -250,14 +245,14 @@ impl HealthMonitor {
             if is_new && !self.reported.contains(node) {
                 let name = format_node_names(members, &BTreeSet::from([*node]));
                 let text = format!("node {name} entered quarantine: {reason}");
-                inner.raft_node.progress.health.raise_alarm(text);
+                inner.health.raise_alarm(text);
             }
         }
     }
 
     /// Raises one alarm for each node that differs from the majority.
     fn raise_alarms(&mut self, inner: &Inner, members: &[ClusterMember], result: &HashComparison) {
-        let health = &inner.raft_node.progress.health;
+        let health = &inner.health;
         for (node, (point, majority)) in &result.minority {
             if self.reported.insert(*node) {
                 health.raise_alarm(format!(
@@ -274,7 +269,7 @@ impl HealthMonitor {
     /// Starts a resync if this node is quarantined, or is blocked on an entry that the leader has applied.
     fn resync_if_needed(&mut self, inner: &Arc<Inner>) {
         let raft_node = &inner.raft_node;
-        let quarantine = &raft_node.progress.health.quarantine;
+        let quarantine = &raft_node.health.quarantine;
         if !quarantine.is_active() && !inner.should_step_down() {
             return;
         }
@@ -291,16 +286,15 @@ impl HealthMonitor {
         members: &[ClusterMember],
         reports: &BTreeMap<NodeId, HealthReport>,
     ) {
-        let (progress, now_us) = (&inner.raft_node.progress, inner.environment.clock.now_us());
-        let health = &progress.health;
+        let (health, now_us) = (&inner.health, inner.environment.clock.now_us());
         health.verifier.set_generation(inner.databases.current().number());
         health.verifier.observe(now_us);
         self.schedule.record_run(health.last_verification(), now_us);
-        if health.quarantine.is_active() || !inner.raft_node.is_leader() {
+        if health.is_quarantined() || !inner.raft_node.is_leader() {
             return;
         }
         let own_report = HealthReport {
-            opened_at_index: progress.apply_status.opened_at_index.load(Ordering::Relaxed),
+            opened_at_index: inner.state.opened_at_index.load(Ordering::Relaxed),
             ..health.report()
         };
         let all = [(&inner.peer.id, &own_report)].into_iter().chain(reports);
@@ -344,16 +338,16 @@ impl HealthMonitor {
     }
 
     fn is_pass_due(&self, inner: &Inner) -> bool {
-        self.schedule.is_due(Instant::now()) || inner.raft_node.progress.health.is_pass_queued()
+        self.schedule.is_due(Instant::now()) || inner.health.is_pass_queued()
     }
 }
 
 /// Asks the leader to reset the change feed if this node's quarantine has ended without a reset. After a failure, the
 /// next consistency check tries again.
 async fn reset_feed_if_pending(raft_node: &RaftNode) {
-    let health = &raft_node.progress.health;
+    let health = &raft_node.health;
     let count = health.pending_feed_reset.count();
-    if count == 0 || health.quarantine.is_active() {
+    if count == 0 || health.is_quarantined() {
         return;
     }
     let Some(leader) = raft_node.leader() else { return };
@@ -388,11 +382,10 @@ fn update_write_restrictions(inner: &Inner, members: &[ClusterMember], reports: 
 /// recursive query can loop forever on a replica with one corrupt row, and that replica would never reach the next hash
 /// comparison.
 fn quarantine_if_too_slow(inner: &Inner, members: &[ClusterMember], reports: &BTreeMap<NodeId, HealthReport>) {
-    let progress = &inner.raft_node.progress;
-    let applying = *progress.apply_status.applying.lock();
+    let applying = *inner.state.applying.lock();
     // An entry that is paused, e.g. until disk space is available, is not treated as too slow. A resync would not help,
     // because it needs even more disk space.
-    let Some((index, since)) = applying.filter(|_| progress.apply_wait.reason().is_none()) else {
+    let Some((index, since)) = applying.filter(|_| inner.state.apply_wait.reason().is_none()) else {
         return;
     };
     let voters = members.iter().filter(|member| member.is_active_voter());
@@ -410,9 +403,9 @@ fn quarantine_if_too_slow(inner: &Inner, members: &[ClusterMember], reports: &BT
         );
         let generation = inner.databases.current().number();
         // A resync may have replaced the database in the meantime. It needs this lock before it ends the quarantine.
-        let still_applying = progress.apply_status.applying.lock();
+        let still_applying = inner.state.applying.lock();
         if *still_applying == applying {
-            progress.health.quarantine.enter(generation, &reason);
+            inner.health.quarantine.enter(generation, &reason);
         }
     }
 }
@@ -420,13 +413,13 @@ fn quarantine_if_too_slow(inner: &Inner, members: &[ClusterMember], reports: &BT
 /// Returns whether this node should replace its database: either the node is quarantined, or it is blocked on an entry
 /// that the leader has applied.
 fn needs_resync(raft_node: &RaftNode) -> bool {
-    let health = &raft_node.progress.health;
+    let health = &raft_node.health;
     let has_applied = |index| {
         raft_node
             .leader()
             .is_some_and(|leader| health.has_applied(leader.id, index))
     };
-    health.quarantine.is_active() || raft_node.progress.apply_wait.blocked_index().is_some_and(has_applied)
+    health.is_quarantined() || raft_node.state.apply_wait.blocked_index().is_some_and(has_applied)
 }
 
 /// Resyncs from the leader, retrying with exponential backoff until it succeeds or is no longer needed.
@@ -438,7 +431,7 @@ async fn resync(inner: Weak<Inner>) {
             let Some(inner) = inner.upgrade() else { return };
             let raft_node = &inner.raft_node;
             let is_finished = !needs_resync(raft_node) || *inner.closing.borrow();
-            if is_finished || raft_node.progress.stopped.borrow().is_some() {
+            if is_finished || raft_node.state.stopped.borrow().is_some() {
                 return;
             }
             if let Some(leader) = raft_node.leader().filter(|leader| leader.id != raft_node.id()) {

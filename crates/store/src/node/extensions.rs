@@ -56,7 +56,7 @@ pub(crate) async fn enable_if_agreed(
             let committed = inner
                 .raft_node
                 .with_metrics(|metrics| metrics.cluster_committed.as_ref().map(|id| id.index));
-            if committed.is_some_and(|index| *inner.raft_node.progress.applied.borrow() >= index) {
+            if committed.is_some_and(|index| *inner.state.applied.borrow() >= index) {
                 extensions.remove_unused();
             }
             return set_pending_reason(inner, None);
@@ -66,7 +66,7 @@ pub(crate) async fn enable_if_agreed(
     };
     // While this node has paused applying entries, a settings change could not be applied and would only delay later
     // entries.
-    if !inner.raft_node.is_leader() || inner.raft_node.progress.apply_wait.reason().is_some() {
+    if !inner.raft_node.is_leader() || inner.state.apply_wait.reason().is_some() {
         return;
     }
     let change = SettingsChange {
@@ -165,7 +165,7 @@ fn merge_extension_lists<'a>(lists: impl IntoIterator<Item = &'a [ExtensionId]>)
 
 /// Records why an extension change is pending, and logs the reason whenever it changes.
 fn set_pending_reason(inner: &Inner, reason: Option<String>) {
-    let mut known = inner.raft_node.progress.apply_status.extensions_pending_reason.lock();
+    let mut known = inner.state.extensions_pending_reason.lock();
     if *known == reason {
         return;
     }
@@ -226,13 +226,7 @@ pub(crate) fn status(inner: &Inner) -> ExtensionStatus {
         enabled: names(extensions.enabled()),
         available: names(extensions.available()),
         paths: inner.config.extensions.iter().filter_map(library_path).collect(),
-        waiting: inner
-            .raft_node
-            .progress
-            .apply_status
-            .extensions_pending_reason
-            .lock()
-            .clone(),
+        waiting: inner.state.extensions_pending_reason.lock().clone(),
     }
 }
 

@@ -138,7 +138,7 @@ impl LeadershipRule {
     /// Publishes this node's fitness, and sets how eagerly it runs for election. Called several times per second.
     pub(super) fn assess(&mut self, inner: &Inner, metrics: &RaftMetrics, condition: LocalCondition) {
         let (raft_node, now) = (&inner.raft_node, Instant::now());
-        let health = &raft_node.progress.health;
+        let health = &raft_node.health;
         let problem = find_problem(inner, condition);
         if problem != self.problem.map(|(problem, _)| problem) {
             self.problem = problem.map(|problem| (problem, now));
@@ -207,12 +207,11 @@ impl LeadershipRule {
 }
 
 fn find_problem(inner: &Inner, condition: LocalCondition) -> Option<Problem> {
-    let progress = &inner.raft_node.progress;
     let problems = [
-        (Problem::Quarantined, progress.health.quarantine.is_active()),
-        (Problem::Blocked, progress.apply_wait.blocked_index().is_some()),
+        (Problem::Quarantined, inner.health.is_quarantined()),
+        (Problem::Blocked, inner.state.apply_wait.blocked_index().is_some()),
         (Problem::DiskStalled, condition.is_disk_stalled),
-        (Problem::ApplyPaused, progress.apply_wait.reason().is_some()),
+        (Problem::ApplyPaused, inner.state.apply_wait.reason().is_some()),
         (Problem::DiskFull, condition.is_disk_full),
         (Problem::ReplicationStalled, condition.is_replication_stalled),
     ];
@@ -222,12 +221,12 @@ fn find_problem(inner: &Inner, condition: LocalCondition) -> Option<Problem> {
 }
 
 fn observe_voters(inner: &Inner, metrics: &RaftMetrics) -> Vec<Voter> {
-    let (raft_node, health) = (&inner.raft_node, &inner.raft_node.progress.health);
+    let (raft_node, health) = (&inner.raft_node, &inner.health);
     let committed = metrics.cluster_committed.as_ref().map(|entry| entry.index);
     let observe = |peer: Peer| Voter {
         fitness: health.peer_fitness(peer.id).unwrap_or_default(),
         is_reachable: raft_node.links.is_reachable(peer.id.0),
-        is_quarantined: health.is_in_quarantine(peer.id),
+        is_quarantined: health.is_peer_quarantined(peer.id),
         is_known_intact: health.is_known_intact(peer.id),
         is_blocked: health.has_blocked_entry(peer.id),
         has_committed_entries: membership::match_index(metrics, peer.id.0) >= committed,
@@ -238,7 +237,7 @@ fn observe_voters(inner: &Inner, metrics: &RaftMetrics) -> Vec<Voter> {
 
 /// Returns how long this node should leave an election to the other voters.
 fn election_delay(inner: &Inner, metrics: &RaftMetrics, is_healthy: bool) -> Duration {
-    let (raft_node, health) = (&inner.raft_node, &inner.raft_node.progress.health);
+    let (raft_node, health) = (&inner.raft_node, &inner.health);
     // An election is needed only if the leader has failed, so the leader does not count as a candidate.
     let leader = raft_node.last_leader_contact().leader;
     let others = metrics.membership_config.membership().voter_ids();
@@ -247,14 +246,13 @@ fn election_delay(inner: &Inner, metrics: &RaftMetrics, is_healthy: bool) -> Dur
         .filter(|rival| rival.is_healthy)
         .map(|rival| rival.priority)
         .max();
-    let timeouts =
-        if health.quarantine.is_active() || inner.should_step_down() || !is_healthy && best_priority.is_some() {
-            RELUCTANT_ELECTION_TIMEOUTS
-        } else if best_priority > Some(inner.config.leader_priority) {
-            LOW_PRIORITY_ELECTION_TIMEOUTS
-        } else {
-            return Duration::ZERO;
-        };
+    let timeouts = if health.is_quarantined() || inner.should_step_down() || !is_healthy && best_priority.is_some() {
+        RELUCTANT_ELECTION_TIMEOUTS
+    } else if best_priority > Some(inner.config.leader_priority) {
+        LOW_PRIORITY_ELECTION_TIMEOUTS
+    } else {
+        return Duration::ZERO;
+    };
     timeouts * raft_node.timeouts.lease(raft_node.voter_latency())
 }
 

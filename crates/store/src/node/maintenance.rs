@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tracing::{debug, info, warn};
 
-use crate::apply::{Applier, MaintenanceTimes};
+use crate::apply::Applier;
 use crate::config::Config;
 use crate::error::{Error, error_chain};
 use crate::node::consistency_check::PersistentSchedule;
@@ -23,6 +23,7 @@ use crate::node::stalls::StallMonitor;
 use crate::node::{Inner, Node, changes, retention};
 use crate::raft::proposal::LogId;
 use crate::raft::{RaftMetrics, RaftNode, membership};
+use crate::state::MaintenanceTimes;
 
 #[cfg(test)]
 mod tests;
@@ -64,10 +65,7 @@ const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 ///
 /// The loop waits only for its timer. Slow work runs in separate tasks, at most one of each kind at a time.
 pub(crate) async fn run(inner: Weak<Inner>) {
-    let Some(mut applied) = inner
-        .upgrade()
-        .map(|inner| inner.raft_node.progress.applied.subscribe())
-    else {
+    let Some(mut applied) = inner.upgrade().map(|inner| inner.state.applied.subscribe()) else {
         return;
     };
     let (mut observed, mut event_observer) = (ObservedCluster::default(), EventObserver::default());
@@ -87,7 +85,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
             tokio::time::sleep(BUSY_INTERVAL).await;
         }
         let Some(inner) = inner.upgrade() else { return };
-        if inner.raft_node.progress.stopped.borrow().is_some() || *inner.closing.borrow() {
+        if inner.state.stopped.borrow().is_some() || *inner.closing.borrow() {
             return;
         }
         observe_cluster(&inner, &mut observed);
@@ -203,7 +201,7 @@ fn update_leader_since(before: Option<(u64, Instant)>, term: Option<u64>) -> Opt
 
 /// Logs leader changes and updates the election metrics.
 fn log_leader_change(inner: &Inner, observed: &mut ObservedCluster) {
-    let (raft_node, counters) = (&inner.raft_node, &inner.raft_node.progress.metrics);
+    let (raft_node, counters) = (&inner.raft_node, &inner.state.metrics);
     let metrics = raft_node.metrics();
     let term = metrics.current_term.max(raft_node.last_leader_contact().term);
     let leader = raft_node.find_leader(&metrics);
@@ -254,7 +252,7 @@ const TRAILING_BYTES_MAX: u64 = 256 * 1024 * 1024;
 /// Advances WAL checkpoints, and takes a snapshot if `can_snapshot` is true and a snapshot is due. Both steps first
 /// wait for the batch that is being applied.
 async fn checkpoint_and_snapshot(inner: Arc<Inner>, can_snapshot: bool) {
-    if inner.raft_node.progress.health.quarantine.is_active() {
+    if inner.health.is_quarantined() {
         // A quarantined node does not apply entries, and its write connection may have stopped in the middle of a
         // transaction.
         return;
@@ -280,7 +278,7 @@ pub(super) async fn wait_for_transaction_pause(inner: &Arc<Inner>) {
         // because the error of a checkpoint must not be lost if this request is canceled (invariant D5).
         let inner = inner.clone();
         tokio::spawn(async move {
-            let (databases, quarantine) = (&inner.databases, &inner.raft_node.progress.health.quarantine);
+            let (databases, quarantine) = (&inner.databases, &inner.health.quarantine);
             while databases.transaction_pause().is_active() && !quarantine.is_active() {
                 if !databases.forks().has_open_snapshots() {
                     finish_checkpoints(&inner).await;
@@ -302,23 +300,19 @@ async fn finish_checkpoints(inner: &Inner) {
     match inner.executor.run(advance).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => {
-            inner
-                .raft_node
-                .progress
-                .stop(format!("checkpoint failed: {}", error_chain(&error)));
+            inner.state.stop(format!("checkpoint failed: {}", error_chain(&error)));
         }
         // Outside of shutdown, an executor error means that the apply thread has crashed and no further entries can be
         // applied.
-        Err(error) if !*inner.closing.borrow() => inner.raft_node.progress.stop(error_chain(&error)),
+        Err(error) if !*inner.closing.borrow() => inner.state.stop(error_chain(&error)),
         Err(_) => {}
     }
 }
 
 /// Returns whether enough entries have been applied since the last snapshot to take a new one.
 fn is_snapshot_due(inner: &Inner) -> bool {
-    let progress = &inner.raft_node.progress;
-    let (_, last) = *progress.last_snapshot.borrow();
-    let entries = progress.applied.borrow().saturating_sub(last);
+    let (_, last) = *inner.state.last_snapshot.borrow();
+    let entries = inner.state.applied.borrow().saturating_sub(last);
     let bytes_max = (2 * TRAILING_BYTES_MAX).saturating_add(inner.config.retained_log_bytes);
     // Large entries make the log big long before the entry threshold is reached, so snapshot earlier.
     let is_log_large = inner.log.status().disk_bytes > bytes_max;
@@ -332,14 +326,14 @@ fn is_snapshot_due(inner: &Inner) -> bool {
 
 /// See [`crate::node::Node::take_snapshot`].
 pub(crate) async fn snapshot_and_purge_log(inner: &Arc<Inner>, trailing: Option<u64>) -> Result<bool, Error> {
-    let applied = *inner.raft_node.progress.applied.borrow();
-    if applied == 0 || inner.raft_node.progress.last_snapshot.borrow().1 >= applied {
+    let applied = *inner.state.applied.borrow();
+    if applied == 0 || inner.state.last_snapshot.borrow().1 >= applied {
         return Ok(false);
     }
     let index = take_snapshot(inner, applied).await?;
     debug!(index, "took snapshot");
     let retained_entries = trailing.unwrap_or_else(|| trailing_entry_count(&inner.config, &inner.log.status()));
-    let outgoing = &inner.raft_node.progress.outgoing;
+    let outgoing = &inner.raft_node.outgoing;
     if trailing.is_some() {
         outgoing.stop_retaining_for_catch_up();
     }
@@ -424,7 +418,7 @@ pub(crate) fn is_ready(inner: &Inner) -> bool {
     if inner.has_been_ready.load(Ordering::Acquire) {
         return true;
     }
-    let applied = *inner.raft_node.progress.applied.borrow();
+    let applied = *inner.state.applied.borrow();
     let caught_up = if leader == inner.peer.id.0 {
         has_applied_current_term
     } else {
@@ -457,10 +451,10 @@ pub(crate) async fn elect_if_only_voter(inner: &Inner) {
 /// Stops the node if Raft exits unexpectedly.
 pub(crate) async fn stop_on_raft_exit(raft_node: Arc<RaftNode>) {
     if let Some(reason) = raft_node.wait_stopped().await {
-        // Shut openraft down first, because `NodeProgress::stop` makes other tasks abandon their pending calls to
+        // Shut openraft down first, because `NodeState::stop` makes other tasks abandon their pending calls to
         // openraft.
         raft_node.shutdown().await;
-        raft_node.progress.stop(reason);
+        raft_node.state.stop(reason);
     }
 }
 
@@ -472,7 +466,7 @@ impl Inner {
     /// If this node has paused, returns [`Error::TransferInProgress`] if it is about to transfer leadership to another
     /// voter, and [`Error::ApplyPaused`] otherwise.
     pub(crate) fn check_not_paused(&self) -> Result<(), Error> {
-        match self.raft_node.progress.apply_wait.reason() {
+        match self.state.apply_wait.reason() {
             Some(_) if self.should_step_down() => Err(Error::TransferInProgress),
             Some(reason) => Err(Error::ApplyPaused(reason)),
             None => Ok(()),
@@ -482,11 +476,11 @@ impl Inner {
     /// Returns whether this node should give up leadership. It should do so if it is blocked on an entry that it cannot
     /// apply, while another voter is applying entries normally.
     pub(crate) fn should_step_down(&self) -> bool {
-        if self.raft_node.progress.apply_wait.blocked_index().is_none() {
+        if self.state.apply_wait.blocked_index().is_none() {
             return false;
         }
         let voters = self.raft_node.other_voters().into_iter().map(|peer| peer.id);
-        self.raft_node.progress.health.can_any_apply_entries(voters)
+        self.health.can_any_apply_entries(voters)
     }
 }
 
@@ -508,7 +502,7 @@ pub(crate) async fn run_scheduled_statements(inner: Weak<Inner>) {
     while !jobs.is_empty() {
         tokio::time::sleep(SCHEDULE_CHECK_INTERVAL).await;
         let Some(inner) = inner.upgrade() else { return };
-        if inner.raft_node.progress.stopped.borrow().is_some() || *inner.closing.borrow() {
+        if inner.state.stopped.borrow().is_some() || *inner.closing.borrow() {
             return;
         }
         for job in &mut jobs {
@@ -546,7 +540,7 @@ fn load_scheduled_statements(inner: &Inner) -> Vec<ScheduledStatement> {
 impl ScheduledStatement {
     /// Proposes the statement if it is due and this node is the leader.
     async fn run_if_due(&mut self, inner: &Arc<Inner>) {
-        let last = (self.last_applied_at)(&inner.raft_node.progress.apply_status.last_maintenance.lock());
+        let last = (self.last_applied_at)(&inner.state.last_maintenance.lock());
         self.schedule.record_run(last, inner.environment.clock.now_us());
         if !inner.raft_node.is_leader() || !self.schedule.is_due(Instant::now()) {
             return;

@@ -38,7 +38,7 @@ pub(super) struct EventObserver {
 impl EventObserver {
     /// Records an event for each change since the last call.
     pub(super) fn observe(&mut self, inner: &Inner, metrics: &RaftMetrics) {
-        let events = &inner.raft_node.progress.events;
+        let events = &inner.state.events;
         self.observe_leader(inner, metrics, events);
         self.observe_members(inner, metrics, events);
         self.observe_health(inner, events);
@@ -68,7 +68,7 @@ impl EventObserver {
         if !members.voter_ids().any(|voter| voter == metrics.id) {
             return;
         }
-        let transfer = inner.raft_node.progress.last_leadership_transfer.lock().clone();
+        let transfer = inner.state.last_leadership_transfer.lock().clone();
         events.record(match previous {
             // The election took place before this node started.
             None if id != metrics.id => return,
@@ -124,8 +124,8 @@ impl EventObserver {
 
     /// Observes alarms, quarantines and database transfers, in the order in which one causes the next.
     fn observe_health(&mut self, inner: &Inner, events: &EventLog) {
-        let (progress, name) = (&inner.raft_node.progress, &inner.peer.name);
-        let health = progress.health.summary(inner.environment.clock.now_us());
+        let name = &inner.peer.name;
+        let health = inner.health.summary(inner.environment.clock.now_us());
         let new_count = health.alarms.saturating_sub(self.alarm_count);
         self.alarm_count = health.alarms;
         let alarms: Vec<&String> = health.earlier_alarms.iter().chain(&health.last_alarm).collect();
@@ -138,7 +138,7 @@ impl EventObserver {
             let summary = format!("{name} entered quarantine");
             events.record(Event::warning(EventKind::Quarantine, summary).with_detail(&health.last_quarantine));
         }
-        let installed_count = progress.snapshots_installed.load(Ordering::Relaxed);
+        let installed_count = inner.state.metrics.snapshots_installed.load(Ordering::Relaxed);
         if std::mem::replace(&mut self.installed_count, installed_count) < installed_count {
             let summary = format!("{name} installed a copy of the database from another node");
             events.record(Event::info(EventKind::Transfer, summary));
@@ -151,7 +151,7 @@ impl EventObserver {
 
     fn observe_stalls(&mut self, inner: &Inner, events: &EventLog) {
         let name = &inner.peer.name;
-        let pause_reason = inner.raft_node.progress.apply_wait.reason();
+        let pause_reason = inner.state.apply_wait.reason();
         if std::mem::replace(&mut self.was_apply_paused, pause_reason.is_some()) != pause_reason.is_some() {
             events.record(match pause_reason {
                 Some(reason) => {

@@ -42,12 +42,13 @@ use crate::raft::link::PeerLinks;
 use crate::raft::log_check::LogConsistencyCheck;
 use crate::raft::log_storage::{self, LogStorage};
 use crate::raft::network::NetworkFactory;
-use crate::raft::progress::NodeProgress;
 use crate::raft::proposal::Membership;
+use crate::raft::snapshot::outgoing::OutgoingTransfers;
 use crate::raft::state_machine::{EntrySource, StateMachine};
 use crate::raft::{self, Raft, RaftNode, election, membership};
 use crate::recovery::identity::{self, NodeIdentity};
 use crate::recovery::{self, DatabaseRecovery, new_membership};
+use crate::state::NodeState;
 use crate::supervisor::{restart_on_panic, stop_on_panic};
 
 /// Size of a SQLite WAL frame: a page of the default size plus the frame header.
@@ -69,11 +70,13 @@ impl Node {
         let lock = identity::lock_data_dir(&config.dir)?;
         let identity = open_identity(&config, &environment)?;
         let databases = Arc::new(Databases::open(&config, environment.runner)?);
-        let health = ReplicaHealth::open(&config, &databases.current())?;
-        let (clock, crash_guard) = (environment.clock.clone(), environment.crash_guard.clone());
-        let progress = Arc::new(NodeProgress::new(health, clock, crash_guard));
-        let (log, flush_thread) = open_log(&config, &environment, identity.salt, &progress)?;
-        let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &progress.health);
+        let health = Arc::new(ReplicaHealth::open(&config, &databases.current())?);
+        let state = Arc::new(NodeState::new(
+            environment.clock.clone(),
+            environment.crash_guard.clone(),
+        ));
+        let (log, flush_thread) = open_log(&config, &environment, identity.salt, &state)?;
+        let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &health);
         let mut applier = open_applier(&config, &database_recovery, environment.runner)?;
         resume_loads(&mut applier, &database_recovery, &databases)?;
         let flags = FlagSettings::new(&config);
@@ -84,10 +87,10 @@ impl Node {
         }
         let identity = claim_identity_unless_recovering(identity, &log, &applied, (&config, &environment)).await?;
 
-        let changes = open_change_log(&mut applier, &config, &progress);
-        let executor = start_executor(applier, (&config, &environment), &progress)?;
+        let changes = open_change_log(&mut applier, &config, &state);
+        let executor = start_executor(applier, (&config, &environment), &state)?;
         recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
-        let identity = recover_cluster(identity, &log, &applied, (&config, &environment), &progress).await?;
+        let identity = recover_cluster(identity, &log, &applied, (&config, &environment), &state, &health).await?;
         let committed_at_start = log.status().committed.map_or(0, |at| at.index);
         let raft_node = start_raft(RaftParts {
             config: &config,
@@ -96,7 +99,8 @@ impl Node {
             log: &log,
             executor: &executor,
             databases: &databases,
-            progress: &progress,
+            state: &state,
+            health: &health,
             flags: &flags,
         })
         .await?;
@@ -121,6 +125,8 @@ impl Node {
             former_cluster_ids: identity.former_clusters,
             config,
             environment,
+            state,
+            health,
             raft_node,
             executor,
             log,
@@ -154,7 +160,7 @@ fn open_log(
     config: &Config,
     environment: &Environment,
     salt: u64,
-    progress: &Arc<NodeProgress>,
+    state: &Arc<NodeState>,
 ) -> Result<(Log, FlushThread), Error> {
     let mut options = raft_log::LogOptions {
         salt,
@@ -163,12 +169,12 @@ fn open_log(
     match environment.runner {
         Runner::Threads => {
             let (log, flusher) = raft_log::open(environment.disk.clone(), options)?;
-            let progress = progress.clone();
+            let state = state.clone();
             let flush_thread = thread::Builder::new()
                 .name("flush".to_owned())
                 .spawn(move || {
                     if let Err(error) = flusher.run() {
-                        progress.stop(format!("log failure: {}", error_chain(&error)));
+                        state.stop(format!("log failure: {}", error_chain(&error)));
                     }
                 })
                 .map_err(Error::io("could not start the flush thread"))?;
@@ -246,7 +252,7 @@ fn open_applier(config: &Config, database_recovery: &DatabaseRecovery<'_>, runne
 }
 
 /// Opens the change log and makes `applier` append captured row changes to it.
-fn open_change_log(applier: &mut Applier, config: &Config, progress: &NodeProgress) -> ChangeLog {
+fn open_change_log(applier: &mut Applier, config: &Config, state: &NodeState) -> ChangeLog {
     let (changes, change_writer) = ChangeLog::open(
         config.dir.join(changes::CHANGES_DIR),
         ChangeLimits {
@@ -255,7 +261,7 @@ fn open_change_log(applier: &mut Applier, config: &Config, progress: &NodeProgre
             discards_undelivered: config.discards_undelivered_changes,
         },
         applier.applied().position.map_or(0, |at| at.index),
-        progress.apply_status.cdc_delivered_index.clone(),
+        state.cdc_delivered_index.clone(),
     );
     if config.delivers_changes {
         // The node applies entries and enforces the retention limits before CDC has started.
@@ -334,17 +340,17 @@ async fn claim_identity(
 fn start_executor(
     mut applier: Applier,
     (config, environment): (&Config, &Environment),
-    progress: &NodeProgress,
+    state: &Arc<NodeState>,
 ) -> Result<Executor, Error> {
-    applier.set_published_state(progress.apply_status.clone());
+    applier.set_node_state(state.clone());
     let applied = applier.applied().position;
     info!(applied = applied.map_or(0, |at| at.index), "database opened");
     let guard = &environment.crash_guard;
     guard.attach(&config.dir, environment, applied.map_or(0, |at| at.index))?;
     applier.set_crash_guard(Arc::clone(guard));
-    progress.applied.send_replace(applied.map_or(0, |at| at.index));
+    state.applied.send_replace(applied.map_or(0, |at| at.index));
     let has_data = applied.is_some();
-    progress
+    state
         .metrics
         .started_with_existing_database
         .store(has_data.into(), Ordering::Relaxed);
@@ -358,23 +364,21 @@ async fn recover_cluster(
     log: &Log,
     applied: &LastApplied,
     context: (&Config, &Environment),
-    progress: &NodeProgress,
+    state: &NodeState,
+    health: &ReplicaHealth,
 ) -> Result<NodeIdentity, Error> {
     if context.0.recovery.is_none() {
         return Ok(identity);
     }
-    let (before, quarantine) = (identity.id(), progress.health.quarantine.reason());
+    let (before, quarantine) = (identity.id(), health.quarantine.reason());
     let recovered = new_membership::force_new_membership(identity, log, applied, context.0, quarantine).await?;
     // Recovery assigns a new identity to every node, so a changed identity shows that a recovery took place.
     let is_recovered = recovered.id() != before;
     if is_recovered {
         // Recovery may have discarded the blocked entry and stored the new membership at the same log index.
-        progress.crash_guard.unblock_entry();
+        state.crash_guard.unblock_entry();
     }
-    progress
-        .metrics
-        .recoveries
-        .store(is_recovered.into(), Ordering::Relaxed);
+    state.metrics.recoveries.store(is_recovered.into(), Ordering::Relaxed);
     claim_identity(recovered, log, applied, context).await
 }
 
@@ -387,7 +391,8 @@ struct RaftParts<'a> {
     log: &'a Log,
     executor: &'a Executor,
     databases: &'a Arc<Databases>,
-    progress: &'a Arc<NodeProgress>,
+    state: &'a Arc<NodeState>,
+    health: &'a Arc<ReplicaHealth>,
     flags: &'a FlagSettings,
 }
 
@@ -400,38 +405,39 @@ async fn start_raft(parts: RaftParts<'_>) -> Result<Arc<RaftNode>, Error> {
         log,
         executor,
         databases,
-        progress,
+        state,
+        health,
         flags: _,
     } = parts;
     let raft_config = raft::make_openraft_config()
         .validate()
         .map_err(|error| Error::Membership(format!("invalid Raft configuration: {error}")))?;
-    let links = Arc::new(PeerLinks::new(PeerDialer::new(id, config, environment)));
     let network = NetworkFactory {
-        links: links.clone(),
+        links: Arc::new(PeerLinks::new(PeerDialer::new(id, config, environment))),
         runner: environment.runner,
         random: environment.random.clone(),
-        progress: progress.clone(),
+        state: state.clone(),
+        health: health.clone(),
+        outgoing: Arc::default(),
         databases: databases.clone(),
     };
     let log_check = LogConsistencyCheck::new(log.clone()).map_err(Error::io("could not read the persisted vote"))?;
-    let storage = LogStorage::new(log.clone(), Arc::new(executor.clone()), progress.metrics.clone());
-    let mut state_machine = build_state_machine(&parts, storage.clone());
+    let storage = LogStorage::new(log.clone(), Arc::new(executor.clone()), state.metrics.clone());
+    let mut state_machine = build_state_machine(&parts, storage.clone(), network.outgoing.clone());
     state_machine
         .replay_committed()
         .await
         .map_err(Error::io("could not apply the committed entries"))?;
-    let raft = Raft::new(id.0, Arc::new(raft_config), network, storage.clone(), state_machine)
-        .await
-        .map_err(|error| Error::Stopped(format!("could not start Raft: {}", error_chain(&error))))?;
-    let raft_node = RaftNode::new(
-        raft,
-        progress.clone(),
-        databases.clone(),
-        links,
-        environment,
-        (storage, log_check),
-    );
+    let raft = Raft::new(
+        id.0,
+        Arc::new(raft_config),
+        network.clone(),
+        storage.clone(),
+        state_machine,
+    )
+    .await
+    .map_err(|error| Error::Stopped(format!("could not start Raft: {}", error_chain(&error))))?;
+    let raft_node = RaftNode::new(raft, network, storage, log_check);
     // Raft's metrics are empty until its core task has run once. Without this wait, a node that is already a cluster
     // member would briefly appear to be uninitialized.
     let last = log.status().last.map(|at| at.index);
@@ -442,7 +448,7 @@ async fn start_raft(parts: RaftParts<'_>) -> Result<Arc<RaftNode>, Error> {
     Ok(Arc::new(raft_node))
 }
 
-fn build_state_machine(parts: &RaftParts<'_>, log: LogStorage) -> StateMachine {
+fn build_state_machine(parts: &RaftParts<'_>, log: LogStorage, outgoing: Arc<OutgoingTransfers>) -> StateMachine {
     let source = EntrySource {
         id: parts.id,
         log,
@@ -451,7 +457,8 @@ fn build_state_machine(parts: &RaftParts<'_>, log: LogStorage) -> StateMachine {
     StateMachine::new(
         parts.executor.clone(),
         parts.databases.clone(),
-        parts.progress.clone(),
+        (parts.state.clone(), parts.health.clone()),
+        outgoing,
         parts.flags.clone(),
         source,
     )
@@ -460,7 +467,7 @@ fn build_state_machine(parts: &RaftParts<'_>, log: LogStorage) -> StateMachine {
 /// Starts the background tasks of a node.
 async fn start_background_tasks(inner: &Arc<Inner>) {
     let started = Event::info(EventKind::Startup, format!("{} started", inner.peer.name));
-    inner.raft_node.progress.events.record(started);
+    inner.state.events.record(started);
     let raft_node = inner.raft_node.clone();
     tokio::spawn(restart_on_panic("raft-monitor", move || {
         maintenance::stop_on_raft_exit(raft_node.clone())

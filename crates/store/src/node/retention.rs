@@ -25,15 +25,18 @@ const SLOW_FOLLOWER_BYTES_MIN: u64 = 256 * 1024 * 1024;
 
 /// Releases the disk space that is no longer needed or that exceeds the budget. Called several times per second.
 pub(super) fn review(inner: &Inner, metrics: &RaftMetrics) {
-    let (progress, databases, log) = (&inner.raft_node.progress, &inner.databases, inner.log.status());
-    let outgoing = &progress.outgoing;
+    let (databases, log) = (&inner.databases, inner.log.status());
+    let outgoing = &inner.raft_node.outgoing;
     outgoing.record_log_usage(|entries| estimate_bytes(&log, entries));
     databases.budget.enforce();
-    if progress.health.quarantine.is_active() {
+    if inner.health.is_quarantined() {
         outgoing.discard_all();
     }
     outgoing.review(metrics, databases);
-    progress.incoming.remove_abandoned(databases, inner.environment.runner);
+    inner
+        .raft_node
+        .incoming
+        .remove_abandoned(databases, inner.environment.runner);
     limit_retention_for_slow_followers(inner, &log);
 }
 
@@ -48,8 +51,7 @@ fn estimate_bytes(log: &LogStatus, entries: u64) -> u64 {
 /// Stops retaining the log for followers that are too slow. Those followers receive a snapshot instead. A follower that
 /// never catches up would otherwise postpone the purge forever.
 fn limit_retention_for_slow_followers(inner: &Inner, log: &LogStatus) {
-    let progress = &inner.raft_node.progress;
-    let purge_target = progress.outgoing.purged_through();
+    let purge_target = inner.raft_node.outgoing.purged_through();
     let purged = log.purged.map_or(0, |at| at.index);
     let bytes = estimate_bytes(log, purge_target.saturating_sub(purged));
     let bytes_max = || {
@@ -58,19 +60,19 @@ fn limit_retention_for_slow_followers(inner: &Inner, log: &LogStatus) {
         database_bytes.max(SLOW_FOLLOWER_BYTES_MIN).min(remaining_bytes)
     };
     let is_too_slow = bytes > 0 && bytes > bytes_max();
-    if is_too_slow && progress.retain_from() == 0 {
+    if is_too_slow && inner.state.retain_from() == 0 {
         warn!(
             purge_target,
             purged,
             "a slow follower is preventing the log from being purged; the follower will receive a snapshot instead"
         );
     }
-    progress.set_retain_from(if is_too_slow { purge_target } else { 0 });
+    inner.state.set_retain_from(if is_too_slow { purge_target } else { 0 });
 }
 
 /// Purges the log as far as has been requested, except for the entries that the receivers of transfers need.
 pub(super) async fn purge_log(inner: &Inner) -> Result<(), Error> {
-    match inner.raft_node.progress.outgoing.advance_purge() {
+    match inner.raft_node.outgoing.advance_purge() {
         Some(through) => inner.raft_node.trigger_purge(through).await,
         None => Ok(()),
     }
@@ -78,7 +80,7 @@ pub(super) async fn purge_log(inner: &Inner) -> Result<(), Error> {
 
 /// Continues a purge that a transfer has delayed.
 pub(super) async fn catch_up_on_purges(inner: Arc<Inner>) {
-    if inner.raft_node.progress.health.quarantine.is_active() {
+    if inner.health.is_quarantined() {
         return;
     }
     if let Err(error) = purge_log(&inner).await {

@@ -98,10 +98,9 @@ impl StallMonitor {
     /// Writes to the log if the apply thread seems stuck. Its own I/O cannot be observed, and while it waits for a hung
     /// disk, nothing else is appended. If the thread is merely running a slow statement, the probe succeeds.
     fn probe_disk_if_stuck(&mut self, inner: &Inner) {
-        let progress = &inner.raft_node.progress;
-        let applied = *progress.applied.borrow();
-        let has_work = !inner.write_queue.is_empty() || progress.received_index.load(Ordering::Relaxed) > applied;
-        let is_suspended = progress.apply_wait.reason().is_some() || progress.health.quarantine.is_active();
+        let applied = *inner.state.applied.borrow();
+        let has_work = !inner.write_queue.is_empty() || inner.state.received_index.load(Ordering::Relaxed) > applied;
+        let is_suspended = inner.state.apply_wait.reason().is_some() || inner.health.is_quarantined();
         let is_stuck = has_work && !is_suspended && applied == self.applied.0;
         if is_stuck && self.applied.1.elapsed() < PROBE_INTERVAL {
             return;
@@ -161,7 +160,7 @@ impl StallMonitor {
             if is_needed && silence >= Some(REPORT_DELAY) {
                 add(&record.name, StallCause::Unreachable, true);
             } else if is_leader {
-                let peer = raft_node.progress.health.peer_fitness(NodeId(*id)).unwrap_or_default();
+                let peer = raft_node.health.peer_fitness(NodeId(*id)).unwrap_or_default();
                 let is_stuck = self.time_without_progress(*id) >= REPORT_DELAY && raft_node.links.is_reachable(*id);
                 add(&record.name, StallCause::SlowFsync, peer.is_fsync_slow);
                 add(&record.name, StallCause::DiskFull, peer.is_disk_full);

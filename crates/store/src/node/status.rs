@@ -8,9 +8,9 @@ use crate::member::{ClusterMember, Peer, Role};
 use crate::metrics::jobs::JobStatus;
 use crate::node::load::LoadCheck;
 
-pub use crate::apply::idempotency::KnownKeys;
 pub use crate::database::budget::DiskBudgetStatus;
 pub use crate::node::extensions::ExtensionStatus;
+pub use crate::state::KnownKeys;
 
 /// A point-in-time view of a node's state.
 #[derive(Clone, Debug)]

@@ -231,8 +231,7 @@ impl Node {
 
     /// Returns the cluster's foreign key setting, which applies to sessions that do not override it.
     pub fn enforces_foreign_keys(&self) -> bool {
-        let published = &self.inner.raft_node.progress.apply_status;
-        published.enforces_foreign_keys.load(Ordering::Relaxed)
+        self.inner.state.enforces_foreign_keys.load(Ordering::Relaxed)
     }
 
     /// Returns the maximum number of open transactions on this node.
@@ -718,9 +717,7 @@ impl InteractiveTransaction {
                 Phase::Unsent(entry) => *entry,
                 Phase::NotStarted => {
                     self.end_with_reason(ALREADY_ENDED_REASON);
-                    return Ok(CommitOutcome::Committed(
-                        *self.node.inner.raft_node.progress.applied.borrow(),
-                    ));
+                    return Ok(CommitOutcome::Committed(*self.node.inner.state.applied.borrow()));
                 }
                 Phase::Ended(reason) => return Err(self.end_with_reason(&reason)),
             };

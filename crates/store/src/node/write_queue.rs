@@ -563,9 +563,8 @@ impl Node {
 impl Inner {
     /// Fails a request that is past its deadline, unless its statements are running or it is being sent over a slow link.
     fn expire_unless_running(&self, ticket: Ticket) {
-        let progress = &self.raft_node.progress;
-        let applying = progress.apply_status.applying.lock().map(|(index, _)| index);
-        let applying = applying.filter(|_| progress.apply_wait.reason().is_none());
+        let applying = self.state.applying.lock().map(|(index, _)| index);
+        let applying = applying.filter(|_| self.state.apply_wait.reason().is_none());
         let is_being_sent = self.raft_node.is_delivering_to_voter();
         let mut state = self.write_queue.state.lock();
         let expired = state

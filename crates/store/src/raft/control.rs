@@ -155,19 +155,19 @@ async fn handle_request(
             ControlResponseKind::ReadIndex(raft_node.confirm_read_index().await.map_err(io::Error::other)?)
         }
         ControlRequestKind::StateHashes(_) => {
-            let progress = &raft_node.progress;
-            let (applied, clock_us) = (*progress.applied.borrow(), progress.apply_status.clocks.now_us());
+            let state = &raft_node.state;
+            let (applied, clock_us) = (*state.applied.borrow(), state.clocks.now_us());
             let report = HealthReport {
                 extensions: Some(raft_node.databases.extensions().available()),
                 applied,
-                blocked_index: progress.apply_wait.blocked_index(),
-                delivered: progress.apply_status.cdc_delivered_index.load(Ordering::Relaxed),
-                wants_changes: progress.apply_status.wants_changes.load(Ordering::Relaxed),
+                blocked_index: state.apply_wait.blocked_index(),
+                delivered: state.cdc_delivered_index.load(Ordering::Relaxed),
+                wants_changes: state.wants_changes.load(Ordering::Relaxed),
                 entry_memory_max: raft_node.databases.options().limits.entry_memory_max,
-                apply_time_max_ms: progress.apply_status.apply_time_max_ms.load(Ordering::Relaxed),
-                opened_at_index: progress.apply_status.opened_at_index.load(Ordering::Relaxed),
-                request_crashes: progress.crash_guard.request_crashes(),
-                ..progress.health.report()
+                apply_time_max_ms: state.apply_time_max_ms.load(Ordering::Relaxed),
+                opened_at_index: state.opened_at_index.load(Ordering::Relaxed),
+                request_crashes: state.crash_guard.request_crashes(),
+                ..raft_node.health.report()
             };
             ControlResponseKind::StateHashes(to_state_hashes_response(report, clock_us))
         }
@@ -196,14 +196,14 @@ async fn handle_transfer(raft_node: &RaftNode, message: TransferRequest) -> io::
     {
         // A delayed announcement must not replace a later transfer, which this node may be announcing itself.
         let (mut known, term) = (
-            raft_node.progress.last_leadership_transfer.lock(),
+            raft_node.state.last_leadership_transfer.lock(),
             message.from.map_or(0, |from| from.term),
         );
         if term >= known.term {
             (known.term, known.is_manual, known.reason) = (term, message.is_manual, message.reason.clone());
         }
     }
-    if raft_node.progress.health.quarantine.is_active() {
+    if raft_node.health.is_quarantined() {
         return Ok(Some(
             "this node is in quarantine and cannot become the leader".to_owned(),
         ));
@@ -237,7 +237,7 @@ pub(crate) async fn request_feed_reset(raft_node: &RaftNode, leader: &Peer) -> i
 ///
 /// Fails if this node is not the leader, or if it cannot apply the committed entries in time.
 pub(super) async fn propose_feed_reset(raft_node: &RaftNode) -> io::Result<()> {
-    let captures_changes = &raft_node.progress.apply_status.captures_changes;
+    let captures_changes = &raft_node.state.captures_changes;
     if !captures_changes.load(Ordering::Relaxed) {
         // Read the setting linearizably, because a committed entry that this node has not applied may enable capture.
         // The requesting node cannot supply the index to wait for, because it may have lost its database.
@@ -293,7 +293,7 @@ async fn serve_appends(raft_node: &Arc<RaftNode>, sender: u64, duplex: Duplex) -
 
 /// Fetches the health reports of `peers` concurrently. Peers that do not respond are omitted.
 pub(crate) async fn fetch_health_reports(raft_node: &RaftNode, peers: &[Peer]) -> BTreeMap<NodeId, HealthReport> {
-    let clocks = &raft_node.progress.apply_status.clocks;
+    let clocks = &raft_node.state.clocks;
     let requests = peers.iter().map(|peer| async move {
         let sent_us = clocks.now_us();
         let response = fetch_health_report(&raft_node.links.link_to(peer)).await;

@@ -13,6 +13,7 @@ use crate::member::{NodeId, Peer};
 use crate::raft::log_check::AckedIndexes;
 use crate::raft::messages::{self, StreamHeader};
 use crate::raft::proposal::Membership;
+use crate::raft::read_index::ConfirmationLedger;
 use crate::raft::timeouts::Timeouts;
 
 /// Connects this node to its peers.
@@ -26,6 +27,8 @@ pub(crate) struct PeerDialer {
     pub addresses: Arc<AddressBook>,
     /// The index that each peer has acknowledged to this node.
     pub acknowledged: Arc<AckedIndexes>,
+    /// The responses with which peers have confirmed this node's leadership.
+    pub confirmations: Arc<ConfirmationLedger>,
     pub timeouts: Timeouts,
 }
 
@@ -38,6 +41,7 @@ impl PeerDialer {
             transport: environment.transport.clone(),
             addresses: Arc::default(),
             acknowledged: Arc::default(),
+            confirmations: Arc::default(),
             timeouts: Timeouts::new(config),
         }
     }

@@ -188,7 +188,7 @@ fn record_step_down(node: &RaftNode, metrics: &RaftMetrics, reason: StepDownReas
             record.name, metrics.current_term
         );
         let event = Event::warning(EventKind::Election, summary).with_detail(detail);
-        node.progress.events.record(event);
+        node.state.events.record(event);
     }
 }
 

@@ -75,7 +75,7 @@ impl LargeEntryFilter {
                 "a log entry is too large for the memory of a peer; the peer will receive the whole database once \
                  the other voters have committed the entry; give the peer more memory to avoid this"
             );
-            let metrics = &self.client.progress.metrics;
+            let metrics = &self.client.state.metrics;
             metrics.entries_withheld.fetch_add(1, Ordering::Relaxed);
             self.send_database(&request, last).await?;
         }
@@ -84,7 +84,7 @@ impl LargeEntryFilter {
 
     /// Waits until this node has applied the entry `last`, and sends its database to the follower.
     async fn send_database(&self, request: &AppendRequest, last: LogId) -> io::Result<()> {
-        let mut applied = self.client.progress.applied.subscribe();
+        let mut applied = self.client.state.applied.subscribe();
         let is_applied = async { applied.wait_for(|applied| *applied >= last.index).await.is_ok() };
         // After a timeout, the request starts over, because the follower may have been restarted with more memory.
         let timeout = self

@@ -346,7 +346,7 @@ impl RaftNode {
 
     /// Removes the unreachable member `name`, which was chosen by [`find_member_to_reap`].
     pub(crate) async fn reap_member(&self, name: &str) {
-        let metrics = &self.progress.metrics;
+        let metrics = &self.state.metrics;
         match self.remove_member(name, RemovalPolicy::PreserveQuorum).await {
             Ok(()) => {
                 metrics.nodes_reaped.fetch_add(1, Ordering::Relaxed);

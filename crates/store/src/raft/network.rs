@@ -33,6 +33,7 @@ use tracing::{debug, warn};
 use crate::database::Databases;
 use crate::environment::{Random, Runner};
 use crate::error::error_chain;
+use crate::health::ReplicaHealth;
 use crate::raft::dialer::{AbortOnDrop, PeerDialer, stream_closed_error};
 use crate::raft::large_entries::LargeEntryFilter;
 use crate::raft::link::{LinkStatus, PeerLink, PeerLinks};
@@ -41,21 +42,24 @@ use crate::raft::membership;
 use crate::raft::messages::{
     self, AppendMessage, AppendResponse, AppendResponseKind, ControlRequestKind, ControlResponseKind, TransferRequest,
 };
-use crate::raft::progress::NodeProgress;
 use crate::raft::proposal::{AppendRequest, LogId, MemberRecord, TypeConfig, Vote, position};
 use crate::raft::read_index::ConfirmationLedger;
-use crate::raft::snapshot::outgoing::CopyRequirement;
+use crate::raft::snapshot::outgoing::{CopyRequirement, OutgoingTransfers};
 use crate::raft::snapshot::send::DatabaseSender;
 use crate::raft::snapshot::{Snapshot, SnapshotData};
+use crate::state::NodeState;
 
 type RpcError = RPCError<TypeConfig>;
 
 /// Creates this node's clients for its peers.
+#[derive(Clone)]
 pub(crate) struct NetworkFactory {
     pub links: Arc<PeerLinks>,
     pub runner: Runner,
     pub random: Arc<dyn Random>,
-    pub progress: Arc<NodeProgress>,
+    pub state: Arc<NodeState>,
+    pub health: Arc<ReplicaHealth>,
+    pub outgoing: Arc<OutgoingTransfers>,
     pub databases: Arc<Databases>,
 }
 
@@ -67,7 +71,9 @@ pub(crate) struct RaftPeerClient {
     runner: Runner,
     random: Arc<dyn Random>,
     channel: Channel,
-    pub(super) progress: Arc<NodeProgress>,
+    pub(super) state: Arc<NodeState>,
+    health: Arc<ReplicaHealth>,
+    outgoing: Arc<OutgoingTransfers>,
     databases: Arc<Databases>,
 }
 
@@ -79,7 +85,9 @@ impl NetworkFactory {
             runner: self.runner,
             random: self.random.clone(),
             channel,
-            progress: self.progress.clone(),
+            state: self.state.clone(),
+            health: self.health.clone(),
+            outgoing: self.outgoing.clone(),
             databases: self.databases.clone(),
         }
     }
@@ -105,7 +113,7 @@ impl RaftPeerClient {
     /// Sends `request` without its entries on the control connection. Attaches the index that the peer has already
     /// acknowledged, so that the peer can detect lost entries after a restart.
     pub(super) async fn send_without_entries(&self, request: &AppendRequest) -> io::Result<AppendResponse> {
-        let (term, confirmations) = (request.vote.leader_id.term, &self.progress.confirmations);
+        let (term, confirmations) = (request.vote.leader_id.term, &self.dialer.confirmations);
         let round = confirmations.current_round();
         let message = AppendMessage {
             acknowledged: self.dialer.acknowledged.acked_index(self.link.peer.id.0, term),
@@ -165,13 +173,14 @@ impl RaftPeerClient {
             term: request.vote.leader_id.term,
             acknowledged: self.dialer.acknowledged.clone(),
             link: self.link.status.clone(),
-            progress: self.progress.clone(),
+            confirmations: self.dialer.confirmations.clone(),
+            state: self.state.clone(),
         }
     }
 
     /// Sends this node's database to the peer, and returns the peer's vote.
     pub(super) async fn send_snapshot(&self, vote: Vote, requirement: CopyRequirement) -> io::Result<Vote> {
-        if self.progress.health.quarantine.is_active() {
+        if self.health.is_quarantined() {
             return Err(io::Error::other("could not send database: this node is in quarantine"));
         }
         let duplex = self.dialer.dial(&self.link.peer, Channel::Bulk).await?;
@@ -179,7 +188,9 @@ impl RaftPeerClient {
         // block log purges.
         let _transfer = self.link.status.begin_transfer();
         let sender = DatabaseSender {
-            progress: &self.progress,
+            state: &self.state,
+            health: &self.health,
+            outgoing: &self.outgoing,
             databases: &self.databases,
             random: self.random.as_ref(),
             runner: self.runner,
@@ -199,8 +210,7 @@ impl RaftPeerClient {
             .get_ref()
             .and_then(|source| source.downcast_ref::<sqlite::Error>());
         if source.is_some_and(sqlite::Error::is_corruption) || error.kind() == io::ErrorKind::InvalidData {
-            self.progress
-                .health
+            self.health
                 .request_verification("a peer found a problem in the database that this node sent");
         }
         warn!(peer = %self.link.peer.name, error = error_chain(error), "could not send database, will retry");
@@ -322,7 +332,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         rpc: TransferLeaderRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
-        let transfer = self.progress.last_leadership_transfer.lock().clone();
+        let transfer = self.state.last_leadership_transfer.lock().clone();
         let request = ControlRequestKind::Transfer(TransferRequest {
             is_manual: transfer.is_manual,
             reason: transfer.reason,
@@ -385,7 +395,7 @@ impl AppendPipeline {
         let window = Arc::new(SendWindow {
             free: Semaphore::new(WINDOW_BYTES),
             in_flight: Mutex::default(),
-            confirmations: follower.progress.confirmations.clone(),
+            confirmations: follower.confirmations.clone(),
         });
         let acknowledged = follower.acknowledged.acked_index(follower.id, follower.term);
         let send_task = AbortOnDrop(tokio::spawn(send_requests(
@@ -473,7 +483,8 @@ pub(crate) struct FollowerProgress {
     pub term: u64,
     pub acknowledged: Arc<AckedIndexes>,
     pub link: Arc<LinkStatus>,
-    pub progress: Arc<NodeProgress>,
+    pub confirmations: Arc<ConfirmationLedger>,
+    pub state: Arc<NodeState>,
 }
 
 impl FollowerProgress {
@@ -486,7 +497,7 @@ impl FollowerProgress {
     fn record_match(&self, matched: Option<&LogId>) -> io::Result<()> {
         let index = matched.map_or(0, |at| at.index);
         self.acknowledged.record(self.id, self.term, index);
-        if index < self.progress.retain_from() {
+        if index < self.state.retain_from() {
             return Err(io::Error::other(format!(
                 "follower is at entry {index}, too far behind to catch up from the log"
             )));

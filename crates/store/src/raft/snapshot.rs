@@ -123,7 +123,7 @@ async fn receive_and_install(
     let vote = messages::required_vote(header.vote)?;
     let last_membership = codec::decode_stored_membership(&header.membership)?;
     let last = required_position(&header)?;
-    let mut push = raft_node.progress.incoming.begin_push().await;
+    let mut push = raft_node.incoming.begin_push().await;
     if has_entry(raft_node, vote, last).await? {
         // An earlier attempt has installed the database, but its response did not reach the leader.
         return Ok(vote);
@@ -159,7 +159,7 @@ fn required_position(header: &SnapshotHeader) -> io::Result<Position> {
 /// Returns whether this node accepts the leader's `vote` and already has the entry `last` as a committed entry.
 /// openraft would then ignore a snapshot that ends at `last`.
 async fn has_entry(raft_node: &RaftNode, vote: Vote, last: Position) -> io::Result<bool> {
-    if raft_node.progress.received_index.load(Ordering::Acquire) < last.index {
+    if raft_node.state.received_index.load(Ordering::Acquire) < last.index {
         return Ok(false);
     }
     let request = AppendRequest {
@@ -222,11 +222,10 @@ async fn truncate_conflicting_entry(raft_node: &Arc<RaftNode>, vote: Vote, last:
 ///   node's last durable entry, so the log contains a vote for that term after a crash.
 /// * A quarantined node never sends its database to another node.
 pub(crate) async fn resync(raft_node: &Arc<RaftNode>, leader: &Peer) -> io::Result<()> {
-    let progress = &raft_node.progress;
     // The leader may send a copy that it has pinned for an earlier transfer. The local log must reach back to that
     // copy.
-    let index_min = (*progress.applied.borrow())
-        .max(progress.apply_wait.blocked_index().unwrap_or(0))
+    let index_min = (*raft_node.state.applied.borrow())
+        .max(raft_node.state.apply_wait.blocked_index().unwrap_or(0))
         .max(raft_node.storage.purged_index());
     let mut duplex = raft_node.links.dialer.dial(leader, Channel::Bulk).await?;
     send_message(&duplex.tx, BulkFrameKind::Resync(ResyncRequest { index_min })).await?;
@@ -248,8 +247,8 @@ pub(crate) async fn resync(raft_node: &Arc<RaftNode>, leader: &Peer) -> io::Resu
     incoming::report_result(&tx, received.as_ref().map(|_| None)).await;
     let pending = received?;
     job.set_progress(JobPhase::Installing, 0, 0);
-    let health = &raft_node.progress.health;
-    if !health.quarantine.is_active() {
+    let health = &raft_node.health;
+    if !health.is_quarantined() {
         abandon_blocked_entry(raft_node, leader)?;
     }
     // Reset the change feed even after a blocked entry, because the resync erases any undetected divergence. Do so
@@ -271,7 +270,7 @@ pub(crate) async fn resync(raft_node: &Arc<RaftNode>, leader: &Peer) -> io::Resu
 /// Stops waiting for the blocked entry, so that the database from `leader` can be installed instead. Enters quarantine
 /// and wakes the paused state machine, which then drops its batch.
 fn abandon_blocked_entry(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> {
-    let Some(index) = raft_node.progress.apply_wait.blocked_index() else {
+    let Some(index) = raft_node.state.apply_wait.blocked_index() else {
         return Err(io::Error::other(
             "resync is no longer needed: the blocked entry was applied during the transfer",
         ));
@@ -280,16 +279,18 @@ fn abandon_blocked_entry(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> 
         "this node cannot apply entry {index} and is replacing its database with a copy from {}, which has applied it",
         leader.name
     );
-    let quarantine = &raft_node.progress.health.quarantine;
+    let quarantine = &raft_node.health.quarantine;
     quarantine.enter(raft_node.databases.current().number(), &reason);
-    raft_node.progress.apply_wait.retry();
+    raft_node.state.apply_wait.retry();
     Ok(())
 }
 
 /// Responds to a [`resync`] request by sending this node's database, or the reason for rejecting the request.
 async fn serve_resync(raft_node: &RaftNode, peer: &Peer, duplex: Duplex, request: ResyncRequest) -> io::Result<()> {
     let sender = DatabaseSender {
-        progress: &raft_node.progress,
+        state: &raft_node.state,
+        health: &raft_node.health,
+        outgoing: &raft_node.outgoing,
         databases: &raft_node.databases,
         random: raft_node.random.as_ref(),
         runner: raft_node.runner,
@@ -309,13 +310,13 @@ async fn serve_resync(raft_node: &RaftNode, peer: &Peer, duplex: Duplex, request
 }
 
 fn check_resync_source(raft_node: &RaftNode, request: ResyncRequest) -> io::Result<()> {
-    if raft_node.progress.health.quarantine.is_active() {
+    if raft_node.health.is_quarantined() {
         return Err(io::Error::other("the source node is also in quarantine"));
     }
     if !raft_node.is_leader() {
         return Err(io::Error::other("the source node is not the leader"));
     }
-    let applied = *raft_node.progress.applied.borrow();
+    let applied = *raft_node.state.applied.borrow();
     if applied < request.index_min {
         return Err(io::Error::other(format!(
             "the source node has applied only through entry {applied}, but entry {} is required",

@@ -14,7 +14,7 @@
 //! Invariants:
 //!
 //! * A reply is sent only after the commit that contains its entry has been published.
-//! * openraft may consider an entry applied before it is published. [`NodeProgress::applied`] never does.
+//! * openraft may consider an entry applied before it is published. [`NodeState::applied`] never does.
 //! * A local failure never becomes a write's result (invariant D4). If the failure is permanent, it is reported once,
 //!   and the node stops Raft or enters quarantine.
 //! * Entries are applied in order, exactly once (invariant D2), and with the cluster's settings (invariant D3).
@@ -40,15 +40,17 @@ use crate::config::FlagSettings;
 use crate::database::Databases;
 use crate::environment::Runner;
 use crate::error::error_chain;
+use crate::health::ReplicaHealth;
 use crate::health::verification::scan;
 use crate::member::NodeId;
 use crate::raft::log_storage::LogStorage;
-use crate::raft::progress::{ApplyRetryMode, NodeProgress, RetryBackoff};
 use crate::raft::proposal::{
     LogId, ProposalReply, RaftEntry, Responder, SnapshotMeta, StoredMembership, TypeConfig, log_id, position,
 };
+use crate::raft::snapshot::outgoing::OutgoingTransfers;
 use crate::raft::snapshot::{self, Snapshot, SnapshotData};
 use crate::raft::{codec, membership};
+use crate::state::{ApplyRetryMode, NodeState, RetryBackoff};
 
 /// Maximum number of entries per SQLite transaction. Larger batches were slower in benchmarks, because each entry needs
 /// a savepoint.
@@ -62,7 +64,9 @@ pub(crate) const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 pub(crate) struct StateMachine {
     executor: Executor,
     databases: Arc<Databases>,
-    progress: Arc<NodeProgress>,
+    state: Arc<NodeState>,
+    health: Arc<ReplicaHealth>,
+    outgoing: Arc<OutgoingTransfers>,
     flags: FlagSettings,
     entry_source: EntrySource,
     /// Index of the last entry that Raft has delivered to the state machine.
@@ -87,14 +91,17 @@ impl StateMachine {
     pub(crate) fn new(
         executor: Executor,
         databases: Arc<Databases>,
-        progress: Arc<NodeProgress>,
+        (state, health): (Arc<NodeState>, Arc<ReplicaHealth>),
+        outgoing: Arc<OutgoingTransfers>,
         flags: FlagSettings,
         entry_source: EntrySource,
     ) -> Self {
         Self {
             executor,
             databases,
-            progress,
+            state,
+            health,
+            outgoing,
             flags,
             entry_source,
             last_delivered: None,
@@ -113,13 +120,13 @@ impl StateMachine {
         let committed = Instant::now();
         let mut remainder = Remainder::Unexecuted;
         if self.executor.publisher.last_pending_index().is_some() {
-            let (publisher, progress) = (self.executor.publisher.clone(), self.progress.clone());
+            let (publisher, state) = (self.executor.publisher.clone(), self.state.clone());
             let mut taken = std::mem::take(batch);
             // Publishing writes to the WAL. A stalled disk must not block the threads that send heartbeats.
             let published = self.entry_source.runner.run_blocking(move || {
                 let (replies, remainder) = publisher.publish_committed(&taken.entries);
-                taken.record_commits(replies.len(), &progress);
-                taken.reply_to_clients(replies, &progress, committed);
+                taken.record_commits(replies.len(), &state);
+                taken.reply_to_clients(replies, &state, committed);
                 (taken, remainder)
             });
             (*batch, remainder) = published.await.map_err(io::Error::other)?;
@@ -127,7 +134,7 @@ impl StateMachine {
         if remainder == Remainder::Incomplete {
             return Ok(());
         }
-        batch.record_commits(batch.entries.len(), &self.progress);
+        batch.record_commits(batch.entries.len(), &self.state);
         self.apply_batch(std::mem::take(batch), committed).await
     }
 
@@ -136,7 +143,7 @@ impl StateMachine {
     /// Raft learns only about the failures of its own calls. It keeps delivering entries after another failure, e.g. of
     /// a resync, which may have left earlier entries unapplied (invariant D4).
     fn check_not_stopped(&self) -> io::Result<()> {
-        let reason = self.progress.stopped.borrow().clone();
+        let reason = self.state.stopped.borrow().clone();
         reason.map_or(Ok(()), |reason| Err(io::Error::other(reason)))
     }
 
@@ -148,7 +155,7 @@ impl StateMachine {
                 "log entries are out of order: the state machine received entry {index} after entry {}",
                 self.last_delivered.unwrap_or(0)
             );
-            self.progress.stop(text.clone());
+            self.state.stop(text.clone());
             return Err(io::Error::other(text));
         }
         self.set_received_index(index);
@@ -157,15 +164,15 @@ impl StateMachine {
 
     fn set_received_index(&mut self, index: u64) {
         self.last_delivered = Some(index);
-        self.progress.received_index.store(index, Ordering::Release);
+        self.state.received_index.store(index, Ordering::Release);
     }
 
     /// Adds an entry to `batch`, and applies the batch if it is full or if the entry must be the last in its batch.
     async fn add_entry(&self, batch: &mut Batch, entry: &RaftEntry, responder: Option<Responder>) -> io::Result<()> {
         let index = entry.log_id.index;
-        let is_left_for_restart = self.progress.apply_wait.is_paused_during_shutdown();
+        let is_left_for_restart = self.state.apply_wait.is_paused_during_shutdown();
         let is_resynced = self.resynced.is_some_and(|resynced| index <= resynced.index);
-        if is_resynced || is_left_for_restart || self.progress.health.quarantine.is_active() {
+        if is_resynced || is_left_for_restart || self.health.is_quarantined() {
             // Do not apply the entry. Either the resynced database already includes it, or it will be applied from the
             // log after a resync or a restart. The same is true of the entries that are waiting for it.
             *batch = Batch::default();
@@ -179,7 +186,7 @@ impl StateMachine {
         if changes_settings {
             self.warn_ignored_flags().await?;
         }
-        match verify.filter(|_| *self.progress.applied.borrow() == index) {
+        match verify.filter(|_| *self.state.applied.borrow() == index) {
             Some(verify) => self.start_verification(verify, index).await,
             None => Ok(()),
         }
@@ -187,7 +194,7 @@ impl StateMachine {
 
     /// Starts verifying the range that `entry` names. `index` is its index, and must be the last applied one.
     async fn start_verification(&self, entry: &VerifyEntry, index: u64) -> io::Result<()> {
-        let (health, clocks) = (&self.progress.health, &self.progress.apply_status.clocks);
+        let (health, clocks) = (&self.health, &self.state.clocks);
         let stored = decode_membership(self.executor.run(|applier| applier.applied().membership).await?)?;
         // A new node skips the passes from before it joined. It would miss ranges, which all nodes would have to repeat.
         match stored.membership().get_node(&self.entry_source.id.0) {
@@ -209,7 +216,7 @@ impl StateMachine {
     /// Applies one batch and replies to the waiting clients. Retries with backoff while this node is out of disk space
     /// or memory, or the next entry is blocked.
     async fn apply_batch(&self, mut batch: Batch, committed: Instant) -> io::Result<()> {
-        let wait = &self.progress.apply_wait;
+        let wait = &self.state.apply_wait;
         let mut backoff = RetryBackoff::new();
         loop {
             self.check_not_stopped()?;
@@ -230,14 +237,14 @@ impl StateMachine {
             batch = failed_batch.rest;
             let next = batch.entries.first().map_or(0, |entry| entry.position.index);
             // Attribute the failure to the entry that was running, which may not be the first one in the batch.
-            let applying = &self.progress.apply_status.applying;
+            let applying = &self.state.applying;
             let (index, _) = *applying.lock().get_or_insert((next, Instant::now()));
             if wait.retry_mode() == ApplyRetryMode::Starting {
                 wait.record_pause(&failed_batch.error, index);
                 return Err(io::Error::other(failed_batch.error));
             }
             let should_retry = wait.wait_before_retry(&mut backoff, &failed_batch.error, index).await;
-            if !should_retry || self.progress.health.quarantine.is_active() {
+            if !should_retry || self.health.is_quarantined() {
                 // The batch will be applied after a restart, or a resync will replace the database.
                 return Ok(());
             }
@@ -251,12 +258,12 @@ impl StateMachine {
         mut batch: Batch,
         committed: Instant,
     ) -> io::Result<Result<Batch, Box<FailedBatch>>> {
-        let progress = self.progress.clone();
+        let state = self.state.clone();
         let applied = self.executor.run(move |applier| {
             let mut replies = Vec::with_capacity(batch.entries.len());
             let applied = applier.apply_prefix(&batch.entries, &mut replies);
             if applied.as_ref().err().is_none_or(sqlite::Error::is_retryable) {
-                batch.reply_to_clients(replies, &progress, committed);
+                batch.reply_to_clients(replies, &state, committed);
             }
             match applied {
                 Ok(()) => Ok(batch),
@@ -274,7 +281,7 @@ impl StateMachine {
     fn fail_batch(&self, failed_batch: FailedBatch) -> io::Result<()> {
         // Entries before the failed one may have been committed.
         let through = failed_batch.state.position.map_or(0, |at| at.index);
-        self.progress.applied.send_replace(through);
+        self.state.applied.send_replace(through);
         let result = self.quarantine_or_stop(failed_batch.error, &failed_batch.state);
         // Drop the responders only after the stop or quarantine reason is set, because a waiting request reads that
         // reason when its reply channel closes.
@@ -288,10 +295,11 @@ impl StateMachine {
         // membership at that entry may be out of date.
         let last = self.entry_source.log.last_membership(applied).unwrap_or_default();
         let has_other_voters = last.is_some_and(|last| membership::has_other_voters(&last, self.entry_source.id));
-        let progress = &self.progress;
-        let quarantined = progress.quarantine_if_corrupt(&error, &self.databases, has_other_voters);
+        let quarantined = self
+            .health
+            .quarantine_if_corrupt(&error, &self.databases, has_other_voters);
         quarantined.map_err(|reason| {
-            progress.stop(reason);
+            self.state.stop(reason);
             io::Error::other(error)
         })
     }
@@ -304,7 +312,7 @@ impl StateMachine {
     /// Fails if the new database cannot be used. A local failure also stops the node.
     pub(crate) async fn install_resync(&mut self, pending: PendingGeneration, at: Position) -> io::Result<()> {
         let applied = self.executor.run(|applier| applier.applied()).await?.position;
-        if !self.progress.health.quarantine.is_active() || applied > Some(at) {
+        if !self.health.is_quarantined() || applied > Some(at) {
             return Err(io::Error::other("ignoring stale snapshot"));
         }
         // After a crash, the stored vote must not be from an earlier term than the database. See `recovery::reconcile`.
@@ -315,14 +323,14 @@ impl StateMachine {
             )));
         }
         self.replace_database(pending).await?;
-        self.progress.apply_wait.record_resume();
+        self.state.apply_wait.record_resume();
         self.resynced = Some(at);
-        self.progress.health.resyncs.fetch_add(1, Ordering::Relaxed);
-        self.progress.snapshots_installed.fetch_add(1, Ordering::Relaxed);
-        self.progress.applied.send_replace(at.index);
+        self.health.resyncs.fetch_add(1, Ordering::Relaxed);
+        self.state.metrics.snapshots_installed.fetch_add(1, Ordering::Relaxed);
+        self.state.applied.send_replace(at.index);
         let last = self.last_delivered.unwrap_or(0);
         self.apply_from_log(at.index + 1, last).await.inspect_err(|error| {
-            self.progress
+            self.state
                 .stop(format!("could not apply entries after resync: {}", error_chain(error)));
         })
     }
@@ -340,13 +348,13 @@ impl StateMachine {
             })
             .await?;
         replaced.map_err(|error| {
-            self.progress
+            self.state
                 .stop(format!("could not install database: {}", error_chain(&error)));
             io::Error::other(error)
         })?;
-        let replaced = self.progress.health.reset_after_switch(&self.databases.current());
+        let replaced = self.health.reset_after_switch(&self.databases.current());
         replaced.map_err(|error| {
-            self.progress
+            self.state
                 .stop(format!("could not install database: {}", error_chain(&error)));
             io::Error::other(error)
         })?;
@@ -362,7 +370,7 @@ impl StateMachine {
             .run(move |applier| applier.record_received_snapshot(at))
             .await?;
         recorded.map_err(|error| {
-            self.progress
+            self.state
                 .stop(format!("could not install database: {}", error_chain(&error)));
             io::Error::other(error)
         })
@@ -377,13 +385,13 @@ impl StateMachine {
         let applied = self.executor.run(|applier| applier.applied()).await?.position;
         let next = applied.map_or(0, |at| at.index + 1);
         let committed = self.entry_source.log.committed();
-        if let Some(last) = committed.filter(|_| !self.progress.health.quarantine.is_active()) {
+        if let Some(last) = committed.filter(|_| !self.health.is_quarantined()) {
             match self.apply_from_log(next, last).await {
-                Err(_) if self.progress.apply_wait.reason().is_some() => self.entry_source.log.withhold_commit_index(),
+                Err(_) if self.state.apply_wait.reason().is_some() => self.entry_source.log.withhold_commit_index(),
                 caught_up => caught_up?,
             }
         }
-        self.progress.apply_wait.set_retry_mode(ApplyRetryMode::Running);
+        self.state.apply_wait.set_retry_mode(ApplyRetryMode::Running);
         Ok(())
     }
 
@@ -435,7 +443,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         self.incomplete = batch;
         // In the simulator, widen the window in which clients have their replies but openraft does not yet know that
         // the entries are applied.
-        let delay = self.progress.apply_status.clocks.simulated_apply_delay();
+        let delay = self.state.clocks.simulated_apply_delay();
         if !delay.is_zero() {
             tokio::time::sleep(delay).await;
         }
@@ -446,7 +454,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         SnapshotBuilder {
             executor: self.executor.clone(),
             databases: self.databases.clone(),
-            progress: self.progress.clone(),
+            state: self.state.clone(),
         }
     }
 
@@ -460,21 +468,21 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             return self.record_snapshot_received(last).await;
         }
         let received = snapshot::into_generation(snapshot, &self.databases).map_err(io::Error::other)?;
-        let health = &self.progress.health;
-        if health.quarantine.is_active() {
+        let health = &self.health;
+        if health.is_quarantined() {
             // The snapshot ends the quarantine. Unlike a resync, it cannot wait until the change feed has been reset,
             // because the leader may need this node for a quorum. The consistency check requests the reset later.
             health.pending_feed_reset.record().map_err(|error| {
-                self.progress
+                self.state
                     .stop(format!("could not install database: {}", error_chain(&error)));
                 io::Error::other(error)
             })?;
         }
         self.replace_database(received).await?;
         self.record_snapshot_received(last).await?;
-        self.progress.snapshots_installed.fetch_add(1, Ordering::Relaxed);
-        self.progress.record_snapshot(last);
-        self.progress.applied.send_replace(last.map_or(0, |at| at.index));
+        self.state.metrics.snapshots_installed.fetch_add(1, Ordering::Relaxed);
+        self.state.record_snapshot(last);
+        self.state.applied.send_replace(last.map_or(0, |at| at.index));
         Ok(())
     }
 
@@ -487,7 +495,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         };
         // After the transfer, openraft assumes that the follower has all entries through the position that is returned
         // here. The follower may receive an older copy that is being shared, so return the position of that copy.
-        let last = self.progress.outgoing.oldest_position().unwrap_or(applied_position);
+        let last = self.outgoing.oldest_position().unwrap_or(applied_position);
         Ok(Some(Snapshot {
             meta: SnapshotMeta {
                 last_log_id: Some(log_id(last)),
@@ -502,7 +510,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 pub(crate) struct SnapshotBuilder {
     executor: Executor,
     databases: Arc<Databases>,
-    progress: Arc<NodeProgress>,
+    state: Arc<NodeState>,
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
@@ -510,10 +518,10 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let (durable, membership) = self.executor.make_durable().await.inspect_err(|error| {
-            self.progress
+            self.state
                 .stop(format!("could not make the database durable: {}", error_chain(error)));
         })?;
-        if durable.is_some_and(|at| at.index > self.progress.received_index.load(Ordering::Acquire)) {
+        if durable.is_some_and(|at| at.index > self.state.received_index.load(Ordering::Acquire)) {
             // A resync installed a database that is ahead of openraft's applied index, so openraft cannot use it as a
             // snapshot yet.
             return Ok(Snapshot {
@@ -521,8 +529,8 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
                 snapshot: SnapshotData::Local(self.databases.clone()),
             });
         }
-        self.progress.snapshots_taken.fetch_add(1, Ordering::Relaxed);
-        self.progress.record_snapshot(durable);
+        self.state.metrics.snapshots_taken.fetch_add(1, Ordering::Relaxed);
+        self.state.record_snapshot(durable);
         let meta = SnapshotMeta {
             last_log_id: durable.map(log_id),
             last_membership: decode_membership(membership)?,
@@ -597,21 +605,21 @@ impl Batch {
     }
 
     /// Updates the latency metrics for the first `count` entries, which Raft has committed.
-    fn record_commits(&self, count: usize, progress: &NodeProgress) {
+    fn record_commits(&self, count: usize, state: &NodeState) {
         for entry in &self.entries[..count] {
-            progress.metrics.record_commit(entry.position.index);
+            state.metrics.record_commit(entry.position.index);
         }
     }
 
     /// Sends `replies`, which belong to the first entries, and removes those entries. They must have been published.
-    fn reply_to_clients(&mut self, replies: Vec<WriteReply>, progress: &NodeProgress, committed: Instant) {
+    fn reply_to_clients(&mut self, replies: Vec<WriteReply>, state: &NodeState, committed: Instant) {
         let done = replies.len();
         let Some(last) = self.entries.drain(..done).next_back() else {
             return;
         };
         self.bytes = 0;
-        progress.metrics.record_apply(done, committed);
-        progress.applied.send_replace(last.position.index);
+        state.metrics.record_apply(done, committed);
+        state.applied.send_replace(last.position.index);
         let applied_at = Some(Instant::now());
         for (responder, reply) in self.responders.drain(..done).zip(replies) {
             if let Some(responder) = responder {

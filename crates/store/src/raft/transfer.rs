@@ -15,8 +15,8 @@ use crate::error::Error;
 use crate::member::NodeId;
 use crate::raft::heartbeats::PendingTransfer;
 use crate::raft::membership::{PROMOTION_LAG_MAX, describe_member, match_index};
-use crate::raft::progress::LeadershipTransfer;
 use crate::raft::{RaftMetrics, RaftNode};
+use crate::state::LeadershipTransfer;
 
 /// Who requested a leadership transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,7 +102,7 @@ impl RaftNode {
             TransferOrigin::Manual => "an operator requested it",
             TransferOrigin::Automatic(reason) => reason,
         };
-        *self.progress.last_leadership_transfer.lock() = LeadershipTransfer {
+        *self.state.last_leadership_transfer.lock() = LeadershipTransfer {
             term,
             is_manual: origin == TransferOrigin::Manual,
             reason: reason.to_owned(),
@@ -114,7 +114,7 @@ impl RaftNode {
         if let Some(name) = target {
             return self.check_successor(metrics, name);
         }
-        let health = &self.progress.health;
+        let health = &self.health;
         let rank = |id: &u64| {
             let (fitness, matched) = (health.peer_fitness(NodeId(*id)), match_index(metrics, *id));
             (
@@ -126,13 +126,13 @@ impl RaftNode {
             )
         };
         let voters = metrics.membership_config.membership().voter_ids();
-        let candidates = voters.filter(|id| *id != self.id().0 && !health.is_in_quarantine(NodeId(*id)));
+        let candidates = voters.filter(|id| *id != self.id().0 && !health.is_peer_quarantined(NodeId(*id)));
         candidates.max_by_key(rank).ok_or(Error::NoPeer)
     }
 
     /// Returns the identity of the member `name`, if that member can take over leadership.
     fn check_successor(&self, metrics: &RaftMetrics, name: &str) -> Result<u64, Error> {
-        let (membership, health) = (metrics.membership_config.membership(), &self.progress.health);
+        let (membership, health) = (metrics.membership_config.membership(), &self.health);
         let found = membership.nodes().find(|(_, record)| record.name == name);
         let id = *found.ok_or(Error::UnknownNode)?.0;
         if id == self.id().0 {
@@ -143,9 +143,9 @@ impl RaftNode {
                 "node {name} is not a voter, so it cannot become the leader"
             )));
         }
-        let problem = if health.is_in_quarantine(NodeId(id)) {
+        let problem = if health.is_peer_quarantined(NodeId(id)) {
             "is in quarantine"
-        } else if health.has_blocked_entry(NodeId(id)) && self.progress.apply_wait.blocked_index().is_none() {
+        } else if health.has_blocked_entry(NodeId(id)) && self.state.apply_wait.blocked_index().is_none() {
             "is blocked by a log entry that it cannot apply"
         } else if !self.links.is_reachable(id) {
             // Stepping down for an unreachable node would leave the cluster unable to accept writes until the next

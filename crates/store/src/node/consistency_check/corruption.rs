@@ -32,9 +32,9 @@ impl CorruptionMonitor {
     /// Requests a verification if one is needed. Returns whether it is urgent, so that it must not wait because an
     /// unrelated verification was requested recently.
     pub(super) fn request_verification(&mut self, inner: &Inner) -> bool {
-        let (health, status) = (&inner.raft_node.progress.health, &inner.raft_node.progress.apply_status);
+        let (health, state) = (&inner.health, &inner.state);
         let is_known = health.corruption.problem().is_some();
-        let changed_index = status.schema_changed_index.load(Ordering::Relaxed);
+        let changed_index = state.schema_changed_index.load(Ordering::Relaxed);
         let change = Some((health.state_hashes.epoch(), changed_index));
         // A pass that began before the change may have checked the affected table too early.
         let is_change_verified = health.state_hashes.last(HashKind::IntegrityCheck).is_some()
@@ -45,7 +45,7 @@ impl CorruptionMonitor {
             return true;
         }
         let is_reported_by_reader = inner.databases.readers().take_corruption_flag();
-        if !status.has_seen_corruption.swap(false, Ordering::Relaxed) && !is_reported_by_reader {
+        if !state.has_seen_corruption.swap(false, Ordering::Relaxed) && !is_reported_by_reader {
             return false;
         }
         health.request_verification("database may be corrupt");
@@ -60,7 +60,7 @@ impl CorruptionMonitor {
     /// Raises one alarm when this node's database is corrupt, and every peer that responded has finished the same
     /// verification without passing it.
     pub(super) fn raise_alarm(&mut self, health: &ReplicaHealth, reports: &BTreeMap<NodeId, HealthReport>) {
-        let Some(problem) = health.corruption.problem().filter(|_| !health.quarantine.is_active()) else {
+        let Some(problem) = health.corruption.problem().filter(|_| !health.is_quarantined()) else {
             self.is_alarm_raised = false;
             return;
         };

@@ -114,7 +114,7 @@ async fn run_batch(inner: &Arc<Inner>, base: Position, pipeline_end: Option<Pipe
 /// Waits until a batch can be executed, and returns the last entry in the log. Returns `None` if the waiting requests
 /// were rejected instead.
 async fn wait_for_base(inner: &Inner, pipeline_end: Option<PipelineEnd>, last_batch_term: u64) -> Option<Position> {
-    let mut applied = inner.raft_node.progress.applied.subscribe();
+    let mut applied = inner.state.applied.subscribe();
     let mut log_progress = inner.raft_node.storage.subscribe();
     while inner.reject_unless_leader() {
         let applied_index = *applied.borrow_and_update();
@@ -244,10 +244,12 @@ async fn execute_batch(inner: &Inner, base: Position) -> Batch {
 async fn handle_node_failure(inner: &Inner, error: &sqlite::Error) {
     let raft_node = &inner.raft_node;
     let has_other_voters = !raft_node.with_metrics(membership::is_only_voter);
-    let progress = &raft_node.progress;
-    if let Err(reason) = progress.quarantine_if_corrupt(error, &inner.databases, has_other_voters) {
+    if let Err(reason) = inner
+        .health
+        .quarantine_if_corrupt(error, &inner.databases, has_other_voters)
+    {
         raft_node.shutdown().await;
-        progress.stop(reason);
+        inner.state.stop(reason);
     }
 }
 
@@ -297,7 +299,7 @@ impl Inner {
             let leader = raft_node.leader().filter(|leader| leader.id != self.peer.id);
             return Err(Error::NotLeader { leader });
         }
-        if raft_node.progress.health.quarantine.is_active() {
+        if self.health.is_quarantined() {
             // A quarantined leader is about to transfer leadership.
             return Err(Error::TransferInProgress);
         }

@@ -220,7 +220,7 @@ struct ReceivedFiles {
 
 impl ReceivedFiles {
     async fn open(raft_node: &RaftNode, header: &SnapshotHeader, job: &Job) -> io::Result<Self> {
-        let lock = PartialGuard(raft_node.progress.incoming.partial.clone().lock_owned().await);
+        let lock = PartialGuard(raft_node.incoming.partial.clone().lock_owned().await);
         let (copy_id, bytes) = (header.copy_id, header.bytes);
         let loads = LoadFiles::with_guards(&raft_node.databases.generations_dir());
         let pending = raft_node.databases.begin_generation().map_err(io::Error::other)?;
@@ -297,11 +297,11 @@ impl Download {
             index = header.last.map(|at| at.index),
             "receiving database"
         );
-        let metrics = &raft_node.progress.metrics;
+        let metrics = &raft_node.state.metrics;
         metrics
             .transfers_resumed
             .fetch_add((offset > 0).into(), Ordering::Relaxed);
-        let changes_from = match raft_node.progress.health.quarantine.is_active() {
+        let changes_from = match raft_node.health.is_quarantined() {
             // A quarantined node's captured row changes may be incorrect too, so request all of the sender's changes.
             true => 0,
             false => transfer::last_segment_start(&transfer::changes_dir(&raft_node.databases.generations_dir())),

@@ -16,19 +16,20 @@ use crate::apply::changes::transfer::{self, OutgoingChanges};
 use crate::database::Databases;
 use crate::environment::{Random, Runner, run_transfer_step};
 use crate::events::{Event, EventKind};
+use crate::health::ReplicaHealth;
 use crate::member::Peer;
 use crate::metrics::jobs::{Job, JobKind, JobPhase};
 use crate::raft::codec::VoteMessage;
 use crate::raft::messages::{
     self, BulkFrameKind, InstallResponse, LoadDataChunk, ReceiverProgress, SnapshotHeader, StartRequest,
 };
-use crate::raft::progress::NodeProgress;
 use crate::raft::proposal::Vote;
 use crate::raft::snapshot::copy::SharedCopy;
 use crate::raft::snapshot::frames::{
     CHUNK_BYTES, compress_chunk, encode_bulk_frame, recv_message, send_frame, send_message, unexpected_frame_error,
 };
-use crate::raft::snapshot::outgoing::{CopyLease, CopyRequest, CopyRequirement};
+use crate::raft::snapshot::outgoing::{CopyLease, CopyRequest, CopyRequirement, OutgoingTransfers};
+use crate::state::NodeState;
 
 /// Size of the first chunk. Later chunks are as large as all earlier chunks together, up to [`CHUNK_BYTES`]. Starting
 /// small lets the simulator, whose databases are tiny, interrupt a transfer between two chunks.
@@ -40,7 +41,9 @@ const PROGRESS_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
 /// Sends this node's database to `peer`.
 pub(crate) struct DatabaseSender<'s> {
-    pub progress: &'s NodeProgress,
+    pub state: &'s NodeState,
+    pub health: &'s ReplicaHealth,
+    pub outgoing: &'s Arc<OutgoingTransfers>,
     pub databases: &'s Arc<Databases>,
     pub random: &'s dyn Random,
     pub runner: Runner,
@@ -66,8 +69,7 @@ impl DatabaseSender<'_> {
             term,
             requirement,
         };
-        let outgoing = &self.progress.outgoing;
-        outgoing
+        self.outgoing
             .lease(request, self.databases, self.random.next(), self.runner)
             .await
     }
@@ -81,7 +83,7 @@ impl DatabaseSender<'_> {
     ) -> io::Result<InstallResponse> {
         let job = self.databases.jobs.begin(JobKind::SendDatabase, Some(&self.peer.name));
         let summary = format!("started to send the database to {}", self.peer.name);
-        self.progress.events.record(Event::info(EventKind::Transfer, summary));
+        self.state.events.record(Event::info(EventKind::Transfer, summary));
         let (start_tx, start_rx) = oneshot::channel();
         let response = tokio::select! {
             biased;
@@ -124,7 +126,7 @@ impl DatabaseSender<'_> {
             membership: copy.header.membership.clone(),
             bytes,
             copy_id: copy.header.id,
-            root: self.progress.health.origin_root().map_or(0, |root| root.0),
+            root: self.health.origin_root().map_or(0, |root| root.0),
         };
         send_message(tx, BulkFrameKind::Header(header)).await?;
         let Ok(start) = start.await else { return Ok(()) };
@@ -151,7 +153,7 @@ impl DatabaseSender<'_> {
                 false => encode_bulk_frame(BulkFrameKind::Chunk(chunk)),
             });
             send_frame(tx, frame.await.map_err(io::Error::other)?).await?;
-            self.progress
+            self.state
                 .metrics
                 .transfer_sent_bytes
                 .fetch_add(bytes, Ordering::Relaxed);

@@ -20,10 +20,10 @@ use crate::environment::{Runner, tests};
 use crate::health::ReplicaHealth;
 use crate::member::NodeId;
 use crate::raft::log_storage::{DatabaseSync, LogStorage};
-use crate::raft::progress::NodeProgress;
 use crate::raft::proposal::{LogId, RaftEntry, SnapshotMeta, StoredMembership, TypeConfig, log_id, position};
 use crate::raft::snapshot::{Snapshot, SnapshotData};
 use crate::raft::state_machine::{EntrySource, StateMachine, to_apply_entry};
+use crate::state::NodeState;
 
 /// A [`DatabaseSync`] that allows any purge. openraft's suite purges entries that it never applied, which the real
 /// database would reject.
@@ -103,7 +103,8 @@ struct Fixture {
     log: LogStorage,
     state_machine: StateMachine,
     databases: Arc<Databases>,
-    progress: Arc<NodeProgress>,
+    state: Arc<NodeState>,
+    health: Arc<ReplicaHealth>,
     dir: TempDir,
 }
 
@@ -117,11 +118,8 @@ impl Fixture {
         let databases = Arc::new(Databases::open(&config, Runner::Inline).expect("a new database"));
         let applier = Applier::open(&databases.path(), databases.options()).expect("a writer");
         let executor = Executor::start(applier, Runner::Threads).expect("a thread");
-        let progress = Arc::new(NodeProgress::new(
-            ReplicaHealth::default(),
-            Arc::new(tests::FrozenClock),
-            Arc::default(),
-        ));
+        let state = Arc::new(NodeState::new(Arc::new(tests::FrozenClock), Arc::default()));
+        let health = Arc::<ReplicaHealth>::default();
         let log = LogStorage::new(log, Arc::new(NoopSync), Arc::default());
         let entry_source = EntrySource {
             id: NodeId(1),
@@ -129,12 +127,14 @@ impl Fixture {
             runner: Runner::Threads,
         };
         let flags = FlagSettings::new(&config);
-        let state_machine = StateMachine::new(executor, databases.clone(), progress.clone(), flags, entry_source);
+        let shared = (state.clone(), health.clone());
+        let state_machine = StateMachine::new(executor, databases.clone(), shared, Arc::default(), flags, entry_source);
         Self {
             log,
             state_machine,
             databases,
-            progress,
+            state,
+            health,
             dir,
         }
     }
@@ -167,7 +167,7 @@ async fn node_that_starts_in_quarantine_catches_up_after_resync() {
     fixture.log.blocking_append((6..=9).map(blank)).await.expect("appended");
     fixture.log.save_committed(Some(log_id(at(9)))).await.expect("saved");
     let generation = fixture.databases.current().number();
-    fixture.progress.health.quarantine.enter(generation, "for this test");
+    fixture.health.quarantine.enter(generation, "for this test");
     let mut start = StorageHelper::new(&mut fixture.log, &mut fixture.state_machine).with_id(1_u64);
     start
         .get_initial_state()
@@ -176,7 +176,7 @@ async fn node_that_starts_in_quarantine_catches_up_after_resync() {
 
     // The leader's applied index is behind the commit index, e.g. because entry 8 is blocked there.
     fixture.resync(at(7)).await.expect("resynced");
-    assert_eq!(*fixture.progress.applied.borrow(), 9);
+    assert_eq!(*fixture.state.applied.borrow(), 9);
 }
 
 /// A resync reports its failure to the task that started it, so Raft keeps delivering entries until the process exits.
@@ -192,7 +192,7 @@ async fn no_entry_is_applied_after_a_resync_fails_to_catch_up() {
         .await
         .expect("appended");
     let generation = fixture.databases.current().number();
-    fixture.progress.health.quarantine.enter(generation, "for this test");
+    fixture.health.quarantine.enter(generation, "for this test");
     fixture.state_machine.apply(deliver(0..=9)).await.expect("dropped");
     fixture
         .resync(at(7))

@@ -1,39 +1,33 @@
-//! State that the state machine shares with the rest of the node, and the mechanism that pauses the application of log
-//! entries.
+//! [`NodeState`] is the state that the apply thread, Raft and the node's background tasks share, e.g. the applied index.
+//!
+//! Each value is stored here once. The task that knows a value writes it, and every other task reads it directly. Values
+//! that are only reported belong in [`StoreMetrics`] instead, and the state of divergence detection in `health`.
+//!
+//! This module also contains the mechanism that pauses the application of log entries ([`ApplyWait`]).
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use common::Backoff;
 use parking_lot::Mutex;
 use protocol::Position;
+use protocol::request::WriteRequest;
+use sqlite::Interrupt;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tracing::{error, info, warn};
 
-use crate::apply::PublishedState;
-use crate::database::Databases;
 use crate::environment::crash_guard::CrashGuard;
 use crate::environment::{Clock, ClockMonitor};
-use crate::error::error_chain;
 use crate::events::EventLog;
-use crate::health::ReplicaHealth;
 use crate::metrics::StoreMetrics;
-use crate::raft::read_index::ConfirmationLedger;
-use crate::raft::snapshot::incoming::IncomingTransfers;
-use crate::raft::snapshot::outgoing::OutgoingTransfers;
 
 /// Initial backoff before retrying a batch of entries that could not be applied. The backoff doubles with each retry.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 
 /// Maximum backoff before retrying a batch. This bounds how long an operator waits after freeing disk space.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
-
-/// The hint for a node whose database is corrupt when there is no other voter to resync from.
-const ONLY_VOTER_CORRUPT_HINT: &str = "there is no other voter to resync from, so this may be the last copy of the data: back up the data directory, \
-     run `quorlited check --reindex` on it to rebuild corrupt indexes, and restart the node; if that does not help, \
-     see docs/operations/disaster-recovery.md";
 
 /// The latest leadership transfer that this node has started, or that a leader has announced to it.
 #[derive(Clone, Debug, Default)]
@@ -46,76 +40,101 @@ pub(crate) struct LeadershipTransfer {
     pub reason: String,
 }
 
-/// State that the state machine publishes to the rest of the node.
-pub(crate) struct NodeProgress {
+/// When this process last applied a VACUUM, and when it last applied a whole-database ANALYZE.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct MaintenanceTimes {
+    pub vacuum: Option<Instant>,
+    pub analyze: Option<Instant>,
+}
+
+/// The range of client idempotency keys that are still stored. The oldest keys are evicted first, so the range always
+/// ends at the most recent key.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct KnownKeys {
+    /// The client keys of all writes after this log index are still stored. This field is 0 if no key has ever been
+    /// evicted.
+    pub since_index: u64,
+    /// Timestamp of the oldest stored key, in microseconds since the Unix epoch. 0 if no key has ever been evicted.
+    pub since_us: i64,
+    /// Number of stored keys.
+    pub count: u64,
+}
+
+/// The state that the tasks of one node share.
+pub(crate) struct NodeState {
     /// The last applied index, published after the SQLite commit.
     pub applied: watch::Sender<u64>,
-    /// Why the node stopped applying entries. Set at most once.
-    pub stopped: watch::Sender<Option<String>>,
-    /// Number of snapshots taken.
-    pub snapshots_taken: AtomicU64,
-    /// Number of snapshots installed.
-    pub snapshots_installed: AtomicU64,
-    /// The `(term, index)` of the last snapshot taken or installed.
-    pub last_snapshot: watch::Sender<(u64, u64)>,
-    /// See [`NodeProgress::retain_from`].
-    retain_from: AtomicU64,
-    /// The copies of the database that this node is sending, and the log entries that it retains for their receivers.
-    pub outgoing: Arc<OutgoingTransfers>,
-    /// The database that this node is receiving.
-    pub incoming: IncomingTransfers,
     /// Index of the last entry that Raft has delivered to the state machine. This index keeps advancing during a
     /// quarantine, while `applied` does not.
     pub received_index: AtomicU64,
+    /// Whether this node has paused applying entries, and why.
+    pub apply_wait: ApplyWait,
+    /// Why the node stopped applying entries. Set at most once.
+    pub stopped: watch::Sender<Option<String>>,
+    /// The `(term, index)` of the last snapshot taken or installed.
+    pub last_snapshot: watch::Sender<(u64, u64)>,
+    /// See [`NodeState::retain_from`].
+    retain_from: AtomicU64,
     pub last_leadership_transfer: Mutex<LeadershipTransfer>,
-    pub confirmations: Arc<ConfirmationLedger>,
+    /// The range of client idempotency keys that are still stored.
+    pub known_keys: Mutex<KnownKeys>,
+    pub enforces_foreign_keys: AtomicBool,
+    /// Monitors clock skew between nodes. The applier notifies the monitor when write timestamps go backward.
+    pub clocks: Arc<ClockMonitor>,
+    /// Why a change to the enabled SQLite extensions is still pending, e.g. because only some members were started with
+    /// the new set. `None` if no change is pending.
+    pub extensions_pending_reason: Mutex<Option<String>>,
+    pub last_maintenance: Mutex<MaintenanceTimes>,
+    /// Index of the last entry whose row changes were delivered to the CDC endpoint.
+    pub cdc_delivered_index: Arc<AtomicU64>,
+    pub captures_changes: AtomicBool,
+    /// Whether a client or this node's configuration has requested change capture. Cleared once capture is enabled.
+    pub wants_changes: AtomicBool,
+    /// The index of the committed entry that is being applied, and when its first attempt started.
+    pub applying: Mutex<Option<(u64, Instant)>>,
+    /// Interrupts the statements of the current write connection.
+    pub interrupt: Mutex<Interrupt>,
+    /// The longest time that this process has spent on one batch of entries, in milliseconds.
+    pub apply_time_max_ms: AtomicU64,
+    /// The applied index when the current database was opened. This process has executed every later entry itself.
+    pub opened_at_index: AtomicU64,
+    /// Set when SQLite has reported corruption to a write. Cleared once a verification has been requested.
+    pub has_seen_corruption: AtomicBool,
+    /// The applied index after the last transaction that ran a schema statement, such as REINDEX, or that replaced the
+    /// database.
+    pub schema_changed_index: AtomicU64,
     pub crash_guard: Arc<CrashGuard>,
     pub metrics: Arc<StoreMetrics>,
     pub events: EventLog,
-    /// Divergence detection and quarantine state.
-    pub health: Arc<ReplicaHealth>,
-    /// State that the apply thread publishes to the rest of the node, e.g. which cluster settings are in effect.
-    pub apply_status: PublishedState,
-    /// Whether this node has paused applying entries, and why.
-    pub apply_wait: ApplyWait,
 }
 
-impl NodeProgress {
-    pub(crate) fn new(health: ReplicaHealth, clock: Arc<dyn Clock>, crash_guard: Arc<CrashGuard>) -> Self {
+impl NodeState {
+    pub(crate) fn new(clock: Arc<dyn Clock>, crash_guard: Arc<CrashGuard>) -> Self {
         Self {
             applied: watch::Sender::new(0),
+            received_index: AtomicU64::new(0),
+            apply_wait: ApplyWait::default(),
             stopped: watch::Sender::new(None),
-            snapshots_taken: AtomicU64::new(0),
-            snapshots_installed: AtomicU64::new(0),
             last_snapshot: watch::Sender::new((0, 0)),
             retain_from: AtomicU64::new(0),
-            outgoing: Arc::default(),
-            incoming: IncomingTransfers::default(),
-            received_index: AtomicU64::new(0),
             last_leadership_transfer: Mutex::default(),
-            confirmations: Arc::default(),
+            known_keys: Mutex::default(),
+            enforces_foreign_keys: AtomicBool::new(false),
+            clocks: Arc::new(ClockMonitor::new(clock.clone())),
+            extensions_pending_reason: Mutex::default(),
+            last_maintenance: Mutex::default(),
+            cdc_delivered_index: Arc::default(),
+            captures_changes: AtomicBool::new(false),
+            wants_changes: AtomicBool::new(false),
+            applying: Mutex::default(),
+            interrupt: Mutex::default(),
+            apply_time_max_ms: AtomicU64::new(0),
+            opened_at_index: AtomicU64::new(0),
+            has_seen_corruption: AtomicBool::new(false),
+            schema_changed_index: AtomicU64::new(0),
             crash_guard,
             metrics: Arc::default(),
-            events: EventLog::new(clock.clone()),
-            health: Arc::new(health),
-            apply_status: PublishedState {
-                known_keys: Arc::default(),
-                enforces_foreign_keys: Arc::default(),
-                clocks: Arc::new(ClockMonitor::new(clock)),
-                extensions_pending_reason: Arc::default(),
-                last_maintenance: Arc::default(),
-                cdc_delivered_index: Arc::default(),
-                captures_changes: Arc::default(),
-                wants_changes: Arc::default(),
-                applying: Arc::default(),
-                interrupt: Arc::default(),
-                apply_time_max_ms: Arc::default(),
-                opened_at_index: Arc::default(),
-                mispredicted_batches: Arc::default(),
-                has_seen_corruption: Arc::default(),
-                schema_changed_index: Arc::default(),
-            },
-            apply_wait: ApplyWait::default(),
+            events: EventLog::new(clock),
         }
     }
 
@@ -131,7 +150,7 @@ impl NodeProgress {
     }
 
     /// Records that a snapshot was taken or installed, which makes the database durable through `at`.
-    pub(super) fn record_snapshot(&self, at: Option<Position>) {
+    pub(crate) fn record_snapshot(&self, at: Option<Position>) {
         let Some(at) = at else { return };
         self.last_snapshot.send_if_modified(|last| {
             // Keep only the highest index, because a local snapshot can be reported after a newer snapshot from the
@@ -144,40 +163,13 @@ impl NodeProgress {
         });
     }
 
-    /// Handles a failure of the write connection. Enters quarantine if the database is corrupt and another voter can
-    /// supply a copy. Ignores an interrupt if the node is already in quarantine.
-    ///
-    /// # Errors
-    ///
-    /// For any other failure, returns the reason with which the caller must stop the node (invariant D4).
-    pub(crate) fn quarantine_if_corrupt(
-        &self,
-        error: &sqlite::Error,
-        databases: &Databases,
-        has_other_voters: bool,
-    ) -> Result<(), String> {
-        if matches!(error, sqlite::Error::Interrupted) && self.health.quarantine.is_active() {
-            return Ok(());
-        }
-        let reason = format!("apply: {}", error_chain(error));
-        if !matches!(error, sqlite::Error::CorruptDatabase { .. }) {
-            return Err(reason);
-        }
-        if !has_other_voters {
-            return Err(format!("{reason}; {ONLY_VOTER_CORRUPT_HINT}"));
-        }
-        self.health.quarantine.enter(databases.current().number(), &reason);
-        Ok(())
-    }
-
-    /// Interrupts the committed entry that is being applied, if this node is in quarantine. The entry may never finish
-    /// on a diverged database, and a resync replaces that database anyway.
-    pub(crate) fn interrupt_if_quarantined(&self) {
-        // Keep the `applying` lock while interrupting. A resync needs the same lock to publish its new write
-        // connection, so the new connection cannot be interrupted by mistake.
-        let applying = self.apply_status.applying.lock();
-        if applying.is_some() && self.health.quarantine.is_active() {
-            self.apply_status.interrupt.lock().request();
+    /// If `write` is a VACUUM or a whole-database ANALYZE, records the current time for the maintenance schedule.
+    pub(crate) fn record_maintenance(&self, write: &WriteRequest) {
+        let [only] = &write.statements[..] else { return };
+        match only.sql.as_str() {
+            "VACUUM" => self.last_maintenance.lock().vacuum = Some(Instant::now()),
+            "ANALYZE" => self.last_maintenance.lock().analyze = Some(Instant::now()),
+            _ => {}
         }
     }
 
@@ -225,7 +217,7 @@ pub(crate) enum ApplyRetryMode {
 }
 
 /// Exponential backoff between attempts to apply one batch.
-pub(super) struct RetryBackoff {
+pub(crate) struct RetryBackoff {
     delays: Backoff,
     attempt_started: Instant,
 }
@@ -241,7 +233,7 @@ impl Default for ApplyWait {
 }
 
 impl RetryBackoff {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             delays: Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
             attempt_started: Instant::now(),
@@ -270,18 +262,18 @@ impl ApplyWait {
         self.retry_mode.send_replace(retry_mode);
     }
 
-    pub(super) fn retry_mode(&self) -> ApplyRetryMode {
+    pub(crate) fn retry_mode(&self) -> ApplyRetryMode {
         *self.retry_mode.borrow()
     }
 
     /// Returns whether the node is shutting down and has paused applying entries. The remaining entries are then
     /// applied after the next startup.
-    pub(super) fn is_paused_during_shutdown(&self) -> bool {
+    pub(crate) fn is_paused_during_shutdown(&self) -> bool {
         self.retry_mode() == ApplyRetryMode::Closing && self.paused.lock().is_some()
     }
 
     /// Records that apply is paused at `index` because of `error`.
-    pub(super) fn record_pause(&self, error: &sqlite::Error, index: u64) {
+    pub(crate) fn record_pause(&self, error: &sqlite::Error, index: u64) {
         let paused = PausedEntry {
             reason: describe_pause(error, index),
             blocked_index: matches!(
@@ -297,7 +289,7 @@ impl ApplyWait {
 
     /// Waits before retrying the entry at `index`, which failed with `error`. Returns false if the entry must not be
     /// retried because the node is starting or shutting down.
-    pub(super) async fn wait_before_retry(
+    pub(crate) async fn wait_before_retry(
         &self,
         backoff: &mut RetryBackoff,
         error: &sqlite::Error,
@@ -322,7 +314,7 @@ impl ApplyWait {
     }
 
     /// Records that this node is applying entries again.
-    pub(super) fn record_resume(&self) {
+    pub(crate) fn record_resume(&self) {
         if self.paused.lock().take().is_some() {
             info!("apply resumed");
         }
