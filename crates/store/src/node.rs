@@ -9,7 +9,7 @@
 //!  read:   confirm_read ──► readers ──► rows
 //! ```
 //!
-//! This file contains writes, reads, membership, status and shutdown. The submodules add the methods for startup,
+//! This file contains writes, reads, membership and shutdown. The submodules add the methods for startup, status,
 //! transactions, loads, backups, and the log archive.
 
 pub mod archive;
@@ -62,7 +62,7 @@ use crate::metrics::jobs::{Job, JobKind};
 use crate::node::disk_space::DiskSpace;
 use crate::node::load::LoadChecks;
 use crate::node::open::FlushThread;
-use crate::node::status::{NodeStatus, Stall};
+use crate::node::status::Stall;
 use crate::node::write_lock::{WriteAccess, WriteLock};
 use crate::node::write_queue::{WriteOptions, WriteQueue};
 use crate::raft::transfer::TransferOrigin;
@@ -184,7 +184,7 @@ impl Node {
     /// pass is running, the new pass starts when it has ended. The reply contains a log index at or after which the new
     /// pass starts.
     ///
-    /// The progress and the result appear in [`NodeStatus`]. The consistency check proposes the further ranges, and
+    /// The progress and the result appear in [`status::NodeStatus`]. The consistency check proposes the further ranges, and
     /// compares the results of the nodes.
     pub fn verify(&self, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
@@ -659,7 +659,7 @@ impl Node {
         SpillFile::create(self.inner.databases.budget.claim_irrevocably())
     }
 
-    /// Lists long-running work in [`NodeStatus::jobs`] until the returned handle is dropped.
+    /// Lists long-running work in [`status::NodeStatus::jobs`] until the returned handle is dropped.
     pub fn begin_job(&self, kind: JobKind) -> Job {
         self.inner.databases.jobs.begin(kind, None)
     }
@@ -705,69 +705,6 @@ impl Node {
     /// Returns the recent events that this node has observed.
     pub fn events(&self) -> &EventLog {
         &self.inner.state.events
-    }
-
-    /// Returns this node's current status without blocking.
-    pub fn status(&self) -> NodeStatus {
-        let inner = &self.inner;
-        let metrics = inner.raft_node.metrics();
-        let log = inner.log.status();
-        let voter = self.is_voter();
-        let pair = |at: Option<protocol::Position>| at.map_or((0, 0), |at| (at.index, at.term));
-        let snapshot = *inner.state.last_snapshot.borrow();
-        let applied_term = metrics.last_applied.as_ref().map_or(0, |id| id.leader_id.term);
-        let members = membership::members(metrics.membership_config.membership());
-        let round_trip = |member: &ClusterMember| {
-            let link = inner.raft_node.links.find(member.peer.id.0)?;
-            Some((member.peer.name.clone(), link.status.round_trip()?))
-        };
-        NodeStatus {
-            peer: inner.peer.clone(),
-            leader: inner.raft_node.leader(),
-            role: inner.raft_node.role(),
-            voter,
-            ready: self.is_ready(),
-            term: metrics.current_term,
-            last_log: pair(log.last.or(log.purged)),
-            flushed: log.flushed.map_or(0, |at| at.index),
-            committed: metrics.cluster_committed.as_ref().map_or(0, |id| id.index),
-            applied: (*inner.state.applied.borrow(), applied_term),
-            snapshot: (snapshot.1, snapshot.0).max(inner.snapshot_at_start),
-            purged: log.purged.map_or(0, |at| at.index),
-            stalls: inner.stalls.lock().clone(),
-            round_trips: members.iter().filter_map(round_trip).collect(),
-            members,
-            cluster_id: membership::cluster_id(metrics.membership_config.membership()),
-            is_joint: metrics.membership_config.membership().get_joint_config().len() > 1,
-            membership_index: metrics.membership_config.log_id().as_ref().map_or(0, |id| id.index),
-            last_contact: if self.is_leader() {
-                Some(Duration::ZERO)
-            } else {
-                inner.raft_node.last_leader_contact().at.map(|at| at.elapsed())
-            },
-            database: inner.databases.path(),
-            log_bytes: log.disk_bytes,
-            log_flushes: log.flushes,
-            applying: inner
-                .state
-                .applying
-                .lock()
-                .map(|(index, since)| (index, since.elapsed())),
-            mispredicted_batches: inner.state.metrics.mispredicted_batches.load(Ordering::Relaxed),
-            apply_wait_reason: inner.state.apply_wait.reason(),
-            blocked_entry: inner.state.apply_wait.blocked_index(),
-            matched: membership::follower_match_indexes(&metrics, inner.peer.id),
-            snapshots: inner.state.metrics.snapshots_taken.load(Ordering::Relaxed),
-            restores: inner.state.metrics.snapshots_installed.load(Ordering::Relaxed),
-            health: inner.health.summary(inner.state.clocks.now_us()),
-            clock_skews_us: inner.state.clocks.skews_us(),
-            known_keys: *inner.state.known_keys.lock(),
-            jobs: inner.databases.jobs.list(),
-            disk_budget: inner.databases.budget.status(),
-            load_check: inner.load_checks.running(),
-            extensions: extensions::status(inner),
-            enforces_foreign_keys: inner.state.enforces_foreign_keys.load(Ordering::Relaxed),
-        }
     }
 }
 

@@ -1,12 +1,15 @@
 //! A node's status report: plain data that is collected without blocking.
 
 use std::path::PathBuf;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crate::health::DatabaseHealth;
 use crate::member::{ClusterMember, Peer, Role};
 use crate::metrics::jobs::JobStatus;
 use crate::node::load::LoadCheck;
+use crate::node::{Node, extensions};
+use crate::raft::membership;
 
 pub use crate::database::budget::DiskBudgetStatus;
 pub use crate::node::extensions::ExtensionStatus;
@@ -92,6 +95,71 @@ pub struct NodeStatus {
     pub stalls: Vec<Stall>,
     /// The name of each member that has responded to this node, and the smoothed round-trip time to it.
     pub round_trips: Vec<(String, Duration)>,
+}
+
+impl Node {
+    /// Returns this node's current status without blocking.
+    pub fn status(&self) -> NodeStatus {
+        let inner = &self.inner;
+        let metrics = inner.raft_node.metrics();
+        let log = inner.log.status();
+        let voter = self.is_voter();
+        let pair = |at: Option<protocol::Position>| at.map_or((0, 0), |at| (at.index, at.term));
+        let snapshot = *inner.state.last_snapshot.borrow();
+        let applied_term = metrics.last_applied.as_ref().map_or(0, |id| id.leader_id.term);
+        let members = membership::members(metrics.membership_config.membership());
+        let round_trip = |member: &ClusterMember| {
+            let link = inner.raft_node.links.find(member.peer.id.0)?;
+            Some((member.peer.name.clone(), link.status.round_trip()?))
+        };
+        NodeStatus {
+            peer: inner.peer.clone(),
+            leader: inner.raft_node.leader(),
+            role: inner.raft_node.role(),
+            voter,
+            ready: self.is_ready(),
+            term: metrics.current_term,
+            last_log: pair(log.last.or(log.purged)),
+            flushed: log.flushed.map_or(0, |at| at.index),
+            committed: metrics.cluster_committed.as_ref().map_or(0, |id| id.index),
+            applied: (*inner.state.applied.borrow(), applied_term),
+            snapshot: (snapshot.1, snapshot.0).max(inner.snapshot_at_start),
+            purged: log.purged.map_or(0, |at| at.index),
+            stalls: inner.stalls.lock().clone(),
+            round_trips: members.iter().filter_map(round_trip).collect(),
+            members,
+            cluster_id: membership::cluster_id(metrics.membership_config.membership()),
+            is_joint: metrics.membership_config.membership().get_joint_config().len() > 1,
+            membership_index: metrics.membership_config.log_id().as_ref().map_or(0, |id| id.index),
+            last_contact: if self.is_leader() {
+                Some(Duration::ZERO)
+            } else {
+                inner.raft_node.last_leader_contact().at.map(|at| at.elapsed())
+            },
+            database: inner.databases.path(),
+            log_bytes: log.disk_bytes,
+            log_flushes: log.flushes,
+            applying: inner
+                .state
+                .applying
+                .lock()
+                .map(|(index, since)| (index, since.elapsed())),
+            mispredicted_batches: inner.state.metrics.mispredicted_batches.load(Ordering::Relaxed),
+            apply_wait_reason: inner.state.apply_wait.reason(),
+            blocked_entry: inner.state.apply_wait.blocked_index(),
+            matched: membership::follower_match_indexes(&metrics, inner.peer.id),
+            snapshots: inner.state.metrics.snapshots_taken.load(Ordering::Relaxed),
+            restores: inner.state.metrics.snapshots_installed.load(Ordering::Relaxed),
+            health: inner.health.summary(inner.state.clocks.now_us()),
+            clock_skews_us: inner.state.clocks.skews_us(),
+            known_keys: *inner.state.known_keys.lock(),
+            jobs: inner.databases.jobs.list(),
+            disk_budget: inner.databases.budget.status(),
+            load_check: inner.load_checks.running(),
+            extensions: extensions::status(inner),
+            enforces_foreign_keys: inner.state.enforces_foreign_keys.load(Ordering::Relaxed),
+        }
+    }
 }
 
 /// Work that makes no progress because of a problem with one node.
