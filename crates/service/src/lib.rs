@@ -78,7 +78,7 @@ pub mod node {
     pub use store::member::Role;
     pub use store::member::{ClusterMember, NodeId, Peer};
     pub use store::metrics::jobs::JobStatus;
-    pub use store::metrics::{BUCKET_BOUNDS_US, LatencyHistogram, READ_LEVELS, StoreMetrics, level_name};
+    pub use store::metrics::{BUCKET_BOUNDS_US, LatencyHistogram, StoreMetrics};
     pub use store::node::status::{KnownKeys, NodeStatus};
     pub use store::node::write_queue::ActiveWrite;
     pub use store::supervisor::{PanicCounts, panic_counts};

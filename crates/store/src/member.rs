@@ -6,7 +6,7 @@ use std::fmt;
 ///
 /// This is not the user-assigned node ID (`-node-id`), which is the `name` of a [`Peer`]. A node whose data directory
 /// was wiped keeps its name but rejoins with a new identity.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub u64);
 
 impl fmt::Display for NodeId {
@@ -16,7 +16,7 @@ impl fmt::Display for NodeId {
 }
 
 /// The identity, name and address by which other nodes know a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Peer {
     /// The node's identity in Raft.
     pub id: NodeId,
@@ -91,11 +91,12 @@ pub enum AddMemberOutcome {
 }
 
 /// A node's current Raft role.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
     /// The node is the leader.
     Leader,
     /// The node is a voter or a read replica that replicates the leader's log.
+    #[default]
     Follower,
     /// A voter that is running for election.
     Candidate,

@@ -1,4 +1,6 @@
-//! Store metrics: write latency by stage, reads by consistency level, and leadership changes.
+//! The store's counters and histograms, and the names under which they are exported.
+//!
+//! To add one, add a field to [`StoreMetrics`] and list it in [`StoreMetrics::counters`] or [`StoreMetrics::histograms`].
 //!
 //! A write passes through five stages, each with its own histogram:
 //!
@@ -40,7 +42,7 @@ pub const READ_LEVELS: [ReadLevel; 5] = [
 ];
 
 /// The metrics of one node's store.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct StoreMetrics {
     /// Time from proposing an entry to appending it to the log, on the leader.
     pub queue: LatencyHistogram,
@@ -87,48 +89,98 @@ pub struct StoreMetrics {
     pub transfer_sent_bytes: AtomicU64,
     /// Number of interrupted database transfers to this node that continued where they had stopped.
     pub transfers_resumed: AtomicU64,
-    started: Instant,
-    flushes: Box<[FlushTime]>,
+    flush_times: FlushTimes,
 }
 
-/// When an entry was fsynced.
-#[derive(Debug, Default)]
-struct FlushTime {
-    index: AtomicU64,
-    /// Time of the fsync, in microseconds since `StoreMetrics::started`.
-    at_us: AtomicU64,
+/// The name and the value of a label, e.g. `("level", "weak")`.
+pub type Label = (&'static str, &'static str);
+
+/// The name and the description under which `/metrics` exports a counter or a histogram, and its series.
+#[derive(Debug)]
+pub struct MetricFamily<'m, T> {
+    /// The Prometheus name, e.g. `quorlite_reads_total`.
+    pub name: &'static str,
+    /// The help text, which is also the description in docs/reference/metrics.md.
+    pub help: &'static str,
+    /// Each series, with its label if it has one.
+    pub series: Vec<(Option<Label>, &'m T)>,
 }
 
-impl Default for StoreMetrics {
-    fn default() -> Self {
-        Self {
-            queue: LatencyHistogram::default(),
-            flush: LatencyHistogram::default(),
-            replicate: LatencyHistogram::default(),
-            apply: LatencyHistogram::default(),
-            reply: LatencyHistogram::default(),
-            applied_entries: AtomicU64::new(0),
-            applied_batches: AtomicU64::new(0),
-            reads: Default::default(),
-            consistency_wait: Default::default(),
-            started_with_existing_database: AtomicU64::new(0),
-            recoveries: AtomicU64::new(0),
-            mispredicted_batches: AtomicU64::new(0),
-            snapshots_taken: AtomicU64::new(0),
-            snapshots_installed: AtomicU64::new(0),
-            leader_changes: AtomicU64::new(0),
-            elections_won: AtomicU64::new(0),
-            nodes_reaped: AtomicU64::new(0),
-            reaps_failed: AtomicU64::new(0),
-            entries_withheld: AtomicU64::new(0),
-            transfer_sent_bytes: AtomicU64::new(0),
-            transfers_resumed: AtomicU64::new(0),
-            started: Instant::now(),
-            flushes: (0..FLUSH_TIME_SLOTS).map(|_| FlushTime::default()).collect(),
-        }
+impl<'m, T> MetricFamily<'m, T> {
+    fn new(metric: &'m T, name: &'static str, help: &'static str) -> Self {
+        let series = vec![(None, metric)];
+        Self { name, help, series }
+    }
+
+    fn with_label(
+        label: &'static str,
+        metrics: impl IntoIterator<Item = (&'static str, &'m T)>,
+        name: &'static str,
+        help: &'static str,
+    ) -> Self {
+        let series = metrics
+            .into_iter()
+            .map(|(value, metric)| (Some((label, value)), metric))
+            .collect();
+        Self { name, help, series }
     }
 }
 
+/// The exported metrics. A field that is not listed here appears only in `/debug/vars`.
+impl StoreMetrics {
+    /// Returns the counters that `/metrics` exports.
+    #[rustfmt::skip]
+    pub fn counters(&self) -> Vec<MetricFamily<'_, AtomicU64>> {
+        let (counter, levels) = (MetricFamily::new, READ_LEVELS.map(level_name).into_iter());
+        vec![
+            counter(&self.applied_entries, "quorlite_applied_entries_total",
+                "Total number of applied log entries."),
+            counter(&self.applied_batches, "quorlite_applied_batches_total",
+                "Total number of apply batches (SQLite transactions)."),
+            counter(&self.mispredicted_batches, "quorlite_mispredicted_batches_total",
+                "Total number of times that this node discarded writes that it had executed as the leader, because \
+                 Raft did not commit exactly those entries."),
+            counter(&self.snapshots_taken, "quorlite_snapshots_total",
+                "Total number of Raft snapshots taken by this node."),
+            counter(&self.snapshots_installed, "quorlite_snapshots_installed_total",
+                "Total number of snapshots installed."),
+            counter(&self.leader_changes, "quorlite_raft_leader_changes_total",
+                "Total number of observed leader changes."),
+            counter(&self.elections_won, "quorlite_raft_elections_won_total",
+                "Total number of times that this node became the leader."),
+            counter(&self.entries_withheld, "quorlite_raft_entries_withheld_total",
+                "Total number of times that a log entry was too large for a follower's memory and was not sent to it."),
+            counter(&self.transfer_sent_bytes, "quorlite_transfer_sent_bytes_total",
+                "Total number of database bytes sent to other nodes, before compression."),
+            counter(&self.transfers_resumed, "quorlite_transfers_resumed_total",
+                "Total number of interrupted database transfers to this node that continued where they had stopped."),
+            MetricFamily::with_label("level", levels.zip(&self.reads), "quorlite_reads_total",
+                "Total number of reads whose consistency level was checked by this node, including rejected reads."),
+        ]
+    }
+
+    /// Returns the histograms that `/metrics` exports. `parse` is the stage of a write that precedes the store.
+    #[rustfmt::skip]
+    pub fn histograms<'m>(&'m self, parse: &'m LatencyHistogram) -> Vec<MetricFamily<'m, LatencyHistogram>> {
+        let stages = [
+            ("parse", parse),
+            ("queue", &self.queue),
+            ("flush", &self.flush),
+            ("replicate", &self.replicate),
+            ("apply", &self.apply),
+            ("reply", &self.reply),
+        ];
+        let waits = READ_LEVELS.map(level_name).into_iter().zip(&self.consistency_wait);
+        vec![
+            MetricFamily::with_label("stage", stages, "quorlite_write_stage_duration_seconds",
+                "Duration of each stage of a write in seconds; the stages are described in docs/operations/monitoring.md."),
+            MetricFamily::with_label("level", waits, "quorlite_read_confirm_duration_seconds",
+                "Time in seconds that a read waits before it can start, by consistency level."),
+        ]
+    }
+}
+
+/// Recording.
 impl StoreMetrics {
     /// Records a read at `level` that has waited since `started` for that consistency level, whether or not the level
     /// was satisfied.
@@ -142,9 +194,9 @@ impl StoreMetrics {
     /// log.
     pub(crate) fn record_flush(&self, first: u64, last: u64, appended: Instant) {
         self.flush.observe(appended.elapsed());
-        let now = self.now_us();
+        let now = self.flush_times.now_us();
         for index in first.max(last.saturating_sub(FLUSH_TIME_SLOTS as u64 - 1))..=last {
-            let slot = self.flush_slot(index);
+            let slot = self.flush_times.slot(index);
             slot.at_us.store(now, Ordering::Relaxed);
             slot.index.store(index, Ordering::Release);
         }
@@ -152,9 +204,12 @@ impl StoreMetrics {
 
     /// Records the Raft commit of the entry at `index`.
     pub(crate) fn record_commit(&self, index: u64) {
-        let slot = self.flush_slot(index);
+        let slot = self.flush_times.slot(index);
         if slot.index.load(Ordering::Acquire) == index {
-            let since = self.now_us().saturating_sub(slot.at_us.load(Ordering::Relaxed));
+            let since = self
+                .flush_times
+                .now_us()
+                .saturating_sub(slot.at_us.load(Ordering::Relaxed));
             self.replicate.observe(Duration::from_micros(since));
         }
     }
@@ -167,9 +222,35 @@ impl StoreMetrics {
         self.applied_entries.fetch_add(entries, Ordering::Relaxed);
         self.applied_batches.fetch_add(1, Ordering::Relaxed);
     }
+}
 
-    fn flush_slot(&self, index: u64) -> &FlushTime {
-        &self.flushes[(index % FLUSH_TIME_SLOTS as u64) as usize]
+/// A ring buffer with the fsync times of the most recent entries.
+#[derive(Debug)]
+struct FlushTimes {
+    started: Instant,
+    slots: Box<[FlushTime]>,
+}
+
+/// When an entry was fsynced.
+#[derive(Debug, Default)]
+struct FlushTime {
+    index: AtomicU64,
+    /// Time of the fsync, in microseconds since `FlushTimes::started`.
+    at_us: AtomicU64,
+}
+
+impl Default for FlushTimes {
+    fn default() -> Self {
+        Self {
+            started: Instant::now(),
+            slots: (0..FLUSH_TIME_SLOTS).map(|_| FlushTime::default()).collect(),
+        }
+    }
+}
+
+impl FlushTimes {
+    fn slot(&self, index: u64) -> &FlushTime {
+        &self.slots[(index % FLUSH_TIME_SLOTS as u64) as usize]
     }
 
     fn now_us(&self) -> u64 {
@@ -178,7 +259,7 @@ impl StoreMetrics {
 }
 
 /// Returns the user-facing name of a read consistency level.
-pub fn level_name(level: ReadLevel) -> &'static str {
+fn level_name(level: ReadLevel) -> &'static str {
     match level {
         ReadLevel::None => "none",
         ReadLevel::Weak => "weak",

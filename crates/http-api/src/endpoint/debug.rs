@@ -125,8 +125,7 @@ fn collect_vars(state: &ApiState) -> Map<String, Value> {
     for name in ["db.wal", "snapshot.plan"] {
         set(name, Map::new());
     }
-    let (Ok(peers), Ok(status), Ok(metrics)) = (service.peer_counters(), service.status(), service.store_metrics())
-    else {
+    let (Ok(peers), Ok(metrics)) = (service.peer_counters(), service.store_metrics()) else {
         set(
             "store",
             to_expvar_map(zero_counters(&STORE_COUNTER_KEYS).chain(counters.copies.all())),
@@ -141,8 +140,8 @@ fn collect_vars(state: &ApiState) -> Map<String, Value> {
     };
     let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
     let local = [
-        ("num_snapshots", status.snapshots),
-        ("num_restores", status.restores),
+        ("num_snapshots", read(&metrics.snapshots_taken)),
+        ("num_restores", read(&metrics.snapshots_installed)),
         (
             "num_restores_start_skipped",
             read(&metrics.started_with_existing_database),

@@ -1,18 +1,19 @@
 //! Exposes this node's metrics in the Prometheus text format (`GET /metrics`). Every metric is listed in
-//! docs/reference/metrics.md, and docs/operations/monitoring.md explains how to use them.
+//! docs/reference/metrics.md, and docs/operations/monitoring.md explains how to use them. CONTRIBUTING.md explains how to
+//! add one.
 
 use std::fmt::{self, Display, Write};
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::SystemTime;
 
 use hyper::StatusCode;
 use memory::{ProcessMemory, Share};
 use service::counters::{CompletedBackup, LogArchiveStatus, OPERATION_NAMES};
 use service::node::{
-    BUCKET_BOUNDS_US, Config, DatabaseHealth, LatencyHistogram, NodeStatus, READ_LEVELS, Role, StateHash, StoreMetrics,
-    level_name, panic_counts, sqlite_version,
+    BUCKET_BOUNDS_US, Config, DatabaseHealth, LatencyHistogram, NodeStatus, Role, StateHash, StoreMetrics,
+    panic_counts, sqlite_version,
 };
 use service::{Error, Permission, Service, VERSION};
 
@@ -143,19 +144,6 @@ fn write_process_metrics(page: &mut MetricsPage) {
     for (task, count) in panics.tasks {
         page.write_sample(name, &[("task", task)], count);
     }
-}
-
-fn write_transfer_metrics(page: &mut MetricsPage, metrics: &StoreMetrics) {
-    page.write_counter(
-        "quorlite_transfer_sent_bytes_total",
-        "Total number of database bytes sent to other nodes, before compression.",
-        metrics.transfer_sent_bytes.load(Ordering::Relaxed),
-    );
-    page.write_counter(
-        "quorlite_transfers_resumed_total",
-        "Total number of interrupted database transfers to this node that continued where they had stopped.",
-        metrics.transfers_resumed.load(Ordering::Relaxed),
-    );
 }
 
 /// Writes the disk space metrics for the data directory, unless the free space is unknown.
@@ -301,7 +289,7 @@ fn write_raft_metrics(page: &mut MetricsPage, status: &NodeStatus) {
     use MetricType::Counter;
     use MetricType::Gauge;
     #[rustfmt::skip]
-    let unlabeled: [(&str, MetricType, &str, u64); 17] = [
+    let unlabeled: [(&str, MetricType, &str, u64); _] = [
         ("quorlite_raft_is_leader", Gauge, "1 if this node is the leader.", (status.role == Role::Leader).into()),
         ("quorlite_raft_has_leader", Gauge, "1 if this node knows which node is the leader.", status.leader.is_some().into()),
         ("quorlite_ready", Gauge, "1 if this node has applied all entries committed before its startup and can serve requests.", status.ready.into()),
@@ -312,14 +300,10 @@ fn write_raft_metrics(page: &mut MetricsPage, status: &NodeStatus) {
         ("quorlite_raft_committed_index", Gauge, "Index of the last known committed entry.", status.committed),
         ("quorlite_raft_applied_index", Gauge, "Index of the last applied entry.", status.applied.0),
         ("quorlite_blocked_entry_index", Gauge, "Index of the entry that is blocked because applying it crashed this node, or 0 if none.", status.blocked_entry.unwrap_or(0)),
-        ("quorlite_mispredicted_batches_total", Counter, "Total number of times that this node discarded writes that it had executed as the leader, because Raft \
-             did not commit exactly those entries.", status.mispredicted_batches),
         ("quorlite_raft_snapshot_index", Gauge, "Index of the last snapshot.", status.snapshot.0),
         ("quorlite_raft_purged_index", Gauge, "Index of the last Raft log entry that was deleted by log compaction.", status.purged),
         ("quorlite_log_bytes", Gauge, "Size of the Raft log on disk in bytes.", status.log_bytes),
         ("quorlite_log_flushes_total", Counter, "Total number of log fsyncs.", status.log_flushes),
-        ("quorlite_snapshots_total", Counter, "Total number of Raft snapshots taken by this node.", status.snapshots),
-        ("quorlite_snapshots_installed_total", Counter, "Total number of snapshots installed.", status.restores),
     ];
     for (name, kind, help, value) in unlabeled {
         page.write_unlabeled(name, kind, help, value);
@@ -361,7 +345,7 @@ fn write_health_metrics(page: &mut MetricsPage, health: &DatabaseHealth) {
     use MetricType::Gauge;
     let index = |hash: Option<StateHash>| hash.map_or(0, |hash| hash.index);
     #[rustfmt::skip]
-    let unlabeled: [(&str, MetricType, &str, u64); 8] = [
+    let unlabeled: [(&str, MetricType, &str, u64); _] = [
         ("quorlite_database_corrupt", Gauge, "1 if this node's database failed the integrity check of the latest verification.", health.corruption.is_some().into()),
         ("quorlite_quarantined", Gauge, "1 if this node is quarantined.", health.quarantine.is_some().into()),
         ("quorlite_quarantines_total", Counter, "Total number of times that this node was quarantined because its data was corrupt or had diverged.", health.quarantines),
@@ -378,71 +362,17 @@ fn write_health_metrics(page: &mut MetricsPage, health: &DatabaseHealth) {
 }
 
 fn write_store_metrics(page: &mut MetricsPage, service: &Service, metrics: &StoreMetrics) {
-    let name = "quorlite_write_stage_duration_seconds";
-    page.begin_family(
-        name,
-        MetricType::Histogram,
-        "Duration of each stage of a write in seconds; the stages are described in docs/operations/monitoring.md.",
-    );
-    for (stage, durations) in [
-        ("parse", &service.metrics().parse),
-        ("queue", &metrics.queue),
-        ("flush", &metrics.flush),
-        ("replicate", &metrics.replicate),
-        ("apply", &metrics.apply),
-        ("reply", &metrics.reply),
-    ] {
-        write_histogram(page, name, &[("stage", stage)], durations);
+    for family in metrics.counters() {
+        page.begin_family(family.name, MetricType::Counter, family.help);
+        for (label, counter) in family.series {
+            page.write_sample(family.name, label.as_slice(), counter.load(Ordering::Relaxed));
+        }
     }
-    let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-
-    page.write_counter(
-        "quorlite_applied_entries_total",
-        "Total number of applied log entries.",
-        count(&metrics.applied_entries),
-    );
-
-    page.write_counter(
-        "quorlite_applied_batches_total",
-        "Total number of apply batches (SQLite transactions).",
-        count(&metrics.applied_batches),
-    );
-
-    page.write_counter(
-        "quorlite_raft_leader_changes_total",
-        "Total number of observed leader changes.",
-        count(&metrics.leader_changes),
-    );
-
-    page.write_counter(
-        "quorlite_raft_elections_won_total",
-        "Total number of times that this node became the leader.",
-        count(&metrics.elections_won),
-    );
-
-    page.write_counter(
-        "quorlite_raft_entries_withheld_total",
-        "Total number of times that a log entry was too large for a follower's memory and was not sent to it.",
-        count(&metrics.entries_withheld),
-    );
-    write_transfer_metrics(page, metrics);
-    let name = "quorlite_reads_total";
-    page.begin_family(
-        name,
-        MetricType::Counter,
-        "Total number of reads whose consistency level was checked by this node, including rejected reads.",
-    );
-    for (level, reads) in READ_LEVELS.iter().zip(&metrics.reads) {
-        page.write_sample(name, &[("level", level_name(*level))], count(reads));
-    }
-    let name = "quorlite_read_confirm_duration_seconds";
-    page.begin_family(
-        name,
-        MetricType::Histogram,
-        "Time in seconds that a read waits before it can start, by consistency level.",
-    );
-    for (level, confirm) in READ_LEVELS.iter().zip(&metrics.consistency_wait) {
-        write_histogram(page, name, &[("level", level_name(*level))], confirm);
+    for family in metrics.histograms(&service.metrics().parse) {
+        page.begin_family(family.name, MetricType::Histogram, family.help);
+        for (label, histogram) in family.series {
+            write_histogram(page, family.name, label.as_slice(), histogram);
+        }
     }
 }
 

@@ -1,4 +1,7 @@
 //! A node's status report: plain data that is collected without blocking.
+//!
+//! [`Node::status`] reads each value from the component that owns it. The counters and histograms in [`crate::metrics`]
+//! do not pass through the report.
 
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
@@ -16,7 +19,7 @@ pub use crate::node::extensions::ExtensionStatus;
 pub use crate::state::KnownKeys;
 
 /// A point-in-time view of a node's state.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct NodeStatus {
     /// This node.
     pub peer: Peer,
@@ -58,9 +61,6 @@ pub struct NodeStatus {
     pub log_flushes: u64,
     /// The index of the entry that is being applied, and how long it has been running.
     pub applying: Option<(u64, Duration)>,
-    /// Number of batches that this node executed as the leader and then had to roll back, because Raft did not commit
-    /// exactly those entries.
-    pub mispredicted_batches: u64,
     /// Why this node has paused applying entries (e.g. it is out of disk space), or `None` if it has not.
     pub apply_wait_reason: Option<String>,
     /// The index of the entry that is blocked because applying it crashed the process.
@@ -70,10 +70,6 @@ pub struct NodeStatus {
     pub matched: Vec<(String, Option<u64>)>,
     /// The cluster ID, or 0 if this node is not in a cluster.
     pub cluster_id: u64,
-    /// Number of snapshots taken since startup.
-    pub snapshots: u64,
-    /// Number of snapshots from other nodes that this node has installed since startup.
-    pub restores: u64,
     /// The results of consistency checks against the other replicas.
     pub health: DatabaseHealth,
     /// The names of the nodes whose clocks are skewed by more than a second. Each name is paired with how far that
@@ -144,12 +140,9 @@ impl Node {
                 .applying
                 .lock()
                 .map(|(index, since)| (index, since.elapsed())),
-            mispredicted_batches: inner.state.metrics.mispredicted_batches.load(Ordering::Relaxed),
             apply_wait_reason: inner.state.apply_wait.reason(),
             blocked_entry: inner.state.apply_wait.blocked_index(),
             matched: membership::follower_match_indexes(&metrics, inner.peer.id),
-            snapshots: inner.state.metrics.snapshots_taken.load(Ordering::Relaxed),
-            restores: inner.state.metrics.snapshots_installed.load(Ordering::Relaxed),
             health: inner.health.summary(inner.state.clocks.now_us()),
             clock_skews_us: inner.state.clocks.skews_us(),
             known_keys: *inner.state.known_keys.lock(),

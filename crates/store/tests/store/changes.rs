@@ -10,7 +10,7 @@ use store::config::Config;
 use store::environment::Runner;
 use store::node::status::StallCause;
 
-use crate::support::{Cluster, TIMEOUT, config, execute_ok, open_with_runner, reopen, wait_for};
+use crate::support::{Cluster, TIMEOUT, config, execute_ok, installed_snapshots, open_with_runner, reopen, wait_for};
 
 /// Returns the indexes of the row changes that `node` retains beyond the log index `after`, and the ranges of any gaps.
 fn read_retained_changes(node: &Node, after: u64) -> (Vec<u64>, Vec<(u64, u64)>) {
@@ -65,7 +65,7 @@ async fn snapshot_transfers_captured_changes_and_their_gaps() {
         .wait_applied(leader.applied(), TIMEOUT)
         .await
         .expect("caught up");
-    assert_eq!(restarted.status().restores, 1);
+    assert_eq!(installed_snapshots(&restarted), 1);
     let (indexes, gaps) = read_retained_changes(&leader, created);
     assert_eq!(indexes.len(), 121);
     assert_eq!(gaps, [(missed, missed + 1)]);

@@ -5,8 +5,8 @@ use store::Error;
 use store::member::{AddMemberOutcome, RemovalPolicy};
 
 use crate::support::{
-    Cluster, TIMEOUT, config, execute, execute_ok, open, query, remove_member_ok, reopen, transfer_leadership_ok,
-    wait_for,
+    Cluster, TIMEOUT, config, execute, execute_ok, installed_snapshots, open, query, remove_member_ok, reopen,
+    transfer_leadership_ok, wait_for,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -188,7 +188,7 @@ async fn follower_behind_purged_log_receives_snapshot() {
     let restarted = reopen(config(cluster.dirs[lost].path(), &name, true), &cluster.network).await;
     let index = execute_ok(&leader, &["INSERT INTO t VALUES(1000, 'last')"]).await.index;
     restarted.wait_applied(index, TIMEOUT).await.expect("caught up");
-    assert_eq!(restarted.status().restores, 1);
+    assert_eq!(installed_snapshots(&restarted), 1);
     cluster.nodes.push(restarted);
     cluster.assert_converged(index).await;
 }

@@ -11,7 +11,8 @@ use store::{Error, Node};
 
 use crate::check::run_check;
 use crate::support::{
-    Cluster, Fault, POLL_INTERVAL, TIMEOUT, config, execute, execute_ok, make_read_request, query, reopen, wait_for,
+    Cluster, Fault, POLL_INTERVAL, TIMEOUT, config, execute, execute_ok, installed_snapshots, make_read_request, query,
+    reopen, wait_for,
 };
 
 /// A write that exceeds node c's limit on the size of a value. It fails on node c and succeeds on the other nodes.
@@ -275,7 +276,7 @@ async fn diverged_leader_and_its_copy_do_not_outvote_third_node() {
     wait_for("a purged log", || (diverged.status().purged >= all).then_some(())).await;
     let copy = reopen(restart_config, &cluster.network).await;
     cluster.nodes.push(copy.clone());
-    wait_for("a database", || (copy.status().restores == 1).then_some(())).await;
+    wait_for("a database", || (installed_snapshots(&copy) == 1).then_some(())).await;
 
     // Node a received its database from the leader, so their matching hashes count only once in the comparison. There
     // is no majority, and no node is quarantined, even after a verification.

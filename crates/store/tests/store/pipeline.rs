@@ -1,6 +1,7 @@
 //! Tests that the leader overlaps the replication of writes and transactions, and never reveals an unreplicated write.
 #![expect(clippy::unwrap_used, reason = "test helpers may panic")]
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -77,7 +78,7 @@ async fn concurrent_writes_take_one_round_trip_for_every_schema_and_size() {
         assert!(round_trips < 1.3, "{schema}, {} bytes: {round_trips}", sql.len());
     }
     cluster.assert_converged(leader.applied()).await;
-    assert_eq!(leader.status().mispredicted_batches, 0);
+    assert_eq!(leader.metrics().mispredicted_batches.load(Ordering::Relaxed), 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -160,5 +161,5 @@ async fn write_that_a_failover_loses_is_never_visible() {
     cluster.assert_converged(last.index).await;
     assert!(lost.await.unwrap().is_err());
     assert_eq!(read().await, ["11"]);
-    assert_eq!(old.status().mispredicted_batches, 1);
+    assert_eq!(old.metrics().mispredicted_batches.load(Ordering::Relaxed), 1);
 }

@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use store::{Error, Node};
 
 use crate::support::{
-    Cluster, InsertOutcomes, TIMEOUT, config, execute_ok, insert_until_stopped, open, read_ids, reopen, wait_for,
+    Cluster, InsertOutcomes, TIMEOUT, config, execute_ok, insert_until_stopped, installed_snapshots, open, read_ids,
+    reopen, wait_for,
 };
 
 /// Number of concurrent writers. Each inserts rows from its own range of IDs.
@@ -157,7 +158,7 @@ async fn new_node_receives_snapshot_under_load() {
     .await;
     leader.take_snapshot(Some(0)).await.expect("a snapshot");
     let inserted = workload.finish().await;
-    assert_eq!(node.status().restores, 1);
+    assert_eq!(installed_snapshots(&node), 1);
     cluster.nodes.push(node);
     cluster.dirs.push(dir);
     cluster.assert_converged(inserted.index).await;

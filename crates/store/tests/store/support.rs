@@ -479,3 +479,8 @@ pub async fn reopen(config: Config, network: &Arc<TestNetwork>) -> Node {
         }
     }
 }
+
+/// Returns the number of databases from other nodes that `node` has installed since it was opened.
+pub fn installed_snapshots(node: &Node) -> u64 {
+    node.metrics().snapshots_installed.load(Ordering::Relaxed)
+}

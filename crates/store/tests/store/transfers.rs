@@ -15,7 +15,7 @@ use store::node::status::StallCause;
 use tempfile::TempDir;
 
 use crate::conditions::wait;
-use crate::support::{Cluster, TIMEOUT, config, execute_ok, open_with_runner, wait_for};
+use crate::support::{Cluster, TIMEOUT, config, execute_ok, installed_snapshots, open_with_runner, wait_for};
 
 /// Makes a transfer of the test database, which has 16 chunks, take about half a minute.
 const CHUNK_TIME: Duration = Duration::from_secs(2);
@@ -74,7 +74,7 @@ async fn wait_for_partial_copy(replica: &Node) -> JobStatus {
 async fn assert_catches_up(cluster: &Cluster, leader: &Node, replica: &Node) {
     let index = execute_ok(leader, &[SMALL_WRITE]).await.index;
     wait_for("an installed database", || {
-        (replica.status().restores > 0).then_some(())
+        (installed_snapshots(&replica) > 0).then_some(())
     })
     .await;
     cluster.network.conditions.lock().large_frame_time = Duration::ZERO;
@@ -117,9 +117,12 @@ async fn one_transfer_suffices_however_many_entries_are_written() {
     let left = job.time_left.expect("an estimate");
     assert!(left > CHUNK_TIME * 4 && left < CHUNK_TIME * 30, "{left:?}");
     write_steadily(&leader, SMALL_WRITE, 600, Duration::from_millis(10)).await;
-    assert_eq!(replica.status().restores, 0, "the transfer is still running");
+    assert_eq!(installed_snapshots(&replica), 0, "the transfer is still running");
     assert_catches_up(&cluster, &leader, &replica).await;
-    assert_eq!((sent_bytes(&leader), replica.status().restores), (job.total_bytes, 1));
+    assert_eq!(
+        (sent_bytes(&leader), installed_snapshots(&replica)),
+        (job.total_bytes, 1)
+    );
     wait_until_released(&leader).await;
 }
 
@@ -141,7 +144,7 @@ async fn transfer_resumes_after_the_receiver_restarts() {
 
     let replica = open_replica(&cluster, &dir, "r").await;
     assert_catches_up(&cluster, &leader, &replica).await;
-    assert_eq!((resumed_transfers(&replica), replica.status().restores), (1, 1));
+    assert_eq!((resumed_transfers(&replica), installed_snapshots(&replica)), (1, 1));
     assert!(sent_bytes(&leader) - sent_before <= job.total_bytes - job.done_bytes);
     wait_until_released(&leader).await;
 }

@@ -9,7 +9,9 @@ use store::apply::state_hash::INTACT;
 use store::config::Config;
 use store::environment::Runner;
 
-use crate::support::{Cluster, TIMEOUT, config, execute_ok, open_with_runner, transfer_leadership_ok, wait_for};
+use crate::support::{
+    Cluster, TIMEOUT, config, execute_ok, installed_snapshots, open_with_runner, transfer_leadership_ok, wait_for,
+};
 
 /// The number of ranges in a pass over the database of [`form_cluster`].
 const RANGES: u64 = 11;
@@ -178,7 +180,7 @@ async fn join_starts_no_verification() {
         }
         let after = leader.status().health.verification;
         assert_eq!((after.pass_index, after.last), (before.pass_index, before.last));
-        assert_eq!(joiner.status().restores, u64::from(purges_log));
+        assert_eq!(installed_snapshots(&joiner), u64::from(purges_log));
         assert_eq!(joiner.status().health.verification.pass_index, 0);
 
         // The copy shares its vote with its source until a whole pass has confirmed it.

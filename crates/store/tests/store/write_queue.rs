@@ -12,7 +12,7 @@ use store::node::write_queue::WriteOptions;
 use store::{Error, Node};
 use tokio::task::JoinHandle;
 
-use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, wait_for};
+use crate::support::{Cluster, TIMEOUT, execute, execute_ok, installed_snapshots, query, wait_for};
 use crate::transactions::make_commit_key;
 
 const ENDLESS_INSERT: &str =
@@ -74,7 +74,7 @@ async fn timeout_fails_only_the_slow_write_of_a_batch() {
     assert_eq!(after.await.expect("no panic").expect("a reply").index, start + 2);
     cluster.assert_converged(start + 2).await;
     assert_eq!(read_table(&cluster.follower().await).await, ["1", "2"]);
-    assert_eq!(leader.status().mispredicted_batches, 0);
+    assert_eq!(leader.metrics().mispredicted_batches.load(Ordering::Relaxed), 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -277,7 +277,7 @@ async fn follower_receives_the_database_instead_of_an_entry_that_exceeds_its_mem
     cluster.assert_converged(last.index).await;
     for node in &cluster.nodes {
         assert_eq!(read_table(node).await, ["1", "2", "3"]);
-        assert_eq!(node.status().restores > 0, node.peer().name == "c");
+        assert_eq!(installed_snapshots(&node) > 0, node.peer().name == "c");
     }
     assert!(leader.metrics().entries_withheld.load(Ordering::Relaxed) > 0);
 }

@@ -659,11 +659,15 @@ async fn run_auditor(world: Arc<World>) {
             polls % QUIET_POLLS_PER_HASH == 0 || world.plan.bursts.is_in_burst(world.fault_phase_elapsed());
         for machine in &world.machines {
             let Some(running) = machine.running() else { continue };
-            let status = running.node.status();
-            world.counts.record_max("max snapshots per process", status.snapshots);
-            world
-                .counts
-                .record_max("max snapshot restores per process", status.restores);
+            let metrics = running.node.metrics();
+            world.counts.record_max(
+                "max snapshots per process",
+                metrics.snapshots_taken.load(Ordering::Relaxed),
+            );
+            world.counts.record_max(
+                "max snapshot restores per process",
+                metrics.snapshots_installed.load(Ordering::Relaxed),
+            );
             if machine.is_suspect() || !is_hashing {
                 continue;
             }

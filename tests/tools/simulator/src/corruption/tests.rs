@@ -6,18 +6,11 @@ use std::path::PathBuf;
 use store::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use store::health::DatabaseHealth;
 use store::health::verification::VerificationStatus;
-use store::member::Role;
-use store::member::{NodeId, Peer};
-use store::node::status::{ExtensionStatus, KnownKeys, NodeStatus};
+use store::node::status::NodeStatus;
 
 use super::{Corruption, active_generation};
 
 fn make_status(generation: u64, hashes: Option<(u64, u64, u64)>) -> NodeStatus {
-    let peer = Peer {
-        id: NodeId(1),
-        name: "n1".to_owned(),
-        address: "n1:4002".to_owned(),
-    };
     let mark = |kind, hash, index| Some(StateHash { kind, index, hash });
     let health = hashes.map_or_else(DatabaseHealth::default, |(index, hash, check)| DatabaseHealth {
         effect: mark(HashKind::Effect, 5, index),
@@ -31,43 +24,10 @@ fn make_status(generation: u64, hashes: Option<(u64, u64, u64)>) -> NodeStatus {
         ..DatabaseHealth::default()
     });
     NodeStatus {
-        peer,
-        leader: None,
-        role: Role::Follower,
-        voter: true,
-        ready: true,
-        term: 1,
-        last_log: (0, 0),
-        flushed: 0,
-        committed: 0,
         applied: (100, 1),
-        snapshot: (0, 0),
-        purged: 0,
-        members: Vec::new(),
-        membership_index: 0,
-        is_joint: false,
-        last_contact: None,
         database: PathBuf::from(format!("/n1/2/db/{generation}/db.sqlite")),
-        log_bytes: 0,
-        log_flushes: 0,
-        applying: None,
-        apply_wait_reason: None,
-        blocked_entry: None,
-        mispredicted_batches: 0,
-        matched: Vec::new(),
-        cluster_id: 1,
-        snapshots: 0,
-        restores: 0,
         health,
-        clock_skews_us: Vec::new(),
-        stalls: Vec::new(),
-        round_trips: Vec::new(),
-        known_keys: KnownKeys::default(),
-        jobs: Vec::new(),
-        disk_budget: Default::default(),
-        load_check: None,
-        extensions: ExtensionStatus::default(),
-        enforces_foreign_keys: false,
+        ..NodeStatus::default()
     }
 }
 
