@@ -220,7 +220,7 @@ impl Uploader {
     /// Returns the current term if this node is the leader and has applied the entries of all earlier terms. Until
     /// then, its database may be older than the stored backup.
     fn find_leader_term(&self) -> Option<u64> {
-        let status = self.service.is_leader().then(|| self.service.status().ok())??;
+        let status = self.service.is_active_leader().then(|| self.service.status().ok())??;
         let (_, applied_term) = status.applied;
         (applied_term == status.term).then_some(status.term)
     }
@@ -245,7 +245,7 @@ impl Uploader {
         let sees_all_backups = is_known && self.config.destination.clock_source() == ClockSource::Bucket;
         self.update_status(|status| {
             status.changed_since = changed_since.filter(|_| leader_term.is_some() || sees_all_backups);
-            if !self.service.is_leader() {
+            if !self.service.is_active_leader() {
                 status.error = None;
             }
         });
@@ -285,7 +285,7 @@ impl Uploader {
 
     /// Takes a backup if this node is the leader. Returns its log index, or `None` if the backup was skipped.
     async fn back_up(&mut self, trigger: Trigger, stop: &watch::Receiver<()>) -> Result<Option<u64>, Error> {
-        if !self.service.is_leader() {
+        if !self.service.is_active_leader() {
             return match trigger {
                 Trigger::Schedule => Ok(None),
                 Trigger::Request => Err(Error::Invalid(LEADER_CHANGED_MESSAGE.to_owned())),
@@ -454,7 +454,7 @@ impl Uploader {
                 revision: self.config.destination.revision_tag(&revision),
             }),
             body: fail_if_leadership_lost(body, move || {
-                service.is_leader() && service.status().is_ok_and(|status| status.term == term)
+                service.is_active_leader() && service.status().is_ok_and(|status| status.term == term)
             }),
             bytes: database_bytes(&self.service),
             progress: &|sent| {

@@ -212,7 +212,7 @@ pub async fn publish_leader(node: Node, client: PeerClient, service: Service, re
     let mut has_failed = false;
     loop {
         tokio::time::sleep(KEY_WRITE_CHECK_INTERVAL).await;
-        if !node.is_leader() {
+        if !node.is_elected() {
             last_write = None;
             continue;
         }

@@ -429,7 +429,7 @@ async fn wait_for_restore_failure(restore_task: Option<JoinHandle<Result<(), bac
 async fn transfer_leadership_before_shutdown(node: &Node) {
     let me = node.peer().id;
     let has_others = node.members().iter().any(|member| member.voter && member.peer.id != me);
-    if !node.is_leader() || !has_others {
+    if !node.is_elected() || !has_others {
         return;
     }
     match node.hand_over_leadership().await {

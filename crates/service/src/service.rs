@@ -175,7 +175,7 @@ impl Service {
         let is_pending = self
             .backend()
             .is_ok_and(|backend| backend.node.check_not_restoring().is_err());
-        is_pending && self.is_leader()
+        is_pending && self.is_active_leader()
     }
 
     /// Records that the restore from backup has completed or is not needed, and accepts writes again.
@@ -232,8 +232,8 @@ impl Service {
         command_bytes_max.min(queue::BODY_BYTES_MAX)
     }
 
-    /// Returns whether this node is the leader.
-    pub fn is_leader(&self) -> bool {
+    /// Returns [`Node::is_active_leader`], or false if the store is not open.
+    pub fn is_active_leader(&self) -> bool {
         self.backend().is_ok_and(|backend| backend.node.is_active_leader())
     }
 

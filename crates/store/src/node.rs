@@ -577,11 +577,11 @@ impl Node {
     /// Returns whether this node is the elected leader and is in recent contact with a quorum. This check is cheap
     /// enough to run for every request.
     pub fn is_active_leader(&self) -> bool {
-        self.inner.raft_node.is_leader()
+        self.inner.raft_node.is_active_leader()
     }
 
     /// Returns whether this node was elected and has not stepped down, even if no quorum has responded to it yet.
-    pub fn is_leader(&self) -> bool {
+    pub fn is_elected(&self) -> bool {
         self.inner.raft_node.ensure_elected().is_ok()
     }
 

@@ -214,11 +214,15 @@ impl RaftNode {
     /// Closes the links that are no longer needed, e.g. to former members. On a follower that may be elected, opens the
     /// streams that it would then need. Called periodically.
     pub(crate) fn maintain_links(&self) {
-        let (config, is_elected) =
-            self.with_metrics(|metrics| (metrics.membership_config.clone(), membership::is_elected(metrics)));
+        let (config, is_openraft_leader) = self.with_metrics(|metrics| {
+            (
+                metrics.membership_config.clone(),
+                membership::is_openraft_leader(metrics),
+            )
+        });
         let membership = config.membership();
         self.links.close_unused(|id| self.needs_link(membership, id));
-        if !is_elected && membership.voter_ids().any(|id| id == self.id.0) {
+        if !is_openraft_leader && membership.voter_ids().any(|id| id == self.id.0) {
             let links = membership.voter_ids().filter_map(|id| self.links.find(id));
             links.for_each(|link| link.open_spare_stream());
         }
@@ -324,7 +328,7 @@ impl RaftNode {
     /// Resets the replication backoff for a peer that has just connected, and sends heartbeats immediately. A peer that
     /// was offline would otherwise wait for the next heartbeat, and even longer for entries.
     pub(crate) async fn on_peer_connected(&self, peer: u64) {
-        if !self.with_metrics(membership::is_elected) {
+        if !self.with_metrics(membership::is_openraft_leader) {
             return;
         }
         let trigger = self.raft.trigger();
@@ -451,7 +455,7 @@ impl RaftNode {
             let applied = metrics.last_applied.as_ref()?;
             let is_current_term = applied.committed_leader_id().term == metrics.current_term;
             let is_single_voter =
-                membership::is_elected(metrics) && membership::is_only_voter(metrics) && is_current_term;
+                membership::is_openraft_leader(metrics) && membership::is_only_voter(metrics) && is_current_term;
             is_single_voter.then(|| metrics.membership_config.membership().nodes().count() > 1)
         })?;
         let visible_index = if has_replicas {

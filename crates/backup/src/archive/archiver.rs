@@ -209,7 +209,7 @@ impl Archiver {
 
     /// Brings the archive up to date if this node is the leader.
     async fn tick(&mut self) -> Result<(), Error> {
-        if !self.node.is_leader() || !self.node.is_ready() {
+        if !self.node.is_elected() || !self.node.is_ready() {
             (self.state, self.upload, self.concurrent_clusters) = (None, None, None);
             self.heartbeat_due = Instant::now();
             self.service.auto_backup().update(|backup| backup.archive = None);

@@ -121,7 +121,7 @@ fn cdc_section(state: &ApiState) -> Option<Value> {
         "node_id": state.options.store.name,
         "dir": changes.dir().display().to_string(),
         "highwater_mark": delivered,
-        "is_leader": state.service.is_leader(),
+        "is_leader": state.service.is_active_leader(),
         "sink": sink.endpoint,
         "fifo": {"has_next": waiting > 0, "length": waiting},
     });

@@ -366,7 +366,7 @@ fn make_load_response(request: &ApiRequest, form: LoadFormat, reply: &WriteReply
 /// Builds the error response for a failed load: one line of text for a SQLite file, or a JSON error for SQL text.
 fn make_load_error_response(request: &ApiRequest, form: LoadFormat, error: &Error) -> ApiResponse {
     match form {
-        LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot if request.service().is_leader() => {
+        LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot if request.service().is_active_leader() => {
             failure::operation_error(request, "", error)
         }
         LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot => {
@@ -392,7 +392,7 @@ async fn handle_boot(request: &mut ApiRequest) -> ApiResponse {
 
 async fn boot_from_body(request: &ApiRequest, chunks: &mut ChunkReader) -> Result<(), Box<ApiResponse>> {
     let to_response = |error| Box::new(boot_error_response(&error));
-    if request.service().is_leader() {
+    if request.service().is_active_leader() {
         check_disk_space(request)?;
     }
     let first = chunks.next().await?.unwrap_or_default();

@@ -290,7 +290,7 @@ impl HealthMonitor {
         health.verifier.set_generation(inner.databases.current().number());
         health.verifier.observe(now_us);
         self.schedule.record_run(health.last_verification(), now_us);
-        if health.is_quarantined() || !inner.raft_node.is_leader() {
+        if health.is_quarantined() || !inner.raft_node.is_active_leader() {
             return;
         }
         let own_report = HealthReport {

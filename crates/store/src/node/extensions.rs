@@ -66,7 +66,7 @@ pub(crate) async fn enable_if_agreed(
     };
     // While this node has paused applying entries, a settings change could not be applied and would only delay later
     // entries.
-    if !inner.raft_node.is_leader() || inner.state.apply_wait.reason().is_some() {
+    if !inner.raft_node.is_active_leader() || inner.state.apply_wait.reason().is_some() {
         return;
     }
     let change = SettingsChange {

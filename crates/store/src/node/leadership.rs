@@ -175,7 +175,10 @@ impl LeadershipRule {
         metrics: &RaftMetrics,
     ) -> Option<impl Future<Output = ()> + use<>> {
         let (raft_node, now) = (&inner.raft_node, Instant::now());
-        if !raft_node.is_leader() || raft_node.is_transferring_leadership(metrics.current_term) || now < self.retry_at {
+        if !raft_node.is_active_leader()
+            || raft_node.is_transferring_leadership(metrics.current_term)
+            || now < self.retry_at
+        {
             return None;
         }
         let problem = self.problem.map(|(problem, _)| problem);
@@ -274,7 +277,7 @@ async fn give_way(inner: Arc<Inner>, successor: Peer, problem: Option<Problem>) 
             .await
     };
     if let Err(error) = transfer.await
-        && inner.raft_node.is_leader()
+        && inner.raft_node.is_active_leader()
     {
         warn!(%to, %error, "could not transfer leadership, will retry");
     }

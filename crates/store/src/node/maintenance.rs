@@ -163,7 +163,7 @@ fn observe_cluster(inner: &Inner, observed: &mut ObservedCluster) {
     log_leader_change(inner, observed);
     inner.raft_node.record_leadership();
     inner.raft_node.maintain_links();
-    let leader_term = |metrics: &RaftMetrics| membership::is_elected(metrics).then_some(metrics.current_term);
+    let leader_term = |metrics: &RaftMetrics| membership::is_openraft_leader(metrics).then_some(metrics.current_term);
     let was_leader = observed.leader_since.is_some();
     observed.leader_since = update_leader_since(observed.leader_since, inner.raft_node.with_metrics(leader_term));
     if inner.config.stops_when_removed && was_leader && inner.raft_node.with_metrics(membership::is_removed) {
@@ -542,7 +542,7 @@ impl ScheduledStatement {
     async fn run_if_due(&mut self, inner: &Arc<Inner>) {
         let last = (self.last_applied_at)(&inner.state.last_maintenance.lock());
         self.schedule.record_run(last, inner.environment.clock.now_us());
-        if !inner.raft_node.is_leader() || !self.schedule.is_due(Instant::now()) {
+        if !inner.raft_node.is_active_leader() || !self.schedule.is_due(Instant::now()) {
             return;
         }
         info!(statement = self.statement, "running scheduled statement");

@@ -152,14 +152,14 @@ impl StallMonitor {
             return stalls;
         }
         let is_voter = |id| members.get_joint_config().iter().any(|voters| voters.contains(&id));
-        let (is_leader, has_leader) = (raft_node.is_elected(metrics), raft_node.find_leader(metrics).is_some());
+        let (is_elected, has_leader) = (raft_node.is_elected(metrics), raft_node.find_leader(metrics).is_some());
         for (id, record) in members.nodes().filter(|(id, _)| **id != metrics.id) {
             // A read replica needs a route only to the leader, and a follower needs none to the read replicas.
-            let is_needed = is_leader || is_voter(*id) && (is_voter(metrics.id) || !has_leader);
+            let is_needed = is_elected || is_voter(*id) && (is_voter(metrics.id) || !has_leader);
             let silence = raft_node.links.find(*id).map(|link| link.status.time_since_response());
             if is_needed && silence >= Some(REPORT_DELAY) {
                 add(&record.name, StallCause::Unreachable, true);
-            } else if is_leader {
+            } else if is_elected {
                 let peer = raft_node.health.peer_fitness(NodeId(*id)).unwrap_or_default();
                 let is_stuck = self.time_without_progress(*id) >= REPORT_DELAY && raft_node.links.is_reachable(*id);
                 add(&record.name, StallCause::SlowFsync, peer.is_fsync_slow);

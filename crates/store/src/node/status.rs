@@ -127,7 +127,7 @@ impl Node {
             cluster_id: membership::cluster_id(metrics.membership_config.membership()),
             is_joint: metrics.membership_config.membership().get_joint_config().len() > 1,
             membership_index: metrics.membership_config.log_id().as_ref().map_or(0, |id| id.index),
-            last_contact: if self.is_leader() {
+            last_contact: if self.is_elected() {
                 Some(Duration::ZERO)
             } else {
                 inner.raft_node.last_leader_contact().at.map(|at| at.elapsed())

@@ -60,7 +60,7 @@ impl RaftNode {
 
     /// Returns the identity of [`Self::leader`], without checking that it is a member.
     pub(crate) fn find_leader(&self, metrics: &RaftMetrics) -> Option<u64> {
-        if self.is_active_leader(metrics) {
+        if self.is_elected_with_quorum(metrics) {
             return Some(self.id.0);
         }
         let contact = self.last_leader_contact();
@@ -71,21 +71,21 @@ impl RaftNode {
         (is_alive && contact.term >= metrics.current_term).then_some(contact.leader)
     }
 
-    /// Returns whether [`Self::leader`] is this node.
-    pub(crate) fn is_leader(&self) -> bool {
+    /// Returns whether [`Self::leader`] is this node, i.e. it is a member and [`Self::is_elected_with_quorum`] is true.
+    pub(crate) fn is_active_leader(&self) -> bool {
         self.with_metrics(|metrics| {
             let is_member = metrics.membership_config.membership().get_node(&self.id.0).is_some();
-            is_member && self.is_active_leader(metrics)
+            is_member && self.is_elected_with_quorum(metrics)
         })
     }
 
     /// Returns whether this node was elected, has not stepped down, and knows of no newer leader.
     pub(crate) fn is_elected(&self, metrics: &RaftMetrics) -> bool {
-        membership::is_elected(metrics) && metrics.current_term > self.ended_term.load(Ordering::Relaxed)
+        membership::is_openraft_leader(metrics) && metrics.current_term > self.ended_term.load(Ordering::Relaxed)
     }
 
     /// Returns whether this node is elected, and a quorum has recently responded to it.
-    pub(super) fn is_active_leader(&self, metrics: &RaftMetrics) -> bool {
+    pub(super) fn is_elected_with_quorum(&self, metrics: &RaftMetrics) -> bool {
         let has_quorum_contact = || {
             // A heartbeat is acknowledged only after the follower's pending fsync, so on slow disks the keepalives count
             // too. They count only after the first heartbeat, before which openraft rejects writes.
@@ -104,7 +104,7 @@ impl RaftNode {
     ///
     /// Returns [`Error::NotLeader`] if no leader is known.
     pub(crate) fn check_leadership(&self) -> Result<bool, Error> {
-        if self.is_leader() {
+        if self.is_active_leader() {
             return Ok(true);
         }
         let leader = self.leader().ok_or(Error::NotLeader { leader: None })?;
@@ -124,7 +124,7 @@ impl RaftNode {
     /// Records the current time as the last time that this node was the leader and in contact with a quorum, if that is
     /// the case now. Called periodically.
     pub(crate) fn record_leadership(&self) {
-        if self.with_metrics(|metrics| self.is_active_leader(metrics)) {
+        if self.with_metrics(|metrics| self.is_elected_with_quorum(metrics)) {
             self.leader_contact.lock().last_led_at = Some(Instant::now());
         }
     }

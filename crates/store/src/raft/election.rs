@@ -61,7 +61,7 @@ pub(super) struct CampaignState {
 pub(crate) async fn run_timer(node: Arc<RaftNode>) {
     let mut changes = node.raft().server_metrics();
     loop {
-        let result = match node.with_metrics(membership::is_elected) {
+        let result = match node.with_metrics(membership::is_openraft_leader) {
             true => heartbeats::lead(&node, &mut changes).await,
             false => ElectionTimer::new(&node).run(&mut changes).await,
         };
@@ -99,7 +99,7 @@ impl<'a> ElectionTimer<'a> {
 
     /// Returns once this node is the leader.
     async fn run(&mut self, changes: &mut ServerMetricsWatcher) -> Result<(), RaftStopped> {
-        while !self.node.with_metrics(membership::is_elected) {
+        while !self.node.with_metrics(membership::is_openraft_leader) {
             let delay = match self.node.with_metrics(may_run_for_election) {
                 true => self.time_until_next_step(),
                 false => Duration::MAX,

@@ -60,7 +60,7 @@ pub(super) async fn lead(node: &RaftNode, changes: &mut ServerMetricsWatcher) ->
     };
     loop {
         let metrics = node.metrics();
-        if !membership::is_elected(&metrics) || metrics.current_term != timer.term {
+        if !membership::is_openraft_leader(&metrics) || metrics.current_term != timer.term {
             return Ok(());
         }
         if let Some(reason) = timer.find_step_down_reason(&metrics).await? {

@@ -111,7 +111,7 @@ impl RaftNode {
         // leader's log does not contain.
         let decided = self.wait_for_metrics(|now| {
             let committed_term = now.cluster_committed.as_ref().map(|entry| entry.leader_id.term);
-            (!is_elected(now) || committed_term == Some(now.current_term)).then(|| is_being_removed(now, id))
+            (!is_openraft_leader(now) || committed_term == Some(now.current_term)).then(|| is_being_removed(now, id))
         });
         match tokio::time::timeout(self.timeouts.stall, decided).await {
             Ok(Some(true)) => self.change_membership(exit_joint_config(), false).await,
@@ -229,7 +229,7 @@ impl RaftNode {
                 || find_promotable_learner(metrics, |id| self.links.is_reachable(id)).is_some()
         };
         self.membership_lock.available_permits() > 0
-            && self.with_metrics(|metrics| is_elected(metrics) && is_pending(metrics))
+            && self.with_metrics(|metrics| is_openraft_leader(metrics) && is_pending(metrics))
     }
 
     /// Performs at most one pending membership change. In order of priority, it completes a joint configuration that
@@ -338,7 +338,7 @@ impl RaftNode {
     /// [`Error::NotLeader`] otherwise.
     pub(super) fn leader_metrics(&self) -> Result<RaftMetrics, Error> {
         let metrics = self.metrics();
-        if self.is_active_leader(&metrics) {
+        if self.is_elected_with_quorum(&metrics) {
             return Ok(metrics);
         }
         Err(Error::NotLeader { leader: self.leader() })
@@ -500,7 +500,7 @@ pub(crate) fn describe_member(metrics: &RaftMetrics, id: u64) -> String {
 ///
 /// openraft still reports a node as its own leader after the node was removed or shut down, so this function also
 /// checks that the node's Raft role (openraft's server state) is leader.
-pub(crate) fn is_elected(metrics: &RaftMetrics) -> bool {
+pub(crate) fn is_openraft_leader(metrics: &RaftMetrics) -> bool {
     metrics.current_leader == Some(metrics.id) && metrics.state == ServerState::Leader
 }
 
@@ -533,11 +533,11 @@ pub(crate) fn has_other_voters(membership: &Membership, me: NodeId) -> bool {
     membership.voter_ids().any(|voter| voter != me.0)
 }
 
-/// Returns the leader according to openraft's metrics. Returns `None` if the metrics name this node but [`is_elected`]
+/// Returns the leader according to openraft's metrics. Returns `None` if the metrics name this node but [`is_openraft_leader`]
 /// is false.
 pub(crate) fn leader(metrics: &RaftMetrics) -> Option<Peer> {
     let id = metrics.current_leader?;
-    if id == metrics.id && !is_elected(metrics) {
+    if id == metrics.id && !is_openraft_leader(metrics) {
         return None;
     }
     let record = metrics.membership_config.membership().get_node(&id)?;
@@ -607,7 +607,7 @@ pub(crate) fn is_membership_changing(metrics: &RaftMetrics) -> bool {
     let membership = metrics.membership_config.membership();
     let voters: BTreeSet<u64> = membership.voter_ids().collect();
     let mut nodes = membership.nodes();
-    is_elected(metrics)
+    is_openraft_leader(metrics)
         && (is_stuck_in_joint_config(metrics) || nodes.any(|(id, record)| record.voter && !voters.contains(id)))
 }
 
@@ -615,7 +615,7 @@ pub(crate) fn is_membership_changing(metrics: &RaftMetrics) -> bool {
 /// happens when a cluster's only voter is restarted with a new address or node ID.
 fn has_address_or_name_changed(metrics: &RaftMetrics, me: &Peer) -> bool {
     let record = metrics.membership_config.membership().get_node(&me.id.0);
-    is_elected(metrics) && record.is_some_and(|record| record.address != me.address || record.name != me.name)
+    is_openraft_leader(metrics) && record.is_some_and(|record| record.address != me.address || record.name != me.name)
 }
 
 /// Returns a learner that is awaiting promotion, has caught up and is reachable. Promoting an unreachable node could
@@ -644,7 +644,7 @@ pub(crate) fn find_member_to_reap(
     timeouts: ReapTimeouts,
     leader_for: Duration,
 ) -> Option<String> {
-    if timeouts == ReapTimeouts::default() || !is_elected(metrics) {
+    if timeouts == ReapTimeouts::default() || !is_openraft_leader(metrics) {
         return None;
     }
     let config = metrics.membership_config.membership();

@@ -313,7 +313,7 @@ fn check_resync_source(raft_node: &RaftNode, request: ResyncRequest) -> io::Resu
     if raft_node.health.is_quarantined() {
         return Err(io::Error::other("the source node is also in quarantine"));
     }
-    if !raft_node.is_leader() {
+    if !raft_node.is_active_leader() {
         return Err(io::Error::other("the source node is not the leader"));
     }
     let applied = *raft_node.state.applied.borrow();

@@ -169,7 +169,7 @@ async fn two_voters_recover_if_the_old_leader_has_the_only_complete_log() {
     let writer = leader.clone();
     let write = tokio::spawn(async move { execute(&writer, &["INSERT INTO t VALUES(1)"]).await });
     wait(20 * SECOND).await;
-    assert!(!leader.is_leader());
+    assert!(!leader.is_elected());
     partition(&cluster, &[]);
     let index = write.await.unwrap().expect("committed in the next term").index;
     cluster.assert_converged(index).await;

@@ -156,7 +156,7 @@ async fn leadership_is_transferred_on_request() {
         Err(Error::AlreadyLeader)
     ));
     transfer_leadership_ok(&leader, &follower).await;
-    wait_for("the new leader", || follower.is_leader().then_some(())).await;
+    wait_for("the new leader", || follower.is_elected().then_some(())).await;
     let single = Cluster::form(&["x"]).await;
     assert!(matches!(
         single.leader().await.transfer_leadership(None, TIMEOUT).await,

@@ -358,7 +358,7 @@ async fn pending_load_survives_restarts_log_purges_and_node_joins() {
     let position = cluster
         .nodes
         .iter()
-        .position(|node| !node.is_leader())
+        .position(|node| !node.is_elected())
         .expect("a follower");
     restart_node(&mut cluster, position).await;
     cluster.assert_converged(reply.index).await;
@@ -533,7 +533,7 @@ async fn concurrently_finished_load_is_applied_once() {
 async fn node_that_lost_staged_chunks_and_log_resyncs() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    let is_follower = |node: &Node| !node.is_leader();
+    let is_follower = |node: &Node| !node.is_elected();
     let position = cluster.nodes.iter().position(is_follower).expect("a follower");
     let (log, flushed) = (
         cluster.dirs[position].path().join("log"),

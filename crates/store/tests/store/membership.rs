@@ -26,7 +26,7 @@ async fn removed_leader_steps_down_and_rejects_weak_reads() {
     cluster.assert_converged(index).await;
     assert_eq!(next.members().len(), 2);
 
-    wait_for("the end of its leadership", || (!removed.is_leader()).then_some(())).await;
+    wait_for("the end of its leadership", || (!removed.is_elected()).then_some(())).await;
     let read = query(&removed, "SELECT count(*) FROM t", ReadLevel::Weak).await;
     assert!(matches!(read, Err(Error::NotLeader { .. })), "{read:?}");
     assert_ne!(removed.leader().as_ref(), Some(removed.peer()));
@@ -102,7 +102,7 @@ async fn node_is_not_leader_after_shutdown() {
     let cluster = Cluster::form(&["a"]).await;
     let node = cluster.leader().await;
     node.shutdown().await;
-    assert!(!node.is_leader());
+    assert!(!node.is_elected());
     assert_eq!(node.leader(), None);
     assert!(query(&node, "SELECT 1", ReadLevel::Weak).await.is_err());
 }

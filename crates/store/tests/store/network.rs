@@ -27,7 +27,7 @@ async fn heartbeats_work_when_connect_time_exceeds_heartbeat_interval() {
     let leader = cluster.leader().await;
     // With no concurrent writes, a read index can be confirmed only by a heartbeat response. A successful linearizable
     // read therefore shows that heartbeats work.
-    wait_for("a confirmed read", || leader.is_leader().then_some(())).await;
+    wait_for("a confirmed read", || leader.is_elected().then_some(())).await;
     let mut confirmed = false;
     for _ in 0..20 {
         confirmed |= query(&leader, "SELECT count(*) FROM t", ReadLevel::Linearizable)

@@ -76,7 +76,11 @@ async fn transaction_is_visible_only_after_commit() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_runs_transactions_that_the_leader_commits() {
     let (cluster, leader) = form_cluster_with_stock_table().await;
-    let follower = cluster.nodes.iter().find(|node| !node.is_leader()).expect("a follower");
+    let follower = cluster
+        .nodes
+        .iter()
+        .find(|node| !node.is_elected())
+        .expect("a follower");
     let rejected = follower
         .begin_transaction(TransactionMode::Write, SessionCounters::default(), TIMEOUT)
         .await;

@@ -173,7 +173,7 @@ impl Nemesis {
                 ..
             } = running;
             guard.expect_exit();
-            if node.is_leader() {
+            if node.is_elected() {
                 // Ignore a failed transfer. A node that is the only voter or is partitioned must still shut down.
                 let _ =
                     tokio::time::timeout(OPERATION_TIMEOUT, node.transfer_leadership(None, OPERATION_TIMEOUT)).await;

@@ -263,7 +263,7 @@ impl World {
             .iter()
             .filter_map(|machine| Some((machine.id, machine.running()?)));
         running
-            .filter(|(_, running)| running.node.is_leader())
+            .filter(|(_, running)| running.node.is_elected())
             .max_by_key(|(_, running)| running.node.status().term)
     }
 

@@ -295,7 +295,7 @@ impl Inner {
         if let Some(reason) = raft_node.with_metrics(|metrics| metrics.running_state.clone().err()) {
             return Err(Error::Stopped(reason.to_string()));
         }
-        if !raft_node.is_leader() {
+        if !raft_node.is_active_leader() {
             let leader = raft_node.leader().filter(|leader| leader.id != self.peer.id);
             return Err(Error::NotLeader { leader });
         }

@@ -183,7 +183,11 @@ impl SimClient {
 
     /// Returns the nodes that consider themselves the leader, including a deposed leader that does not know better yet.
     fn possible_leaders(&self) -> Vec<MachineId> {
-        let is_leader = |id: &MachineId| self.world.machines[*id].running().is_some_and(|it| it.node.is_leader());
+        let is_leader = |id: &MachineId| {
+            self.world.machines[*id]
+                .running()
+                .is_some_and(|it| it.node.is_elected())
+        };
         (0..self.world.machines.len()).filter(is_leader).collect()
     }
 

@@ -89,7 +89,7 @@ impl World {
                 return self.write_after_failover(term, time_max).await;
             }
         };
-        match leader.node.status().term == term && leader.node.is_leader() {
+        match leader.node.status().term == term && leader.node.is_elected() {
             true => Ok(index),
             false => Err("a healthy cluster lost its leader".to_owned()),
         }

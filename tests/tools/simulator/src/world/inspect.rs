@@ -53,7 +53,7 @@ impl World {
                 (
                     machine,
                     running.node.status(),
-                    running.node.is_leader(),
+                    running.node.is_elected(),
                     running.process.name.clone(),
                 )
             })
@@ -153,7 +153,7 @@ impl World {
             let needs_resync = if has_healthy {
                 machine.is_suspect()
             } else {
-                !node.is_leader()
+                !node.is_elected()
             };
             if needs_resync && node.check_quarantine().is_ok() && node.request_resync().is_ok() {
                 self.counts.add("resynced by an operator");
