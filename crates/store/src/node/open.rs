@@ -71,10 +71,8 @@ impl Node {
         let identity = open_identity(&config, &environment)?;
         let databases = Arc::new(Databases::open(&config, environment.runner)?);
         let health = Arc::new(ReplicaHealth::open(&config, &databases.current())?);
-        let state = Arc::new(NodeState::new(
-            environment.clock.clone(),
-            environment.crash_guard.clone(),
-        ));
+        let (clock, crash_guard) = (environment.clock.clone(), environment.crash_guard.clone());
+        let state = Arc::new(NodeState::new(clock, crash_guard));
         let (log, flush_thread) = open_log(&config, &environment, identity.salt, &state)?;
         let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &health);
         let mut applier = open_applier(&config, &database_recovery, environment.runner)?;

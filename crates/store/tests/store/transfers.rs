@@ -74,7 +74,7 @@ async fn wait_for_partial_copy(replica: &Node) -> JobStatus {
 async fn assert_catches_up(cluster: &Cluster, leader: &Node, replica: &Node) {
     let index = execute_ok(leader, &[SMALL_WRITE]).await.index;
     wait_for("an installed database", || {
-        (installed_snapshots(&replica) > 0).then_some(())
+        (installed_snapshots(replica) > 0).then_some(())
     })
     .await;
     cluster.network.conditions.lock().large_frame_time = Duration::ZERO;

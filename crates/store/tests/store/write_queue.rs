@@ -277,7 +277,7 @@ async fn follower_receives_the_database_instead_of_an_entry_that_exceeds_its_mem
     cluster.assert_converged(last.index).await;
     for node in &cluster.nodes {
         assert_eq!(read_table(node).await, ["1", "2", "3"]);
-        assert_eq!(installed_snapshots(&node) > 0, node.peer().name == "c");
+        assert_eq!(installed_snapshots(node) > 0, node.peer().name == "c");
     }
     assert!(leader.metrics().entries_withheld.load(Ordering::Relaxed) > 0);
 }
