@@ -109,6 +109,21 @@ fn vector_distance_is_bit_exact() {
     }
 }
 
+/// Without the fix in `third_party/sqlite-vec`, the first three results would be negative NaNs on x86-64 only.
+#[test]
+fn computed_vectors_contain_only_the_canonical_nan() {
+    let connection = open_connection();
+    for vector in [
+        "vec_normalize('[0]')",
+        "vec_add('[1e39]', '[-1e39]')",
+        "vec_sub('[1e39]', '[1e39]')",
+        "vec_add(x'0100C0FF', x'0200807F')",
+    ] {
+        let sql = format!("SELECT hex({vector})");
+        assert_eq!(query_as_text(&connection, &sql), "0000C07F", "{sql}");
+    }
+}
+
 #[test]
 fn only_enabled_extensions_are_loaded() {
     let extensions = all_built_in_extensions();

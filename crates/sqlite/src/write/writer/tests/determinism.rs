@@ -1,4 +1,5 @@
-//! Tests that SQLite's own random number generator does not affect results. `.cargo/config.toml` replaces its uses.
+//! Tests the macros in `.cargo/config.toml`, which keep SQLite's own random number generator and the CPU's choice of NaN
+//! out of results.
 
 use super::Fixture;
 
@@ -45,4 +46,23 @@ fn locale_values_are_the_same() {
         "SELECT a, fts5_get_locale(f, 0) AS locale FROM f('word')",
     ]);
     assert_eq!(results[2], "[a,locale: word,en]");
+}
+
+#[test]
+fn computed_polygons_contain_only_the_canonical_nan() {
+    let results = run_on_two_replicas(&[
+        "SELECT hex(geopoly_xform('[[0,0],[1,0],[0,1],[0,0]]', 9e999, 0, 0, 1, 0, 0)) AS shape",
+        "SELECT hex(geopoly_xform(x'010000030100C0FF00000000000000000000000000000000000080BF', 1, 0, 0, 1, 0, 0)) AS shape",
+        "SELECT geopoly_xform('none', 1, 0, 0, 1, 0, 0) IS NULL AS is_null",
+    ]);
+    let (nan, infinity, zero, one, minus_one) = ("0000C07F", "0000807F", "00000000", "0000803F", "000080BF");
+    assert_eq!(
+        results[0],
+        format!("[shape: 01000003{nan}{zero}{infinity}{zero}{nan}{one}]")
+    );
+    assert_eq!(
+        results[1],
+        format!("[shape: 01000003{nan}{nan}{zero}{zero}{zero}{minus_one}]")
+    );
+    assert_eq!(results[2], "[is_null: 1]");
 }
