@@ -25,6 +25,7 @@ use crate::disk::{self, LocalFailure};
 use crate::error::{self, Error};
 use crate::ffi::file::{self, INDEX_REGION_BYTES, WalState};
 use crate::ffi::head::Head;
+use crate::ffi::platform;
 
 /// Progress of a checkpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -245,24 +246,6 @@ fn read_counter(connection: &Connection, status_counter: c_int, reset_flag: c_in
     usize::try_from(current).unwrap_or(usize::MAX / 4)
 }
 
-/// Maximum free memory that glibc's allocator may retain in each arena. Blocks of at least this size are
-/// mapped individually, and are returned to the kernel as soon as they are freed.
-///
-/// By default, glibc retains up to 64 MiB per arena and creates one arena per thread, up to eight per CPU. With those
-/// defaults, a node that had run large statements on several threads used 400 MB while idle.
-const ARENA_FREE_BYTES_MAX: c_int = 1 << 20;
-
-/// Releases the allocator's free pages to the kernel. Can take a few milliseconds.
-///
-/// Source: `malloc_trim(3)`.
-pub fn release_free_memory() {
-    // SAFETY: the call takes no pointers and locks each arena.
-    #[cfg(all(target_os = "linux", target_env = "gnu"))]
-    unsafe {
-        libc::malloc_trim(0);
-    }
-}
-
 /// SQLite's default allocator.
 static DEFAULT_ALLOCATOR: OnceLock<AllocatorMethods> = OnceLock::new();
 
@@ -289,14 +272,7 @@ struct AllocatorMethods {
 /// The allocator cannot be replaced once SQLite is initialized, so call this function before the first connection is
 /// opened.
 pub(super) fn install_allocator() {
-    // SAFETY: the calls take no pointers.
-    //
-    // `malloc_trim` does not release the free memory at the top of an arena, so these thresholds limit that memory.
-    #[cfg(all(target_os = "linux", target_env = "gnu"))]
-    unsafe {
-        libc::mallopt(libc::M_TRIM_THRESHOLD, ARENA_FREE_BYTES_MAX);
-        libc::mallopt(libc::M_MMAP_THRESHOLD, ARENA_FREE_BYTES_MAX);
-    }
+    platform::limit_free_memory();
     // SAFETY: `SQLITE_CONFIG_GETMALLOC` and `SQLITE_CONFIG_MALLOC` both take a pointer to a `sqlite3_mem_methods`, and
     // SQLite copies the struct instead of keeping the pointer. Once SQLite is initialized, it rejects both options.
     unsafe {

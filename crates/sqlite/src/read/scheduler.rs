@@ -316,7 +316,7 @@ fn set_priority(work: BackgroundWork) -> io::Result<()> {
         BackgroundWork::Transfer => 10,
         // A sandbox may reject `SCHED_IDLE`. In that case, fall through to a nice value of 19, which is the closest
         // alternative.
-        BackgroundWork::Idle if ffi::set_idle_scheduling_policy().is_ok() => return Ok(()),
+        BackgroundWork::Idle if ffi::platform::set_idle_scheduling_policy().is_ok() => return Ok(()),
         BackgroundWork::Idle => 19,
     };
     // Use the main thread as the baseline, since its priority is never lowered. This thread may have inherited an

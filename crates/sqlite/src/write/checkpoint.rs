@@ -151,7 +151,7 @@ impl WalFile {
         let Some(file) = &self.file else { return Ok(()) };
         // A fault injector must control when data reaches the disk.
         if disk::injector_for(&self.path).is_none() {
-            ffi::start_writeback(file, self.writeback_offset, length).map_err(|error| self.poison(&error))?;
+            ffi::platform::start_writeback(file, self.writeback_offset, length).map_err(|error| self.poison(&error))?;
         }
         self.writeback_offset = bytes;
         Ok(())

@@ -1,0 +1,20 @@
+//! The macOS counterparts of the functions in `ffi::linux`. They are all optimizations, so they do nothing here.
+
+use std::fs::File;
+use std::io;
+
+/// Does nothing, because macOS has no `SCHED_IDLE` scheduling policy.
+pub(crate) fn set_idle_scheduling_policy() -> io::Result<()> {
+    Ok(())
+}
+
+/// Does nothing, because macOS has no `sync_file_range`. The next fsync writes the range.
+pub(crate) fn start_writeback(_: &File, _: u64, _: u64) -> io::Result<()> {
+    Ok(())
+}
+
+/// Does nothing. The system allocator decides when to return its free pages to the kernel.
+pub fn release_free_memory() {}
+
+/// Does nothing, because the system allocator has no such setting.
+pub(crate) fn limit_free_memory() {}
