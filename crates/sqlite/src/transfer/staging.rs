@@ -5,16 +5,15 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::fs::{self, File, OpenOptions};
 use std::io;
-use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 use protocol::rows::CellRef;
 use rusqlite::Connection;
-use rustix::fs::{Advice, fadvise};
 
 use crate::disk;
 use crate::error::Error;
+use crate::ffi::platform;
 use crate::write::writer::DatabaseWriter;
 
 #[cfg(test)]
@@ -187,8 +186,7 @@ impl LoadFiles {
             open.is_synced = false;
             disk::write_at(&open.file, &path, offset, chunk)?;
             // Start writeback now, so that the next fsync is faster.
-            start_writeback(&open.file, offset, chunk.len());
-            Ok(())
+            platform::start_writeback(&open.file, offset, chunk.len() as u64)
         });
         written.map_err(Error::io(format!("write {}", path.display())))
     }
@@ -275,10 +273,4 @@ pub(crate) fn read_loads(snapshot: &Connection) -> Result<Vec<StoredLoad>, Error
         loads?.collect()
     };
     read().map_err(Error::sqlite("read the loads in progress"))
-}
-
-/// Advises the operating system to start writing this range to disk.
-fn start_writeback(file: &File, offset: u64, length: usize) {
-    // This call is only a hint, so its result is ignored. The next fsync writes any data that is still dirty.
-    let _ = fadvise(file, offset, NonZeroU64::new(length as u64), Advice::DontNeed);
 }
