@@ -481,6 +481,9 @@ unsafe extern "C" fn sync(file: *mut sqlite3_file, flags: c_int) -> c_int {
             });
             return ffi::SQLITE_IOERR_DIR_FSYNC;
         }
+        // On macOS, `fsync` leaves the data in the disk's volatile cache. This flag selects `F_FULLFSYNC` there, whatever
+        // the connection's `PRAGMA fullfsync` is. It has no effect on Linux.
+        let flags = (flags & ffi::SQLITE_SYNC_DATAONLY) | ffi::SQLITE_SYNC_FULL;
         let code = match state.injected_fault_action(|injector, path| injector.on_sync(path)) {
             FaultAction::Proceed => call!(file, xSync, ffi::SQLITE_IOERR_FSYNC, flags),
             FaultAction::Pretend => ffi::SQLITE_OK,
