@@ -20,8 +20,10 @@
 
 mod backstop;
 mod buffer;
+mod platform;
 mod pool;
 
-pub use crate::backstop::{ProcessMemory, detect_limit, release_free_memory, start_backstop};
+pub use crate::backstop::{release_free_memory, start_backstop};
 pub use crate::buffer::OutputBuffer;
+pub use crate::platform::{ProcessMemory, detect_limit};
 pub use crate::pool::{Exhausted, Reservation, Share, is_under_pressure, limit, set_limit};
