@@ -15,6 +15,7 @@ const MAIN_FILES: &[&str] = &["crates/quorlited/src/main.rs", "crates/quorlite/s
 /// simulator's replacement for the kernel's entropy source.
 const UNSAFE_PATHS: &[&str] = &[
     "crates/sqlite/src/ffi",
+    "crates/memory/src/platform/macos.rs",
     "crates/quorlited/src/allocator.rs",
     "crates/supervisor/src/kernel.rs",
     "tests/tools/simulator/src/entropy.rs",

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::{ProcessMemory, cgroup_limit_paths, detect_limit};
+use super::cgroup_limit_paths;
 
 #[test]
 fn finds_cgroup_v1_and_v2_memory_limits() {
@@ -25,5 +25,4 @@ fn finds_cgroup_v1_and_v2_memory_limits() {
         ])
     );
     assert_eq!(found("0::/\n"), paths(&["/sys/fs/cgroup/memory.max"]));
-    assert!((1..detect_limit().unwrap()).contains(&ProcessMemory::read().anonymous));
 }

@@ -1,0 +1,10 @@
+//! Tests that the operating system reports plausible numbers.
+
+use super::{ProcessMemory, detect_limit};
+
+#[test]
+fn process_uses_memory_within_its_limit() {
+    let memory = ProcessMemory::read();
+    assert!((1..detect_limit().unwrap()).contains(&memory.anonymous), "{memory:?}");
+    assert!((1..memory.virtual_size).contains(&memory.resident), "{memory:?}");
+}
