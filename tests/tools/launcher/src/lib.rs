@@ -6,7 +6,7 @@
 mod ports;
 
 use std::ffi::OsStr;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
 use std::os::unix::fs::FileExt as _;
@@ -15,7 +15,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 pub use rustix::process::Signal;
-use rustix::process::{Pid, kill_process};
+use rustix::process::{Pid, WaitId, WaitIdOptions, kill_process, waitid};
 
 pub use ports::{Addresses, free_port};
 
@@ -101,12 +101,12 @@ impl ServerProcess {
     /// wait the server could still respond to a request after this function returns.
     pub fn pause(&self) -> io::Result<()> {
         self.send_signal(Signal::STOP)?;
-        let is_running = |thread: fs::DirEntry| {
-            fs::read_to_string(thread.path().join("stat")).is_ok_and(|stat| !stat.contains(") T "))
-        };
         poll_until("the server to stop", || {
-            let mut threads = fs::read_dir(format!("/proc/{}/task", self.id())).ok()?.flatten();
-            (!threads.any(is_running)).then_some(())
+            // With `NOWAIT`, the kernel reports the stop again if the process is paused twice.
+            let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+            waitid(WaitId::Pid(Pid::from_child(&self.child)), options)
+                .ok()?
+                .map(drop)
         })
     }
 
