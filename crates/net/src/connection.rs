@@ -51,6 +51,7 @@ use crate::{
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Upper limit of the `TCP_USER_TIMEOUT` socket option. The kernel rejects values above 24 days.
+#[cfg(target_os = "linux")]
 const TCP_USER_TIMEOUT_MAX: Duration = Duration::from_hours(24);
 
 /// Default limit on the number of authenticated connections. Further connections are closed and counted in
@@ -667,8 +668,12 @@ pub(crate) async fn read_hello<R: AsyncRead + Unpin>(reader: &mut R) -> Result<H
     Hello::decode(&bytes)
 }
 
-/// Disables Nagle's algorithm, and enables the timeouts that detect a dead peer. The kernel closes the connection if
-/// sent data remains unacknowledged for 1.5 times `progress_timeout` (the `TCP_USER_TIMEOUT` socket option).
+/// Disables Nagle's algorithm, and enables the timeouts that detect a dead peer. Linux closes the connection if sent
+/// data remains unacknowledged for 1.5 times `progress_timeout` (the `TCP_USER_TIMEOUT` socket option).
+#[cfg_attr(
+    not(target_os = "linux"),
+    expect(unused_variables, reason = "only Linux has `TCP_USER_TIMEOUT`")
+)]
 fn configure_socket(socket: &TcpStream, progress_timeout: Duration) -> io::Result<()> {
     socket.set_nodelay(true)?;
     let keepalive = TcpKeepalive::new()

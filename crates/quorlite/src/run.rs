@@ -164,5 +164,5 @@ pub fn main(arguments: RunArguments) -> anyhow::Result<ExitCode> {
 /// Always fails. `quorlite run` intercepts the application's system calls, which is supported only on Linux.
 #[cfg(not(target_os = "linux"))]
 pub fn main(_: RunArguments) -> anyhow::Result<ExitCode> {
-    Err(UsageError("run: only supported on Linux".to_owned()).into())
+    Err(UsageError("run: this command requires Linux; use a Linux container or virtual machine".to_owned()).into())
 }

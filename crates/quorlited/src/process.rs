@@ -1,7 +1,7 @@
 //! Operating system integration: the clock, random numbers, resource limits, logging, signals, systemd notifications
 //! and the command line.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
@@ -22,6 +22,8 @@ use tracing_subscriber::Layer;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
+
+mod platform;
 
 #[cfg(test)]
 mod tests {
@@ -44,7 +46,7 @@ impl Clock for WallClock {
 /// read.
 pub fn detect_host_machine() -> HostMachine {
     HostMachine {
-        boot_id: fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default(),
+        boot_id: platform::read_boot_id().unwrap_or_default(),
     }
 }
 
@@ -99,10 +101,10 @@ impl FileDescriptorBudget {
     }
 }
 
-/// Raises the soft limit on open files to the hard limit, and returns each component's share of the resulting limit.
+/// Raises the soft limit on open files as far as possible, and returns each component's share of the resulting limit.
 pub fn raise_open_file_limit() -> FileDescriptorBudget {
     let mut limit = getrlimit(Resource::Nofile);
-    limit.current = limit.maximum;
+    limit.current = platform::highest_open_file_limit(limit);
     if let Err(error) = setrlimit(Resource::Nofile, limit) {
         warn!(%error, "could not raise the open file limit");
     }

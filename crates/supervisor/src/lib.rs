@@ -13,6 +13,9 @@
 //!
 //! This crate is a client of the HTTP API, and requires Linux.
 
+// Only Linux can intercept system calls. On macOS, the crate is empty, so that the workspace builds.
+#![cfg(target_os = "linux")]
+
 mod admin;
 mod chunks;
 mod cluster;

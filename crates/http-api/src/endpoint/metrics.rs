@@ -519,7 +519,7 @@ impl Display for Labels<'_> {
 
 /// Returns the number of open file descriptors, or 0 if it is unavailable.
 fn count_open_files() -> usize {
-    std::fs::read_dir("/proc/self/fd").map_or(0, Iterator::count)
+    std::fs::read_dir("/dev/fd").map_or(0, Iterator::count)
 }
 
 /// Returns the free space on the file system that contains `dir`, or `None` if it is unavailable.

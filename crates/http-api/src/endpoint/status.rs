@@ -272,7 +272,10 @@ fn runtime_section(state: &ApiState) -> Value {
             "aarch64" => "arm64",
             other => other,
         },
-        "GOOS": std::env::consts::OS,
+        "GOOS": match std::env::consts::OS {
+            "macos" => "darwin",
+            other => other,
+        },
         "GOMAXPROCS": cpus,
         "num_cpu": cpus,
         "num_goroutine": tokio::runtime::Handle::try_current().map_or(0, |runtime| runtime.metrics().num_alive_tasks()),

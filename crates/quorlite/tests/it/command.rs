@@ -25,6 +25,14 @@ fn usage_errors_exit_with_2_and_help_with_0() {
     assert!(String::from_utf8_lossy(&output.stdout).contains("--failover-trace"));
 }
 
+#[cfg(not(target_os = "linux"))]
+#[test]
+fn run_reports_that_it_requires_linux() {
+    let output = run_quorlite("run --name notes --data notes-data -- ./notes");
+    assert_eq!(output.status.code(), Some(2));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("run: this command requires Linux"));
+}
+
 #[test]
 fn the_shell_reports_an_unknown_option() {
     let output = run_quorlite("--nope");

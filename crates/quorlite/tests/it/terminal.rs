@@ -6,7 +6,7 @@ use std::process::{Child, Command};
 use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
-use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
+use rustix::pty::{grantpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
 
 use crate::node::{Node, WAIT_TIMEOUT, http_get, wait_until};
@@ -31,7 +31,7 @@ struct Terminal {
 
 impl Terminal {
     fn open(node: &Node, width: u16, environment: &[(&str, &str)]) -> Terminal {
-        let keys = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC).unwrap();
+        let keys = crate::node::open_pseudoterminal();
         grantpt(&keys).unwrap();
         unlockpt(&keys).unwrap();
         let size = Winsize {

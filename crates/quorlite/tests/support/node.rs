@@ -2,6 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
+use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -11,7 +12,9 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use launcher::{Addresses, ServerProcess, poll_until};
+use rustix::fs::OFlags;
 use rustix::process::{Pid, Signal, kill_process};
+use rustix::pty::{OpenptFlags, openpt};
 use tempfile::TempDir;
 
 /// Timeout for every wait in the tests.
@@ -253,4 +256,11 @@ pub fn run_with_stdin(command: &mut Command, input: impl AsRef<[u8]>) -> Output 
         scope.spawn(move || stdin.write_all(input));
         child.wait_with_output().unwrap()
     })
+}
+
+/// Opens the controlling side of a new pseudoterminal, which child processes do not inherit.
+pub fn open_pseudoterminal() -> OwnedFd {
+    // macOS also accepts `O_CLOEXEC`, but rustix does not define `OpenptFlags::CLOEXEC` there.
+    let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
+    openpt(OpenptFlags::from_bits_retain(flags.bits())).unwrap()
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+#[cfg(target_os = "linux")]
 use std::time::{Duration, Instant};
 
 use crate::support::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
@@ -85,13 +86,16 @@ async fn point_reads_are_not_blocked_when_a_previously_fast_query_becomes_slow()
 
 /// Number of concurrent long queries in the write latency test. If the server did not share the CPU among queries in
 /// time slices, this many queries would delay writes for seconds.
+#[cfg(target_os = "linux")]
 const MANY_LONG_QUERIES_COUNT: usize = 200;
 
 /// The limit on p99 write latency while [`MANY_LONG_QUERIES_COUNT`] long queries run. An otherwise idle machine
 /// achieves tens of milliseconds. Without time slicing, writes would take seconds.
+#[cfg(target_os = "linux")]
 const WRITE_P99_MAX: Duration = Duration::from_secs(3);
 
 /// Returns the CPU time that the server has used so far, in user and kernel mode.
+#[cfg(target_os = "linux")]
 fn read_cpu_time(server: &TestServer) -> Duration {
     let stat = std::fs::read_to_string(format!("/proc/{}/stat", server.process_id())).unwrap();
     // Fields 14 and 15 of proc_pid_stat(5) count ticks of 10 ms. Field 3 follows the parenthesized command name.
@@ -100,6 +104,7 @@ fn read_cpu_time(server: &TestServer) -> Duration {
     Duration::from_millis(10 * ticks)
 }
 
+#[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_and_short_reads_proceed_during_many_long_queries() {
     const WRITES: usize = 100;

@@ -66,7 +66,12 @@ pub fn run_quorlited(args: &[&str]) -> (Option<i32>, String, String) {
 /// and can exceed the usual soft limit of 1,024 when they run concurrently.
 fn raise_open_file_limit() {
     let mut limit = getrlimit(Resource::Nofile);
-    limit.current = limit.maximum;
+    // macOS can reject a soft limit above `OPEN_MAX`, whatever the hard limit is.
+    limit.current = if cfg!(target_os = "macos") {
+        Some(10_240)
+    } else {
+        limit.maximum
+    };
     setrlimit(Resource::Nofile, limit).unwrap();
 }
 

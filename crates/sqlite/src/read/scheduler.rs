@@ -39,6 +39,7 @@ use crate::ffi;
 #[cfg(test)]
 mod tests {
     mod query_scheduler;
+    #[cfg(target_os = "linux")]
     mod thread_priority;
 }
 

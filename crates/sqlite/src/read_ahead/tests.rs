@@ -4,8 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{ScanProgress, ScanScope, before_read};
-use crate::integrity::{CheckDepth, check_integrity};
-use crate::open::{self, DatabaseOptions};
 
 const PAGE_BYTES: u64 = 4096;
 const PAGES: u64 = 25_600;
@@ -50,13 +48,18 @@ fn progress_counts_each_page_at_most_twice() {
 }
 
 /// Returns the number of bytes that this thread has read with system calls.
+#[cfg(target_os = "linux")]
 fn thread_read_bytes() -> u64 {
     let counters = std::fs::read_to_string("/proc/thread-self/io").unwrap();
     counters.split_whitespace().nth(1).unwrap().parse().unwrap()
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn integrity_check_reads_ahead() {
+    use crate::integrity::{CheckDepth, check_integrity};
+    use crate::open::{self, DatabaseOptions};
+
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("db.sqlite");
     let setup = "CREATE TABLE t AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT 2000) \
