@@ -14,7 +14,7 @@ use crate::clones;
 use crate::machine::RunningNode;
 use crate::network::MachineId;
 use crate::operations::load;
-use crate::plan::{SimFault, SimWorkload};
+use crate::plan::{SimFault, SimWorkload, corrupts_database};
 use crate::poison;
 use crate::process::CrashKind;
 use crate::recovery;
@@ -42,12 +42,19 @@ const WRONG_CLOCK_OFFSETS_US: [i64; 2] = [30_000_000, 365 * 24 * 3600 * 1_000_00
 /// server and its clients, to check that no timeout rolls back a committed entry (invariant D13).
 const STALL_DURATION: Duration = Duration::from_secs(32);
 
+/// Number of additional draws, before each fault, that count only if they pick a fault that corrupts a database. These
+/// faults need three voters, a healthy cluster and no import in progress, so most draws of them have no effect. Higher
+/// weights would make all other faults rarer.
+const EXTRA_CORRUPTION_DRAWS: u32 = 2;
+
 /// Injects faults until the fault phase ends.
 pub struct Nemesis {
     world: Arc<World>,
     rng: SeededRng,
     /// The RNG for `/boot` imports.
     boot_rng: SeededRng,
+    /// The RNG for the [`EXTRA_CORRUPTION_DRAWS`].
+    corruption_rng: SeededRng,
 }
 
 impl Nemesis {
@@ -55,7 +62,13 @@ impl Nemesis {
     pub fn new(world: Arc<World>) -> Nemesis {
         let rng = SeededRng::new(world.plan.seed, "nemesis");
         let boot_rng = SeededRng::new(world.plan.seed, "boots");
-        Nemesis { world, rng, boot_rng }
+        let corruption_rng = SeededRng::new(world.plan.seed, "corruption");
+        Nemesis {
+            world,
+            rng,
+            boot_rng,
+            corruption_rng,
+        }
     }
 
     /// Injects faults until the fault phase ends.
@@ -65,6 +78,12 @@ impl Nemesis {
             self.world
                 .sleep_scaled(pause * self.world.plan.conditions.slowness())
                 .await;
+            for _ in 0..EXTRA_CORRUPTION_DRAWS {
+                let fault = self.corruption_rng.weighted(&self.world.plan.faults);
+                if corrupts_database(fault) {
+                    self.inject_fault(fault).await;
+                }
+            }
             let fault = self.rng.weighted(&self.world.plan.faults);
             self.inject_fault(fault).await;
         }

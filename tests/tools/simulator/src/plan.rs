@@ -430,7 +430,7 @@ fn pick_operation_weights(seed: u64) -> Vec<(u64, AdminOperation)> {
 }
 
 /// Returns whether a fault makes a database temporarily corrupt or diverged.
-fn corrupts_database(fault: SimFault) -> bool {
+pub fn corrupts_database(fault: SimFault) -> bool {
     matches!(
         fault,
         SimFault::PageBitRot | SimFault::MisdirectedPageWrite | SimFault::Divergence
