@@ -103,6 +103,14 @@ def die_with_parent():
     LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
+def format_request(method, path, body=b"", headers=None):
+    """Returns the bytes of a request, for tests that control the socket, e.g. to send a request one byte at a time.
+    Other tests use `Connection`."""
+    length = {"Content-Length": len(body)} if body else {}
+    lines = "".join(f"{name}: {value}\r\n" for name, value in {"Host": "localhost", **length, **(headers or {})}.items())
+    return f"{method} {path} HTTP/1.1\r\n{lines}\r\n".encode() + body
+
+
 class Response:
     """Status, headers and body of an HTTP response."""
 

@@ -13,7 +13,7 @@ import socket
 import struct
 import time
 
-from cluster import check
+from cluster import check, format_request
 
 TIMEOUT_S = 120
 SCHEMA = [
@@ -48,9 +48,8 @@ def record_rejection(text):
     return False
 
 
-def format_request(path, body):
-    body = json.dumps(body).encode()
-    return b"POST %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s" % (path, len(body), body)
+def format_post(path, body):
+    return format_request("POST", path, json.dumps(body).encode())
 
 
 def upload(node, rng, limit):
@@ -72,7 +71,7 @@ def large_read(node, rng, limit):
 def stalled_read(node, rng, limit):
     """Requests a large result, and disconnects after reading only its status."""
     with socket.create_connection((node.host, node.http_port), TIMEOUT_S) as stream:
-        stream.sendall(format_request(b"/db/query", [f"SELECT zeroblob({random_size(rng, limit)}) FROM photo"]))
+        stream.sendall(format_post("/db/query", [f"SELECT zeroblob({random_size(rng, limit)}) FROM photo"]))
         status = stream.recv(12)
         time.sleep(rng.uniform(0, 2))
     return status.endswith(b"200")
@@ -95,7 +94,7 @@ def transaction(node, rng, limit):
 def subscription(node, rng, limit):
     sql = f"SELECT id, text, (SELECT n FROM counter) * (id = 1), length(?) FROM note LIMIT {rng.randrange(1, 5000)}"
     with socket.create_connection((node.host, node.http_port), TIMEOUT_S) as stream:
-        stream.sendall(format_request(b"/db/subscribe?timeout=5s", [[sql, "s" * (random_size(rng, limit) // 8)]]))
+        stream.sendall(format_post("/db/subscribe?timeout=5s", [[sql, "s" * (random_size(rng, limit) // 8)]]))
         start = stream.recv(4096)
         time.sleep(rng.uniform(0, 3))
     return b"chunked" in start or record_rejection(start)
@@ -110,9 +109,9 @@ def websocket(node, rng, limit):
         stream.sendall(length + bytes(4) + text)
 
     with socket.create_connection((node.host, node.http_port), TIMEOUT_S) as stream:
-        stream.sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
-                       b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: hrana2\r\n"
-                       b"Sec-WebSocket-Key: %s\r\n\r\n" % base64.b64encode(os.urandom(16)))
+        upgrade = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": 13,
+                   "Sec-WebSocket-Protocol": "hrana2", "Sec-WebSocket-Key": base64.b64encode(os.urandom(16)).decode()}
+        stream.sendall(format_request("GET", "/", headers=upgrade))
         check(b" 101 " in stream.recv(4096), "the WebSocket upgrade failed")
         received = b""
         try:
