@@ -192,8 +192,10 @@ impl TestServer {
     pub async fn start_get(&self, target: &str) -> TcpStream {
         use tokio::io::AsyncWriteExt;
         let mut socket = TcpStream::connect(self.address().await).await.unwrap();
-        let request = format!("GET {target} HTTP/1.1\r\nHost: here\r\n\r\n");
-        socket.write_all(request.as_bytes()).await.unwrap();
+        socket
+            .write_all(&http_wire::Request::get(target).encode())
+            .await
+            .unwrap();
         socket
     }
 

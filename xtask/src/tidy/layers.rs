@@ -2,7 +2,7 @@
 //!
 //! The rules also apply to dev-dependencies: a test that needs a higher-level crate belongs in that crate. There are
 //! two exceptions. The tests of `store` and `quorlited` may use the simulator, and any test may use `launcher`,
-//! `fake-bucket` and the external crates in `RESTRICTED_DEPENDENCIES` other than openraft.
+//! `fake-bucket`, `http-wire` and the external crates in `RESTRICTED_DEPENDENCIES` other than openraft.
 
 use super::Finding;
 use super::tree::{File, TEST_TOOLS, Tree};
@@ -46,15 +46,26 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("client", &[]),
     ("supervisor", &["client"]),
     ("quorlite", &["client", "protocol", "sql-syntax", "supervisor"]),
-    ("fake-bucket", &[]),
-    ("launcher", &[]),
+    ("http-wire", &[]),
+    ("fake-bucket", &["http-wire"]),
+    ("launcher", &["http-wire"]),
     ("bench", &["sqlite"]),
     ("checkers", &["protocol"]),
-    ("chaos", &["protocol", "checkers", "launcher"]),
+    ("chaos", &["protocol", "checkers", "launcher", "http-wire"]),
     (
         "simulator",
         &[
-            "protocol", "checkers", "sqlite", "raft-log", "store", "net", "service", "cluster", "http-api", "mutation",
+            "protocol",
+            "checkers",
+            "sqlite",
+            "raft-log",
+            "store",
+            "net",
+            "service",
+            "cluster",
+            "http-api",
+            "mutation",
+            "http-wire",
         ],
     ),
     (
@@ -183,7 +194,7 @@ fn check_dependency(
     if let Some((_, target)) = packages.iter().find(|(package, _)| *package == name) {
         let is_simulator_test = *target == "simulator" && ["store", "quorlited"].contains(&dir);
         let is_allowed_for_tests =
-            dependency.is_dev && (is_simulator_test || ["launcher", "fake-bucket"].contains(target));
+            dependency.is_dev && (is_simulator_test || ["launcher", "fake-bucket", "http-wire"].contains(target));
         let is_forbidden = !is_allowed_for_tests && !["common", "memory"].contains(target) && !allowed.contains(target);
         return is_forbidden.then(|| format!("crate `{dir}` must not depend on crate `{target}`"));
     }

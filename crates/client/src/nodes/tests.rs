@@ -1,6 +1,7 @@
 //! Tests node discovery, selection and failover.
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use http_wire::{Request, Response};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
 
 use super::*;
@@ -103,10 +104,9 @@ async fn late_response_to_a_health_check_extends_the_timeout() {
     let pool = make_pool(&format!("{host},ready:1"));
     let respond_when_overdue = async {
         let (mut socket, _) = listener.accept().await.unwrap();
-        assert!(socket.read(&mut [0; 1024]).await.unwrap() > 0);
+        Request::read_async(&mut socket).await.unwrap();
         pool.wait_until_unresponsive(&host).await;
-        let response = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n";
-        socket.write_all(response).await.unwrap();
+        socket.write_all(&Response::new(200, "").encode()).await.unwrap();
     };
     let both = async { tokio::join!(pool.check_health(host.clone()), respond_when_overdue) };
     let ((_, health), ()) = tokio::time::timeout(Duration::from_secs(60), both).await.unwrap();

@@ -3,8 +3,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use http_wire::{Request, Response};
 use service::testing::TEST_TIMEOUT;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 
@@ -13,10 +14,16 @@ use crate::tests::TestServer;
 
 const SLOT_COUNT: usize = 16;
 
-const READYZ_REQUEST: &str = "GET /readyz?noleader HTTP/1.1\r\nHost: here\r\n\r\n";
+fn readyz_request() -> Vec<u8> {
+    Request::get("/readyz?noleader").encode()
+}
 
-/// A request with an incomplete body.
-const UNFINISHED_REQUEST: &str = "POST /db/query HTTP/1.1\r\nHost: here\r\nContent-Length: 100\r\n\r\n[";
+/// Returns a request with an incomplete body.
+fn unfinished_request() -> Vec<u8> {
+    Request::post("/db/query", "[")
+        .with_header("Content-Length", 100)
+        .encode()
+}
 
 struct TestPort {
     address: SocketAddr,
@@ -39,12 +46,12 @@ impl TestPort {
         }
     }
 
-    /// Connects from 127.0.0.`client` and sends `text`.
-    async fn connect_and_send(&self, client: u8, text: &str) -> TcpStream {
+    /// Connects from 127.0.0.`client` and sends `bytes`.
+    async fn connect_and_send(&self, client: u8, bytes: &[u8]) -> TcpStream {
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind(([127, 0, 0, client], 0).into()).unwrap();
         let mut stream = socket.connect(self.address).await.unwrap();
-        stream.write_all(text.as_bytes()).await.unwrap();
+        stream.write_all(bytes).await.unwrap();
         stream
     }
 
@@ -58,26 +65,21 @@ impl TestPort {
 
     /// Sends a request and waits for the response, which leaves the connection idle.
     async fn open_idle_connection(&self, client: u8) -> TcpStream {
-        let mut stream = self.connect_and_send(client, READYZ_REQUEST).await;
-        assert!(responds_with(&mut stream, "200").await);
+        let mut stream = self.connect_and_send(client, &readyz_request()).await;
+        assert_eq!(read_status(&mut stream).await, Some(200));
         stream
     }
 }
 
-/// Checks whether the next response has `status`. Returns false if the connection closes.
-async fn responds_with(stream: &mut TcpStream, status: &str) -> bool {
-    let mut response = [0; 2048];
-    let count = timeout(TEST_TIMEOUT, stream.read(&mut response))
-        .await
-        .unwrap()
-        .unwrap_or(0);
-    let response = String::from_utf8_lossy(&response[..count]);
-    response.starts_with(&format!("HTTP/1.1 {status}"))
+/// Returns the status of the next response, or `None` if the connection closes.
+async fn read_status(stream: &mut TcpStream) -> Option<u16> {
+    let response = timeout(TEST_TIMEOUT, Response::read_async(stream)).await.unwrap();
+    response.ok().map(|response| response.status)
 }
 
 /// Checks whether the connection still serves requests.
 async fn is_open(stream: &mut TcpStream) -> bool {
-    stream.write_all(READYZ_REQUEST.as_bytes()).await.is_ok() && responds_with(stream, "200").await
+    stream.write_all(&readyz_request()).await.is_ok() && read_status(stream).await == Some(200)
 }
 
 #[tokio::test]
@@ -111,19 +113,19 @@ async fn busy_connection_is_not_evicted() {
     let mut busy = Vec::new();
     for slot in 0..SLOT_COUNT {
         busy.push(
-            port.connect_and_send(2 + u8::try_from(slot % 2).unwrap(), UNFINISHED_REQUEST)
+            port.connect_and_send(2 + u8::try_from(slot % 2).unwrap(), &unfinished_request())
                 .await,
         );
     }
     port.wait_for_partial_bodies(SLOT_COUNT).await;
-    let mut rejected = port.connect_and_send(9, READYZ_REQUEST).await;
-    assert!(responds_with(&mut rejected, "503").await);
+    let mut rejected = port.connect_and_send(9, &readyz_request()).await;
+    assert_eq!(read_status(&mut rejected).await, Some(503));
     for stream in &mut busy {
         let rest = format!("{}]", " ".repeat(98));
         stream.write_all(rest.as_bytes()).await.unwrap();
         // The completed body is an empty statement list, which is invalid. Receiving status 400 shows that the
         // connection was not evicted.
-        assert!(responds_with(stream, "400").await);
+        assert_eq!(read_status(stream).await, Some(400));
     }
 }
 
@@ -132,20 +134,28 @@ async fn one_client_cannot_take_all_slots() {
     let port = TestPort::open(TEST_TIMEOUT).await;
     let mut busy = Vec::new();
     for count in 1..=SLOT_COUNT - SLOT_COUNT / 8 {
-        busy.push(port.connect_and_send(2, UNFINISHED_REQUEST).await);
+        busy.push(port.connect_and_send(2, &unfinished_request()).await);
         port.wait_for_partial_bodies(count).await;
     }
-    assert!(responds_with(&mut port.connect_and_send(2, READYZ_REQUEST).await, "503").await);
-    assert!(responds_with(&mut port.connect_and_send(3, READYZ_REQUEST).await, "200").await);
+    assert_eq!(
+        read_status(&mut port.connect_and_send(2, &readyz_request()).await).await,
+        Some(503)
+    );
+    assert_eq!(
+        read_status(&mut port.connect_and_send(3, &readyz_request()).await).await,
+        Some(200)
+    );
 }
 
 #[tokio::test]
 async fn stalled_request_headers_and_bodies_time_out() {
     let port = TestPort::open(Duration::from_secs(1)).await;
-    let mut head = port.connect_and_send(2, "GET /readyz HTTP/1.1\r\nHost: he").await;
-    let mut body = port.connect_and_send(2, UNFINISHED_REQUEST).await;
+    let mut head = port
+        .connect_and_send(2, readyz_request().strip_suffix(b"\r\n\r\n").unwrap())
+        .await;
+    let mut body = port.connect_and_send(2, &unfinished_request()).await;
     let mut idle = port.open_idle_connection(2).await;
-    assert!(!responds_with(&mut head, "").await);
-    assert!(responds_with(&mut body, "408").await);
+    assert_eq!(read_status(&mut head).await, None);
+    assert_eq!(read_status(&mut body).await, Some(408));
     assert!(is_open(&mut idle).await);
 }

@@ -1,7 +1,8 @@
 //! Tests connection handling and graceful shutdown.
 
+use http_wire::{Request, Response};
 use hyper::Method;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
 use crate::tests::TestServer;
@@ -27,24 +28,14 @@ async fn shutdown_finishes_running_requests_and_stops_accepting() {
     assert!(response.body.contains("[[3000000]]"), "{}", response.body);
 }
 
-/// Reads the status line and headers of a response.
-async fn read_head(socket: &mut TcpStream) -> String {
-    let mut head = Vec::new();
-    while !head.ends_with(b"\r\n\r\n") {
-        head.push(socket.read_u8().await.unwrap());
-    }
-    String::from_utf8(head).unwrap()
-}
-
 #[tokio::test]
 async fn unread_body_does_not_close_the_connection() {
     let server = TestServer::start_leader().await;
     let mut socket = TcpStream::connect(server.address().await).await.unwrap();
-    for target in ["OPTIONS /db/query", "OPTIONS /nowhere", "POST /status"] {
-        let request = format!("{target} HTTP/1.1\r\nHost: here\r\nContent-Length: 6\r\n\r\n");
-        socket.write_all(request.as_bytes()).await.unwrap();
-        let response = read_head(&mut socket).await;
-        assert!(response.starts_with("HTTP/1.1 "), "{response}");
+    for (method, target) in [("OPTIONS", "/db/query"), ("OPTIONS", "/nowhere"), ("POST", "/status")] {
+        let head = Request::new(method, target, "").with_header("Content-Length", 6);
+        socket.write_all(&head.encode()).await.unwrap();
+        Response::read_head_async(&mut socket).await.unwrap();
         // Send the body only after the response has arrived.
         socket.write_all(b"a body").await.unwrap();
     }

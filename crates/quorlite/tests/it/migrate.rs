@@ -80,7 +80,7 @@ fn assert_error_contains(report: &Value, message: &str) {
 fn query_value(port: u16, sql: &str) -> Option<Value> {
     let sql: String = form_urlencoded::byte_serialize(sql.as_bytes()).collect();
     let response = http_get(port, &format!("/db/query?level=linearizable&q={sql}"))?;
-    let body: Value = serde_json::from_str(response.split_once("\r\n\r\n")?.1).ok()?;
+    let body: Value = serde_json::from_str(&response).ok()?;
     body["results"][0]["values"][0].get(0).cloned()
 }
 

@@ -7,11 +7,12 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
+use http_wire::{BodyReader, Headers, Request, Response};
 use launcher::poll_until;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::node::{Node, WAIT_TIMEOUT, http_get, send_signal, wait_until};
+use crate::node::{Node, http_get, send_signal, wait_until};
 
 /// A running proxy, which is killed when the test ends.
 pub struct Proxy {
@@ -64,22 +65,11 @@ impl Drop for Proxy {
     }
 }
 
-fn send_request_on_stream(mut stream: impl std::io::Read + std::io::Write, line: &str, body: &str) -> (u16, String) {
-    let length = body.len();
-    let head =
-        format!("{line} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}");
-    stream.write_all(head.as_bytes()).unwrap();
-    let mut response = String::new();
-    stream.read_to_string(&mut response).unwrap();
-    let status = response.split(' ').nth(1).unwrap().parse().unwrap();
-    (status, response.split_once("\r\n\r\n").unwrap().1.to_owned())
-}
-
-/// Sends a request on a new connection, without retries or an idempotency key.
+/// Sends a request on a new connection, without retries or an idempotency key. `line` is the method and the target.
 fn send_request(address: &str, line: &str, body: &str) -> (u16, String) {
-    let stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
-    send_request_on_stream(stream, line, body)
+    let (method, target) = line.split_once(' ').unwrap();
+    let response = Request::new(method, target, body).send(address).unwrap();
+    (response.status, response.text().into_owned())
 }
 
 fn fetch_leader_id(address: &str) -> Option<String> {
@@ -165,13 +155,16 @@ fn a_follower_stops_waiting_for_a_frozen_leader() {
         200
     );
     send_signal(nodes[0].pid(), Signal::STOP);
-    let mut health_check = open_stream(&nodes[1].http_address(), "/readyz?timeout=1h", ACCEPT_ANY);
+    let mut health_check = Request::get("/readyz?timeout=1h")
+        .start(&nodes[1].http_address())
+        .unwrap();
     let (status, response) = send_request(&proxy.address, "POST /v2/pipeline?timeout=1h", PIPELINE_INSERT);
     assert!(status == 200 && !response.contains("error"), "{status} {response}");
     let count = "[\"SELECT count(*) FROM t\"]";
     let (_, response) = send_request(&proxy.address, "POST /db/query?level=strong", count);
     assert!(response.contains("[[2]]"), "{response}");
-    read_until(&mut health_check, "[+]node ok");
+    let health = Response::read(&mut health_check).unwrap();
+    assert!(health.text().contains("[+]node ok"), "{health}");
 }
 
 #[test]
@@ -248,8 +241,8 @@ fn a_leader_change_aborts_a_write_transaction_that_wrote_nothing() {
     assert!(response.contains("[[1]]"), "{response}");
 }
 
-/// The request line and headers of each POST request that a relay has received, in lower case.
-type RelayedRequests = Arc<Mutex<Vec<String>>>;
+/// The headers of each POST request that a relay has received.
+type RelayedRequests = Arc<Mutex<Vec<Headers>>>;
 
 /// Starts a TCP relay that forwards requests to `port`, but drops the responses to the first `lost_count` POST
 /// requests, as a node that crashes would. Returns the relay's port.
@@ -268,28 +261,13 @@ fn start_response_dropping_relay(port: u16, lost_count: usize) -> (u16, RelayedR
 
 /// Relays one request from `client` to the node at `port`, and relays the response back unless it is to be lost.
 fn relay_request(mut client: TcpStream, port: u16, lost_count: usize, requests: &RelayedRequests) -> Option<()> {
-    let mut reader = BufReader::new(client.try_clone().unwrap());
-    let mut line = String::new();
-    reader.read_line(&mut line).ok().filter(|length| *length > 0)?;
-    let (mut headers, mut length) = ("connection: close\r\n".to_owned(), 0);
-    while !headers.ends_with("\r\n\r\n") {
-        let before = headers.len();
-        reader.read_line(&mut headers).unwrap();
-        let header = headers[before..].to_lowercase();
-        length = header
-            .strip_prefix("content-length: ")
-            .map_or(length, |text| text.trim().parse().unwrap());
-    }
-    let mut body = vec![0; length];
-    reader.read_exact(&mut body).unwrap();
-    let mut node = TcpStream::connect(("127.0.0.1", port)).unwrap();
-    node.write_all(&[line.as_bytes(), headers.as_bytes(), &body].concat())
-        .unwrap();
+    let request = Request::read(&mut client).ok()?.with_header("Connection", "close");
     let mut response = Vec::new();
+    let mut node = request.start(&format!("127.0.0.1:{port}")).unwrap();
     node.read_to_end(&mut response).unwrap();
-    if line.starts_with("POST") {
+    if request.method == "POST" {
         let mut requests = requests.lock().unwrap();
-        requests.push(headers.to_lowercase());
+        requests.push(request.headers);
         if requests.len() <= lost_count {
             return None;
         }
@@ -316,12 +294,9 @@ fn a_write_whose_response_is_lost_runs_once_and_is_resent_once() {
         let (status, response) = send_request(&proxy.address, line, body);
         assert!(status == 200 && response.contains(result), "{status} {response}");
         let requests = requests.lock().unwrap();
-        let attempts = requests.iter().map(|head| {
-            let mut lines = head.lines();
-            lines
-                .find_map(|line| line.strip_prefix("x-quorlite-attempt: "))
-                .unwrap()
-        });
+        let attempts = requests
+            .iter()
+            .map(|headers| headers.get("x-quorlite-attempt").unwrap());
         // The proxy abandons an attempt only if another node is ready, so with one node the number of attempts is
         // exact.
         assert_eq!(attempts.collect::<Vec<_>>(), ["first", "resend", "resolve", "resolve"]);
@@ -341,7 +316,7 @@ fn retries_need_only_the_query_and_execute_permissions() {
     let (status, response) = send_request(&proxy.address, "POST /v2/pipeline", PIPELINE_INSERT);
     assert!(status == 200 && !response.contains("error"), "{status} {response}");
     let resend = requests.lock().unwrap()[1].clone();
-    assert!(resend.contains("x-quorlite-attempt-number: 1"), "{resend}");
+    assert_eq!(resend.get("x-quorlite-attempt-number"), Some("1"), "{resend:?}");
     let (_, response) = send_request(&proxy.address, "POST /db/query", "[\"SELECT count(*) FROM t\"]");
     assert!(response.contains("[[1]]"), "{response}");
 }
@@ -382,10 +357,8 @@ fn a_disconnect_from_the_proxy_cancels_the_write() {
     let proxy = Proxy::start(node.port, "127.0.0.1:0");
     let body =
         "[\"INSERT INTO t WITH RECURSIVE c(n) AS (VALUES(1) UNION ALL SELECT n FROM c) SELECT count(*) FROM c\"]";
-    let mut stream = TcpStream::connect(&proxy.address).unwrap();
-    let length = body.len();
-    let head = format!("POST /db/execute?db_timeout=1h HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}");
-    stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).unwrap();
+    let request = Request::post("/db/execute?db_timeout=1h", body);
+    let stream = request.start(&proxy.address).unwrap();
     wait_until("the endless write", || {
         http_get(node.port, "/quorlite/queries").is_some_and(|response| response.contains("RECURSIVE"))
     });
@@ -395,16 +368,14 @@ fn a_disconnect_from_the_proxy_cancels_the_write() {
     assert!(status == 200 && !response.contains("error"), "{status} {response}");
 }
 
-const ACCEPT_ANY: &str = "Accept: */*";
-const ACCEPT_EVENTS: &str = "Accept: text/event-stream";
+const ACCEPT_EVENTS: (&str, &str) = ("Accept", "text/event-stream");
 
-/// Opens a response stream with one additional `header`. HTTP/1.0 avoids the chunked encoding.
-fn open_stream(address: &str, target: &str, header: &str) -> BufReader<TcpStream> {
-    let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
-    let request = format!("GET {target} HTTP/1.0\r\nHost: localhost\r\n{header}\r\n\r\n");
-    stream.write_all(request.as_bytes()).unwrap();
-    BufReader::new(stream)
+/// Sends a GET request with one additional `header`, asserts that it succeeds, and returns the streaming body.
+fn open_stream(address: &str, target: &str, header: (&str, &str)) -> BufReader<BodyReader<TcpStream>> {
+    let mut stream = Request::get(target).with_headers([header]).start(address).unwrap();
+    let head = Response::read_head(&mut stream).unwrap();
+    assert_eq!(head.status, 200, "{target}");
+    BufReader::new(head.body_reader(stream).unwrap())
 }
 
 /// Returns everything up to and including the first line that contains `text`.
@@ -429,11 +400,8 @@ fn change_feeds_and_live_queries_continue_on_another_node() {
     };
     let mut live = open_stream(&proxy.address, "/db/subscribe?q=SELECT+n+FROM+t", ACCEPT_EVENTS);
     read_until(&mut live, "columns");
-    let mut feeds = [ACCEPT_EVENTS, "Accept: application/jsonl"].map(|accept| {
-        let mut feed = open_stream(&proxy.address, "/db/changes", accept);
-        assert!(read_until(&mut feed, "\r\n\r\n").contains(" 200 "));
-        feed
-    });
+    let mut feeds = [ACCEPT_EVENTS, ("Accept", "application/jsonl")]
+        .map(|accept| open_stream(&proxy.address, "/db/changes", accept));
     insert("row-1");
     for stream in feeds.iter_mut().chain([&mut live]) {
         read_until(stream, "row-1");
@@ -451,7 +419,7 @@ fn change_feeds_and_live_queries_continue_on_another_node() {
 
 #[test]
 fn authenticated_live_queries_continue_on_another_node() {
-    const READER: &str = "Authorization: Basic cmVhZGVyOnIzYWQ=";
+    const READER: (&str, &str) = ("Authorization", "Basic cmVhZGVyOnIzYWQ=");
     let mut users = tempfile::NamedTempFile::new().unwrap();
     let text = r#"[{"username": "ada", "password": "s3cret", "perms": ["all"]},
                    {"username": "reader", "password": "r3ad", "perms": ["query"]},
@@ -466,11 +434,8 @@ fn authenticated_live_queries_continue_on_another_node() {
     };
     execute("CREATE TABLE t (n); INSERT INTO t VALUES('row-1')");
 
-    let mut stream = TcpStream::connect(&proxy.address).unwrap();
-    let request = format!("POST /db/ticket?q=SELECT+n+FROM+t HTTP/1.0\r\nContent-Length: 0\r\n{READER}\r\n\r\n");
-    stream.write_all(request.as_bytes()).unwrap();
-    let response = std::io::read_to_string(stream).unwrap();
-    let issued: Value = serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap();
+    let request = Request::post("/db/ticket?q=SELECT+n+FROM+t", "").with_headers([READER]);
+    let issued: Value = serde_json::from_slice(&request.send(&proxy.address).unwrap().body).unwrap();
     let target = "/db/subscribe?q=SELECT+n+FROM+t";
     assert_eq!(send_request(&proxy.address, &format!("GET {target}"), "").0, 401);
     let with_ticket = format!("{target}&ticket={}", issued["ticket"].as_str().unwrap());
@@ -491,14 +456,13 @@ fn authenticated_live_queries_continue_on_another_node() {
 fn websockets_are_passed_through() {
     let node = Node::start();
     let proxy = Proxy::start(node.port, "127.0.0.1:0");
-    let mut stream = BufReader::new(TcpStream::connect(&proxy.address).unwrap());
-    stream.get_ref().set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
-    let handshake = "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
-         Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\
-         Sec-WebSocket-Protocol: hrana2\r\n\r\n";
-    stream.get_mut().write_all(handshake.as_bytes()).unwrap();
-    let head = read_until(&mut stream, "\r\n\r\n");
-    assert!(head.starts_with("HTTP/1.1 101") && head.contains("hrana2"), "{head}");
+    let upgrade = Request::websocket_upgrade("/").with_header("Sec-WebSocket-Protocol", "hrana2");
+    let mut stream = BufReader::new(upgrade.start(&proxy.address).unwrap());
+    let head = Response::read_head(&mut stream).unwrap();
+    assert_eq!(
+        (head.status, head.headers.get("Sec-WebSocket-Protocol")),
+        (101, Some("hrana2"))
+    );
     // Build a WebSocket text frame with the FIN bit set. The masking key is zero, so the payload is unchanged.
     let hello = br#"{"type":"hello"}"#;
     let frame = [&[0x81, 0x80 | hello.len() as u8, 0, 0, 0, 0][..], hello].concat();
@@ -551,20 +515,17 @@ fn serves_a_unix_socket_and_rejects_foreign_host_names() {
     drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
     let mut proxy = Proxy::start(node.port, &path);
     assert_eq!(proxy.address, path);
-    let (status, response) = send_request_on_stream(
-        UnixStream::connect(&path).unwrap(),
-        "POST /db/query",
-        "[\"SELECT 6*7\"]",
+    let request = Request::post("/db/query", "[\"SELECT 6*7\"]");
+    let response = request.send_on(UnixStream::connect(&path).unwrap()).unwrap();
+    assert!(
+        response.status == 200 && response.text().contains("[[42]]"),
+        "{response}"
     );
-    assert!(status == 200 && response.contains("[[42]]"), "{response}");
     send_signal(proxy.child.id(), Signal::TERM);
     assert!(proxy.child.wait().unwrap().success());
     assert!(!std::path::Path::new(&path).exists());
     let proxy = Proxy::start(node.port, "127.0.0.1:0");
-    let request = "GET /db/query?q=SELECT+1 HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n";
-    let mut stream = TcpStream::connect(&proxy.address).unwrap();
-    stream.write_all(request.as_bytes()).unwrap();
-    let mut response = String::new();
-    stream.read_to_string(&mut response).unwrap();
-    assert!(response.starts_with("HTTP/1.1 403"), "{response}");
+    let request = Request::get("/db/query?q=SELECT+1").with_header("Host", "evil.example");
+    let response = request.send(&proxy.address).unwrap();
+    assert_eq!(response.status, 403, "{response}");
 }

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::process::{Command, Output, Stdio};
 
+use http_wire::Request;
 use rustix::pty::{grantpt, ptsname, unlockpt};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -300,9 +301,8 @@ fn lost_response_to_a_restore_is_an_unknown_outcome() {
     command.args(["restore", "tables", "t", "--before", "7", "--json", "-p", &port]);
     let server = std::thread::spawn(move || {
         let (mut stream, _) = listener.accept().unwrap();
-        let head = BufReader::new(&stream).lines();
-        head.take_while(|line| !line.as_ref().unwrap().is_empty())
-            .for_each(drop);
+        Request::read(&mut stream).unwrap();
+        // Without a declared length, the response appears complete although it has no result.
         let response = "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{\"progress\":{\"stage\":\"applying\"}}\n";
         stream.write_all(response.as_bytes()).unwrap();
     });

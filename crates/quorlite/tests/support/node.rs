@@ -1,7 +1,6 @@
 //! Runs a real `quorlited` on free ports, and kills it when the test ends.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
+use std::io::Write as _;
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -11,6 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use http_wire::Request;
 use launcher::{Addresses, ServerProcess, poll_until};
 use rustix::fs::OFlags;
 use rustix::process::{Pid, Signal, kill_process};
@@ -209,17 +209,13 @@ fn start_server(dir: &Path, flags: &[&str]) -> (ServerProcess, u16, String) {
 }
 
 pub fn is_ready(port: u16) -> bool {
-    http_get(port, "/readyz").is_some_and(|response| response.starts_with("HTTP/1.1 200"))
+    launcher::is_ready(&format!("127.0.0.1:{port}"))
 }
 
-/// Sends a GET request and returns the raw response including its headers, or `None` on failure.
+/// Sends a GET request and returns the response body, or `None` if there is no complete response.
 pub fn http_get(port: u16, path: &str) -> Option<String> {
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
-    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).ok()?;
-    let mut response = String::new();
-    stream.read_to_string(&mut response).ok()?;
-    Some(response)
+    let response = Request::get(path).send(&format!("127.0.0.1:{port}")).ok()?;
+    Some(response.text().into_owned())
 }
 
 /// Waits until `condition` is true. Panics if the wait times out.

@@ -9,7 +9,9 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
+use http_wire::Request;
 use launcher::free_port;
+use launcher::poll_until;
 use rustix::process::Signal;
 
 use crate::node::{Node, http_get, send_signal, wait_until};
@@ -163,15 +165,10 @@ impl Machine<'_> {
 
     /// Sends a request to the application through this machine's port, and returns the response body.
     fn send_request(&self, what: &str) -> String {
-        let mut response = None;
-        wait_until(what, || {
-            response = http_get(self.port, &what.replace(' ', "+"));
-            response.as_ref().is_some_and(|response| !response.is_empty())
-        });
-        let response = response.unwrap();
-        let (head, body) = response.split_once("\r\n\r\n").unwrap();
-        assert!(head.contains(" 200 "), "{what}: {response}");
-        body.to_owned()
+        let request = Request::get(&what.replace(' ', "+"));
+        let response = poll_until(what, || request.send(&format!("127.0.0.1:{}", self.port)).ok()).unwrap();
+        assert_eq!(response.status, 200, "{what}: {response}");
+        response.text().into_owned()
     }
 }
 

@@ -3,9 +3,10 @@
 use std::io::Write;
 use std::net::TcpStream;
 
+use http_wire::Request;
 use hyper::Method;
 
-use crate::support::server::{Addresses, TestServer, send_raw_get, temp_data_dir};
+use crate::support::server::{Addresses, TestServer, send_get, temp_data_dir};
 
 #[tokio::test]
 async fn cross_origin_write_is_rejected() {
@@ -28,12 +29,12 @@ async fn cross_origin_write_is_rejected() {
     assert_eq!(created.body, r#"{"results":[{}]}"#);
 
     // DNS rebinding: an attacker's host name resolves to this machine.
-    let response = send_raw_get(&server, "/db/query?q=SELECT+1", "Host: other.example");
-    assert!(response.starts_with("HTTP/1.1 403"), "{response}");
-    assert!(response.contains("-http-allow-origin"), "{response}");
+    let response = send_get(&server, "/db/query?q=SELECT+1", &[("Host", "other.example")]);
+    assert_eq!(response.status, 403, "{response}");
+    assert!(response.text().contains("-http-allow-origin"), "{response}");
     // Load balancer health checks may use any host name.
-    let response = send_raw_get(&server, "/readyz", "Host: other.example");
-    assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+    let response = send_get(&server, "/readyz", &[("Host", "other.example")]);
+    assert_eq!(response.status, 200, "{response}");
 }
 
 #[tokio::test]
@@ -41,22 +42,25 @@ async fn cross_site_image_request_runs_no_sql() {
     let (_temp_dir, dir) = temp_data_dir();
     let server = TestServer::start(&dir, &[]).await;
     // The headers that Chromium sends for `<img src="http://localhost:4001/db/query?q=…">`.
-    let image = format!(
-        "Host: {}\r\nAccept: image/avif,image/webp,*/*;q=0.8\r\nSec-Fetch-Site: cross-site\r\nSec-Fetch-Mode: no-cors\r\n\
-         Sec-Fetch-Dest: image\r\nReferer: http://other.example/\r\nAccept-Language: en-US,en;q=0.9",
-        server.http
-    );
+    let image = [
+        ("Accept", "image/avif,image/webp,*/*;q=0.8"),
+        ("Sec-Fetch-Site", "cross-site"),
+        ("Sec-Fetch-Mode", "no-cors"),
+        ("Sec-Fetch-Dest", "image"),
+        ("Referer", "http://other.example/"),
+        ("Accept-Language", "en-US,en;q=0.9"),
+    ];
     for target in ["/db/query?q=SELECT+1", "/db/backup", "/db/sql?q=SELECT+1"] {
-        let rejected = send_raw_get(&server, target, &image);
-        assert!(rejected.starts_with("HTTP/1.1 403"), "{rejected}");
+        let rejected = send_get(&server, target, &image);
+        assert_eq!(rejected.status, 403, "{rejected}");
         assert!(
-            rejected.contains("-http-allow-origin http://other.example"),
+            rejected.text().contains("-http-allow-origin http://other.example"),
             "{rejected}"
         );
     }
     for target in ["/console/", "/status", "/nodes", "/metrics", "/readyz"] {
-        let linked = send_raw_get(&server, target, &image);
-        assert!(linked.starts_with("HTTP/1.1 200"), "{linked}");
+        let linked = send_get(&server, target, &image);
+        assert_eq!(linked.status, 200, "{linked}");
     }
 }
 
@@ -69,21 +73,25 @@ async fn dns_rebinding_is_rejected_on_a_public_address() {
     let server = TestServer::spawn(&dir, &addresses, &args);
     server.wait_ready().await;
     // Over plain HTTP, a same-origin request has neither an Origin nor a Sec-Fetch-Site header.
-    let query_with = |headers: &str| send_raw_get(&server, "/db/query?q=SELECT+1", headers);
-    let rejected = query_with("Host: other.example\r\nAccept-Language: en");
-    assert!(rejected.starts_with("HTTP/1.1 403"), "{rejected}");
+    let query_with = |headers: &[(&str, &str)]| send_get(&server, "/db/query?q=SELECT+1", headers);
+    let rejected = query_with(&[("Host", "other.example"), ("Accept-Language", "en")]);
+    assert_eq!(rejected.status, 403, "{rejected}");
     assert!(
-        rejected.contains("-http-allow-origin https://other.example"),
+        rejected.text().contains("-http-allow-origin https://other.example"),
         "{rejected}"
     );
     for headers in [
-        "Host: n1.example\r\nAccept-Language: en",
-        "Host: quorlite:4001\r\nAccept-Language: en",
-        "Host: other.example",
-        "Host: other.example\r\nAccept-Language: *\r\nSec-Fetch-Mode: cors",
+        &[("Host", "n1.example"), ("Accept-Language", "en")][..],
+        &[("Host", "quorlite:4001"), ("Accept-Language", "en")],
+        &[("Host", "other.example")],
+        &[
+            ("Host", "other.example"),
+            ("Accept-Language", "*"),
+            ("Sec-Fetch-Mode", "cors"),
+        ],
     ] {
         let response = query_with(headers);
-        assert!(response.starts_with("HTTP/1.1 200"), "{headers}: {response}");
+        assert_eq!(response.status, 200, "{headers:?}: {response}");
     }
 }
 
@@ -105,16 +113,14 @@ async fn allowed_origin_can_write() {
 
 #[tokio::test]
 async fn connection_flood_does_not_lock_out_other_clients() {
-    const PARTIAL_REQUESTS: [&[u8]; 3] = [
-        b"",
-        b"GET /readyz HTTP/1.1\r\nHost: ",
-        b"POST /db/execute HTTP/1.1\r\nHost: n\r\nContent-Length: 9\r\n\r\n[",
-    ];
+    let request = Request::post("/db/execute", "[]").encode();
+    // Send nothing, a part of the head, or a part of the body.
+    let partial_requests = [0, 32, request.len() - 1].map(|length| &request[..length]);
     let (_temp_dir, dir) = temp_data_dir();
     // Half of the 256 file descriptors are available for HTTP connections, so 300 connections exceed the limit.
     let server = TestServer::start_in_shell("ulimit -n 256", &[], &dir, &["-http-stall-timeout", "1s"]).await;
     let mut sockets = Vec::new();
-    for partial in PARTIAL_REQUESTS.iter().cycle().take(300) {
+    for partial in partial_requests.iter().cycle().take(300) {
         let mut socket = TcpStream::connect(&server.http).unwrap();
         // The server may already have closed the connection.
         socket.write_all(partial).ok();

@@ -3,7 +3,8 @@
 use std::path::Path;
 use std::process::Command;
 
-use launcher::{ServerProcess, Signal, http_get, poll_until};
+use http_wire::Request;
+use launcher::{ServerProcess, Signal, is_ready, poll_until};
 
 use crate::support::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
 
@@ -252,8 +253,8 @@ fn ephemeral_nodes_print_their_urls_when_ready_and_clean_up() {
             .trim_end()
             .strip_prefix("http://")
             .unwrap_or_else(|| panic!("{}", node.log()));
-        assert_eq!(http_get(address, "/readyz").unwrap().0, 200);
-        let members = String::from_utf8(http_get(address, "/nodes").unwrap().1).unwrap();
+        assert!(is_ready(address));
+        let members = String::from_utf8(Request::get("/nodes").send(address).unwrap().body).unwrap();
         assert!(
             members.contains(address) && !members.contains("127.0.0.1:0"),
             "{members}"

@@ -1,5 +1,6 @@
 //! Tests listing and canceling running queries, request limits, the slow query log and metrics.
 
+use http_wire::Request;
 use hyper::Method;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -19,9 +20,10 @@ const NO_RUNNING_QUERIES: &str = r#"{"queries":[]}"#;
 /// Sends a `/db/query` request with `body`, and returns the open connection without reading the response.
 async fn start_query(server: &TestServer, body: &str) -> TcpStream {
     let mut socket = TcpStream::connect(&server.http).await.unwrap();
-    let length = body.len();
-    let request = format!("POST /db/query HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}\r\n\r\n{body}");
-    socket.write_all(request.as_bytes()).await.unwrap();
+    socket
+        .write_all(&Request::post("/db/query", body).encode())
+        .await
+        .unwrap();
     socket
 }
 

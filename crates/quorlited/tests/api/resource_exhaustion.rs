@@ -1,6 +1,6 @@
 //! Tests a node with too few file descriptors. The system tests cover full and read-only disks.
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use http_wire::Request;
 use tokio::net::TcpStream;
 
 use crate::support::server::{TestServer, temp_data_dir};
@@ -25,15 +25,10 @@ async fn idle_connections_do_not_starve_the_store_of_descriptors() {
     // accept this one.
     let newest = idle.last_mut().unwrap();
 
-    let request = format!(
-        "POST /db/execute HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{UPDATE_ALL_ROWS}",
-        UPDATE_ALL_ROWS.len()
-    );
-    newest.write_all(request.as_bytes()).await.unwrap();
-    let mut response = String::new();
-    newest.read_to_string(&mut response).await.unwrap();
+    let request = Request::post("/db/execute", UPDATE_ALL_ROWS);
+    let response = request.send_on_async(newest).await.unwrap();
     assert!(
-        response.contains(r#""rows_affected":30000"#),
+        response.text().contains(r#""rows_affected":30000"#),
         "{response}\n{}",
         server.log()
     );

@@ -1,8 +1,7 @@
 //! Tests interactive transactions whose requests are sent to different nodes of a cluster.
 
+use http_wire::Request;
 use hyper::Method;
-use tokio::io::AsyncWriteExt;
-use tokio::net::TcpStream;
 
 use crate::support::cluster::TestCluster;
 use crate::support::server::{TestResponse, TestServer, temp_data_dir};
@@ -112,11 +111,8 @@ async fn disconnect_cancels_a_slow_statement_that_was_previously_fast() {
             200
         );
     }
-    let long = body(0);
-    let head = format!("POST /db/query?timeout=1h HTTP/1.1\r\nHost: localhost\r\nX-Quorlite-Transaction: {token}");
-    let mut socket = TcpStream::connect(&node.http).await.unwrap();
-    let request = format!("{head}\r\nContent-Length: {}\r\n\r\n{long}", long.len());
-    socket.write_all(request.as_bytes()).await.unwrap();
+    let long = Request::post("/db/query?timeout=1h", body(0)).with_header("X-Quorlite-Transaction", &token);
+    let socket = long.start(&node.http).unwrap();
     // Other requests in the transaction are rejected while the statement runs.
     while post_in_transaction(&node, &token, "/db/query?timeout=200ms", &body(1))
         .await

@@ -14,9 +14,9 @@ mod tests;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
+use http_wire::{Request, Response};
 
 use crate::nodes::{NodeProcess, ProcessCluster};
-use crate::wire::{self, Request, Response};
 use pattern::{Pattern, Placeholders};
 use script::{Exchange, Scenario, Script, TestCase};
 
@@ -123,19 +123,15 @@ fn run_case(cluster: &ProcessCluster, scenario: Scenario, case: &TestCase) -> Re
     for exchange in &case.exchanges {
         let body = pattern::substitute(&exchange.body, &names)?;
         let target = String::from_utf8(pattern::substitute(&exchange.target, &names)?)?;
-        let request = Request {
-            method: &exchange.method,
-            target: &target,
-            headers: exchange.headers.clone(),
-            body,
-        };
+        let headers = exchange.headers.iter().map(|(name, value)| (&**name, &**value));
+        let request = Request::new(&exchange.method, &target, body).with_headers(headers);
         let times = if target.starts_with("/db/query") {
             QUERY_REPEATS
         } else {
             1
         };
         for _ in 0..times {
-            let response = wire::send(&here.http, &request)?;
+            let response = request.send(&here.http)?;
             check_response_matches(exchange, &response, &names)
                 .with_context(|| format!("> {} {}", exchange.method, exchange.target))?;
         }
@@ -171,16 +167,15 @@ fn add_node_placeholders(names: &mut Placeholders, prefix: &str, node: &NodeProc
 
 fn check_response_matches(exchange: &Exchange, response: &Response, names: &Placeholders) -> Result<()> {
     let expected = &exchange.expected;
-    let body_text = || String::from_utf8_lossy(&response.body).into_owned();
     anyhow::ensure!(
         expected.status == response.status,
         "got status {}, expected {}: {}",
         response.status,
         expected.status,
-        body_text()
+        response.text()
     );
     for (name, value) in &expected.headers {
-        let found = response.header(name);
+        let found = response.headers.get(name);
         let is_match = match (value, found) {
             (Some(value), Some(found)) => Pattern::parse(value, names)?.matches(found.as_bytes()),
             (None, None) => true,
@@ -193,7 +188,7 @@ fn check_response_matches(exchange: &Exchange, response: &Response, names: &Plac
         body.matches(&response.body),
         "  wanted {}\n  got    {}",
         expected.body,
-        body_text()
+        response.text()
     );
     Ok(())
 }

@@ -4,11 +4,10 @@
 use std::process::Command;
 
 use anyhow::{Context as _, Result};
+use http_wire::Request;
 use launcher::{Addresses, ServerProcess, poll_until};
 use serde_json::Value;
 use tempfile::TempDir;
-
-use crate::wire;
 
 /// A server process.
 pub struct NodeProcess {
@@ -31,7 +30,7 @@ pub struct ProcessCluster {
 impl NodeProcess {
     /// Returns the part of the node's `/status` response that `key` selects, e.g. `store.raft.state`.
     pub fn fetch_status(&self, key: &str) -> Result<Value> {
-        let response = wire::get(&self.http, &format!("/status?key={key}"))?;
+        let response = Request::get(&format!("/status?key={key}")).send(&self.http)?;
         serde_json::from_slice(&response.body).with_context(|| format!("{key} of /status"))
     }
 
@@ -104,7 +103,7 @@ impl ProcessCluster {
         self.nodes.retain(|node| node.id == survivor);
         let survivor = &self.nodes[0];
         wait_for("the survivor to lose its leader", || {
-            let response = wire::get(&survivor.http, "/leader")?;
+            let response = Request::get("/leader").send(&survivor.http)?;
             Ok((response.status == 503).then_some(()))
         })
     }

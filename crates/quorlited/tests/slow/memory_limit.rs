@@ -1,10 +1,11 @@
 //! Tests the memory budget of a node that is started with `-memory-limit`.
 
-use std::io::{Read as _, Write as _};
+use std::io::Write as _;
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use http_wire::{Request, Response};
 use hyper::Method;
 use serde_json::{Value, json};
 
@@ -27,27 +28,17 @@ async fn execute_ok(server: &TestServer, sql: &str) {
 }
 
 /// Opens a connection and sends `request`, without waiting for a response.
-fn send_raw(server: &TestServer, request: &str) -> TcpStream {
+fn send_raw(server: &TestServer, request: &[u8]) -> TcpStream {
     let mut stream = TcpStream::connect(&server.http).unwrap();
     stream.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
     // The write fails if the node rejects the request early.
-    stream.write_all(request.as_bytes()).ok();
+    stream.write_all(request).ok();
     stream
-}
-
-fn format_post(target: &str, body: &str) -> String {
-    let length = body.len();
-    format!("POST {target} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}\r\n\r\n{body}")
 }
 
 /// Returns the status of the next response, or 0 if the connection was closed.
 fn read_status(stream: &mut TcpStream) -> u16 {
-    let mut start = [0; 12];
-    let status = stream
-        .read_exact(&mut start)
-        .ok()
-        .and_then(|()| str::from_utf8(&start[9..]).ok());
-    status.map_or(0, |status| status.parse().unwrap())
+    Response::read_head(stream).map_or(0, |response| response.status)
 }
 
 async fn wait_for_memory_usage(server: &TestServer, share: &str, predicate: impl Fn(usize) -> bool) {
@@ -86,14 +77,14 @@ async fn excess_uploads_are_rejected_and_small_writes_continue() {
     assert_eq!(server.post("/db/execute", &make_upload(7 * MB)).await.status, 413);
 
     let upload = make_upload(3 * MB);
-    let request = format_post("/db/execute", &upload);
+    let request = Request::post("/db/execute", upload.as_str()).encode();
     let (start, end) = request.split_at(request.len() - 1);
     let mut unfinished = send_raw(&server, start);
     wait_for_memory_usage(&server, "requests", |used| used >= 6 * MB).await;
     let rejected = server.post("/db/execute", &upload).await;
     assert_eq!((rejected.status, rejected.header("retry-after")), (503, Some("1")));
     execute_ok(&server, "INSERT INTO t VALUES(1)").await;
-    unfinished.write_all(end.as_bytes()).unwrap();
+    unfinished.write_all(end).unwrap();
     assert_eq!(read_status(&mut unfinished), 200);
 
     let responses = join_all((0..16).map(|_| server.post("/db/execute", &upload))).await;
@@ -171,7 +162,7 @@ async fn parameters_of_subscriptions_are_counted_until_the_subscriptions_end() {
     let (mut streams, mut statuses) = (Vec::new(), Vec::new());
     for number in 0..3 {
         let body = json!([[format!("SELECT {number}, ? IS NULL"), "a".repeat(MB)]]).to_string();
-        let mut stream = send_raw(&server, &format_post("/db/subscribe", &body));
+        let mut stream = send_raw(&server, &Request::post("/db/subscribe", body).encode());
         statuses.push(read_status(&mut stream));
         streams.push(stream);
     }
@@ -200,10 +191,10 @@ async fn stored_statement_count_and_expanded_batch_size_are_limited() {
 #[tokio::test]
 async fn large_request_heads_are_limited() {
     let (server, _temp_dir) = start_with_limit(128, &[]).await;
-    let head = format!("GET /readyz HTTP/1.1\r\nHost: localhost\r\nX: {}", "x".repeat(700_000));
-    let mut first = send_raw(&server, &head);
+    let request = Request::get("/readyz").with_header("X", "x".repeat(700_000)).encode();
+    let mut first = send_raw(&server, request.strip_suffix(b"\r\n\r\n").unwrap());
     wait_for_memory_usage(&server, "headers", |used| used >= 700_000).await;
-    assert_ne!(read_status(&mut send_raw(&server, &format!("{head}\r\n\r\n"))), 200);
+    assert_ne!(read_status(&mut send_raw(&server, &request)), 200);
     first.write_all(b"\r\n\r\n").unwrap();
     assert_eq!(read_status(&mut first), 200);
     wait_for_memory_usage(&server, "headers", |used| used == 0).await;
@@ -213,9 +204,7 @@ async fn large_request_heads_are_limited() {
 async fn websocket_client_that_stops_reading_does_not_keep_its_results() {
     let (_temp_dir, dir) = temp_data_dir();
     let server = TestServer::start(&dir, &["-http-stall-timeout", "3s"]).await;
-    let upgrade = "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
-                   Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
-    let mut socket = send_raw(&server, upgrade);
+    let mut socket = send_raw(&server, &Request::websocket_upgrade("/").encode());
     assert_eq!(read_status(&mut socket), 101);
     let request = |request: Value| json!({"type": "request", "request_id": 0, "request": request});
     let statement = json!({"sql": "SELECT zeroblob(12000000)"});
@@ -339,7 +328,7 @@ async fn stalled_loads_and_backups_are_limited() {
     for _ in 0..8 {
         execute_ok(&server, &format!("INSERT INTO t VALUES(zeroblob({}))", 3 * MB)).await;
     }
-    let request_backup = || send_raw(&server, "GET /db/backup HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    let request_backup = || send_raw(&server, &Request::get("/db/backup").encode());
     let mut backups: Vec<TcpStream> = (0..6).map(|_| request_backup()).collect();
     let mut statuses: Vec<u16> = backups.iter_mut().map(read_status).collect();
     statuses.sort_unstable();
@@ -347,7 +336,7 @@ async fn stalled_loads_and_backups_are_limited() {
     drop(backups);
     wait_for_memory_usage(&server, "results", |used| used == 0).await;
 
-    let load = format_post("/db/load", "SELECT 1;");
+    let load = Request::post("/db/load", "SELECT 1;").encode();
     let loads: Vec<TcpStream> = (0..11).map(|_| send_raw(&server, &load[..load.len() - 1])).collect();
     wait_for_memory_usage(&server, "requests", |used| used >= 11 * MB / 2).await;
     assert_eq!(read_status(&mut send_raw(&server, &load)), 503);

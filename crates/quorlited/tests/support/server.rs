@@ -1,6 +1,5 @@
 //! Test helpers that run a server process on free ports and send HTTP requests to it.
 
-use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
@@ -307,14 +306,10 @@ pub fn temp_data_dir() -> (tempfile::TempDir, PathBuf) {
     (temp_dir, dir)
 }
 
-/// Sends a GET request with only `headers` and `Connection: close`, and returns the raw response.
-pub fn send_raw_get(server: &TestServer, target: &str, headers: &str) -> String {
-    let mut socket = std::net::TcpStream::connect(&server.http).unwrap();
-    let request = format!("GET {target} HTTP/1.1\r\n{headers}\r\nConnection: close\r\n\r\n");
-    socket.write_all(request.as_bytes()).unwrap();
-    let mut response = String::new();
-    socket.read_to_string(&mut response).unwrap();
-    response
+/// Sends a GET request with `headers`, which may include a `Host` that differs from the server's address.
+pub fn send_get(server: &TestServer, target: &str, headers: &[(&str, &str)]) -> http_wire::Response {
+    let request = http_wire::Request::get(target).with_headers(headers.iter().copied());
+    request.send(&server.http).unwrap()
 }
 
 /// Waits until all nodes report the same applied index and content hash.

@@ -6,11 +6,12 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 
+use http_wire::{Request, Response};
 use hyper::Method;
 use serde_json::json;
 
 use crate::support::server::{
-    Addresses, TestServer, assert_same_content, assert_unauthenticated_peer_can_only_join, send_raw_get, temp_data_dir,
+    Addresses, TestServer, assert_same_content, assert_unauthenticated_peer_can_only_join, send_get, temp_data_dir,
 };
 
 /// A cgroup that limits a node's memory. The cgroup is removed on drop, so drop it only after the node has exited.
@@ -86,9 +87,8 @@ async fn attack_memory(node: &TestServer) {
     // all rows together would take 10 GB.
     let rows = "WITH c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c LIMIT 50000)";
     let named = json!([format!("{rows} SELECT NULL AS {} FROM c", "n".repeat(200_000))]).to_string();
-    let mut client = TcpStream::connect(&node.http).unwrap();
-    let head = "POST /db/query?associative&level=weak HTTP/1.1\r\nHost: localhost\r\nContent-Length";
-    write!(client, "{head}: {}\r\n\r\n{named}", named.len()).unwrap();
+    let request = Request::post("/db/query?associative&level=weak", named);
+    let mut client = request.start(&node.http).unwrap();
     client.read_exact(&mut vec![0; 1_000_000]).unwrap();
     drop(client);
     let response = node.send(Method::POST, "/db/query", &within, &reads).await.body;
@@ -104,16 +104,16 @@ async fn attack_memory(node: &TestServer) {
 /// rejected. Then opens and returns connections that send nothing or never finish their request, so that the caller can
 /// keep them open.
 async fn attack_ports(node: &TestServer) -> Vec<TcpStream> {
-    let image = format!("Host: {}\r\nSec-Fetch-Site: cross-site", node.http);
-    for headers in [&image, "Host: other.example\r\nAccept-Language: en"] {
-        let rejected = send_raw_get(node, "/db/query?q=SELECT+1", headers);
-        assert!(rejected.starts_with("HTTP/1.1 403"), "{rejected}");
+    let image = [("Sec-Fetch-Site", "cross-site")];
+    for headers in [&image[..], &[("Host", "other.example"), ("Accept-Language", "en")]] {
+        let rejected = send_get(node, "/db/query?q=SELECT+1", headers);
+        assert_eq!(rejected.status, 403, "{rejected}");
     }
     assert_unauthenticated_peer_can_only_join(node).await;
-    let mut sockets = Vec::new();
+    let (request, mut sockets) = (Request::get("/readyz").encode(), Vec::new());
     for _ in 0..50 {
         let mut endless = TcpStream::connect(&node.http).unwrap();
-        endless.write_all(b"GET /readyz HTTP/1.1\r\nHost: ").unwrap();
+        endless.write_all(request.strip_suffix(b"\r\n\r\n").unwrap()).unwrap();
         sockets.extend([endless, TcpStream::connect(&node.raft).unwrap()]);
     }
     sockets
@@ -272,14 +272,11 @@ async fn node_survives_responses_much_larger_than_their_values() {
     assert!(rows.len() > 8 * 10_000_000 && rows.ends_with("]]}]}"), "{}", rows.len());
     let mut idle = Vec::new();
     let rejection = loop {
-        let mut client = TcpStream::connect(&node.http).unwrap();
-        let request = "GET /db/query?q=SELECT+x+FROM+b+LIMIT+1 HTTP/1.1\r\nHost: localhost\r\n\r\n";
-        client.write_all(request.as_bytes()).unwrap();
-        let mut first = [0; 4096];
-        let length = client.read(&mut first).unwrap();
-        let first = String::from_utf8_lossy(&first[..length]).into_owned();
-        if !first.contains("chunked") {
-            break first;
+        let request = Request::get("/db/query?q=SELECT+x+FROM+b+LIMIT+1");
+        let mut client = request.start(&node.http).unwrap();
+        let head = Response::read_head(&mut client).unwrap();
+        if head.headers.get("Transfer-Encoding").is_none() {
+            break std::io::read_to_string(head.body_reader(client).unwrap()).unwrap();
         }
         idle.push(client);
     };

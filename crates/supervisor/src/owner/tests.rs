@@ -4,13 +4,14 @@
 //! takeover, the new owner must have every acknowledged commit.
 
 use std::collections::BTreeSet;
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use base64::Engine as _;
 use client::NodePool;
+use http_wire::{Request, Response};
 use rusqlite::types::{Value as SqlValue, ValueRef};
 use rusqlite::{Connection, params_from_iter};
 use serde_json::{Value, json};
@@ -141,32 +142,17 @@ fn start_http_server(server: &Arc<Mutex<FakeCluster>>) -> String {
 fn serve_connection(stream: &TcpStream, server: &Mutex<FakeCluster>) -> Option<()> {
     let mut reader = BufReader::new(stream);
     loop {
-        let mut head = String::new();
-        while !head.ends_with("\r\n\r\n") {
-            if reader.read_line(&mut head).ok()? == 0 {
-                return None;
-            }
-        }
-        let length = head.lines().find_map(|line| {
-            let (name, value) = line.split_once(':')?;
-            name.eq_ignore_ascii_case("content-length")
-                .then(|| value.trim().parse().unwrap())
-        });
-        let mut body = vec![0; length.unwrap_or_default()];
-        reader.read_exact(&mut body).ok()?;
-        let statements = serde_json::from_slice(&body).unwrap_or_default();
-        let mut response = server
-            .lock()
-            .unwrap()
-            .handle_request(head.starts_with("POST /db/execute"), statements)?;
-        if !head.contains("sqlite_code")
+        let request = Request::read(&mut reader).ok()?;
+        let statements = serde_json::from_slice(&request.body).unwrap_or_default();
+        let is_write = request.target.starts_with("/db/execute");
+        let mut response = server.lock().unwrap().handle_request(is_write, statements)?;
+        if !request.target.contains("sqlite_code")
             && let Some(result) = response.pointer_mut("/results/0").and_then(Value::as_object_mut)
         {
             result.remove("sqlite_code");
         }
-        let response = response.to_string();
-        let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", response.len());
-        (&*stream).write_all((head + &response).as_bytes()).ok()?;
+        let response = Response::new(200, response.to_string());
+        (&*stream).write_all(&response.encode()).ok()?;
     }
 }
 

@@ -10,8 +10,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, Utc};
+use http_wire::Response;
 use serde_json::{Map, Value, json};
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -123,12 +124,6 @@ impl Request {
     fn upload_id(&self) -> Option<usize> {
         self.query.get("uploadId")?.parse().ok()
     }
-}
-
-struct Response {
-    status: u16,
-    headers: String,
-    body: Vec<u8>,
 }
 
 impl TestBucket {
@@ -248,7 +243,9 @@ fn lock_state(state: &Mutex<State>) -> MutexGuard<'_, State> {
 
 async fn serve_connection(stream: TcpStream, state: &Mutex<State>) -> io::Result<()> {
     let mut stream = BufReader::new(stream);
-    while let Some(request) = read_request(&mut stream).await? {
+    // A read fails when the client closes the connection.
+    while let Ok(request) = http_wire::Request::read_async(&mut stream).await {
+        let request = parse_request(request);
         lock_state(state).used_upload_ids.extend(request.upload_id());
         let fault = lock_state(state).take_fault_for(&request);
         let response = match fault {
@@ -259,19 +256,16 @@ async fn serve_connection(stream: TcpStream, state: &Mutex<State>) -> io::Result
                 return Ok(());
             }
             Some(Fault::Disconnect) => return Ok(()),
-            Some(Fault::Status(status)) => Response {
-                body: b"<Error><Code>Broken</Code><Message>as the test wants it</Message></Error>".to_vec(),
-                ..Response::status(status)
-            },
+            Some(Fault::Status(status)) => Response::new(
+                status,
+                "<Error><Code>Broken</Code><Message>as the test wants it</Message></Error>",
+            ),
             None => lock_state(state).handle_request(&request),
         };
-        let head = format!(
-            "HTTP/1.1 {} -\r\nContent-Length: {}\r\nETag: \"e\"\r\nLast-Modified: Mon, 01 Jan 2024 00:00:00 GMT\r\n{}\r\n",
-            response.status,
-            response.body.len(),
-            response.headers
-        );
-        stream.write_all(head.as_bytes()).await?;
+        let response = response
+            .with_header("ETag", "\"e\"")
+            .with_header("Last-Modified", "Mon, 01 Jan 2024 00:00:00 GMT");
+        stream.write_all(&response.encode_head()).await?;
         if request.method != "HEAD" {
             let pause = lock_state(state).pause;
             let is_truncated = lock_state(state).truncations > 0;
@@ -298,50 +292,33 @@ async fn serve_connection(stream: TcpStream, state: &Mutex<State>) -> io::Result
     Ok(())
 }
 
-/// Reads a request, or returns `None` at the end of the stream.
-async fn read_request(stream: &mut BufReader<TcpStream>) -> io::Result<Option<Request>> {
-    let mut line = String::new();
-    if stream.read_line(&mut line).await? == 0 {
-        return Ok(None);
-    }
-    let mut words = line.split_whitespace();
-    let (method, target) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-    let (path, query) = target.split_once('?').unwrap_or((target, ""));
+fn parse_request(request: http_wire::Request) -> Request {
+    let http_wire::Request {
+        method,
+        target,
+        headers,
+        body,
+    } = request;
+    let (path, query) = target.split_once('?').unwrap_or((&target, ""));
     let pairs = query.split('&').filter(|pair| !pair.is_empty());
     let pair = |pair: &str| {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
         (name.to_owned(), decode_percent_escapes(value))
     };
-    let mut request = Request {
-        method: method.to_owned(),
+    let lowercase = headers
+        .iter()
+        .map(|(name, value)| (name.to_ascii_lowercase(), value.to_owned()));
+    let range = headers.get("content-range").or(headers.get("range"));
+    Request {
+        method,
         key: decode_percent_escapes(path.trim_start_matches('/').split_once('/').map_or("", |split| split.1)),
         query: pairs.map(pair).collect(),
-        metadata: Vec::new(),
-        host: String::new(),
-        range: String::new(),
-        has_checksum: false,
-        body: Vec::new(),
-    };
-    loop {
-        let mut line = String::new();
-        stream.read_line(&mut line).await?;
-        let Some((name, value)) = line.split_once(':') else {
-            break;
-        };
-        let (name, value) = (name.to_ascii_lowercase(), value.trim());
-        match name.as_str() {
-            "content-length" => request
-                .body
-                .resize(value.parse().expect("Content-Length should be an integer"), 0),
-            "host" => value.clone_into(&mut request.host),
-            "x-amz-checksum-sha256" => request.has_checksum = true,
-            "content-range" | "range" => value.clone_into(&mut request.range),
-            _ if name.contains("-meta-") => request.metadata.push((name, value.to_owned())),
-            _ => {}
-        }
+        metadata: lowercase.filter(|(name, _)| name.contains("-meta-")).collect(),
+        host: headers.get("host").unwrap_or_default().to_owned(),
+        range: range.unwrap_or_default().to_owned(),
+        has_checksum: headers.get("x-amz-checksum-sha256").is_some(),
+        body,
     }
-    stream.read_exact(&mut request.body).await?;
-    Ok(Some(request))
 }
 
 /// Percent-decodes `text`. Object names in tests are ASCII.
@@ -356,23 +333,6 @@ fn decode_percent_escapes(text: &str) -> String {
         output.push_str(rest);
     }
     output
-}
-
-impl Response {
-    fn status(status: u16) -> Self {
-        Self {
-            status,
-            headers: String::new(),
-            body: Vec::new(),
-        }
-    }
-
-    fn xml(body: String) -> Self {
-        Self {
-            body: body.into_bytes(),
-            ..Self::status(200)
-        }
-    }
 }
 
 impl State {
@@ -404,12 +364,8 @@ impl State {
         }
         if self.is_locked && request.method == "PUT" && !request.has_checksum {
             let message = "Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object requests with Object Lock parameters";
-            return Response {
-                status: 400,
-                ..Response::xml(format!(
-                    "<Error><Code>InvalidRequest</Code><Message>{message}</Message></Error>"
-                ))
-            };
+            let body = format!("<Error><Code>InvalidRequest</Code><Message>{message}</Message></Error>");
+            return Response::new(400, body);
         }
         let object = || Object {
             bytes: request.body.clone(),
@@ -420,31 +376,34 @@ impl State {
             ("GET" | "HEAD", None) => self.handle_get(&request.key),
             ("PUT", None) => {
                 self.store_object(request.key.clone(), object());
-                Response::status(200)
+                Response::new(200, "")
             }
             ("DELETE", None) => {
                 self.objects.remove(&request.key);
-                Response::status(204)
+                Response::new(204, "")
             }
             ("POST", None) => {
                 self.uploads_started += 1;
                 self.incomplete_uploads
                     .insert(self.uploads_started, (object(), BTreeMap::new()));
-                Response::xml(format!(
-                    "<InitiateMultipartUploadResult><UploadId>{}</UploadId></InitiateMultipartUploadResult>",
-                    self.uploads_started
-                ))
+                Response::new(
+                    200,
+                    format!(
+                        "<InitiateMultipartUploadResult><UploadId>{}</UploadId></InitiateMultipartUploadResult>",
+                        self.uploads_started
+                    ),
+                )
             }
             ("PUT", Some(id)) => {
                 let number = request.query.get("partNumber").and_then(|number| number.parse().ok());
                 let Some((_, parts)) = self.incomplete_uploads.get_mut(&id) else {
-                    return Response::status(404);
+                    return Response::new(404, "");
                 };
                 parts.insert(
                     number.expect("the request should have a numeric partNumber"),
                     request.body.clone(),
                 );
-                Response::status(200)
+                Response::new(200, "")
             }
             ("POST", Some(id)) => {
                 match self.incomplete_uploads.remove(&id) {
@@ -454,33 +413,30 @@ impl State {
                         self.finished.insert(id);
                     }
                     None if self.finished.contains(&id) => {}
-                    None => return Response::status(404),
+                    None => return Response::new(404, ""),
                 }
-                Response::xml(
-                    "<CompleteMultipartUploadResult><ETag>e</ETag></CompleteMultipartUploadResult>".to_owned(),
+                Response::new(
+                    200,
+                    "<CompleteMultipartUploadResult><ETag>e</ETag></CompleteMultipartUploadResult>",
                 )
             }
             ("DELETE", Some(id)) => {
                 self.incomplete_uploads.remove(&id);
-                Response::status(204)
+                Response::new(204, "")
             }
-            _ => Response::status(405),
+            _ => Response::new(405, ""),
         }
     }
 
     fn handle_get(&self, key: &str) -> Response {
         let Some(object) = self.objects.get(key) else {
-            return Response::status(404);
+            return Response::new(404, "");
         };
-        let headers = object
-            .metadata
-            .iter()
-            .map(|(name, value)| format!("{name}: {value}\r\n"));
-        Response {
-            status: 200,
-            headers: headers.collect(),
-            body: object.bytes.clone(),
+        let mut response = Response::new(200, object.bytes.clone());
+        for (name, value) in &object.metadata {
+            response = response.with_header(name, value);
         }
+        response
     }
 
     fn handle_list(&self, request: &Request) -> Response {
@@ -495,7 +451,7 @@ impl State {
             )
         });
         let contents: String = contents.collect();
-        Response::xml(format!("<ListBucketResult>{contents}</ListBucketResult>"))
+        Response::new(200, format!("<ListBucketResult>{contents}</ListBucketResult>"))
     }
 
     /// Returns the objects directly under `prefix`.
@@ -533,10 +489,10 @@ impl State {
                     .iter()
                     .map(|(name, _)| json!({"name": name, "updated": self.modified_time(name)}))
                     .collect();
-                Response::json(&json!({"items": items}))
+                Response::new(200, json!({"items": items}).to_string())
             }
             ("GET", name) => match self.objects.get(name) {
-                None => Response::status(404),
+                None => Response::new(404, ""),
                 Some(object) if request.query.contains_key("alt") => {
                     let from = request
                         .range
@@ -544,23 +500,20 @@ impl State {
                         .map(|range| range.trim_end_matches('-'));
                     let from: Option<usize> =
                         from.map(|from| from.parse().expect("the Range header should start with a byte offset"));
-                    Response {
-                        headers: "X-Goog-Generation: 7\r\n".to_owned(),
-                        body: object.bytes[from.unwrap_or(0)..].to_vec(),
-                        ..Response::status(if from.is_some() { 206 } else { 200 })
-                    }
+                    let status = if from.is_some() { 206 } else { 200 };
+                    Response::new(status, &object.bytes[from.unwrap_or(0)..]).with_header("X-Goog-Generation", 7)
                 }
                 Some(object) => {
                     let pairs = object.metadata.iter().cloned();
                     let metadata: Map<String, Value> = pairs.map(|(name, value)| (name, value.into())).collect();
-                    Response::json(&json!({"name": name, "metadata": metadata}))
+                    Response::new(200, json!({"name": name, "metadata": metadata}).to_string())
                 }
             },
             ("DELETE", name) => {
                 self.objects.remove(name);
-                Response::status(204)
+                Response::new(204, "")
             }
-            _ => Response::status(405),
+            _ => Response::new(405, ""),
         })
     }
 
@@ -570,13 +523,9 @@ impl State {
             self.uploads_started += 1;
             self.incomplete_uploads
                 .insert(self.uploads_started, (object, BTreeMap::new()));
-            return Response {
-                headers: format!(
-                    "Location: http://{}/session/of-google/{}?name={name}\r\n",
-                    request.host, self.uploads_started
-                ),
-                ..Response::status(200)
-            };
+            let (host, id) = (&request.host, self.uploads_started);
+            let location = format!("http://{host}/session/of-google/{id}?name={name}");
+            return Response::new(200, "").with_header("Location", location);
         }
         let find = |from: usize, what: &[u8]| {
             let position = request.body[from..]
@@ -593,17 +542,17 @@ impl State {
             ..object
         };
         self.store_object(name, object);
-        Response::json(&json!({}))
+        Response::new(200, json!({}).to_string())
     }
 
     /// Stores a part of a resumable upload, or cancels the upload.
     fn handle_google_upload_part(&mut self, id: usize, request: &Request) -> Response {
         if request.method == "DELETE" {
             self.incomplete_uploads.remove(&id);
-            return Response::status(499);
+            return Response::new(499, "");
         }
         let Some((object, _)) = self.incomplete_uploads.get_mut(&id) else {
-            return Response::status(410);
+            return Response::new(410, "");
         };
         let range = request
             .range
@@ -626,7 +575,7 @@ impl State {
                 request.body.len().is_multiple_of(256 * 1024),
                 "every part except the last must be a multiple of 256 KiB"
             );
-            return Response::status(308);
+            return Response::new(308, "");
         }
         assert_eq!(total, object.bytes.len().to_string());
         let (object, _) = self
@@ -634,13 +583,7 @@ impl State {
             .remove(&id)
             .expect("the upload should still be in progress");
         self.store_object(request.query["name"].clone(), object);
-        Response::json(&json!({}))
-    }
-}
-
-impl Response {
-    fn json(value: &Value) -> Self {
-        Self::xml(value.to_string())
+        Response::new(200, json!({}).to_string())
     }
 }
 

@@ -7,13 +7,13 @@ mod ports;
 
 use std::ffi::OsStr;
 use std::fs::File;
-use std::io::{self, Read as _, Write as _};
-use std::net::TcpStream;
+use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
+use http_wire::Request;
 pub use rustix::process::Signal;
 use rustix::process::{Pid, WaitId, WaitIdOptions, kill_process, waitid};
 
@@ -160,20 +160,6 @@ pub fn poll_until<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> io::Res
 
 /// Returns whether `/readyz` at `http_address` returns 200.
 pub fn is_ready(http_address: &str) -> bool {
-    http_get(http_address, "/readyz").is_ok_and(|(status, _)| status == 200)
-}
-
-/// Returns the status code and body of `GET path`. Uses HTTP/1.0, so that the body ends when the connection closes.
-pub fn http_get(address: &str, path: &str) -> io::Result<(u16, Vec<u8>)> {
-    let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(TIMEOUT))?;
-    stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n").as_bytes())?;
-    let mut response = Vec::new();
-    stream.read_to_end(&mut response)?;
-    let head_end = response.windows(4).position(|window| window == b"\r\n\r\n");
-    let status = response.get(9..12).and_then(|digits| str::from_utf8(digits).ok());
-    match (status.and_then(|digits| digits.parse().ok()), head_end) {
-        (Some(status), Some(head_end)) => Ok((status, response.split_off(head_end + 4))),
-        _ => Err(io::Error::other(format!("invalid HTTP response from {address}"))),
-    }
+    let response = Request::get("/readyz").send(http_address);
+    response.is_ok_and(|response| response.status == 200)
 }

@@ -1,6 +1,6 @@
 //! Tests chunked uploads: draining rejected bodies and validating UTF-8 across chunks.
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use http_wire::Request;
 use tokio::net::TcpStream;
 
 use crate::request::Utf8Validator;
@@ -11,16 +11,11 @@ const BODY_BYTES: usize = 64 * 1024 * 1024;
 
 /// Sends the whole body before reading the response, as simple clients do.
 async fn send_then_read(server: &TestServer, target: &str, first: &[u8]) -> String {
-    let mut socket = TcpStream::connect(server.address().await).await.unwrap();
-    let head =
-        format!("POST {target} HTTP/1.1\r\nHost: here\r\nConnection: close\r\nContent-Length: {BODY_BYTES}\r\n\r\n");
-    socket.write_all(head.as_bytes()).await.unwrap();
+    let socket = TcpStream::connect(server.address().await).await.unwrap();
     let mut body = first.to_vec();
     body.resize(BODY_BYTES, b' ');
-    socket.write_all(&body).await.unwrap();
-    let mut response = String::new();
-    socket.read_to_string(&mut response).await.unwrap();
-    response
+    let response = Request::post(target, body).send_on_async(socket).await.unwrap();
+    response.text().into_owned()
 }
 
 #[tokio::test]

@@ -1,9 +1,9 @@
 //! Tests the management commands, signals, forwarding, and setups in which commits are hard to intercept.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
+use std::io::Read as _;
 use std::time::Duration;
 
+use http_wire::Request;
 use rustix::process::Signal;
 use rustix::thread::{CapabilitySet, remove_capability_from_bounding_set};
 
@@ -74,9 +74,8 @@ fn a_takeover_closes_forwarded_connections_to_the_former_owner() {
     eve.start(&[]);
     eve.wait_for_log("this machine is on standby");
     eve.send_request("/write/a?");
-    let mut client = TcpStream::connect(("127.0.0.1", eve.port)).unwrap();
+    let mut client = Request::get("/hold").start(&format!("127.0.0.1:{}", eve.port)).unwrap();
     client.set_read_timeout(Some(Duration::from_secs(120))).unwrap();
-    client.write_all(b"GET /hold HTTP/1.0\r\n\r\n").unwrap();
     client.read_exact(&mut [0]).unwrap();
     // Freeze the supervisors, but not the application. The application keeps the connection open, as it would on a
     // machine that has become unreachable.

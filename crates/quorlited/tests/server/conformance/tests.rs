@@ -1,9 +1,10 @@
 //! Tests that the response checker detects each kind of mismatch.
 
+use http_wire::Response;
+
 use super::check_response_matches;
 use super::pattern::Placeholders;
 use super::script::Script;
-use crate::wire::Response;
 
 const EXAMPLE_SCRIPT: &str = "\
 ## Example case
@@ -16,14 +17,10 @@ const EXAMPLE_SCRIPT: &str = "\
 
 fn check_response(status: u16, headers: &[(&str, &str)], body: &str) -> Result<(), String> {
     let script = Script::parse(EXAMPLE_SCRIPT).unwrap();
-    let response = Response {
-        status,
-        headers: headers
-            .iter()
-            .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
-            .collect(),
-        body: body.as_bytes().to_vec(),
-    };
+    let mut response = Response::new(status, body);
+    for (name, value) in headers {
+        response = response.with_header(name, value);
+    }
     check_response_matches(&script.cases[0].exchanges[0], &response, &Placeholders::new())
         .map_err(|error| format!("{error:#}"))
 }

@@ -1,9 +1,9 @@
 //! Tests the baseline servers, e.g. that a write is in the log and the database before it is acknowledged.
 
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
+use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
+use http_wire::Request;
 use rusqlite::Connection;
 
 /// A `quorlite-bench serve` process that is killed when dropped.
@@ -24,15 +24,10 @@ impl BenchServer {
         BenchServer { child, address }
     }
 
-    /// Sends a POST request and returns the response's status line and body.
-    pub fn post(&self, path: &str, body: &str) -> (String, String) {
-        let mut stream = TcpStream::connect(&self.address).unwrap();
-        let length = body.len();
-        write!(stream, "POST {path} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}").unwrap();
-        let mut response = String::new();
-        stream.read_to_string(&mut response).unwrap();
-        let (head, body) = response.split_once("\r\n\r\n").unwrap();
-        (head.lines().next().unwrap().to_owned(), body.to_owned())
+    /// Sends a POST request and returns the response's status and body.
+    pub fn post(&self, path: &str, body: &str) -> (u16, String) {
+        let response = Request::post(path, body).send(&self.address).unwrap();
+        (response.status, response.text().into_owned())
     }
 }
 
@@ -51,7 +46,7 @@ fn acknowledged_write_is_in_the_log_and_the_database() {
         let body = format!(r#"[["INSERT",{row},"some text"]]"#);
         let (status, response) = server.post("/db/execute", &body);
         assert!(
-            status.contains("200") && response.contains(r#""rows_affected":1"#),
+            status == 200 && response.contains(r#""rows_affected":1"#),
             "{status} {response}"
         );
         let db = Connection::open(dir.path().join("write.db")).unwrap();
@@ -73,7 +68,7 @@ fn read_server_returns_the_value_for_the_requested_key() {
     let dir = tempfile::tempdir().unwrap();
     let server = BenchServer::start(&["read", dir.path().to_str().unwrap()]);
     let (status, response) = server.post("/db/query?level=none", r#"[["SELECT v FROM bench_read WHERE k=?",1]]"#);
-    assert!(status.contains("200"), "{status}");
+    assert_eq!(status, 200);
     let value = r#""values":[["0000000000000000000000000000000000000001"]]"#;
     assert!(response.contains(value), "{response}");
     let (_, response) = server.post("/db/query", r#"["SELECT v FROM bench_read WHERE k=10001"]"#);

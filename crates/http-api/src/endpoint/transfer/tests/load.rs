@@ -1,7 +1,8 @@
 //! Tests loading databases into a real node.
 
+use http_wire::{Request, Response};
 use hyper::Method;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
 use crate::request::UPLOAD_CHUNK_BYTES;
@@ -100,16 +101,14 @@ async fn body_too_large_for_the_disk_is_rejected_before_upload() {
     let server = TestServer::start_leader().await;
     for target in ["/db/load", "/boot"] {
         let mut socket = TcpStream::connect(server.address().await).await.unwrap();
-        let head = format!("POST {target} HTTP/1.1\r\nhost: here\r\ncontent-length: 9000000000000000\r\n\r\n");
-        socket.write_all(head.as_bytes()).await.unwrap();
-        let mut response = String::new();
-        while !response.contains("not enough disk space on this node") {
-            let mut bytes = [0; 1000];
-            let count = socket.read(&mut bytes).await.unwrap();
-            assert!(count > 0, "{response}");
-            response.push_str(str::from_utf8(&bytes[..count]).unwrap());
-        }
-        assert!(response.starts_with("HTTP/1.1 507 "), "{response}");
+        let head = Request::post(target, "").with_header("Content-Length", "9000000000000000");
+        socket.write_all(&head.encode()).await.unwrap();
+        let response = Response::read_async(&mut socket).await.unwrap();
+        assert_eq!(response.status, 507, "{response}");
+        assert!(
+            response.text().contains("not enough disk space on this node"),
+            "{response}"
+        );
     }
 }
 
