@@ -4,10 +4,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use checkers::json::{self, Envelope};
+use http_wire::{Request, Response};
 use protocol::request::Statement;
 use serde_json::{Value, json};
 
-use crate::http::{ClientRequest, ClientResponse, HttpConnection};
+use crate::http::HttpConnection;
 use crate::suite::FaultSuite;
 use crate::topology::NodeIndex;
 
@@ -19,13 +20,8 @@ pub const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 impl FaultSuite {
     /// Sends a request to a node. Returns `None` if there is no response.
-    pub fn send_admin_request(&self, node: NodeIndex, method: &str, path: &str, body: &str) -> Option<ClientResponse> {
-        let request = ClientRequest {
-            method,
-            path,
-            body,
-            headers: &[],
-        };
+    pub fn send_admin_request(&self, node: NodeIndex, method: &str, path: &str, body: &str) -> Option<Response> {
+        let request = Request::new(method, path, body);
         self.create_connection(node).send(request, REQUEST_TIMEOUT).ok()
     }
 
@@ -116,7 +112,8 @@ impl FaultSuite {
                     continue;
                 };
                 let envelope = Envelope::parse(&response.body);
-                match (envelope, response.index) {
+                let index = response.headers.get("X-Quorlite-Index");
+                match (envelope, index.and_then(|index| index.parse().ok())) {
                     (Some(Envelope { error: None, .. }), Some(index)) if response.status == 200 => {
                         return Ok(index);
                     }
@@ -147,13 +144,7 @@ impl FaultSuite {
         statements: &[Statement],
     ) -> Result<Vec<json::ResultRows>> {
         let path = format!("/db/query?level=none&transaction&min_index={index}&timeout=10s");
-        let body = json::encode_request_body(statements);
-        let request = ClientRequest {
-            method: "POST",
-            path: &path,
-            body: &body,
-            headers: &[],
-        };
+        let request = Request::post(&path, json::encode_request_body(statements));
         let name = &self.nodes[node].name;
         let sent = self.create_connection(node).send(request, Duration::from_secs(30));
         let response = sent.ok().with_context(|| format!("{name} did not respond"))?;

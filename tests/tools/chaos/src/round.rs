@@ -9,7 +9,7 @@ use checkers::history::HistoryRecorder;
 use checkers::workload::{self, IdBase, make_statement};
 use protocol::request::Statement;
 
-use crate::client::WorkloadClient;
+use crate::client;
 use crate::consumer::ChangeFeedConsumer;
 use crate::nemesis::FaultInjector;
 use crate::plan::RoundPlan;
@@ -119,8 +119,8 @@ impl Round {
         self.is_injecting_faults.store(true, Ordering::Relaxed);
         let mut threads = Vec::new();
         for number in 1..=self.plan.clients {
-            let client = WorkloadClient::new(self.clone(), self.client_id(number), initial_index);
-            threads.push(std::thread::Builder::new().spawn(move || client.run())?);
+            let (round, id) = (self.clone(), self.client_id(number));
+            threads.push(std::thread::Builder::new().spawn(move || client::run(&round, id, initial_index))?);
         }
         let consumer = ChangeFeedConsumer::new(self.clone());
         let consumer = std::thread::Builder::new().spawn(move || consumer.run())?;

@@ -14,9 +14,11 @@ use crate::shell;
 use crate::topology::Topology;
 
 /// Contents of the users file, which defines a single user. Joining nodes and clients all authenticate as that user.
-/// [`AUTHORIZATION_HEADER`] contains the same credentials in base64.
+/// [`AUTHORIZATION`] contains the same credentials in base64.
 const USERS_JSON: &str = r#"[{"username": "ada", "password": "s3cret", "perms": ["all"]}]"#;
-const AUTHORIZATION_HEADER: &str = "Authorization: Basic YWRhOnMzY3JldA==\r\n";
+
+/// The value of the `Authorization` header of every request.
+pub const AUTHORIZATION: &str = "Basic YWRhOnMzY3JldA==";
 
 /// Additional node flags. `@` is replaced with the certificate directory.
 const SECURE_NODE_FLAGS: &str = "-http-cert @/node.pem -http-key @/node.key -http-ca-cert @/ca.pem -http-verify-client \
@@ -51,11 +53,6 @@ impl SecuritySettings {
                 .collect(),
             config: Arc::new(build_client_config(&dir)?),
         })
-    }
-
-    /// Returns the `Authorization` header line.
-    pub fn authorization_header(&self) -> &'static str {
-        AUTHORIZATION_HEADER
     }
 
     /// Performs the TLS handshake on `socket`, which must have timeouts set.

@@ -11,17 +11,21 @@ use crate::workload;
 /// The rows of one result.
 pub type ResultRows = Vec<Vec<Value>>;
 
-/// Encodes statements as a request body.
-pub fn encode_request_body(statements: &[Statement]) -> String {
-    let parameter = |value: &Option<SqlValue>| match value {
+/// Encodes a SQL value, or NULL if there is none.
+pub fn encode_value(value: Option<&SqlValue>) -> Value {
+    match value {
         None => Value::Null,
         Some(SqlValue::Integer(value)) => json!(value),
         Some(SqlValue::Real(value)) => json!(value),
         Some(SqlValue::Text(text)) => json!(text),
         Some(SqlValue::Blob(bytes) | SqlValue::InvalidText(bytes)) => json!(bytes.to_vec()),
-    };
+    }
+}
+
+/// Encodes statements as a request body.
+pub fn encode_request_body(statements: &[Statement]) -> String {
     let statement = |statement: &Statement| {
-        let values = statement.parameters.iter().map(|it| parameter(&it.value));
+        let values = statement.parameters.iter().map(|it| encode_value(it.value.as_ref()));
         Value::Array(std::iter::once(json!(statement.sql)).chain(values).collect())
     };
     Value::Array(statements.iter().map(statement).collect()).to_string()

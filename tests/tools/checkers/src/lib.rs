@@ -4,14 +4,15 @@
 //! The checkers then verify that a correct database could have produced that history.
 //!
 //! ```text
-//!  rng ─► workload, edge_cases ─► cluster ─► history ─► checker ─┬─ linearizability: registers
-//!                                                                ├─ lists: list-append transactions
-//!                                                                └─ loads: atomicity of loads
+//!  workload, edge_cases ─► client ─► history ─► checker ─┬─ linearizability: registers
+//!                            │                           ├─ lists: list-append transactions
+//!                        transport ─► cluster            └─ loads: atomicity of loads
 //! ```
 //!
 //! The checkers treat the cluster as a black box: they see only SQL statements and responses.
 
 pub mod checker;
+pub mod client;
 pub mod counts;
 pub mod edge_cases;
 pub mod history;
@@ -20,4 +21,5 @@ pub mod linearizability;
 pub mod lists;
 pub mod loads;
 pub mod rng;
+pub mod transport;
 pub mod workload;

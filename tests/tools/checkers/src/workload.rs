@@ -121,14 +121,17 @@ impl IdBase {
                 counter: self.0 + rng.between(1, COUNTER_COUNT + 1),
             },
             2 => {
-                let from = rng.between(1, ACCOUNT_COUNT + 1);
-                Effect::Transfer {
-                    from: self.0 + from,
-                    to: self.0 + from % ACCOUNT_COUNT + 1,
-                }
+                let (from, to) = self.random_account_pair(rng);
+                Effect::Transfer { from, to }
             }
             _ => Effect::Failing,
         }
+    }
+
+    /// Returns the IDs of a random account and of the next account.
+    pub fn random_account_pair(self, rng: &mut SeededRng) -> (u64, u64) {
+        let from = rng.between(1, ACCOUNT_COUNT + 1);
+        (self.0 + from, self.0 + from % ACCOUNT_COUNT + 1)
     }
 
     /// Returns the ID of a random register.

@@ -25,7 +25,8 @@ use tokio::io::DuplexStream;
 
 use crate::network::ProcessTransport;
 
-pub mod http;
+/// Buffer size of an HTTP connection, per direction.
+const HTTP_BUFFER_BYTES: usize = 64 * 1024;
 
 /// The remote address that is reported for every connection. The value is arbitrary.
 const REMOTE_ADDRESS: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
@@ -116,8 +117,8 @@ impl Frontend {
     }
 
     /// Opens an in-memory HTTP connection.
-    fn connect(&self) -> DuplexStream {
-        let (near, far) = tokio::io::duplex(http::BUFFER_BYTES);
+    pub fn connect(&self) -> DuplexStream {
+        let (near, far) = tokio::io::duplex(HTTP_BUFFER_BYTES);
         let (api, stop) = (self.0.api.clone(), self.0.stop.clone());
         tokio::spawn(server::serve_connection(api, far, Some(REMOTE_ADDRESS), stop));
         near

@@ -55,7 +55,7 @@ mod write_budget;
 use std::process::ExitCode;
 
 use anyhow::Result;
-use checkers::{checker, counts, edge_cases, history, linearizability, lists, rng, workload};
+use checkers::{checker, counts, history, linearizability, lists, rng, workload};
 use clap::Parser as _;
 
 use arguments::SimArguments;

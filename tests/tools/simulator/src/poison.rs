@@ -17,7 +17,7 @@ use protocol::request::{RequestKind, Statement};
 use store::environment::crash_guard::CrashGuard;
 use tokio::time::{sleep, timeout};
 
-use crate::client::api::{HttpOutcome, post_statements};
+use crate::client::api::{HttpOutcome, make_request, send_request};
 use crate::machine::RunningNode;
 use crate::network::MachineId;
 use crate::process::CrashKind;
@@ -105,12 +105,11 @@ pub async fn send_poisoned_request(world: Arc<World>, mut rng: SeededRng) {
     // The row is larger than the page cache, so it reaches the WAL while the leader executes the statement.
     let count = rng.between(100_000, 110_000);
     let sql = format!("INSERT INTO bulk(data) VALUES(replace(hex(zeroblob({count})), '00', '{REQUEST_MARKER}'))");
-    let statements = [Statement::new(sql)];
+    let request = make_request("/db/execute?timeout=3s", &[Statement::new(sql)]);
     for _ in (0..REQUEST_ATTEMPTS_MAX).take_while(|_| world.is_fault_phase()) {
-        let request = ("/db/execute?timeout=3s", &statements[..], None);
         let machine = rng.index(world.machines.len());
-        if let HttpOutcome::Response(response) = post_statements(&world, machine, request, WRITE_TIMEOUT).await {
-            let body = String::from_utf8_lossy(&response.body);
+        if let HttpOutcome::Response(response) = send_request(&world, machine, &request, WRITE_TIMEOUT).await {
+            let body = response.text();
             if body.contains("has crashed the server twice") {
                 return world.counts.add("poisoned requests rejected");
             }

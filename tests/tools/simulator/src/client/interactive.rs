@@ -1,33 +1,26 @@
 //! Runs interactive transactions in every transaction mode. Concurrent transactions run on any node, and the other
 //! modes run on the leader.
 //!
-//! A transfer reads two account balances and writes back values that the client computed, so a lost update changes the
-//! total balance. List-append transactions send one step per request. If the outcome of a COMMIT is unknown, the client
-//! sends an abort request, whose response reports whether the transaction had already committed.
+//! If the outcome of a COMMIT is unknown, the client sends an abort request, whose response reports whether the
+//! transaction had already committed.
 
 use std::time::Duration;
 
-use protocol::request::{
-    ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, SessionCounters, Statement, StatementResult, Value,
-    WriteReply,
-};
+use checkers::client::{ClientOperation, WRITE_ATTEMPTS_MAX};
+use checkers::transport::StatementResults;
+use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, SessionCounters, Statement};
 use store::Error;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 
-use super::lists::fill_in_read_results;
-use super::{ATTEMPTS_MAX, REQUEST_TIMEOUT, SimClient, is_any_database_corrupt, is_definite_rejection};
-use crate::history::{Effect, Outcome, RecordedWrite, WriteId};
-use crate::lists::{self, ListStep, ObservedOutcome};
+use super::transport::{SimTransport, convert_results};
+use super::{REQUEST_TIMEOUT, SimClient, is_any_database_corrupt, is_definite_rejection};
+use crate::history::Outcome;
+use crate::lists::ListStep;
 use crate::machine::RunningNode;
 use crate::network::MachineId;
-use crate::workload::{self, IdBase};
 
 /// About one client operation in this many is an interactive transaction.
 const INTERACTIVE_ONE_IN: u64 = 6;
-
-/// Maximum number of attempts for a transfer. A transfer is retried whenever it definitely had no effect, e.g. after a
-/// conflict.
-const TRANSFER_ATTEMPTS_MAX: u64 = 5;
 
 const TRANSACTION_MODES: [TransactionMode; 3] = [
     TransactionMode::Write,
@@ -36,21 +29,12 @@ const TRANSACTION_MODES: [TransactionMode; 3] = [
 ];
 
 /// An open transaction and the process that runs it.
-struct OpenTransaction {
+pub struct OpenTransaction {
     machine: MachineId,
     running: RunningNode,
     transaction: InteractiveTransaction,
     /// The idempotency key that identifies the transaction, e.g. in a later request to abort it.
     key: IdempotencyKey,
-}
-
-/// The outcome of a transaction.
-#[derive(Clone, Copy)]
-enum TransactionOutcome {
-    /// The transaction committed at this log index.
-    Committed(u64),
-    Rejected,
-    Unknown,
 }
 
 impl SimClient {
@@ -63,124 +47,23 @@ impl SimClient {
         runs_only_lock_holders() || is_enabled && self.interactive_rng.one_in(INTERACTIVE_ONE_IN)
     }
 
-    /// Runs one interactive transaction. A transfer is retried after a conflict.
+    /// Runs one interactive transaction.
     pub(super) async fn run_interactive_transaction(&mut self) {
-        if runs_only_lock_holders() || self.interactive_rng.one_in(3) {
-            self.run_interactive_list_transaction().await;
-        } else {
-            self.run_transfer().await;
+        if !runs_only_lock_holders() {
+            return self.workload.run(ClientOperation::InteractiveTransaction).await;
         }
-    }
-
-    async fn run_transfer(&mut self) {
-        self.sequence += 1;
-        let id = self.last_write_id();
-        let from = self.interactive_rng.between(1, IdBase::default().accounts().end);
-        let to = from % (IdBase::default().accounts().end - 1) + 1;
-        let begin = self.world.trace.next_logical_time();
-        let mut transaction_outcome = TransactionOutcome::Rejected;
-        for _ in 0..TRANSFER_ATTEMPTS_MAX {
-            transaction_outcome = self.try_transfer(id, from, to).await;
-            if !matches!(transaction_outcome, TransactionOutcome::Rejected) {
-                break;
-            }
-        }
-        let outcome = match transaction_outcome {
-            TransactionOutcome::Committed(index) => {
-                self.seen_index = self.seen_index.max(index);
-                Outcome::Acknowledged { index, value: None }
-            }
-            TransactionOutcome::Rejected => Outcome::Rejected,
-            TransactionOutcome::Unknown => Outcome::Unknown,
-        };
-        let line = format!(
-            "transfer {}-{} from {from} to {to}: {outcome:?}",
-            id.client, id.sequence
-        );
-        self.world.trace.record_line(&format!("c{}", self.id), line);
-        self.world.history.record_write(RecordedWrite {
-            id,
-            effect: Effect::Transfer { from, to },
-            begin,
-            end: self.world.trace.next_logical_time(),
-            outcome,
-        });
-    }
-
-    async fn try_transfer(&mut self, id: WriteId, from: u64, to: u64) -> TransactionOutcome {
-        let Some(mut open) = self.begin_transaction().await else {
-            return TransactionOutcome::Rejected;
-        };
-        let mut balances = [0; 2];
-        for (account, balance) in [from, to].into_iter().zip(&mut balances) {
-            let read = workload::make_statement("SELECT balance FROM account WHERE id = ?", &[account]);
-            let read = self
-                .run_in_transaction(&mut open, vec![read], RequestKind::Request)
-                .await;
-            let Some(found) = read.as_deref().and_then(first_integer) else {
-                return TransactionOutcome::Rejected;
-            };
-            *balance = found;
-        }
-        let writes = workload::transfer_statements(id, from, to, balances);
-        match self.run_in_transaction(&mut open, writes, RequestKind::Execute).await {
-            Some(_) => self.commit_transaction(open).await,
-            None => TransactionOutcome::Rejected,
-        }
-    }
-
-    async fn run_interactive_list_transaction(&mut self) {
-        let (id, mut steps) = self.generate_list_transaction();
+        let mut steps = self.workload.generate_list_steps();
         // Nothing else lets time pass in a run that consists only of transactions, e.g. while there is no leader.
-        if runs_only_lock_holders() {
-            tokio::time::sleep(self.interactive_rng.millis(20, 100)).await;
-        }
+        tokio::time::sleep(self.interactive_rng.millis(20, 100)).await;
         // A write on an isolated leader would keep the write lock until it times out, and lock out the readers.
-        if targets_stale_reads() && !self.writes_on_new_leader() {
+        if targets_stale_reads() && !self.workload.transport.writes_on_new_leader() {
             steps.retain(|step| matches!(step, ListStep::Read { .. }));
         }
-        let begin = self.world.trace.next_logical_time();
-        let outcome = match self.begin_transaction().await {
-            Some(open) => self.run_list_steps(open, &mut steps).await,
-            None => ObservedOutcome::Rejected,
-        };
-        let end = self.world.trace.next_logical_time();
-        self.record_transaction(lists::ListTransaction {
-            id,
-            steps,
-            begin,
-            end,
-            outcome,
-        });
+        self.workload.run_interactive_list_transaction(steps).await;
     }
+}
 
-    async fn run_list_steps(&mut self, mut open: OpenTransaction, steps: &mut [ListStep]) -> ObservedOutcome {
-        for step in steps {
-            let statement = workload::list_statements(std::slice::from_ref(step));
-            let Some(outcomes) = self
-                .run_in_transaction(&mut open, statement, RequestKind::Request)
-                .await
-            else {
-                return ObservedOutcome::Rejected;
-            };
-            let reply = WriteReply {
-                outcomes,
-                ..WriteReply::default()
-            };
-            if let Some(seen) = fill_in_read_results(vec![step.clone()], &reply).pop() {
-                *step = seen;
-            }
-        }
-        match self.commit_transaction(open).await {
-            TransactionOutcome::Committed(index) => {
-                self.seen_index = self.seen_index.max(index);
-                ObservedOutcome::Committed
-            }
-            TransactionOutcome::Rejected => ObservedOutcome::Rejected,
-            TransactionOutcome::Unknown => ObservedOutcome::Unknown,
-        }
-    }
-
+impl SimTransport {
     /// Returns the nodes that consider themselves the leader, including a deposed leader that does not know better yet.
     fn possible_leaders(&self) -> Vec<MachineId> {
         let is_leader = |id: &MachineId| {
@@ -197,18 +80,18 @@ impl SimClient {
     }
 
     /// Begins a transaction in a random mode. Returns `None` on failure.
-    async fn begin_transaction(&mut self) -> Option<OpenTransaction> {
-        self.interactive_transactions_started += 1;
+    pub(super) async fn begin_transaction(&mut self, seen_index: u64) -> Option<OpenTransaction> {
+        self.transaction_count += 1;
         let mode = match runs_only_lock_holders() {
             true => TransactionMode::Write,
-            false => *self.interactive_rng.pick(&TRANSACTION_MODES),
+            false => *self.rng.pick(&TRANSACTION_MODES),
         };
         let machine = match mode {
-            TransactionMode::Concurrent => self.interactive_rng.index(self.world.machines.len()),
+            TransactionMode::Concurrent => self.random_machine(),
             _ if targets_stale_reads() && self.writes_on_new_leader() => self.world.leader()?.0,
             _ => {
                 let leaders = self.possible_leaders();
-                *leaders.get(self.interactive_rng.index(leaders.len().max(1)))?
+                *leaders.get(self.rng.index(leaders.len().max(1)))?
             }
         };
         let running = self.world.machines[machine].running()?;
@@ -219,8 +102,8 @@ impl SimClient {
             begun = running.node.begin_transaction(mode, SessionCounters::default(), REQUEST_TIMEOUT) => begun,
         };
         let key = ClientKey {
-            key: format!("transaction {}-{}", self.id, self.interactive_transactions_started),
-            since_index: self.seen_index,
+            key: format!("transaction {}-{}", self.id, self.transaction_count),
+            since_index: seen_index,
             ..ClientKey::default()
         };
         Some(OpenTransaction {
@@ -234,12 +117,12 @@ impl SimClient {
     }
 
     /// Runs statements, then waits for a random think time. Returns `None` if the transaction ended without effect.
-    async fn run_in_transaction(
+    pub(super) async fn run_in_transaction(
         &mut self,
         open: &mut OpenTransaction,
         statements: Vec<Statement>,
         kind: RequestKind,
-    ) -> Option<Vec<StatementResult>> {
+    ) -> Option<StatementResults> {
         let machine = &self.world.machines[open.machine];
         machine.wait_unpaused().await;
         let ran = tokio::select! {
@@ -247,12 +130,14 @@ impl SimClient {
             _ = open.running.process.crashed() => return None,
             ran = open.transaction.run(statements, kind, REQUEST_TIMEOUT) => ran,
         };
-        match ran {
+        match ran.map(|results| convert_results(&results)) {
             // This machine's database may be corrupt, or its process has crashed. Do not compute new values from
             // results that may be wrong.
             Ok(_) if machine.may_be_corrupt() || !open.running.process.is_alive() => None,
+            // An injected disk fault can make statements fail before the node stops.
+            Ok(results) if results.error.is_some() && open.running.process.may_stop() => None,
             Ok(results) => {
-                let pause = self.interactive_rng.millis(0, 40);
+                let pause = self.rng.millis(0, 40);
                 tokio::time::sleep(pause).await;
                 Some(results)
             }
@@ -265,7 +150,7 @@ impl SimClient {
         }
     }
 
-    async fn commit_transaction(&mut self, mut open: OpenTransaction) -> TransactionOutcome {
+    pub(super) async fn commit_transaction(&mut self, mut open: OpenTransaction) -> Outcome {
         let machine = &self.world.machines[open.machine];
         let committed = tokio::select! {
             biased;
@@ -297,9 +182,9 @@ impl SimClient {
     }
 
     /// Aborts the transaction that `key` identifies, whose COMMIT may have been sent. Returns the actual outcome, which
-    /// is `Committed` if the COMMIT took effect first.
-    async fn abort_transaction(&self, key: IdempotencyKey) -> TransactionOutcome {
-        for _ in 0..ATTEMPTS_MAX {
+    /// is `Acknowledged` if the COMMIT took effect first.
+    async fn abort_transaction(&self, key: IdempotencyKey) -> Outcome {
+        for _ in 0..WRITE_ATTEMPTS_MAX {
             if let Some((machine, leader)) = self.world.leader() {
                 let aborted = tokio::select! {
                     biased;
@@ -314,28 +199,30 @@ impl SimClient {
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
-        TransactionOutcome::Unknown
+        Outcome::Unknown
     }
 
-    fn record_outcome(&self, outcome: CommitOutcome) -> TransactionOutcome {
+    fn record_outcome(&self, outcome: CommitOutcome) -> Outcome {
         let (name, transaction_outcome) = match outcome {
-            CommitOutcome::Committed(index) => ("interactive transactions", TransactionOutcome::Committed(index)),
-            CommitOutcome::Conflict => ("conflicts at COMMIT", TransactionOutcome::Rejected),
-            CommitOutcome::Aborted => ("aborted transactions", TransactionOutcome::Rejected),
-            CommitOutcome::Unknown => ("transactions with unknown outcome", TransactionOutcome::Unknown),
+            CommitOutcome::Committed(index) => {
+                ("interactive transactions", Outcome::Acknowledged { index, value: None })
+            }
+            CommitOutcome::Conflict => ("conflicts at COMMIT", Outcome::Rejected),
+            CommitOutcome::Aborted => ("aborted transactions", Outcome::Rejected),
+            CommitOutcome::Unknown => ("transactions with unknown outcome", Outcome::Unknown),
             CommitOutcome::CommittedByOtherAttempt | CommitOutcome::KeyReused => {
                 self.world.fail("two transactions used the same key".to_owned());
-                return TransactionOutcome::Unknown;
+                return Outcome::Unknown;
             }
             CommitOutcome::ForeignKeyViolation(text) => {
                 self.world.fail(format!("a COMMIT was rejected: {text}"));
-                return TransactionOutcome::Unknown;
+                return Outcome::Unknown;
             }
         };
         self.world.counts.add(name);
         // A leader whose database is corrupt may report a different outcome than the other nodes reach.
         if is_any_database_corrupt(&self.world) {
-            TransactionOutcome::Unknown
+            Outcome::Unknown
         } else {
             transaction_outcome
         }
@@ -350,15 +237,4 @@ fn targets_stale_reads() -> bool {
 /// Returns whether this is a mutation run whose bug affects only the holder of the write lock.
 fn runs_only_lock_holders() -> bool {
     targets_stale_reads() || mutation::is_active(mutation::Mutation::NoPageGate)
-}
-
-/// Returns the integer in the first cell of the first result, or `None` if there is no such integer.
-fn first_integer(results: &[StatementResult]) -> Option<i64> {
-    let Some(OutcomeKind::Rows(rows)) = &results.first()?.kind else {
-        return None;
-    };
-    match rows.rows.first()?.cells.first()?.value {
-        Some(Value::Integer(value)) => Some(value),
-        _ => None,
-    }
 }

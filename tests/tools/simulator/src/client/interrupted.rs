@@ -8,9 +8,9 @@ use protocol::request::{RequestKind, Statement};
 use store::Error;
 use tokio::time::timeout;
 
-use super::api::{HttpOutcome, post_statements};
-use super::{REQUEST_TIMEOUT, SimClient, is_definite_rejection, untrusted_outcome};
-use crate::history::{Effect, Outcome, RecordedWrite, WriteId};
+use super::api::{HttpOutcome, make_request, send_request};
+use super::{REQUEST_TIMEOUT, SimClient, first_error, is_definite_rejection};
+use crate::history::{Effect, Outcome, WriteId};
 use crate::workload;
 
 /// A statement that takes several hundred simulated milliseconds. The simulator counts 4,096 steps of SQLite's virtual
@@ -21,31 +21,15 @@ const SLOW_SQL: &str = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FR
 impl SimClient {
     /// Sends an insert that times out or is canceled, and records it in the history.
     pub(super) async fn run_interrupted_write(&mut self) {
-        self.sequence += 1;
-        let id = WriteId {
-            client: self.id,
-            sequence: self.sequence,
-        };
+        let id = self.workload.next_write_id();
         let statements = workload::write_statements(id, Effect::Row);
         let begin = self.world.trace.next_logical_time();
         let outcome = match self.rng.one_in(2) {
             true => self.send_write_that_times_out(statements).await,
-            false => self.cancel_write(statements).await,
+            false => self.cancel_write(id, statements).await,
         };
-        // The write may finish before it can be canceled. Record its index, so that this client's later session
-        // (read-your-writes) reads include it.
-        if let Outcome::Acknowledged { index, .. } = outcome {
-            self.seen_index = self.seen_index.max(index);
-        }
-        let line = format!("interrupted write {}-{}: {outcome:?}", id.client, id.sequence);
-        self.world.trace.record_line(&format!("c{}", self.id), line);
-        self.world.history.record_write(RecordedWrite {
-            id,
-            effect: Effect::Row,
-            begin,
-            end: self.world.trace.next_logical_time(),
-            outcome,
-        });
+        self.workload
+            .record_write("interrupted write", id, Effect::Row, begin, outcome);
     }
 
     /// Sends `statements`, followed by [`SLOW_SQL`], to any node with a timeout that is too short for the slow
@@ -55,10 +39,13 @@ impl SimClient {
         statements.push(Statement::new(SLOW_SQL));
         let (timeout_ms, is_atomic) = (self.rng.between(1, 20), self.rng.one_in(2));
         let path = format!("/db/execute?timeout=3s&db_timeout={timeout_ms}ms&atomic={is_atomic}");
-        let machine = self.pick_machine();
-        let sent = post_statements(&self.world, machine, (&path, &statements, None), REQUEST_TIMEOUT);
-        if let HttpOutcome::Response(response) = sent.await {
-            let body = String::from_utf8_lossy(&response.body);
+        let machine = match self.rng.one_in(2) {
+            true => self.workload.transport.leader_hint,
+            false => self.rng.index(self.world.machines.len()),
+        };
+        let request = make_request(&path, &statements);
+        if let HttpOutcome::Response(response) = send_request(&self.world, machine, &request, REQUEST_TIMEOUT).await {
+            let body = response.text();
             if body.contains("rows_affected") {
                 self.world
                     .fail(format!("a write exceeded its timeout but was applied: {body}"));
@@ -70,11 +57,11 @@ impl SimClient {
     }
 
     /// Submits `statements` to the leader, and then either cancels the write or disconnects.
-    async fn cancel_write(&mut self, mut statements: Vec<Statement>) -> Outcome {
-        let Some(running) = self.world.machines[self.leader_hint].running() else {
+    async fn cancel_write(&mut self, id: WriteId, mut statements: Vec<Statement>) -> Outcome {
+        let Some(running) = self.world.machines[self.workload.transport.leader_hint].running() else {
             return Outcome::Rejected;
         };
-        let (node, marker) = (&running.node, format!(" -- cancel {}-{}", self.id, self.sequence));
+        let (node, marker) = (&running.node, format!(" -- cancel {}-{}", id.client, id.sequence));
         statements[0].sql.push_str(&marker);
         let mut write = pin!(node.write(node.stamp(statements, RequestKind::Execute, true), REQUEST_TIMEOUT));
         let result = if let Ok(result) = timeout(Duration::from_millis(self.rng.below(3)), &mut write).await {
@@ -102,7 +89,12 @@ impl SimClient {
         };
         match result {
             _ if !running.process.is_alive() => Outcome::Unknown,
-            Ok(reply) => untrusted_outcome(&reply, Effect::Row),
+            // The leader's database may be corrupt, so an error does not prove that the write failed on the other nodes.
+            Ok(reply) if first_error(&reply).is_some() => Outcome::Unknown,
+            Ok(reply) => Outcome::Acknowledged {
+                index: reply.index,
+                value: None,
+            },
             Err(error) if is_definite_rejection(&error) => Outcome::Rejected,
             Err(_) => Outcome::Unknown,
         }

@@ -6,7 +6,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::api::{self, HttpOutcome};
+use checkers::json::Envelope;
+
+use super::api::{self, HttpOutcome, INDEX_HEADER};
 use super::{SimClient, is_any_database_corrupt};
 use crate::history::{Effect, Outcome, RecordedWrite, WriteId};
 use crate::maintenance::ClientPermit;
@@ -49,9 +51,9 @@ impl SimClient {
 
 async fn send_queued_write(world: Arc<World>, id: WriteId, machine: MachineId, _permit: ClientPermit) {
     let begin = world.trace.next_logical_time();
-    let statements = workload::write_statements(id, Effect::Row);
+    let request = api::make_request(QUEUED_WRITE_PATH, &workload::write_statements(id, Effect::Row));
     let was_untrusted = is_any_database_corrupt(&world);
-    let result = api::post_statements(&world, machine, (QUEUED_WRITE_PATH, &statements, None), QUEUE_TIMEOUT).await;
+    let result = api::send_request(&world, machine, &request, QUEUE_TIMEOUT).await;
     let outcome = outcome_from_response(&world, id, result, was_untrusted || is_any_database_corrupt(&world));
     let line = format!("queued write {}-{}: {outcome:?}", id.client, id.sequence);
     world.trace.record_line(&world.machines[machine].name, line);
@@ -70,15 +72,16 @@ fn outcome_from_response(world: &World, id: WriteId, result: HttpOutcome, is_unt
         HttpOutcome::NotSent => return Outcome::Rejected,
         HttpOutcome::NoResponse => return Outcome::Unknown,
     };
-    match (response.status, response.envelope()) {
+    match (response.status, Envelope::parse(&response.body)) {
         (503, _) => Outcome::Rejected,
         // After `queued_write_dropped`, this write was applied. The client of the dropped write checks the reason.
         (200, Some(envelope))
             if envelope.error.is_none() || envelope.code.as_deref() == Some("queued_write_dropped") =>
         {
             world.counts.add("queued writes done");
+            let index = response.headers.get(INDEX_HEADER);
             Outcome::Acknowledged {
-                index: response.index.unwrap_or(0),
+                index: index.and_then(|index| index.parse().ok()).unwrap_or(0),
                 value: None,
             }
         }
@@ -96,10 +99,9 @@ fn outcome_from_response(world: &World, id: WriteId, result: HttpOutcome, is_unt
         }
         (408, _) => Outcome::Unknown,
         _ if is_untrusted => Outcome::Unknown,
-        (status, _) => {
-            let body = String::from_utf8_lossy(&response.body);
+        _ => {
             world.fail(format!(
-                "queued write {}-{} was dropped: {status} {body}",
+                "queued write {}-{} was dropped: {response}",
                 id.client, id.sequence
             ));
             Outcome::Unknown
