@@ -53,6 +53,8 @@ pub(super) struct Batch {
     pub allows_pipelining: bool,
     /// Whether the batch has ended although more requests were waiting.
     pub is_full: bool,
+    /// Whether no request was executed, because the log must be applied first.
+    pub is_postponed: bool,
     /// Number of items that precede the open transaction.
     committed_count: usize,
 }
@@ -84,6 +86,7 @@ impl BatchBuilder {
     pub(super) fn build(&self, applier: &mut Applier) -> Result<Batch, sqlite::Error> {
         let mut batch = Batch::default();
         if !applier.prepare_batch(self.base)? {
+            batch.is_postponed = true;
             return Ok(batch);
         }
         if let Err(error) = self.fill_with_retries(applier, &mut batch) {

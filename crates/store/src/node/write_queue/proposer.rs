@@ -82,8 +82,13 @@ pub(in crate::node) async fn run(inner: Weak<Inner>) {
 async fn run_batch(inner: &Arc<Inner>, base: Position, pipeline_end: Option<PipelineEnd>) -> Option<PipelineEnd> {
     let batch = execute_batch(inner, base).await;
     let Some(last) = batch.items.last() else {
-        // Yield explicitly so that other tasks can run. In the simulator, `Executor` runs jobs inline and never yields.
-        tokio::task::yield_now().await;
+        if batch.is_postponed && pipeline_end.is_none() {
+            // If the log has already been applied, `wait_for_base` returns at once, and retrying would be a busy loop.
+            sleep(CHECK_INTERVAL).await;
+        } else {
+            // Let other tasks run. In the simulator, `Executor` runs jobs inline and never yields.
+            tokio::task::yield_now().await;
+        }
         return pipeline_end.filter(|_| batch.allows_pipelining);
     };
     let delay = inner.environment.clock.simulated_apply_delay();
