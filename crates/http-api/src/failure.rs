@@ -55,7 +55,7 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
         }
         FailureKind::DiskFull | FailureKind::NotAppended => Some(NOT_APPENDED),
         FailureKind::WriteTimeout
-        | FailureKind::WriteTooExpensive
+        | FailureKind::WriteOutOfResources
         | FailureKind::WriteExceedsMemoryLimit
         | FailureKind::WriteDiscarded => Some(WRITE_DISCARDED_CODE),
         FailureKind::Unknown => Some(OUTCOME_UNKNOWN),

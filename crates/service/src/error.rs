@@ -89,7 +89,7 @@ pub enum FailureKind {
     /// write had no effect.
     WriteDiscarded = 21,
     /// The write ran out of memory or disk space on the leader, and had no effect.
-    WriteTooExpensive = 22,
+    WriteOutOfResources = 22,
     /// The write exceeded the leader's memory limit for one write, and had no effect.
     WriteExceedsMemoryLimit = 23,
 }
@@ -122,7 +122,7 @@ impl Error {
             | FailureKind::TooLarge
             | FailureKind::WriteTimeout
             | FailureKind::WriteDiscarded
-            | FailureKind::WriteTooExpensive
+            | FailureKind::WriteOutOfResources
             | FailureKind::WriteExceedsMemoryLimit
             | FailureKind::NoSuchTable
             | FailureKind::InvalidDatabase
@@ -140,7 +140,7 @@ impl Error {
             self.kind(),
             FailureKind::WriteTimeout
                 | FailureKind::WriteDiscarded
-                | FailureKind::WriteTooExpensive
+                | FailureKind::WriteOutOfResources
                 | FailureKind::WriteExceedsMemoryLimit
         )
     }
@@ -195,7 +195,7 @@ impl From<store::Error> for Error {
             E::TransactionAborted(_) => FailureKind::TransactionAborted,
             E::WriteTimeout => FailureKind::WriteTimeout,
             E::WriteExceedsMemoryLimit(_) => FailureKind::WriteExceedsMemoryLimit,
-            E::WriteTooExpensive(_) => FailureKind::WriteTooExpensive,
+            E::WriteOutOfResources(_) => FailureKind::WriteOutOfResources,
             error if error.is_discarded_write() => FailureKind::WriteDiscarded,
             E::Sqlite(missing @ sqlite::Error::NoSuchTable { .. }) => {
                 return Self::new(FailureKind::NoSuchTable, missing.to_string());

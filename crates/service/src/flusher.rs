@@ -114,7 +114,7 @@ async fn retry_while_discarded(
             Err(discarded) => discarded,
         };
         let retries = match error.kind() {
-            FailureKind::WriteTooExpensive if resource_retries < RESOURCE_RETRIES_MAX => &mut resource_retries,
+            FailureKind::WriteOutOfResources if resource_retries < RESOURCE_RETRIES_MAX => &mut resource_retries,
             FailureKind::WriteTimeout | FailureKind::WriteExceedsMemoryLimit if limit_retries < LIMIT_RETRIES_MAX => {
                 &mut limit_retries
             }

@@ -79,7 +79,7 @@ pub mod node {
     pub use store::member::{ClusterMember, NodeId, Peer};
     pub use store::metrics::jobs::JobStatus;
     pub use store::metrics::{BUCKET_BOUNDS_US, LatencyHistogram, StoreMetrics};
+    pub use store::node::proposal_queue::ActiveWrite;
     pub use store::node::status::{KnownKeys, NodeStatus};
-    pub use store::node::write_queue::ActiveWrite;
     pub use store::supervisor::{PanicCounts, panic_counts};
 }

@@ -9,8 +9,8 @@ use protocol::entry::ClusterSettings;
 use store::Node;
 use store::member::{ClusterMember, Peer};
 use store::metrics::StoreMetrics;
+use store::node::proposal_queue::ActiveWrite;
 use store::node::status::NodeStatus;
-use store::node::write_queue::ActiveWrite;
 
 use crate::backup_storage::{BackupCatalog, BackupRequests, LogArchiveReader};
 use crate::caller::Caller;

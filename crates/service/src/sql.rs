@@ -20,7 +20,7 @@ use protocol::request::{
 use sqlite::QueryOptions;
 use store::Node;
 use store::node::ReadRequest;
-use store::node::write_queue::WriteOptions;
+use store::node::proposal_queue::WriteOptions;
 
 use crate::body::ResponseBody;
 use crate::caller::{Caller, Served, authorize};

@@ -173,8 +173,8 @@ enum EntryOutcome {
     Retry(SavepointPolicy, RetryState),
 }
 
-/// The outcome of a commit. Unless it is `Committed`, the caller must roll back the transaction.
-enum CommitOutcome {
+/// The outcome of committing the open SQLite transaction. Unless it is `Committed`, the caller must roll back the transaction.
+enum SqliteCommitResult {
     Committed,
     /// SQLite rejected the commit for a reason other than a node failure.
     Failed(SqlError),
@@ -501,7 +501,7 @@ impl Applier {
     ) -> Result<usize, Error> {
         let committed = self.commit()?;
         fault!(DeferredForeignKey, let committed = self.fail_whole_batch(committed, entries, replies)?);
-        if matches!(committed, CommitOutcome::Committed) {
+        if matches!(committed, SqliteCommitResult::Committed) {
             return Ok(entries.len());
         }
         // Something failed only at commit time, e.g. a virtual table. Commit the entries separately to find out which
@@ -519,18 +519,18 @@ impl Applier {
     #[cfg(debug_assertions)]
     fn fail_whole_batch(
         &mut self,
-        outcome: CommitOutcome,
+        outcome: SqliteCommitResult,
         entries: &[Entry],
         replies: &mut Vec<WriteReply>,
-    ) -> Result<CommitOutcome, Error> {
-        let CommitOutcome::Failed(error) = outcome else {
+    ) -> Result<SqliteCommitResult, Error> {
+        let SqliteCommitResult::Failed(error) = outcome else {
             return Ok(outcome);
         };
         replies.truncate(replies.len() - entries.len());
         for entry in entries {
             replies.push(self.apply_as_failed(entry, error.clone())?);
         }
-        Ok(CommitOutcome::Committed)
+        Ok(SqliteCommitResult::Committed)
     }
 
     /// Applies one entry in its own transaction, retrying until it commits.
@@ -562,8 +562,8 @@ impl Applier {
         self.set_applied(entry);
         let reply = with_entry_index(WriteReply::from(error), entry);
         match self.commit()? {
-            CommitOutcome::Committed => Ok(reply),
-            CommitOutcome::Failed(error) => Err(Error::NodeFailure {
+            SqliteCommitResult::Committed => Ok(reply),
+            SqliteCommitResult::Failed(error) => Err(Error::NodeFailure {
                 what: format!("commit entry {}", entry.position.index),
                 message: error.message,
             }),
@@ -609,8 +609,8 @@ impl Applier {
     /// Commits a transaction that contains only `entry`.
     fn commit_entry(&mut self, entry: &Entry, reply: WriteReply) -> Result<WriteReply, Error> {
         match self.commit()? {
-            CommitOutcome::Committed => Ok(reply),
-            CommitOutcome::Failed(error) => self.apply_as_failed(entry, error),
+            SqliteCommitResult::Committed => Ok(reply),
+            SqliteCommitResult::Failed(error) => self.apply_as_failed(entry, error),
         }
     }
 
@@ -788,14 +788,14 @@ impl Applier {
     }
 
     /// Commits and publishes a transaction whose entries Raft has committed.
-    fn commit(&mut self) -> Result<CommitOutcome, Error> {
+    fn commit(&mut self) -> Result<SqliteCommitResult, Error> {
         let publication = match self.commit_pending()? {
             Ok(publication) => publication,
-            Err(error) => return Ok(CommitOutcome::Failed(error)),
+            Err(error) => return Ok(SqliteCommitResult::Failed(error)),
         };
         self.publisher.publish(&publication)?;
         self.publish_state();
-        Ok(CommitOutcome::Committed)
+        Ok(SqliteCommitResult::Committed)
     }
 
     /// Commits the transaction without publishing it. After the inner error, the caller must roll back.

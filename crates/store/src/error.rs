@@ -107,7 +107,7 @@ pub enum Error {
     /// The leader's machine ran out of memory or disk space, possibly only temporarily, so the leader discarded the
     /// write.
     #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more memory or disk space")]
-    WriteTooExpensive(String),
+    WriteOutOfResources(String),
     /// The leader discarded the write after an error that other replicas might not reproduce, e.g. because SQLite
     /// reported corruption, and that could not be recorded as the result of one statement.
     #[error("{0}; the write had no effect")]
@@ -183,7 +183,7 @@ impl Error {
             Self::WriteTimeout
                 | Self::WriteCanceled
                 | Self::WriteExceedsMemoryLimit(_)
-                | Self::WriteTooExpensive(_)
+                | Self::WriteOutOfResources(_)
                 | Self::WriteFailed(_)
                 | Self::WriteCrashes
         )
@@ -220,7 +220,7 @@ impl Error {
             | Self::WriteTimeout
             | Self::WriteCanceled
             | Self::WriteExceedsMemoryLimit(_)
-            | Self::WriteTooExpensive(_)
+            | Self::WriteOutOfResources(_)
             | Self::WriteFailed(_)
             | Self::WriteCrashes
             | Self::TransactionConflict

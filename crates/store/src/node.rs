@@ -5,7 +5,7 @@
 //! then queries it directly:
 //!
 //! ```text
-//!  write:  stamp ──► write queue ──► execute ──► log ──► quorum ──► SQLite commit ──► reply
+//!  write:  stamp ──► proposal queue ──► execute ──► log ──► quorum ──► SQLite commit ──► reply
 //!  read:   confirm_read ──► readers ──► rows
 //! ```
 //!
@@ -23,6 +23,7 @@ pub mod load;
 mod maintenance;
 mod observer;
 mod open;
+pub mod proposal_queue;
 pub mod restore;
 mod retention;
 mod sqlite_versions;
@@ -30,7 +31,6 @@ mod stalls;
 pub mod status;
 pub mod transaction;
 mod write_lock;
-pub mod write_queue;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -62,9 +62,9 @@ use crate::metrics::jobs::{Job, JobKind};
 use crate::node::disk_space::DiskSpace;
 use crate::node::load::LoadChecks;
 use crate::node::open::FlushThread;
+use crate::node::proposal_queue::{ProposalQueue, WriteOptions};
 use crate::node::status::Stall;
 use crate::node::write_lock::{WriteAccess, WriteLock};
-use crate::node::write_queue::{WriteOptions, WriteQueue};
 use crate::raft::transfer::TransferOrigin;
 use crate::raft::{RaftMetrics, RaftNode, control, membership};
 use crate::recovery::identity::DirectoryLock;
@@ -99,7 +99,7 @@ pub(crate) struct Inner {
     pub flags: FlagSettings,
     /// Set once the cluster settings are known to be initialized.
     pub settings_initialized: OnceCell<()>,
-    pub write_queue: Arc<WriteQueue>,
+    pub proposal_queue: Arc<ProposalQueue>,
     pub write_lock: Arc<WriteLock>,
     pub load_checks: LoadChecks,
     /// Whether a restore from backup is pending; see [`Node::set_restoring`].

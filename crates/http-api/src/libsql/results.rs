@@ -185,7 +185,7 @@ impl From<Error> for HranaError {
             | FailureKind::NotAppended => "SQLITE_BUSY",
             FailureKind::WriteTimeout
             | FailureKind::WriteDiscarded
-            | FailureKind::WriteTooExpensive
+            | FailureKind::WriteOutOfResources
             | FailureKind::WriteExceedsMemoryLimit => "SQLITE_INTERRUPT",
             FailureKind::DiskFull => "SQLITE_FULL",
             FailureKind::TooLarge => "SQLITE_TOOBIG",

@@ -8,7 +8,7 @@
 //!
 //! The commits remain *pending* in the [`Publisher`](super::publisher::Publisher), and the next transaction runs on top
 //! of them. Nothing depends on a pending commit: readers cannot see it, it does not survive a crash, and all pending
-//! commits can be discarded at any time. [`crate::node::write_queue`] decides what is executed.
+//! commits can be discarded at any time. [`crate::node::proposal_queue`] decides what is executed.
 //!
 //! Some work needs an empty pipeline, i.e. no pending commits: restarting the WAL, starting a change log segment, and
 //! every command that is not [`Batching::Shared`].

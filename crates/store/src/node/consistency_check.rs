@@ -367,7 +367,7 @@ fn update_write_restrictions(inner: &Inner, members: &[ClusterMember], reports: 
             .map_or(own_limit, |report| report.entry_memory_max)
     };
     inner
-        .write_queue
+        .proposal_queue
         .set_voter_memory_limits(voters.map(memory_limit).collect());
     let crashes = reports.values().flat_map(|report| &report.request_crashes);
     let environment = &inner.environment;

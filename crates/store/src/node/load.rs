@@ -27,8 +27,8 @@ use crate::apply::load::Generations;
 use crate::apply::{Applier, GenerationSwitch};
 use crate::database::Databases;
 use crate::error::Error;
+use crate::node::proposal_queue::WriteOptions;
 use crate::node::write_lock::WriteAccess;
-use crate::node::write_queue::WriteOptions;
 use crate::node::{Node, maintenance};
 use crate::raft::codec;
 use crate::raft::state_machine::command_action;
@@ -84,13 +84,13 @@ impl Node {
                 return Err(self.inner.disk_space.full_error());
             }
             self.inner.check_not_paused()?;
-            let (started, proposals_before) = (Instant::now(), self.inner.write_queue.submitted_count());
+            let (started, proposals_before) = (Instant::now(), self.inner.proposal_queue.submitted_count());
             let reply = self
                 .propose(Command::new(Some(CommandAction::Chunk(chunk))), timeout)
                 .await?;
             // This chunk accounts for one of the proposals made since the call began. Any others came from concurrent
             // writes.
-            if self.inner.write_queue.submitted_count() > proposals_before + 1 {
+            if self.inner.proposal_queue.submitted_count() > proposals_before + 1 {
                 tokio::time::sleep((started.elapsed() * CHUNK_PAUSE_FACTOR).min(CHUNK_PAUSE_MAX)).await;
             }
             Ok(reply)

@@ -34,8 +34,8 @@ use crate::member::{NodeId, Peer};
 use crate::node::disk_space::DiskSpace;
 use crate::node::load::{self, LoadChecks};
 use crate::node::maintenance;
+use crate::node::proposal_queue::{ProposalQueue, proposer};
 use crate::node::write_lock::WriteLock;
-use crate::node::write_queue::{WriteQueue, proposer};
 use crate::node::{Inner, Node, consistency_check, extensions};
 use crate::raft::dialer::PeerDialer;
 use crate::raft::link::PeerLinks;
@@ -107,7 +107,7 @@ impl Node {
             stalls: Mutex::default(),
             is_leaving: AtomicBool::new(false),
             settings_initialized: OnceCell::new_with(applied.settings.is_some().then_some(())),
-            write_queue: Arc::new(WriteQueue::new()),
+            proposal_queue: Arc::new(ProposalQueue::new()),
             write_lock: WriteLock::new(config.transactions),
             load_checks: LoadChecks::default(),
             is_restoring: AtomicBool::new(false),

@@ -99,7 +99,7 @@ impl StallMonitor {
     /// disk, nothing else is appended. If the thread is merely running a slow statement, the probe succeeds.
     fn probe_disk_if_stuck(&mut self, inner: &Inner) {
         let applied = *inner.state.applied.borrow();
-        let has_work = !inner.write_queue.is_empty() || inner.state.received_index.load(Ordering::Relaxed) > applied;
+        let has_work = !inner.proposal_queue.is_empty() || inner.state.received_index.load(Ordering::Relaxed) > applied;
         let is_suspended = inner.state.apply_wait.reason().is_some() || inner.health.is_quarantined();
         let is_stuck = has_work && !is_suspended && applied == self.applied.0;
         if is_stuck && self.applied.1.elapsed() < PROBE_INTERVAL {

@@ -41,8 +41,8 @@ use tokio::time::Instant;
 
 use crate::error::{Error, WriteOutcome};
 use crate::node::maintenance::wait_for_transaction_pause;
+use crate::node::proposal_queue::{ActiveWrite, Completion, WriteOptions};
 use crate::node::write_lock::{RunningRequest, WriteLockGuard, busy_deadline};
-use crate::node::write_queue::{ActiveWrite, Completion, WriteOptions};
 use crate::node::{Node, ReadRequest};
 use crate::raft::proposal::COMMAND_BYTES_MAX;
 

@@ -7,8 +7,8 @@ use futures_util::FutureExt;
 use protocol::request::{
     ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement,
 };
+use store::node::proposal_queue::WriteOptions;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
-use store::node::write_queue::WriteOptions;
 use store::{Error, Node};
 
 use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, wait_for};

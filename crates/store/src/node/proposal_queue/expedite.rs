@@ -14,7 +14,7 @@ use protocol::request::KeyOrigin;
 
 use crate::error::Error;
 use crate::node::Node;
-use crate::node::write_queue::{Phase, QueueState, Ticket, WriteQueue};
+use crate::node::proposal_queue::{Phase, ProposalQueue, QueueState, Ticket};
 
 /// Maximum number of expedited key series. The oldest series belongs to a process that has long since exited.
 const EXPEDITED_SERIES_MAX: usize = 16;
@@ -23,7 +23,7 @@ impl Node {
     /// Expedites the current and future writes whose keys belong to the series `series_id` (leader only). If such a
     /// write has been executing for longer than `execution_time_max`, it fails with [`Error::WriteCanceled`].
     pub fn expedite_writes(&self, series_id: u64, execution_time_max: Duration) {
-        let queue = &self.inner.write_queue;
+        let queue = &self.inner.proposal_queue;
         queue.expedited_series.send_if_modified(|series| {
             let is_new = !series.contains(&series_id);
             if is_new {
@@ -51,7 +51,7 @@ impl Node {
     }
 }
 
-impl WriteQueue {
+impl ProposalQueue {
     pub(super) fn is_expedited(&self, command: &Command) -> bool {
         key_series(command).is_some_and(|series_id| self.expedited_series.borrow().contains(&series_id))
     }

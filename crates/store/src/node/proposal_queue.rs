@@ -1,4 +1,4 @@
-//! The leader's write queue, through which every command reaches the log.
+//! The leader's proposal queue, through which every command reaches the log.
 //!
 //! A committed entry is final, so it must be safe to apply. For example, an INSERT that never terminates would stop
 //! every replica forever. The leader therefore executes each write *before* it proposes the write, while the write can
@@ -104,7 +104,7 @@ impl Default for WriteOptions {
 pub(super) type Completion = (Result<WriteReply, Error>, Arc<Command>);
 
 /// The requests that this node has accepted as the leader and has not responded to yet.
-pub(crate) struct WriteQueue {
+pub(crate) struct ProposalQueue {
     state: Mutex<QueueState>,
     /// Wakes the proposer task.
     submitted: Notify,
@@ -176,7 +176,7 @@ struct RunningRequest {
 }
 
 /// Cancels a request when the future that waits for it is dropped, e.g. because the client has disconnected.
-struct CancelOnDrop<'q>(Option<(&'q WriteQueue, Ticket)>);
+struct CancelOnDrop<'q>(Option<(&'q ProposalQueue, Ticket)>);
 
 impl Drop for CancelOnDrop<'_> {
     fn drop(&mut self) {
@@ -186,7 +186,7 @@ impl Drop for CancelOnDrop<'_> {
     }
 }
 
-impl WriteQueue {
+impl ProposalQueue {
     pub(super) fn new() -> Self {
         Self {
             state: Mutex::default(),
@@ -244,9 +244,9 @@ impl WriteQueue {
 impl Node {
     /// Returns the size in bytes of the largest command that every known voter would accept as the leader.
     pub fn command_bytes_max(&self) -> usize {
-        // A node's memory limit for one write is half of its memory, and `WriteQueue::reserve` accepts commands of up
+        // A node's memory limit for one write is half of its memory, and `ProposalQueue::reserve` accepts commands of up
         // to 3.5% of its memory. One sixteenth of the limit (about 3.1% of the memory) stays below that.
-        let smallest = self.inner.write_queue.smallest_memory_bytes.load(Ordering::Relaxed);
+        let smallest = self.inner.proposal_queue.smallest_memory_bytes.load(Ordering::Relaxed);
         COMMAND_BYTES_MAX.min(usize::try_from(smallest / 16).unwrap_or(usize::MAX))
     }
 
@@ -268,7 +268,7 @@ impl Node {
     /// Rejects a command of `bytes` bytes if it could be committed only with a voter that has too little memory for it.
     /// The command would block all later writes.
     ///
-    /// The limits from [`WriteQueue::set_voter_memory_limits`] are not enough, because they are unknown for the first
+    /// The limits from [`ProposalQueue::set_voter_memory_limits`] are not enough, because they are unknown for the first
     /// seconds after an election, and they include voters that are down.
     async fn check_quorum_can_receive(&self, bytes: usize) -> Result<(), Error> {
         let members = self.members();
@@ -396,7 +396,7 @@ impl Node {
 
     /// Returns a new ID for a read. Reads and writes share one sequence of IDs, because they are listed together.
     pub fn next_query_id(&self) -> u64 {
-        self.inner.write_queue.next_id()
+        self.inner.proposal_queue.next_id()
     }
 
     /// Submits a write or COMMIT, and waits until it is applied. The write first waits for the write lock to be
@@ -424,7 +424,7 @@ impl Node {
         }
         // This write must keep waiting if its client disconnects, so it needs its own task and its own memory.
         let bytes = command_size(&command).max(WAITING_TASK_BYTES);
-        let memory = match self.inner.write_queue.reserve(bytes) {
+        let memory = match self.inner.proposal_queue.reserve(bytes) {
             Ok(memory) => Some(memory),
             Err(error) => return (Err(error), command),
         };
@@ -462,7 +462,7 @@ impl Node {
                 biased;
                 permit = self.inner.write_lock.acquire_permit(lock_deadline) => permit.map(Some).ok_or(timeout_error),
                 // At worst, this makes the transaction that holds the lock fail with a conflict.
-                () = self.inner.write_queue.wait_until_expedited(&command) => Ok(None),
+                () = self.inner.proposal_queue.wait_until_expedited(&command) => Ok(None),
             }
         };
         let acquired = self.run_as_active_write(waiting, acquiring).await.flatten();
@@ -490,7 +490,7 @@ impl Node {
         deadline: Instant,
         access: WriteAccess,
     ) -> Completion {
-        let queue = &*self.inner.write_queue;
+        let queue = &*self.inner.proposal_queue;
         let bytes = command_size(&command);
         let memory = match self.admit(&command, bytes, deadline).await {
             Ok(memory) => memory,
@@ -541,7 +541,7 @@ impl Node {
 
     /// Checks that this node can accept `command`, and reserves memory for it.
     async fn admit(&self, command: &Command, bytes: usize, deadline: Instant) -> Result<Reservation, Error> {
-        let memory = self.inner.write_queue.reserve(bytes)?;
+        let memory = self.inner.proposal_queue.reserve(bytes)?;
         self.inner.check_can_propose()?;
         if bytes > SMALL_COMMAND_BYTES_MAX {
             // Box the future, so that it does not enlarge the future of every write.
@@ -566,7 +566,7 @@ impl Inner {
         let applying = self.state.applying.lock().map(|(index, _)| index);
         let applying = applying.filter(|_| self.state.apply_wait.reason().is_none());
         let is_being_sent = self.raft_node.is_delivering_to_voter();
-        let mut state = self.write_queue.state.lock();
+        let mut state = self.proposal_queue.state.lock();
         let expired = state
             .requests
             .get(&ticket)

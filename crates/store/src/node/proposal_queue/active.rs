@@ -1,6 +1,6 @@
 //! Lists and cancels the writes that have not been proposed yet.
 //!
-//! Most of these writes are in the write queue. Two kinds are not: an ordinary write that waits for the write lock, and
+//! Most of these writes are in the proposal queue. Two kinds are not: an ordinary write that waits for the write lock, and
 //! a statement of an interactive transaction, which runs in a fork while the transaction may hold that lock.
 
 use std::net::SocketAddr;
@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::error::Error;
 use crate::node::Node;
-use crate::node::write_queue::{Phase, WriteQueue};
+use crate::node::proposal_queue::{Phase, ProposalQueue};
 
 /// Maximum length of [`ActiveWrite::sql`], in bytes.
 const SQL_BYTES_MAX: usize = 4096;
@@ -37,7 +37,7 @@ pub struct ActiveWrite {
     pub is_acknowledged: bool,
 }
 
-/// A write that [`Node::active_writes`] reports although it is not in the write queue, e.g. because it is waiting for
+/// A write that [`Node::active_writes`] reports although it is not in the proposal queue, e.g. because it is waiting for
 /// the write lock.
 pub(super) struct UnqueuedWrite {
     write: ActiveWrite,
@@ -47,7 +47,7 @@ pub(super) struct UnqueuedWrite {
 }
 
 /// Removes the [`UnqueuedWrite`] with this ID when dropped.
-struct UnregisterOnDrop<'q>(&'q WriteQueue, u64);
+struct UnregisterOnDrop<'q>(&'q ProposalQueue, u64);
 
 impl Drop for UnregisterOnDrop<'_> {
     fn drop(&mut self) {
@@ -58,7 +58,7 @@ impl Drop for UnregisterOnDrop<'_> {
 impl Node {
     /// Returns the writes that are waiting or executing on this node.
     pub fn active_writes(&self) -> Vec<ActiveWrite> {
-        let state = self.inner.write_queue.state.lock();
+        let state = self.inner.proposal_queue.state.lock();
         let queued = state.requests.iter().filter(|(_, request)| request.is_cancelable());
         let queued = queued.filter_map(|(ticket, request)| {
             let sql = match &request.command.action {
@@ -86,7 +86,7 @@ impl Node {
     /// transaction aborts that transaction. Returns false if the write is not one of [`Self::active_writes`], e.g.
     /// because it has already been proposed.
     pub fn cancel_write(&self, id: u64) -> bool {
-        let mut state = self.inner.write_queue.state.lock();
+        let mut state = self.inner.proposal_queue.state.lock();
         let mut requests = state.requests.iter();
         let found = requests.find(|(ticket, request)| ticket.id == id && request.is_cancelable());
         let Some(ticket) = found.map(|(ticket, _)| *ticket) else {
@@ -120,7 +120,7 @@ impl Node {
         write: ActiveWrite,
         work: impl Future<Output = T>,
     ) -> Result<T, Error> {
-        let (queue, id, (cancel, canceled)) = (&*self.inner.write_queue, write.id, oneshot::channel());
+        let (queue, id, (cancel, canceled)) = (&*self.inner.proposal_queue, write.id, oneshot::channel());
         let unqueued = UnqueuedWrite {
             write,
             listed_at: Instant::now(),

@@ -8,7 +8,7 @@ use protocol::request::{ReadLevel, RequestKind, Statement, WriteReply};
 use store::apply::changes::reader::{ChangeItem, WithoutValues};
 use store::config::Config;
 use store::member::{NodeId, Peer};
-use store::node::write_queue::WriteOptions;
+use store::node::proposal_queue::WriteOptions;
 use store::{Error, Node};
 use tokio::task::JoinHandle;
 

@@ -1,4 +1,4 @@
-//! The proposer task, which executes batches of the write queue on the apply thread, and proposes them to Raft.
+//! The proposer task, which executes batches of the proposal queue on the apply thread, and proposes them to Raft.
 //!
 //! ```text
 //!  wait for the base ──► execute ──► propose ──► wait until the batch is in the log ──► next batch
@@ -25,8 +25,8 @@ use tokio::time::{sleep, timeout};
 use crate::apply::Applier;
 use crate::error::{Error, error_chain};
 use crate::node::Inner;
-use crate::node::write_queue::Ticket;
-use crate::node::write_queue::batch::{Batch, BatchBuilder, BatchItem};
+use crate::node::proposal_queue::Ticket;
+use crate::node::proposal_queue::batch::{Batch, BatchBuilder, BatchItem};
 use crate::raft::proposal::Proposal;
 use crate::raft::{ProposalResults, membership};
 
@@ -57,7 +57,7 @@ enum ProposalOutcome {
 
 /// Runs batches until the node shuts down or is dropped.
 pub(in crate::node) async fn run(inner: Weak<Inner>) {
-    let parts = |inner: Arc<Inner>| (inner.write_queue.clone(), inner.closing.subscribe());
+    let parts = |inner: Arc<Inner>| (inner.proposal_queue.clone(), inner.closing.subscribe());
     let Some((queue, mut closing)) = inner.upgrade().map(parts) else {
         return;
     };
@@ -108,7 +108,7 @@ async fn run_batch(inner: &Arc<Inner>, base: Position, pipeline_end: Option<Pipe
     if !batch.allows_pipelining || !inner.raft_node.storage.contains(last.position, &last.command) {
         return None;
     }
-    let mut state = inner.write_queue.state.lock();
+    let mut state = inner.proposal_queue.state.lock();
     batch.items.iter().for_each(|item| state.release_access(item.ticket));
     Some(PipelineEnd {
         position: last.position,
@@ -166,7 +166,7 @@ async fn propose(inner: &Arc<Inner>, items: &[BatchItem], base: Position) -> boo
     while inner.can_append_after(base) {
         let results = inner.raft_node.propose_batch(proposals.clone());
         let Ok(results) = timeout(inner.config.apply_timeout, results).await else {
-            let mut state = inner.write_queue.state.lock();
+            let mut state = inner.proposal_queue.state.lock();
             (items.iter()).for_each(|item| state.complete(item.ticket, Err(Error::EnqueueTimeout)));
             return false;
         };
@@ -180,7 +180,7 @@ async fn propose(inner: &Arc<Inner>, items: &[BatchItem], base: Position) -> boo
             }
         }
     }
-    (inner.write_queue.state.lock()).requeue(items.iter().map(|item| item.ticket));
+    (inner.proposal_queue.state.lock()).requeue(items.iter().map(|item| item.ticket));
     false
 }
 
@@ -208,7 +208,7 @@ async fn wait_until_appended(
 
 /// Executes a batch on the apply thread, and interrupts the running request when necessary, e.g. after a timeout.
 async fn execute_batch(inner: &Inner, base: Position) -> Batch {
-    let queue = &inner.write_queue;
+    let queue = &inner.proposal_queue;
     let builder = BatchBuilder {
         queue: queue.clone(),
         environment: inner.environment.clone(),
@@ -284,7 +284,7 @@ async fn acknowledge_if_slow(
         .is_err()
         && let Some(inner) = node.upgrade()
     {
-        let mut state = inner.write_queue.state.lock();
+        let mut state = inner.proposal_queue.state.lock();
         (requests.iter()).for_each(|(ticket, _)| state.complete(*ticket, Ok(WriteReply::default())));
     }
 }
@@ -317,7 +317,7 @@ impl Inner {
             return true;
         }
         let reject = || self.check_can_propose().err().unwrap_or(Error::TransferInProgress);
-        self.write_queue.state.lock().reject_unexecuted(reject);
+        self.proposal_queue.state.lock().reject_unexecuted(reject);
         false
     }
 
@@ -333,8 +333,8 @@ impl Inner {
     }
 
     fn requeue_request(&self, ticket: Ticket) {
-        self.write_queue.state.lock().requeue([ticket].into_iter());
-        self.write_queue.submitted.notify_one();
+        self.proposal_queue.state.lock().requeue([ticket].into_iter());
+        self.proposal_queue.submitted.notify_one();
     }
 
     /// Completes the request that was executed at `executed_at`, or requeues it if its entry had no effect.
@@ -349,7 +349,7 @@ impl Inner {
             Some(Err(Error::NotLeader { leader: None })) => return self.requeue_request(ticket),
             // Keep the log index in the reply to an abort entry. It identifies the entry that decided the transaction's
             // outcome, e.g. an earlier COMMIT.
-            Some(Ok((_, reply))) if self.write_queue.state.lock().is_abort(ticket) => Ok(reply),
+            Some(Ok((_, reply))) if self.proposal_queue.state.lock().is_abort(ticket) => Ok(reply),
             Some(Ok((position, reply))) => Ok(WriteReply {
                 index: position.index,
                 ..reply
@@ -360,6 +360,6 @@ impl Inner {
             ))),
             Some(Err(error)) => Err(error),
         };
-        self.write_queue.state.lock().complete(ticket, result);
+        self.proposal_queue.state.lock().complete(ticket, result);
     }
 }

@@ -1,4 +1,4 @@
-//! Executes the next batch of the write queue, on the apply thread.
+//! Executes the next batch of the proposal queue, on the apply thread.
 //!
 //! A batch is usually one SQLite transaction. It has several if a write must end its transaction, e.g. because the
 //! schema has deferred foreign keys.
@@ -24,7 +24,7 @@ use crate::environment::crash_guard::RequestFingerprint;
 use crate::environment::{Environment, Runner};
 use crate::error::{Error, error_chain};
 use crate::node::disk_space::DiskSpace;
-use crate::node::write_queue::{Phase, RunningRequest, Ticket, WriteQueue};
+use crate::node::proposal_queue::{Phase, ProposalQueue, RunningRequest, Ticket};
 use crate::raft::proposal::command_size;
 use crate::raft::state_machine::BATCH_ENTRIES_MAX;
 
@@ -61,7 +61,7 @@ pub(super) struct Batch {
 
 /// Builds one batch.
 pub(super) struct BatchBuilder {
-    pub queue: Arc<WriteQueue>,
+    pub queue: Arc<ProposalQueue>,
     pub environment: Environment,
     /// The last entry in the log, which the batch will follow.
     pub base: Position,
@@ -316,7 +316,7 @@ impl BatchBuilder {
         if needed <= available {
             return Ok(());
         }
-        Err(Error::WriteTooExpensive(format!(
+        Err(Error::WriteOutOfResources(format!(
             "VACUUM needs {needed} bytes of free disk space, but only {available} are available"
         )))
     }
@@ -369,7 +369,7 @@ fn abort_unless_fatal(error: Error) -> Result<Option<BatchAbort>, sqlite::Error>
             Error::ApplyPaused(format!("{missing}; restart this node with the required extensions"))
         }
         Error::Sqlite(limit @ sqlite::Error::OutOfMemory(_)) => Error::WriteExceedsMemoryLimit(limit.to_string()),
-        Error::Sqlite(exhausted) if exhausted.is_retryable() => Error::WriteTooExpensive(error_chain(&exhausted)),
+        Error::Sqlite(exhausted) if exhausted.is_retryable() => Error::WriteOutOfResources(error_chain(&exhausted)),
         Error::Sqlite(fatal) => return Err(fatal),
         error => error,
     };
