@@ -17,7 +17,7 @@ jobs:
         # need Docker, systemd or micromamba.
         group:
           [simulator, simulator-debug, mutations, chaos, selftest, fuzz, api, clients, python, supervisor,
-           applications, docs]
+           applications, platforms, docs]
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     container:

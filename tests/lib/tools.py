@@ -5,21 +5,33 @@ import shutil
 import subprocess
 import sys
 
-from cluster import ROOT, check
+from cluster import ROOT, check, output
 
 TOOLS = ROOT / "target" / "tools"
 HELM = "helm.sh/helm/v3/cmd/helm@v3.22.1"
 
 
 def install_debian_packages(packages):
-    """Installs the missing programs in `packages`, which maps a program's name to its Debian package."""
-    missing = sorted({package for program, package in packages.items() if shutil.which(program) is None})
+    """Installs the missing programs in `packages`, which maps a program's name to its Debian package. For a package
+    without a program, use the absolute path of one of its files.
+    """
+    def is_installed(name):
+        return os.path.exists(name) if os.path.isabs(name) else shutil.which(name)
+    missing = sorted({package for name, package in packages.items() if not is_installed(name)})
     if not missing:
         return
     check(os.geteuid() == 0, f"required packages are missing; run apt-get install {' '.join(missing)} as root")
     for args in (["update"], ["install", "--yes", "--no-install-recommends", *missing]):
         done = subprocess.run(["apt-get", "-qq", *args], env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"})
         check(done.returncode == 0, f"could not install {' '.join(missing)}")
+
+
+def install_rust_target(target):
+    """Installs Rust's standard library for `target`, such as aarch64-unknown-linux-gnu, unless it is installed."""
+    if os.path.isdir(output("rustc", "--print", "target-libdir", "--target", target)):
+        return
+    check(shutil.which("rustup"), f"Rust's standard library for {target} is missing; install it, or install rustup")
+    output("rustup", "target", "add", target)
 
 
 def with_packages(*packages):
