@@ -21,3 +21,32 @@ jobs:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/setup
       - run: .ci/run
+
+  # Tier 1 on real ARM64 hardware, whose memory ordering qemu does not reproduce.
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 60
+    container:
+      image: rust:1.95-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v4
+      - run: cargo test --locked
+
+  # macOS is a development platform. Everything must link. The tests cover the crates with platform code, replication, the
+  # HTTP API and the shell's command line.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      # The default limit of 256 open files is too low for tests that run in parallel.
+      - name: Build and test
+        run: |
+          ulimit -n 10240
+          cargo build --locked --all-targets
+          cargo test --locked --lib --package memory --package raft-log --package sqlite --package store
+          cargo test --locked --test store --test server
+          cargo test --locked --test api cluster::
+          cargo test --locked --test it command::
