@@ -1,6 +1,6 @@
 //! Safe wrappers for the parts of SQLite's C API that rusqlite does not cover, and for a few system calls.
 //!
-//! All of the server's `unsafe` code is in this module, which exposes only safe functions.
+//! All of this crate's `unsafe` code is in this module, which exposes only safe functions.
 
 #![allow(unsafe_code)]
 

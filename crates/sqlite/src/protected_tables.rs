@@ -69,7 +69,7 @@ pub(crate) fn authorize_on_writer(
     database: Option<&str>,
     access: TableAccess,
 ) -> Result<bool, &'static str> {
-    let Some(table) = affected_table(action).filter(|table| is_protected(table)) else {
+    let Some(table) = affected_table(action).filter(is_protected) else {
         return Ok(false);
     };
     if needs_privilege(table) {

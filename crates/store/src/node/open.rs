@@ -114,11 +114,7 @@ impl Node {
             has_been_ready: AtomicBool::new(false),
             snapshot_at_start: applied.position.map_or((0, 0), |at| (at.index, at.term)),
             committed_at_start,
-            peer: Peer {
-                id: identity.id(),
-                name: config.name.clone(),
-                address: config.address.clone(),
-            },
+            peer: local_peer(&config, &identity),
             former_member: identity.former.map(Peer::from),
             former_cluster_ids: identity.former_clusters,
             config,
@@ -138,6 +134,14 @@ impl Node {
         maintenance::elect_if_only_voter(&inner).await;
         start_background_tasks(&inner).await;
         Ok(Self { inner })
+    }
+}
+
+fn local_peer(config: &Config, identity: &NodeIdentity) -> Peer {
+    Peer {
+        id: identity.id(),
+        name: config.name.clone(),
+        address: config.address.clone(),
     }
 }
 
