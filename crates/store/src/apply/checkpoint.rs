@@ -13,7 +13,7 @@
 //!
 //! Large writes can arrive faster than backfills copy them, e.g. during an import. Once they have made the WAL very
 //! large, the writer finishes the checkpoint regardless of how many frames are left, which limits the write rate to what
-//! the disk sustains.
+//! the disk sustains. This does not help while a reader blocks the checkpoint.
 //!
 //! A checkpoint copies only published commits, so the leader must empty its pipeline before the second phase. Clients
 //! wait during that time, and a busy leader therefore lets the WAL grow larger between two checkpoints.

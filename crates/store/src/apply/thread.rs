@@ -5,7 +5,7 @@
 //! (invariant D4).
 //!
 //! ```text
-//!  proposal queue ────┐
+//!  proposal queue ─┐
 //!  state machine ──┼──► jobs ──► thread ──► Applier, one job at a time
 //!  maintenance ────┘
 //! ```
