@@ -1,4 +1,4 @@
-//! The interactive transactions that this node owns, and the cached outcomes of those that have ended.
+//! The interactive transactions that this node owns, and the cached outcomes of ended transactions.
 //!
 //! A transaction that stays idle for `-txn-idle-timeout` is aborted.
 

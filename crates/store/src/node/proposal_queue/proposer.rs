@@ -83,7 +83,7 @@ async fn run_batch(inner: &Arc<Inner>, base: Position, pipeline_end: Option<Pipe
     let batch = execute_batch(inner, base).await;
     let Some(last) = batch.items.last() else {
         if batch.is_postponed && pipeline_end.is_none() {
-            // If the log has already been applied, `wait_for_base` returns at once, and retrying would be a busy loop.
+            // If the log has been applied, `wait_for_base` returns immediately, and retrying would be a busy loop.
             sleep(CHECK_INTERVAL).await;
         } else {
             // Let other tasks run. In the simulator, `Executor` runs jobs inline and never yields.
