@@ -19,6 +19,8 @@ def crates(arch):
         package, license = line.split("|")
         name, version = package.split()[:2]
         found.add((name, version.removeprefix("v"), license))
+    # sqlite-vec is a build dependency, but `patched-sqlite` compiles its C source into the server.
+    found.update((name, version, "MIT OR Apache-2.0") for name, version in checksums() if name == "sqlite-vec")
     return sorted(found)
 
 

@@ -19,6 +19,9 @@ const EXIT_FAILURE: u8 = 1;
 const EXIT_USAGE: u8 = 2;
 
 fn main() -> ExitCode {
+    if let Err(error) = service::node::check_sqlite_patches() {
+        return print_stderr(&format!("fatal: {error}"), EXIT_FAILURE);
+    }
     process::raise_main_stack_limit();
     let args: Vec<String> = std::env::args_os()
         .skip(1)

@@ -70,7 +70,7 @@ pub use store::error::WriteOutcome;
 
 /// Re-exports the store's status types for front ends.
 pub mod node {
-    pub use sqlite::version as sqlite_version;
+    pub use sqlite::{check_patches as check_sqlite_patches, version as sqlite_version};
     pub use store::apply::state_hash::{INTACT, StateHash};
     pub use store::config::Config;
     pub use store::health::DatabaseHealth;

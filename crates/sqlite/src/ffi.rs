@@ -25,6 +25,9 @@ use std::os::fd::AsRawFd;
 use std::sync::OnceLock;
 use std::{io, mem, ptr};
 
+// Links the C code that rusqlite and this module call.
+use patched_sqlite as _;
+
 #[cfg(target_os = "linux")]
 pub(crate) use self::linux as platform;
 #[cfg(target_os = "macos")]

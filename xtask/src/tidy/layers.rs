@@ -2,7 +2,8 @@
 //!
 //! The rules also apply to dev-dependencies: a test that needs a higher-level crate belongs in that crate. There are
 //! two exceptions. The tests of `store` and `quorlited` may use the simulator, and any test may use `launcher`,
-//! `fake-bucket`, `http-wire` and the external crates in `RESTRICTED_DEPENDENCIES` other than openraft.
+//! `fake-bucket`, `http-wire`, `patched-sqlite` and the external crates in `RESTRICTED_DEPENDENCIES` other than
+//! openraft.
 
 use super::Finding;
 use super::tree::{File, TEST_TOOLS, Tree};
@@ -16,7 +17,8 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("common", &[]),
     ("memory", &[]),
     ("mutation", &[]),
-    ("sqlite", &["protocol", "sql-syntax", "mutation"]),
+    ("patched-sqlite", &[]),
+    ("sqlite", &["protocol", "sql-syntax", "mutation", "patched-sqlite"]),
     ("raft-log", &["protocol", "mutation"]),
     ("net", &[]),
     (
@@ -49,7 +51,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("http-wire", &[]),
     ("fake-bucket", &["http-wire"]),
     ("launcher", &["http-wire"]),
-    ("bench", &["sqlite"]),
+    ("bench", &["patched-sqlite"]),
     ("checkers", &["protocol"]),
     ("chaos", &["protocol", "checkers", "launcher", "http-wire"]),
     (
@@ -193,8 +195,8 @@ fn check_dependency(
     let name = dependency.name;
     if let Some((_, target)) = packages.iter().find(|(package, _)| *package == name) {
         let is_simulator_test = *target == "simulator" && ["store", "quorlited"].contains(&dir);
-        let is_allowed_for_tests =
-            dependency.is_dev && (is_simulator_test || ["launcher", "fake-bucket", "http-wire"].contains(target));
+        let is_allowed_for_tests = dependency.is_dev
+            && (is_simulator_test || ["launcher", "fake-bucket", "http-wire", "patched-sqlite"].contains(target));
         let is_forbidden = !is_allowed_for_tests && !["common", "memory"].contains(target) && !allowed.contains(target);
         return is_forbidden.then(|| format!("crate `{dir}` must not depend on crate `{target}`"));
     }

@@ -17,7 +17,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::support::extension;
 use source::parse_blocks;
 
 /// Timeout for one page, in seconds.
@@ -169,7 +168,7 @@ fn run_shell_session(dir: &Path, script: &str) -> std::process::Output {
         .env("HOME", dir.join("home"))
         .env("PAGE", dir)
         // Lets the C compiler find SQLite's headers.
-        .env("CPATH", extension::sqlite_header_dir())
+        .env("CPATH", patched_sqlite::INCLUDE_DIR)
         .env("ROOT", repository_root())
         .output()
         .unwrap()

@@ -1,5 +1,6 @@
 //! Tests that the tokenizer follows SQLite's rules for whitespace, comments and quotes.
 
+use patched_sqlite as _;
 use proptest::prelude::*;
 
 use super::{begins_with, contains_word, lex, parameter_names, tokenize, unquoted};

@@ -109,7 +109,7 @@ fn vector_distance_is_bit_exact() {
     }
 }
 
-/// Without the fix in `third_party/sqlite-vec`, the first three results would be negative NaNs on x86-64 only.
+/// Without the patch `sqlite-vec/canonical-nan`, the first three results would be negative NaNs on x86-64 only.
 #[test]
 fn computed_vectors_contain_only_the_canonical_nan() {
     let connection = open_connection();

@@ -12,7 +12,7 @@
 
 use std::cmp::Ordering;
 use std::ffi::{CStr, CString, c_char, c_int, c_void};
-use std::mem::{self, MaybeUninit};
+use std::mem::MaybeUninit;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -420,9 +420,6 @@ unsafe extern "C" fn compare_bytes(
     }
 }
 
-/// Signature of an extension's entry point.
-type ExtensionInit = unsafe extern "C" fn(*mut ffi::sqlite3, *mut *mut c_char, *const c_void) -> c_int;
-
 /// Loads the shared library at `path` into `connection`. The SQL function `load_extension()` stays disabled.
 ///
 /// # Errors
@@ -439,16 +436,32 @@ pub(crate) fn load_extension(connection: &Connection, path: &Path) -> Result<(),
     })
 }
 
+/// Returns SQLite's compile options, as `PRAGMA compile_options` lists them. This does not initialize SQLite.
+pub(crate) fn compile_options() -> Vec<String> {
+    let read_option = |index| {
+        // SAFETY: the result is a static NUL-terminated string, or null after the last option.
+        unsafe {
+            let option = ffi::sqlite3_compileoption_get(index);
+            (!option.is_null()).then(|| CStr::from_ptr(option).to_string_lossy().into_owned())
+        }
+    };
+    (0..).map_while(read_option).collect()
+}
+
 /// Registers the functions and virtual tables of the bundled sqlite-vec, except for the functions that read files.
 pub(crate) fn install_sqlite_vec(connection: &Connection) -> Result<(), Error> {
-    let init: unsafe extern "C" fn() = sqlite_vec::sqlite3_vec_init;
+    unsafe extern "C" {
+        fn sqlite3_vec_init(
+            db: *mut ffi::sqlite3,
+            message: *mut *mut c_char,
+            api: *const ffi::sqlite3_api_routines,
+        ) -> c_int;
+    }
     let mut message = ptr::null_mut();
-    // SAFETY: the `sqlite_vec` crate declares the entry point without arguments, but its C signature is
-    // `ExtensionInit`. A statically linked extension ignores the last argument. The error message must be freed with
-    // `sqlite3_free`.
+    // SAFETY: the declaration matches `sqlite-vec.h`. A statically linked extension ignores the last argument. The
+    // error message must be freed with `sqlite3_free`.
     let (code, message) = unsafe {
-        let init = mem::transmute::<unsafe extern "C" fn(), ExtensionInit>(init);
-        let code = init(connection.handle(), &raw mut message, ptr::null());
+        let code = sqlite3_vec_init(connection.handle(), &raw mut message, ptr::null());
         let text = (!message.is_null()).then(|| CStr::from_ptr(message).to_string_lossy().into_owned());
         ffi::sqlite3_free(message.cast());
         (code, text)

@@ -4,8 +4,7 @@ use rusqlite::Connection;
 
 use super::{DatabaseOptions, open_reader, open_writer};
 
-/// SQLite's compile options are set in the `[env]` section of Cargo's configuration, which some ways of building the
-/// crate ignore. A build without these options would produce different query results.
+/// A build without these options would produce different query results.
 #[test]
 fn sqlite_has_the_required_compile_options() {
     let connection = Connection::open_in_memory().unwrap();

@@ -15,6 +15,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand};
+use patched_sqlite as _;
 
 /// Tools for tests/performance/benchmark. To run the benchmark, use that command instead.
 #[derive(Parser)]

@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
 use http_wire::Request;
+use patched_sqlite as _;
 use rusqlite::Connection;
 
 /// A `quorlite-bench serve` process that is killed when dropped.

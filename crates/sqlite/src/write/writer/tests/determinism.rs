@@ -1,4 +1,4 @@
-//! Tests the macros in `.cargo/config.toml`, which keep SQLite's own random number generator and the CPU's choice of NaN
+//! Tests the patches in `patched-sqlite` that keep SQLite's own random number generator and the CPU's choice of NaN
 //! out of results.
 
 use super::Fixture;

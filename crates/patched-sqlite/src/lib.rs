@@ -1,0 +1,19 @@
+//! SQLite and sqlite-vec, compiled from their published sources with the patches in `patches/`.
+//!
+//! rusqlite provides only the bindings, so every program that uses rusqlite must link this crate, e.g. with
+//! `use patched_sqlite as _;`. `build.rs` contains the compile options.
+//!
+//! Each patch is a unified diff whose header gives its reason and its test. Most of them keep replicas identical
+//! (invariant D3). Seeding SQLite's random number generator would not be enough for that, because all threads share the
+//! generator, and connections cache what they have computed from it.
+//!
+//! # Upgrading SQLite or sqlite-vec
+//!
+//! 1. Change the version of `libsqlite3-sys` or `sqlite-vec` in the workspace's `Cargo.toml`. The build fails if a
+//!    patch no longer applies.
+//! 2. Delete each patch whose test passes without it, and remove its name from `sqlite::patches`.
+//! 3. Review new calls of `sqlite3_randomness`. The unpatched calls produce only WAL salts, journal checksums,
+//!    temporary names, and `random()` in reads.
+
+/// The directory that contains `sqlite3.h` and `sqlite3ext.h`, for tests that compile an extension.
+pub const INCLUDE_DIR: &str = env!("OUT_DIR");
