@@ -38,9 +38,9 @@ impl fmt::Display for Position {
 /// Marks a fault injection point: runs the given code when the simulator has disabled the named safeguard. Tests use
 /// this to confirm that the simulator detects the resulting bug.
 ///
-/// The macro expands to nothing without debug assertions, so release builds contain no injected faults
-/// (`scripts/nomutations` checks this). Using debug assertions instead of a Cargo feature lets the simulator and the
-/// tests share one build.
+/// The macro expands to nothing unless the calling crate has both debug assertions and its `mutations` feature, which
+/// only the simulator enables. The feature alone would not be enough, because Cargo also enables it for a server that is
+/// built together with the simulator. `scripts/nomutations` checks the resulting binaries.
 ///
 /// ```ignore
 /// fault!(NoComparison, return); // returns early if the safeguard is disabled
@@ -50,11 +50,11 @@ impl fmt::Display for Position {
 #[macro_export]
 macro_rules! fault {
     (@ $when:expr, let $value:ident = $other:expr) => {
-        #[cfg(debug_assertions)]
+        #[cfg(all(debug_assertions, feature = "mutations"))]
         let $value = if $when { $other } else { $value };
     };
     (@ $when:expr, $action:expr) => {
-        #[cfg(debug_assertions)]
+        #[cfg(all(debug_assertions, feature = "mutations"))]
         if $when {
             $action;
         }

@@ -73,7 +73,7 @@ use crate::environment::crash_guard::CrashGuard;
 use crate::state::{KnownKeys, NodeState};
 
 pub use crate::apply::load::{BOOT_FILE_HINT, GenerationSwitch, Generations};
-#[cfg(debug_assertions)]
+#[cfg(all(debug_assertions, feature = "mutations"))]
 pub use crate::apply::thread::set_batch_listener;
 pub use protocol::Position;
 pub use sqlite::Error;
@@ -363,7 +363,7 @@ impl Applier {
     ///
     /// See [`Self::apply`].
     pub(crate) fn apply_prefix(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
-        #[cfg(debug_assertions)]
+        #[cfg(all(debug_assertions, feature = "mutations"))]
         thread::notify_batch_listener(batch);
         self.discard_pending_commits()?;
         self.publisher.take_failure().map_or(Ok(()), Err)?;
@@ -447,7 +447,7 @@ impl Applier {
 
     /// Fault injection for the simulator: resets the applied position to `before`, so that the last entry counts as not
     /// applied.
-    #[cfg(debug_assertions)]
+    #[cfg(all(debug_assertions, feature = "mutations"))]
     pub(crate) fn rewind_applied(&mut self, before: Position) -> Result<(), Error> {
         self.begin_transaction()?;
         self.database_mut().writer.state_mut().applied = Some(before);
@@ -516,7 +516,7 @@ impl Applier {
 
     /// Fault injection for the simulator: treats a failed commit as a failure of every entry in the batch instead of
     /// retrying them separately. The replies to `entries` must be at the end of `replies`.
-    #[cfg(debug_assertions)]
+    #[cfg(all(debug_assertions, feature = "mutations"))]
     fn fail_whole_batch(
         &mut self,
         outcome: SqliteCommitResult,

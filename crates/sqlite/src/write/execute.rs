@@ -968,7 +968,7 @@ impl<'a> EntryExecutor<'a> {
 
 /// Returns a random number that is not derived from the log entry. The simulator uses it to make replicas diverge on
 /// purpose, in order to verify that its checks detect the divergence.
-#[cfg(debug_assertions)]
+#[cfg(all(debug_assertions, feature = "mutations"))]
 pub(crate) fn local_random() -> u64 {
     use std::hash::BuildHasher as _;
     std::hash::RandomState::new().hash_one(0)

@@ -437,7 +437,7 @@ impl Applier {
     }
 
     /// Fault injection for the simulator: deletes all client idempotency keys.
-    #[cfg(debug_assertions)]
+    #[cfg(all(debug_assertions, feature = "mutations"))]
     fn delete_all_client_keys(&mut self) -> Result<(), Error> {
         self.begin_transaction()?;
         let open = self.database_mut();

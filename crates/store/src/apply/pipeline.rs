@@ -301,7 +301,7 @@ impl Applier {
     }
 
     /// Fault injection for the simulator: keeps the data of entries that Raft did not commit.
-    #[cfg(debug_assertions)]
+    #[cfg(all(debug_assertions, feature = "mutations"))]
     fn publish_without_entries(&mut self, pending: &[super::publisher::Publication]) -> Result<(), Error> {
         if pending.is_empty() {
             return Ok(());

@@ -119,7 +119,7 @@ impl Publisher {
                 return (replies, Remainder::Unexecuted);
             }
             publication.announce(state.node_state.as_deref());
-            #[cfg(debug_assertions)]
+            #[cfg(all(debug_assertions, feature = "mutations"))]
             super::thread::notify_batch_listener(&executed.entries);
             if let Some(node_state) = &state.node_state {
                 let writes = executed.entries.iter().filter_map(as_write);

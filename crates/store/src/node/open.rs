@@ -294,7 +294,7 @@ fn resume_loads(
 
 /// Injects a fault for the simulator: rewinds the applied index so that the last entry is applied twice. Requires that
 /// entry and its predecessor to be in the log.
-#[cfg(debug_assertions)]
+#[cfg(all(debug_assertions, feature = "mutations"))]
 fn rewind_last_applied_entry(log: &Log, applier: &mut Applier) -> Result<(), Error> {
     let applied = applier.applied().position.map_or(0, |at| at.index);
     let state = log.status();

@@ -63,7 +63,7 @@ pub(crate) struct LogStorage {
     /// Signals that entries have been appended or fsynced.
     progress: watch::Sender<()>,
     /// Fault injection: a vote that is not persisted until the next append.
-    #[cfg(debug_assertions)]
+    #[cfg(all(debug_assertions, feature = "mutations"))]
     late_vote: Arc<Mutex<Option<bytes::Bytes>>>,
 }
 
@@ -86,7 +86,7 @@ impl LogStorage {
             metrics,
             last_vote: Arc::default(),
             progress: watch::Sender::default(),
-            #[cfg(debug_assertions)]
+            #[cfg(all(debug_assertions, feature = "mutations"))]
             late_vote: Arc::default(),
         }
     }
@@ -333,7 +333,7 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     }
 }
 
-#[cfg(debug_assertions)]
+#[cfg(all(debug_assertions, feature = "mutations"))]
 impl LogStorage {
     /// Fault injection: reports the vote as saved, but defers the write to [`Self::flush_late_vote`].
     fn save_vote_late(&self, vote: &Vote) -> io::Result<()> {

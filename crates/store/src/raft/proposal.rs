@@ -53,7 +53,7 @@ impl Proposal {
     }
 
     /// Fault injection: appends an unknown field to the encoding, as a newer version might (invariant D11).
-    #[cfg(debug_assertions)]
+    #[cfg(all(debug_assertions, feature = "mutations"))]
     pub(crate) fn with_unknown_field(self) -> Self {
         let bytes = [&self.bytes[..], &mutation::UNKNOWN_FIELD].concat().into();
         Self { bytes, ..self }

@@ -231,7 +231,7 @@ fn io_error(what: &str, path: &Path, source: io::Error) -> Error {
 
 /// Fault injection: derives a new directory's identity from the node's name, so that a wiped node reuses its old
 /// identity.
-#[cfg(debug_assertions)]
+#[cfg(all(debug_assertions, feature = "mutations"))]
 pub(crate) fn derive_identity_from_name(dir: &Path, name: &str, address: &str) -> Result<(), Error> {
     struct FixedRandom(u64);
     impl Random for FixedRandom {

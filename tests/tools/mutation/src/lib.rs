@@ -7,8 +7,8 @@
 //!  quorlite-sim --mutate NAME ─► activate ─► production code checks is_active(…) and skips the safeguard
 //! ```
 //!
-//! Builds without debug assertions, including released servers, contain none of this code (`scripts/nomutations`
-//! verifies that). In other builds, every safeguard is enabled until the simulator disables one.
+//! Only debug builds that include the simulator contain this code; see `protocol::fault!`. In those builds, every
+//! safeguard is enabled until the simulator disables one.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

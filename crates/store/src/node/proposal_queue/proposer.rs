@@ -273,7 +273,7 @@ async fn deliver_results(node: Weak<Inner>, requests: Vec<(Ticket, Position)>, m
 }
 
 /// Fault injection for the simulator: acknowledges writes that are not committed yet.
-#[cfg(debug_assertions)]
+#[cfg(all(debug_assertions, feature = "mutations"))]
 async fn acknowledge_if_slow(
     node: &Weak<Inner>,
     requests: &[(Ticket, Position)],
