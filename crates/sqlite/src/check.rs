@@ -9,17 +9,16 @@
 use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::{fs, io};
 
 use rusqlite::{Connection, OpenFlags};
 
-use crate::disk::{self, FaultAction, FileFaults};
+use crate::disk;
 use crate::error::{self, Error};
 use crate::ffi::{connection, vfs};
 use crate::generations::GenerationStore;
 use crate::integrity::{CheckDepth, STEPS_PER_PROGRESS_CALLBACK, check_integrity};
-use crate::open::{self, DatabaseOptions};
+use crate::open;
 use crate::system_tables::{self, SystemTableStatus};
 use crate::transfer::staging::{self, StoredLoad};
 use crate::wal::{self, WalFrameReader};
@@ -180,7 +179,7 @@ pub fn inspect_wal(database: &Path) -> Result<Option<WalReport>, Error> {
 /// The database must not be open. A missing file counts as an empty database.
 ///
 /// This never modifies a file. The database is opened in exclusive locking mode, so SQLite keeps the WAL index in
-/// memory, and every write is rejected before it reaches the disk. A database without a WAL is opened as immutable.
+/// memory, and no file is opened with write access. A database without a WAL is opened as immutable.
 ///
 /// # Errors
 ///
@@ -196,12 +195,8 @@ pub fn inspect_database(path: &Path, on_progress: impl FnMut() + Send + 'static)
     if !path.exists() {
         return Ok(empty_report(Vec::new()));
     }
-    let dir = path.parent().unwrap_or(path).to_owned();
-    disk::install_faults(&dir, Arc::new(RejectWrites));
     disk::clear_failure();
-    let report = inspect_read_only(path, on_progress);
-    disk::remove_faults(&dir);
-    match report {
+    match inspect_read_only(path, on_progress) {
         Err(error) if error.is_corruption() => Ok(empty_report(vec![parse_problem(&error_cause(&error), 0)])),
         report => report,
     }
@@ -249,10 +244,10 @@ fn inspect_read_only(path: &Path, mut on_progress: impl FnMut() + Send + 'static
 
 fn open_read_only(path: &Path) -> Result<Connection, Error> {
     if disk::sidecar_path(path, "-wal").exists() {
-        return open::open_private(path, &DatabaseOptions::default());
+        return open::open_for_inspection(path);
     }
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX | OpenFlags::SQLITE_OPEN_URI;
-    let vfs = vfs::ensure_registered(path, vfs::VfsClock::Wall)?;
+    let vfs = vfs::ensure_read_only_registered(path)?;
     Connection::open_with_flags_and_vfs(immutable_uri(path), flags, vfs.as_c_str())
         .map_err(Error::sqlite("open a database"))
 }
@@ -318,23 +313,5 @@ fn error_cause(error: &Error) -> String {
     match error {
         Error::Sqlite { source, .. } => error::sqlite_message(source),
         other => other.to_string(),
-    }
-}
-
-/// A fault injector that makes every write, truncation and deletion fail, so that an inspection cannot modify the
-/// database.
-struct RejectWrites;
-
-impl FileFaults for RejectWrites {
-    fn on_write(&self, _path: &Path, _offset: u64, _data: &[u8]) -> FaultAction {
-        FaultAction::Fail
-    }
-
-    fn on_truncate(&self, _path: &Path, _size: u64) -> FaultAction {
-        FaultAction::Fail
-    }
-
-    fn on_delete(&self, _path: &Path) -> FaultAction {
-        FaultAction::Fail
     }
 }

@@ -6,11 +6,13 @@
 //! | `open_writer` | checkpoints, WAL recovery | read-write |
 //! | `open_head_writer` | apply | commits to the head (`ffi::head`), with the log entry's clock |
 //! | `open_fork` | interactive transactions | writes go to a private copy |
-//! | `open_private` | loads, backups, offline checks | exclusive access to the file |
+//! | `open_private` | loads, backups | exclusive access to the file |
+//! | `open_for_inspection` | offline checks | read-only, without locks |
 //!
 //! All connections have the same SQL functions, so a read computes the same values as a write. The `limits` module
 //! explains which limits differ and why.
 
+use std::ffi::CStr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -123,9 +125,21 @@ pub(crate) fn open_fork(
 /// Opens a database in exclusive locking mode, so that no other connection can use it concurrently. Writes are not
 /// fsynced, so an operating system crash or power loss can corrupt the file.
 pub(crate) fn open_private(path: &Path, options: &DatabaseOptions) -> Result<Connection, Error> {
+    open_exclusive(path, options, &vfs::ensure_registered(path, VfsClock::Wall)?)
+}
+
+/// Opens a database that is not in use, including its WAL. The connection cannot modify any of its files.
+pub(crate) fn open_for_inspection(path: &Path) -> Result<Connection, Error> {
+    open_exclusive(
+        path,
+        &DatabaseOptions::default(),
+        &vfs::ensure_read_only_registered(path)?,
+    )
+}
+
+fn open_exclusive(path: &Path, options: &DatabaseOptions, vfs: &CStr) -> Result<Connection, Error> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    let vfs = vfs::ensure_registered(path, VfsClock::Wall)?;
-    let connection = Connection::open_with_flags_and_vfs(path, flags, vfs.as_c_str())
+    let connection = Connection::open_with_flags_and_vfs(path, flags, vfs)
         .map_err(Error::sqlite("open a database in exclusive locking mode"))?;
     // Set the locking mode before anything reads the database. In exclusive mode, SQLite needs no shared memory for the
     // WAL.

@@ -5,6 +5,8 @@
 //! [`VfsClock::Wall`], which readers use, they return the node's time. All other calls are forwarded to the unix VFS.
 //! Temporary files are created in the database directory instead of `/tmp`, so that the free space checks cover them.
 //!
+//! `quorlited check` uses a third variant, which cannot modify the directory; see [`ensure_read_only_registered`].
+//!
 //! ```text
 //!  SQLite ──► xOpen ──► File { methods │ state │ unix file … } ──► unix VFS
 //!             xCurrentTime ──► the entry's timestamp, bound to this thread
@@ -44,10 +46,18 @@ pub(crate) enum VfsClock {
     Wall,
 }
 
-/// The directory and clock of a registered VFS, which it stores in `sqlite3_vfs.pAppData`.
+/// Whether a VFS may modify the files of a database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum VfsAccess {
+    ReadWrite,
+    ReadOnly,
+}
+
+/// The directory and settings of a registered VFS, which it stores in `sqlite3_vfs.pAppData`.
 struct VfsDirectory {
     path: PathBuf,
     clock: VfsClock,
+    access: VfsAccess,
 }
 
 /// A pointer to SQLite's built-in `unix` VFS, which Quorlite's VFS wraps.
@@ -88,6 +98,19 @@ impl Drop for ClockGuard {
 ///
 /// [`Error::NodeFailure`] if SQLite fails to initialize or has no unix VFS.
 pub(crate) fn ensure_registered(path: &Path, clock: VfsClock) -> Result<CString, Error> {
+    ensure_variant_registered(path, clock, VfsAccess::ReadWrite)
+}
+
+/// Like [`ensure_registered`], but the VFS opens every existing file without write access and deletes nothing.
+///
+/// `SQLITE_OPEN_READONLY` is not enough for that, because SQLite still writes the WAL index, and deletes the WAL of an
+/// empty database file. The VFS has no file locks and no shared memory, so the database must not be in use, and reading
+/// a WAL requires exclusive locking mode.
+pub(crate) fn ensure_read_only_registered(path: &Path) -> Result<CString, Error> {
+    ensure_variant_registered(path, VfsClock::Wall, VfsAccess::ReadOnly)
+}
+
+fn ensure_variant_registered(path: &Path, clock: VfsClock, access: VfsAccess) -> Result<CString, Error> {
     /// Serializes registrations.
     static REGISTRATION_LOCK: Mutex<()> = Mutex::new(());
     let registration_error = |message: &str| Error::NodeFailure {
@@ -99,16 +122,17 @@ pub(crate) fn ensure_registered(path: &Path, clock: VfsClock) -> Result<CString,
         .as_ref()
         .map_err(|message| registration_error(message))?;
     let dir = path.parent().unwrap_or(Path::new(""));
-    let mut name = match clock {
-        VfsClock::Entry => b"quorlite-entry:".to_vec(),
-        VfsClock::Wall => b"quorlite:".to_vec(),
+    let mut name = match (access, clock) {
+        (VfsAccess::ReadOnly, _) => b"quorlite-read-only:".to_vec(),
+        (VfsAccess::ReadWrite, VfsClock::Entry) => b"quorlite-entry:".to_vec(),
+        (VfsAccess::ReadWrite, VfsClock::Wall) => b"quorlite:".to_vec(),
     };
     name.extend(dir.as_os_str().as_bytes());
     let name = CString::new(name).map_err(|_| registration_error("path contains a NUL byte"))?;
     let _guard = REGISTRATION_LOCK.lock();
     // SAFETY: the name ends with NUL, and `initialize_sqlite` has initialized SQLite and found the unix VFS.
     unsafe {
-        if ffi::sqlite3_vfs_find(name.as_ptr()).is_null() && !register_vfs(&name, dir, clock) {
+        if ffi::sqlite3_vfs_find(name.as_ptr()).is_null() && !register_vfs(&name, dir, clock, access) {
             return Err(registration_error("SQLite rejected the VFS"));
         }
     }
@@ -121,10 +145,11 @@ pub(crate) fn ensure_registered(path: &Path, clock: VfsClock) -> Result<CString,
 /// # Safety
 ///
 /// SQLite must be initialized.
-unsafe fn register_vfs(name: &CStr, dir: &Path, clock: VfsClock) -> bool {
+unsafe fn register_vfs(name: &CStr, dir: &Path, clock: VfsClock, access: VfsAccess) -> bool {
     let dir = Box::leak(Box::new(VfsDirectory {
         path: dir.to_owned(),
         clock,
+        access,
     }));
     // SAFETY: `unix_vfs()` returns the registered unix VFS, and the new VFS is leaked on purpose. Of the unix methods,
     // only xOpen uses `pAppData`, and xOpen is always called with the unix VFS itself.
@@ -135,7 +160,10 @@ unsafe fn register_vfs(name: &CStr, dir: &Path, clock: VfsClock) -> bool {
         copy.szOsFile = (*unix_vfs()).szOsFile + file::WRAPPER_BYTES;
         copy.pNext = ptr::null_mut();
         copy.xOpen = Some(open);
-        copy.xDelete = Some(delete);
+        copy.xDelete = match access {
+            VfsAccess::ReadWrite => Some(delete),
+            VfsAccess::ReadOnly => Some(reject_deletion),
+        };
         if clock == VfsClock::Entry {
             copy.xCurrentTime = Some(current_time);
             copy.xCurrentTimeInt64 = Some(current_time_ms);
@@ -211,12 +239,16 @@ unsafe extern "C" fn open(
         };
         let inner = file::inner(target);
         let code = match action {
-            FaultAction::Proceed | FaultAction::Pretend => match (*unix_vfs()).xOpen {
-                Some(open) => {
-                    let name = temporary.as_ref().map_or(name, TemporaryName::as_ptr);
-                    open(unix_vfs(), name, inner, flags, flags_out)
+            FaultAction::Proceed | FaultAction::Pretend => match (&temporary, dir.access) {
+                (Some(temporary), _) => open_with(unix_vfs(), temporary.as_ptr(), inner, flags, flags_out),
+                (None, VfsAccess::ReadWrite) => open_with(unix_vfs(), name, inner, flags, flags_out),
+                (None, VfsAccess::ReadOnly) => {
+                    // The kernel grants an exclusive lock only to a descriptor that has write access.
+                    let vfs_without_locks = ffi::sqlite3_vfs_find(c"unix-none".as_ptr());
+                    let write_flags = ffi::SQLITE_OPEN_READWRITE | ffi::SQLITE_OPEN_CREATE;
+                    let flags = flags & !write_flags | ffi::SQLITE_OPEN_READONLY;
+                    open_with(vfs_without_locks, name, inner, flags, flags_out)
                 }
-                None => ffi::SQLITE_CANTOPEN,
             },
             FaultAction::Fail | FaultAction::Full => ffi::SQLITE_CANTOPEN,
         };
@@ -239,6 +271,31 @@ unsafe extern "C" fn open(
         file::wrap_file(target, opened);
         ffi::SQLITE_OK
     }
+}
+
+/// Opens `file` with one of SQLite's built-in VFSs.
+///
+/// # Safety
+///
+/// `vfs` must be null or a variant of the unix VFS. The other arguments must be valid for its `xOpen`.
+unsafe fn open_with(
+    vfs: *mut ffi::sqlite3_vfs,
+    name: ffi::sqlite3_filename,
+    file: *mut ffi::sqlite3_file,
+    flags: c_int,
+    flags_out: *mut c_int,
+) -> c_int {
+    // SAFETY: guaranteed by the caller.
+    unsafe {
+        match vfs.as_ref().and_then(|vfs| vfs.xOpen) {
+            Some(open) => open(vfs, name, file, flags, flags_out),
+            None => ffi::SQLITE_CANTOPEN,
+        }
+    }
+}
+
+extern "C" fn reject_deletion(_: *mut ffi::sqlite3_vfs, _name: *const c_char, _sync_dir: c_int) -> c_int {
+    ffi::SQLITE_IOERR_DELETE
 }
 
 /// Records a failure to create a file. Running out of disk space, memory or file descriptors counts as resource

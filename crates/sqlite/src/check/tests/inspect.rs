@@ -116,6 +116,27 @@ fn intact_database_passes_with_and_without_wal() {
 }
 
 #[test]
+fn inspection_connection_cannot_write() {
+    let fixture = Fixture::new();
+    let before = read_all_files(fixture.dir.path());
+    let connection = open::open_for_inspection(&fixture.path).unwrap();
+    assert!(connection.execute_batch("DELETE FROM t").is_err());
+    assert!(connection.execute_batch("PRAGMA wal_checkpoint(TRUNCATE)").is_err());
+    drop(connection);
+    assert!(read_all_files(fixture.dir.path()) == before);
+}
+
+/// SQLite normally deletes such a WAL, even on a read-only connection.
+#[test]
+fn wal_of_an_empty_database_file_is_kept() {
+    let fixture = Fixture::new();
+    fs::write(&fixture.path, b"").unwrap();
+    let before = read_all_files(fixture.dir.path());
+    assert!(check::inspect_database(&fixture.path, || ()).is_err());
+    assert!(read_all_files(fixture.dir.path()) == before);
+}
+
+#[test]
 fn long_check_reports_progress() {
     let fixture = Fixture::new();
     let ticks = Arc::new(AtomicU64::new(0));
