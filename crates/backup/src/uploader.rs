@@ -491,7 +491,8 @@ impl Uploader {
             "backup uploaded"
         );
         let detail = format!("{name}, {bytes} bytes, at log index {}", revision.index);
-        (self.service).record_event(Event::info(EventKind::Backup, "backup uploaded").with_detail(detail));
+        self.service
+            .record_event(Event::info(EventKind::Backup, "backup uploaded").with_detail(detail));
         Ok((name, revision))
     }
 

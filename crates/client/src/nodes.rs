@@ -173,7 +173,9 @@ impl NodePool {
     fn slow_http(&self) -> &reqwest::Client {
         self.slow_http.get_or_init(|| {
             // This fails only if a certificate file has become unusable since `self.http` was built from it.
-            let built = (self.settings).build_http_client(self.connect_timeout.max(SLOW_CONNECT_TIMEOUT));
+            let built = self
+                .settings
+                .build_http_client(self.connect_timeout.max(SLOW_CONNECT_TIMEOUT));
             built.unwrap_or_else(|_| self.http.clone())
         })
     }
@@ -402,7 +404,8 @@ impl NodePool {
             match tokio::time::timeout(self.health_check_timeout(&host), &mut probe).await {
                 Ok(health) => health,
                 Err(_) => {
-                    (self.nodes).send_if_modified(|nodes| nodes.record_health(&host, Health::Unresponsive));
+                    self.nodes
+                        .send_if_modified(|nodes| nodes.record_health(&host, Health::Unresponsive));
                     probe.await
                 }
             }

@@ -161,7 +161,11 @@ impl ClusterSearch<'_> {
                      waits for that cluster's leader; if most voters have lost their data, run `quorlited recover` on \
                      a node that still has it (docs/operations/disaster-recovery.md)"
                 ),
-                None => (self.formation.bootstrap.lock_coordinator()).describe_progress(targets.len()),
+                None => self
+                    .formation
+                    .bootstrap
+                    .lock_coordinator()
+                    .describe_progress(targets.len()),
             },
         }
     }

@@ -217,7 +217,9 @@ impl Migrator {
         if let Some(error) = results.into_iter().find_map(|result| result.error) {
             bail!("could not record the baseline: {error}");
         }
-        (adopted.iter()).try_for_each(|migration| self.record(&migration.name, "recorded", None, None))
+        adopted
+            .iter()
+            .try_for_each(|migration| self.record(&migration.name, "recorded", None, None))
     }
 
     fn print_status(&mut self, migrations: &[Migration], history: &History) -> anyhow::Result<()> {

@@ -58,7 +58,7 @@ impl Service {
             node.statement_statistics().reset();
         }
         Ok(NodeActivity {
-            statistics: (request.wants_statistics).then(|| node.statement_statistics().snapshot()),
+            statistics: request.wants_statistics.then(|| node.statement_statistics().snapshot()),
             events: match request.wants_events {
                 true => node.events().list(),
                 false => Vec::new(),

@@ -171,7 +171,8 @@ impl Archiver {
                 }
                 None if last_error.is_some() => {
                     info!(%archive, "log archiving resumed");
-                    (self.service).record_event(Event::info(EventKind::Backup, "log archiving resumed"));
+                    self.service
+                        .record_event(Event::info(EventKind::Backup, "log archiving resumed"));
                 }
                 Some(_) | None => {}
             }

@@ -97,7 +97,9 @@ async fn empty_nodes_do_not_bootstrap_next_to_a_cluster_without_a_leader() {
         }
     }
     // A coordinator that has not found the cluster gets no reservation either.
-    let error = (n2.bootstrap.reserve(&n2.node, make_bootstrap_attempt(&[&n2, &n3])))
+    let error = n2
+        .bootstrap
+        .reserve(&n2.node, make_bootstrap_attempt(&[&n2, &n3]))
         .await
         .unwrap_err();
     assert!(error.contains("existing cluster"), "{error}");

@@ -43,7 +43,9 @@ const PLANNED_VERBS: [&str; 7] = ["SELECT", "VALUES", "WITH", "INSERT", "REPLACE
 
 async fn handle_statements(request: &mut ApiRequest) -> ApiResponse {
     let sort = request.params.text("sort");
-    let Some((_, sort_key)) = (SORT_KEYS.iter()).find(|(name, _)| sort.as_deref().is_none_or(|sort| sort == *name))
+    let Some((_, sort_key)) = SORT_KEYS
+        .iter()
+        .find(|(name, _)| sort.as_deref().is_none_or(|sort| sort == *name))
     else {
         let names = SORT_KEYS.map(|(name, _)| name).join(", ");
         return ApiResponse::failure(StatusCode::BAD_REQUEST, format!("sort must be one of {names}"));
@@ -61,7 +63,10 @@ async fn handle_statements(request: &mut ApiRequest) -> ApiResponse {
         let statements = &mut activity.statistics.statements;
         statements.sort_by_key(|statement| Reverse((sort_key(&statement.counters), statement.counters.total_ns)));
         json.key("statements").begin_array();
-        (statements.iter().take(limit)).for_each(|statement| write_statement(json, statement));
+        statements
+            .iter()
+            .take(limit)
+            .for_each(|statement| write_statement(json, statement));
         json.end_array();
         json.key("count").integer(statements.len());
         json.key("evictions").integer(activity.statistics.evictions);
@@ -76,7 +81,12 @@ async fn handle_events(request: &mut ApiRequest) -> ApiResponse {
     };
     respond(request, selection, |json, activity, limit| {
         json.key("events").begin_array();
-        (activity.events.iter().rev().take(limit)).for_each(|event| write_event(json, event));
+        activity
+            .events
+            .iter()
+            .rev()
+            .take(limit)
+            .for_each(|event| write_event(json, event));
         json.end_array();
     })
     .await
@@ -89,11 +99,17 @@ async fn respond(
     selection: ActivityRequest,
     write_fields: impl FnOnce(&mut JsonWriter, &mut ClusterActivity, usize),
 ) -> ApiResponse {
-    let Ok(limit) = (request.params.text("limit")).map_or(Ok(LIMIT_DEFAULT), |limit| limit.parse()) else {
+    let Ok(limit) = request
+        .params
+        .text("limit")
+        .map_or(Ok(LIMIT_DEFAULT), |limit| limit.parse())
+    else {
         return ApiResponse::failure(StatusCode::BAD_REQUEST, "limit is not a valid integer");
     };
     let node = request.params.text("node");
-    let collected = (request.service()).collect_activity(&request.caller, selection, node.as_deref());
+    let collected = request
+        .service()
+        .collect_activity(&request.caller, selection, node.as_deref());
     let mut activity = match collected.await {
         Ok(activity) => activity,
         Err(error) if error.kind() == FailureKind::Rejected => {

@@ -165,7 +165,10 @@ impl ResultsWriter {
     /// Fails if the output does not fit in memory. The writer must then be discarded.
     pub fn write_reply(&mut self, reply: &WriteReply) -> Result<(), Exhausted> {
         self.json.out.begin_attempt();
-        let _ = (reply.outcomes.iter()).try_for_each(|outcome| self.write_outcome(outcome));
+        let _ = reply
+            .outcomes
+            .iter()
+            .try_for_each(|outcome| self.write_outcome(outcome));
         self.json.out.end_attempt()
     }
 

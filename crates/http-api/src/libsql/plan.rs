@@ -100,8 +100,12 @@ impl RequestPlanner<'_> {
     /// Adds the statements of [`HranaStream::execute_atomically`].
     pub fn add_atomic_statements(&mut self, statements: &[HranaStatement]) {
         let kinds: Vec<_> = statements.iter().map(|each| self.classify_source(&each.text)).collect();
-        let has_begin = (kinds.iter()).any(|kind| matches!(kind, StatementKind::Control(Control::Begin(_))));
-        let has_savepoint = (kinds.iter()).any(|kind| matches!(kind, StatementKind::Control(Control::Savepoint(_))));
+        let has_begin = kinds
+            .iter()
+            .any(|kind| matches!(kind, StatementKind::Control(Control::Begin(_))));
+        let has_savepoint = kinds
+            .iter()
+            .any(|kind| matches!(kind, StatementKind::Control(Control::Savepoint(_))));
         let is_query = |kind: &StatementKind| matches!(kind, StatementKind::Query | StatementKind::Get(_));
         if has_begin {
             kinds.iter().for_each(|kind| self.entries.add(kind));

@@ -84,7 +84,10 @@ pub fn show_statements(session: &mut Session, argument: &str) -> Result<(), Clie
             None => session.print("The statement statistics were reset."),
         };
     }
-    let Some((_, sort)) = (SORT_ORDERS.iter()).find(|(name, _)| argument.is_empty() || *name == argument) else {
+    let Some((_, sort)) = SORT_ORDERS
+        .iter()
+        .find(|(name, _)| argument.is_empty() || *name == argument)
+    else {
         let names = SORT_ORDERS.map(|(name, _)| name).join(", ");
         return Err(ClientError::Usage(format!(
             "invalid argument '{argument}'. Use one of {names}, reset"
@@ -126,7 +129,11 @@ pub fn find_statement(session: &Session, argument: &str) -> Result<Option<String
         return Ok(None);
     }
     let activity = fetch_activity(session, Method::GET, &format!("statements?limit={}&", u32::MAX))?;
-    match (activity.statements.into_iter()).find(|statement| statement.id.starts_with(argument)) {
+    match activity
+        .statements
+        .into_iter()
+        .find(|statement| statement.id.starts_with(argument))
+    {
         Some(statement) if statement.has_plan => Ok(Some(statement.sql)),
         Some(statement) => Err(ClientError::Usage(format!(
             "no query plan is available for this statement: {}",

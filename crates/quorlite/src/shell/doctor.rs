@@ -208,7 +208,10 @@ fn fetch_status(client: &ApiClient, node: &mut NodeStatus) -> Result<(), ClientE
             .unwrap_or("unknown reason")
             .clone_into(&mut node.quarantine_reason);
     }
-    (divergence["corruption"].as_str().unwrap_or_default()).clone_into(&mut node.corruption);
+    divergence["corruption"]
+        .as_str()
+        .unwrap_or_default()
+        .clone_into(&mut node.corruption);
     node.verification = serde_json::from_value(divergence["verification"].clone()).unwrap_or_default();
     if node.is_leader {
         let url = format!("{}/status?key=auto_backups", node.url);

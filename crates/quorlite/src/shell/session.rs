@@ -299,7 +299,9 @@ impl Session {
 
     /// Prints a table that the shell generated, in the current output mode.
     pub fn print_table(&mut self, columns: &[&str], rows: &[Vec<String>]) -> Result<(), ClientError> {
-        let rows = (rows.iter()).map(|row| row.iter().map(|text| CellValue::Text(text.into())).collect());
+        let rows = rows
+            .iter()
+            .map(|row| row.iter().map(|text| CellValue::Text(text.into())).collect());
         self.print_cells(columns, rows)
     }
 

@@ -132,5 +132,6 @@ async fn stale_index_fails_a_statement_and_can_be_repaired_online() {
     node.post_text("/db/execute", r#"["REINDEX open_job"]"#).await;
     let deleted = node.post("/db/execute", delete).await.json();
     assert_eq!(deleted["results"][0]["rows_affected"], 1);
-    (node.wait_for(status, |response| response.json()["corruption"] == "")).await;
+    node.wait_for(status, |response| response.json()["corruption"] == "")
+        .await;
 }

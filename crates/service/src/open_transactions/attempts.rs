@@ -42,7 +42,10 @@ impl Transactions {
     async fn abort_attempts_through(&self, last: BeginAttempt, caller: &Caller) -> Result<(), Error> {
         let is_replaced =
             |attempt: BeginAttempt| attempt.request_id == last.request_id && attempt.number <= last.number;
-        let replaced: Vec<(u128, Arc<OpenTransaction>)> = (self.lock_table().open.iter())
+        let replaced: Vec<(u128, Arc<OpenTransaction>)> = self
+            .lock_table()
+            .open
+            .iter()
             .filter(|(_, open)| open.attempt.is_some_and(is_replaced))
             .map(|(id, open)| (*id, Arc::clone(open)))
             .collect();

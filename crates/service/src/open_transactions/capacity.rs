@@ -77,7 +77,10 @@ impl Transactions {
     fn list_evictable(&self, caller: &Caller) -> Vec<(u128, Arc<OpenTransaction>)> {
         let is_own = |open: &OpenTransaction| open.user.as_deref() == caller.identity.name();
         let may_evict_any = caller.identity.has_permission(Permission::Execute);
-        let mut evictable: Vec<_> = (self.lock_table().open.iter())
+        let mut evictable: Vec<_> = self
+            .lock_table()
+            .open
+            .iter()
             .filter(|(_, open)| (may_evict_any || is_own(open)) && open.idle_time() >= EVICTION_IDLE_MIN)
             .map(|(id, open)| (*id, Arc::clone(open)))
             .collect();

@@ -88,7 +88,8 @@ impl Corruption {
             .content
             .filter(|mark| mark.index >= pass_index && pass_index > self.through_index);
         let is_intact = verified.is_some_and(|verified| {
-            (mine.integrity_check).is_some_and(|check| (check.index, check.hash) == (verified.index, INTACT))
+            mine.integrity_check
+                .is_some_and(|check| (check.index, check.hash) == (verified.index, INTACT))
         });
         mine.effect == theirs.effect
             && mine.content == theirs.content

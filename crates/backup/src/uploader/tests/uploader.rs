@@ -364,8 +364,9 @@ async fn backups_of_a_corrupt_database_do_not_replace_or_expire_other_backups() 
         fixture.wait_for_tick("num_uploads_skipped").await;
         fixture.execute_write("INSERT INTO t(v) VALUES(1)").await;
         fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 3).await;
-        let (corrupt, regular): (Vec<_>, Vec<_>) =
-            (read_bucket().into_iter()).partition(|(_, name)| name.contains("main.sqlite.corrupt-"));
+        let (corrupt, regular): (Vec<_>, Vec<_>) = read_bucket()
+            .into_iter()
+            .partition(|(_, name)| name.contains("main.sqlite.corrupt-"));
         assert!(corrupt.len() == 2 && regular == intact, "{:?}", bucket.object_names());
 
         fixture.execute_write("REINDEX").await;

@@ -178,7 +178,8 @@ impl RowReader {
         let Reader::Delimited(reader) = &mut self.reader else {
             return Ok(None);
         };
-        let header = (reader.records)
+        let header = reader
+            .records
             .headers()
             .map_err(|error| csv_error(&self.path, self.line, &error))?;
         Ok(Some(header.iter().map(str::to_owned).collect()))

@@ -252,7 +252,10 @@ impl World {
                 self.counts.add("verifications continued after a restart");
             }
         }
-        let is_known = (observed.unfinished_pass.as_ref()).is_some_and(|(index, _)| *index == pass_index);
+        let is_known = observed
+            .unfinished_pass
+            .as_ref()
+            .is_some_and(|(index, _)| *index == pass_index);
         if health.verification.running.is_some() && !is_known {
             observed.unfinished_pass = Some((pass_index, process.to_owned()));
         }
