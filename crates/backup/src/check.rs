@@ -24,12 +24,13 @@ pub async fn check(path: &Path) -> Result<String, Error> {
                 .map_err(Error::bucket(format!("read {}", config.source.describe())))?
                 .unwrap_or_default();
             let is_backup = service::is_database(&start) || start.starts_with(&[0x1f, 0x8b, 0x08]);
-            match is_backup {
-                true => Ok(format!("{} exists and is readable", config.source.describe())),
-                false => Err(Error::Invalid(format!(
+            if is_backup {
+                Ok(format!("{} exists and is readable", config.source.describe()))
+            } else {
+                Err(Error::Invalid(format!(
                     "{} is not a backup: expected a SQLite database or a gzip file",
                     config.source.describe()
-                ))),
+                )))
             }
         }
         AnyConfig::Backup(config) => config.destination.check_access().await,

@@ -186,18 +186,18 @@ impl AnyConfig {
     pub fn read(path: &Path) -> Result<Self, Error> {
         read_config_file(path, OnUnsetVariable::Fail, |fields| {
             let is_backup = BACKUP_ONLY_FIELDS.iter().any(|name| fields.has_field(name));
-            let config = match is_backup {
-                true => AutoBackup::from_fields(fields).map(Self::Backup)?,
-                false => {
-                    // Register `interval` as a known field, so that the warning for a misspelling can suggest it.
-                    fields.duration("interval")?;
-                    AutoRestore::from_fields(fields).map(Self::Restore)?
-                }
+            let config = if is_backup {
+                AutoBackup::from_fields(fields).map(Self::Backup)?
+            } else {
+                // Register `interval` as a known field, so that the warning for a misspelling can suggest it.
+                fields.duration("interval")?;
+                AutoRestore::from_fields(fields).map(Self::Restore)?
             };
             let warnings = fields.warnings();
-            match warnings.is_empty() {
-                true => Ok(config),
-                false => Err(warnings.join("; ")),
+            if warnings.is_empty() {
+                Ok(config)
+            } else {
+                Err(warnings.join("; "))
             }
         })
     }

@@ -56,9 +56,10 @@ pub(crate) fn decompress_into_file(mut reader: DownloadReader, mut file: File) -
     reader.by_ref().take(GZIP_MAGIC.len() as u64).read_to_end(&mut start)?;
     let is_gzipped = start == GZIP_MAGIC;
     let input = Cursor::new(start).chain(reader);
-    match is_gzipped {
-        true => io::copy(&mut MultiGzDecoder::new(BufReader::new(input)), &mut file)?,
-        false => io::copy(&mut BufReader::new(input), &mut file)?,
+    if is_gzipped {
+        io::copy(&mut MultiGzDecoder::new(BufReader::new(input)), &mut file)?
+    } else {
+        io::copy(&mut BufReader::new(input), &mut file)?
     };
     file.flush()?;
     Ok(file)
@@ -91,10 +92,11 @@ pub(crate) fn check_sqlite_header(file: &mut File, source: &str) -> Result<(), E
         .rewind()
         .and_then(|()| (&*file).take(SQLITE_HEADER_PREFIX_BYTES).read_to_end(&mut header));
     read.map_err(Error::file(READ_BACKUP_CONTEXT))?;
-    match is_database(&header) {
-        true => Ok(()),
-        false => Err(Error::Invalid(format!(
+    if is_database(&header) {
+        Ok(())
+    } else {
+        Err(Error::Invalid(format!(
             "{source} is not a SQLite database or a gzip-compressed SQLite database"
-        ))),
+        )))
     }
 }

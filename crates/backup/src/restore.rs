@@ -271,9 +271,10 @@ async fn download_database(config: &AutoRestore, dir: &Path, node: &Node, servic
     let downloader = &service.counters().downloader;
     let job = node.begin_job(JobKind::Restore);
     let fetching = async {
-        match config.is_archive {
-            true => build_from_archive(config, dir, node).await,
-            false => download_backup(config, dir, job.clone()).await,
+        if config.is_archive {
+            build_from_archive(config, dir, node).await
+        } else {
+            download_backup(config, dir, job.clone()).await
         }
     };
     let fetched = match config.timeout {

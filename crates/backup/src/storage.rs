@@ -127,9 +127,10 @@ impl Destination {
     /// version of the database content. The tag changes when encryption is enabled, so that an existing unencrypted
     /// backup does not count as up to date.
     pub fn revision_tag(&self, revision: &Revision) -> String {
-        match self.keys.is_empty() {
-            true => revision.id.clone(),
-            false => format!("{}-encrypted", revision.id),
+        if self.keys.is_empty() {
+            revision.id.clone()
+        } else {
+            format!("{}-encrypted", revision.id)
         }
     }
 
@@ -247,11 +248,12 @@ impl Destination {
             .await?;
         let read = read_to_end(self.download_raw(&name).await?, &format!("read {location}")).await?;
         self.remove(&name).await?;
-        match read == written {
-            true => Ok(format!("backups can be written to {location}, read and removed")),
-            false => Err(Error::Invalid(format!(
+        if read == written {
+            Ok(format!("backups can be written to {location}, read and removed"))
+        } else {
+            Err(Error::Invalid(format!(
                 "test object read from {location} does not match what was written"
-            ))),
+            )))
         }
     }
 }

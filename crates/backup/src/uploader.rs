@@ -166,9 +166,10 @@ impl Uploader {
                 send_outcome(waiters, &Err(Error::Invalid(LEADER_CHANGED_MESSAGE.to_owned())));
                 continue;
             };
-            let trigger = match waiters.is_empty() {
-                true => Trigger::Schedule,
-                false => Trigger::Request,
+            let trigger = if waiters.is_empty() {
+                Trigger::Schedule
+            } else {
+                Trigger::Request
             };
             let (started, previous) = (TokioInstant::now(), self.schedule.latest.clone());
             let outcome = self.back_up(trigger, &stop).await;
@@ -188,9 +189,10 @@ impl Uploader {
             }
             self.update_status(|status| status.uploaded_bytes = None);
             send_outcome(waiters, &outcome);
-            let delay = match self.schedule.latest == previous {
-                true => self.schedule.retry_delay(),
-                false => interval,
+            let delay = if self.schedule.latest == previous {
+                self.schedule.retry_delay()
+            } else {
+                interval
             };
             self.due = Some((started + delay, term));
         }
@@ -299,9 +301,10 @@ impl Uploader {
         }
         let revision = self.service.revision().await.map_err(copy_error)?;
         let term = self.service.status().map_err(copy_error)?.term;
-        let kind = match is_database_corrupt(&self.service) {
-            true => BackupKind::Corrupt,
-            false => BackupKind::Regular,
+        let kind = if is_database_corrupt(&self.service) {
+            BackupKind::Corrupt
+        } else {
+            BackupKind::Regular
         };
         let last = self.last.as_ref().filter(|last| last.kind == kind);
         let may_skip = trigger == Trigger::Schedule;
@@ -497,9 +500,10 @@ impl Uploader {
     }
 
     fn choose_name(&self, kind: BackupKind, revision: &Revision) -> String {
-        let name = match self.config.is_timestamped {
-            true => timestamped_name(self.config.destination.name(), chrono::Utc::now()),
-            false => self.config.destination.name().to_owned(),
+        let name = if self.config.is_timestamped {
+            timestamped_name(self.config.destination.name(), chrono::Utc::now())
+        } else {
+            self.config.destination.name().to_owned()
         };
         match kind {
             BackupKind::Regular => name,
@@ -510,9 +514,10 @@ impl Uploader {
     /// Starts copying the database. Retries on failure, because SQLite may be busy.
     async fn start_database_copy(&self, kind: BackupKind) -> Result<BackupStream, Error> {
         // VACUUM can fail on a corrupt database, and would discard pages from which data can still be salvaged.
-        let backup_format = match self.config.is_vacuumed && kind == BackupKind::Regular {
-            true => BackupFormat::Compact,
-            false => BackupFormat::Wal,
+        let backup_format = if self.config.is_vacuumed && kind == BackupKind::Regular {
+            BackupFormat::Compact
+        } else {
+            BackupFormat::Wal
         };
         let mut request = BackupRequest {
             form: backup_format.into(),

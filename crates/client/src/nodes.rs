@@ -132,9 +132,10 @@ impl NodePool {
 
     /// Starts a request without the configured credentials.
     pub fn anonymous_request(&self, method: Method, url: &str) -> RequestBuilder {
-        match self.has_slow_host(url) {
-            true => self.slow_http().request(method, url),
-            false => self.http.request(method, url),
+        if self.has_slow_host(url) {
+            self.slow_http().request(method, url)
+        } else {
+            self.http.request(method, url)
         }
     }
 
@@ -348,9 +349,10 @@ impl NodePool {
     /// Returns the timeout for a discovery by [`Self::monitor`], which may need a new connection.
     fn discovery_timeout(&self) -> Duration {
         let host = self.current_host();
-        match self.has_slow_host(&self.url(&host, "")) {
-            true => self.health_check_timeout(&host).max(SLOW_CONNECT_TIMEOUT),
-            false => self.health_check_timeout(&host),
+        if self.has_slow_host(&self.url(&host, "")) {
+            self.health_check_timeout(&host).max(SLOW_CONNECT_TIMEOUT)
+        } else {
+            self.health_check_timeout(&host)
         }
     }
 
@@ -361,9 +363,10 @@ impl NodePool {
         let ignored = urls.filter(|url| !url.is_empty() && !url.starts_with(&scheme));
         let ignored =
             ignored.map(|url| format!("ignoring {url} because this client is configured to use only {scheme} URLs"));
-        let outcome = match self.supports_idempotency_keys() {
-            true => format!("known nodes: {}", self.hosts().join(", ")),
-            false => NO_KEYS_WARNING.to_owned(),
+        let outcome = if self.supports_idempotency_keys() {
+            format!("known nodes: {}", self.hosts().join(", "))
+        } else {
+            NO_KEYS_WARNING.to_owned()
         };
         ignored.chain([outcome]).collect()
     }

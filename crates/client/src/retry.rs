@@ -46,9 +46,10 @@ impl From<reqwest::Error> for TransportError {
         let host = error.url().map(|url| format!("{}: ", url.authority()));
         let is_connect = error.is_connect();
         let reason = root_cause(&error.without_url());
-        match is_connect {
-            true => TransportError::Connect(format!("{}{}", host.unwrap_or_default(), add_connection_hint(&reason))),
-            false => TransportError::ConnectionLost(reason),
+        if is_connect {
+            TransportError::Connect(format!("{}{}", host.unwrap_or_default(), add_connection_hint(&reason)))
+        } else {
+            TransportError::ConnectionLost(reason)
         }
     }
 }

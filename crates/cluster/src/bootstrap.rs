@@ -125,9 +125,10 @@ impl Bootstrap {
     /// Records whether the node at `address` has reported that it belongs to a cluster.
     pub(crate) fn record_probe(&self, address: &str, description: &NodeDescription) {
         let mut addresses = self.member_addresses.lock().unwrap_or_else(PoisonError::into_inner);
-        match description.initialized || description.leader.is_some() {
-            true => addresses.insert(address.to_owned()),
-            false => addresses.remove(address),
+        if description.initialized || description.leader.is_some() {
+            addresses.insert(address.to_owned())
+        } else {
+            addresses.remove(address)
         };
     }
 

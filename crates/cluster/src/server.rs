@@ -105,9 +105,10 @@ impl PeerServer {
             tx,
             streams: Mutex::default(),
         };
-        let requests_max = match connection.is_unauthenticated {
-            true => ADMISSION_REQUESTS_MAX,
-            false => REQUESTS_PER_CONNECTION_MAX,
+        let requests_max = if connection.is_unauthenticated {
+            ADMISSION_REQUESTS_MAX
+        } else {
+            REQUESTS_PER_CONNECTION_MAX
         };
         let mut running = FuturesUnordered::new();
         loop {
@@ -215,9 +216,10 @@ impl PeerServer {
         let _memory = match Share::Requests.reserve(counted_bytes) {
             Ok(memory) => memory,
             Err(denial) => {
-                let kind = match denial.is_too_large {
-                    true => FailureKind::TooLarge,
-                    false => FailureKind::Busy,
+                let kind = if denial.is_too_large {
+                    FailureKind::TooLarge
+                } else {
+                    FailureKind::Busy
                 };
                 let error = Error::new(kind, denial.to_string());
                 return connection.send(id, PeerResponseKind::Failed(error)).await;

@@ -139,9 +139,10 @@ impl ConfigObject {
     /// created with `echo` ends in a newline.
     pub fn string(&self, name: &str) -> ConfigResult<String> {
         let text = self.raw_string(name)?.unwrap_or_default();
-        match text.trim().contains(char::is_control) {
-            true => Err(format!("`{name}` contains a line break or another control character")),
-            false => Ok(text.trim().to_owned()),
+        if text.trim().contains(char::is_control) {
+            Err(format!("`{name}` contains a line break or another control character"))
+        } else {
+            Ok(text.trim().to_owned())
         }
     }
 

@@ -30,9 +30,10 @@ pub fn parse_ns(text: &str) -> Option<i64> {
         return Some(0);
     }
     let magnitude = parse_components(body)?;
-    match negative {
-        true => 0i64.checked_sub_unsigned(magnitude),
-        false => i64::try_from(magnitude).ok(),
+    if negative {
+        0i64.checked_sub_unsigned(magnitude)
+    } else {
+        i64::try_from(magnitude).ok()
     }
 }
 

@@ -341,9 +341,10 @@ impl Etcd {
         let timeout = config.duration_or("dial-timeout", REQUEST_TIMEOUT)?;
         let (username, password) = read_credentials(config)?;
         let endpoint = |address: String| {
-            let url = match address.contains("://") {
-                true => address.clone(),
-                false => format!("{scheme}://{address}"),
+            let url = if address.contains("://") {
+                address.clone()
+            } else {
+                format!("{scheme}://{address}")
             };
             Ok((address, Endpoint::new(&url, &tls, timeout)?))
         };

@@ -431,9 +431,10 @@ impl<S> MonitoredStream<S> {
     }
 
     fn check_not_aborted(&self) -> io::Result<()> {
-        match self.state.is_aborted.load(Ordering::Acquire) {
-            true => Err(io::ErrorKind::TimedOut.into()),
-            false => Ok(()),
+        if self.state.is_aborted.load(Ordering::Acquire) {
+            Err(io::ErrorKind::TimedOut.into())
+        } else {
+            Ok(())
         }
     }
 }

@@ -90,9 +90,10 @@ fn version_probe_response(version: &str) -> ApiResponse {
 
 /// Returns the encoding that the `stored_values` parameter selects.
 fn requested_value_encoding(request: &ApiRequest) -> ValueEncoding {
-    match request.params.has_flag("stored_values") {
-        true => ValueEncoding::Stored,
-        false => ValueEncoding::Standard,
+    if request.params.has_flag("stored_values") {
+        ValueEncoding::Stored
+    } else {
+        ValueEncoding::Standard
     }
 }
 

@@ -329,12 +329,13 @@ fn start_live_query(
 ) -> Result<Arc<LiveQuery>, Error> {
     // Count the statement and the key columns twice, because both the `QueryKey` and the `LiveQueryRunner` keep a copy.
     let bytes = 2 * (key.encoded_statement.len() + statement.overhead_bytes() + key.key_columns.len());
-    let memory = Share::Subscriptions
-        .reserve(bytes)
-        .map_err(|denial| match denial.is_too_large {
-            true => Error::new(FailureKind::TooLarge, denial.to_string()),
-            false => Error::new(FailureKind::Busy, denial.to_string()),
-        })?;
+    let memory = Share::Subscriptions.reserve(bytes).map_err(|denial| {
+        if denial.is_too_large {
+            Error::new(FailureKind::TooLarge, denial.to_string())
+        } else {
+            Error::new(FailureKind::Busy, denial.to_string())
+        }
+    })?;
     // Make the fallible calls before creating the `LiveQuery`. An early return after that would drop it and deadlock,
     // because its `Drop` takes the `by_query_key` lock, which the caller holds.
     let reader = service.change_log()?.read_after(service.status()?.applied.0);

@@ -160,9 +160,10 @@ impl ApiRequest {
     }
 
     fn reserve_memory(&mut self, bytes: usize) -> Result<(), Exhausted> {
-        match bytes <= UNRESERVED_BODY_BYTES_MAX {
-            true => Ok(()),
-            false => self.memory.try_resize(bytes),
+        if bytes <= UNRESERVED_BODY_BYTES_MAX {
+            Ok(())
+        } else {
+            self.memory.try_resize(bytes)
         }
     }
 

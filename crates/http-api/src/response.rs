@@ -158,9 +158,10 @@ impl From<OutputBuffer> for Payload {
 /// a retry can succeed, or 413 if the request is too large to ever fit.
 impl From<Exhausted> for ApiResponse {
     fn from(denial: Exhausted) -> Self {
-        match denial.is_too_large {
-            true => Self::failure(StatusCode::PAYLOAD_TOO_LARGE, denial),
-            false => retry_later(denial),
+        if denial.is_too_large {
+            Self::failure(StatusCode::PAYLOAD_TOO_LARGE, denial)
+        } else {
+            retry_later(denial)
         }
     }
 }

@@ -75,9 +75,10 @@ impl ApiRoute {
     }
 
     fn handle<'r>(&self, request: &'r mut ApiRequest) -> BoxFuture<'r, ApiResponse> {
-        match dry_run::is_requested(&request.params) {
-            true => Box::pin(dry_run::handle(request, self.path)),
-            false => (self.handler)(request),
+        if dry_run::is_requested(&request.params) {
+            Box::pin(dry_run::handle(request, self.path))
+        } else {
+            (self.handler)(request)
         }
     }
 }

@@ -278,9 +278,10 @@ fn handle_request(
 ) -> BoxFuture<'static, Result<Response<ResponseBody>, Infallible>> {
     let state = Arc::clone(state);
     let allow_origin = route::allow_origin_header(&state.options, request.headers().get(ORIGIN));
-    let finish_response: fn(ApiResponse) -> ApiResponse = match request::is_resend(request.headers()) {
-        true => response::for_resend,
-        false => std::convert::identity,
+    let finish_response: fn(ApiResponse) -> ApiResponse = if request::is_resend(request.headers()) {
+        response::for_resend
+    } else {
+        std::convert::identity
     };
     let Some(busy) = connection_state.begin_request() else {
         let rejection = response::retry_later(

@@ -653,9 +653,10 @@ pub(crate) fn read_cert_and_key(cert: &Path, key: &Path) -> Result<Arc<Certified
         what: "private key without a passphrase",
     };
     let private = PrivateKeyDer::from_pem_slice(&read_file(key)?).map_err(missing)?;
-    let what = match uses_p521_curve(private.secret_der()) {
-        true => "a P-521 key",
-        false => "a key of unknown type",
+    let what = if uses_p521_curve(private.secret_der()) {
+        "a P-521 key"
+    } else {
+        "a key of unknown type"
     };
     let private = crypto_provider().key_provider.load_private_key(private);
     let private = private.map_err(|_| Error::UnsupportedKey {

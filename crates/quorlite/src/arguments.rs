@@ -118,9 +118,10 @@ pub fn parse_endpoints(source: &str, text: &str) -> Result<Endpoints, UsageError
 
 /// Builds the error for an invalid list of node addresses. The message never includes a password from a URL.
 fn invalid_hosts_error(source: &str, text: &str, reason: &str) -> UsageError {
-    UsageError(match text.contains('@') {
-        true => format!("{source}: an address cannot contain credentials; use --user"),
-        false => format!("{source}={text}: {reason}"),
+    UsageError(if text.contains('@') {
+        format!("{source}: an address cannot contain credentials; use --user")
+    } else {
+        format!("{source}={text}: {reason}")
     })
 }
 

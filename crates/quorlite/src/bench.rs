@@ -69,11 +69,12 @@ pub fn main(mut options: BenchOptions) -> anyhow::Result<ExitCode> {
 /// Prints the report.
 async fn run_benchmark(options: &BenchOptions) -> anyhow::Result<ExitCode> {
     let mut control = BenchConnection::new(options, 0, UNMEASURED_REQUEST_TIMEOUT);
-    let first_key = match options.setup {
-        true => with_retry(options, async || workload::prepare_tables(&mut control, options).await)
+    let first_key = if options.setup {
+        with_retry(options, async || workload::prepare_tables(&mut control, options).await)
             .await
-            .map_err(|failure| setup_error(options, failure))?,
-        false => 1,
+            .map_err(|failure| setup_error(options, failure))?
+    } else {
+        1
     };
     let connections = open_connections(options).await?;
     let workload = WorkloadGenerator::new(options, first_key);
@@ -89,13 +90,14 @@ async fn run_benchmark(options: &BenchOptions) -> anyhow::Result<ExitCode> {
         BenchWorkload::Queued if options.setup => Some(drain_queues(options).await?),
         _ => None,
     };
-    let verified = match options.verify {
-        true => Some(
+    let verified = if options.verify {
+        Some(
             with_retry(options, async || workload::verify_rows(&mut control, &workload).await)
                 .await
                 .map_err(Error::Verify)?,
-        ),
-        false => None,
+        )
+    } else {
+        None
     };
     let acknowledged = workload
         .acknowledged_ranges()

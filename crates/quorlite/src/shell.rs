@@ -202,9 +202,10 @@ fn run_session(
         if has_unenforced_foreign_keys(&session.client) {
             session.print(UNENFORCED_FOREIGN_KEYS_WARNING)?;
         }
-        match is_interactive {
-            true => input::run_with_line_editor(&mut session)?,
-            false => input::run_without_line_editor(&mut session)?,
+        if is_interactive {
+            input::run_with_line_editor(&mut session)?
+        } else {
+            input::run_without_line_editor(&mut session)?
         }
         transaction::rollback_on_exit(&mut session);
         return Ok(false);

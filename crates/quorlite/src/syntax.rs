@@ -100,10 +100,13 @@ pub fn to_sqlite_syntax(statement: &str) -> &str {
     let rest_is_in = |known: &[&str]| tokenize(statement).skip(1).all(|word| is_one_of(word, known));
     let verb = tokenize(statement).next().unwrap_or_default();
     match verb.to_ascii_uppercase().as_str() {
-        "BEGIN" | "START" if rest_is_in(POSTGRESQL_BEGIN_WORDS) => match sql_syntax::contains_word(statement, "ONLY") {
-            true => "BEGIN READONLY",
-            false => "BEGIN",
-        },
+        "BEGIN" | "START" if rest_is_in(POSTGRESQL_BEGIN_WORDS) => {
+            if sql_syntax::contains_word(statement, "ONLY") {
+                "BEGIN READONLY"
+            } else {
+                "BEGIN"
+            }
+        }
         "COMMIT" | "END" if rest_is_in(&["WORK"]) => "COMMIT",
         "ROLLBACK" | "ABORT" if rest_is_in(&["WORK", "TRANSACTION"]) => "ROLLBACK",
         _ => statement,

@@ -24,25 +24,28 @@ pub struct ServerAllocator;
 unsafe impl GlobalAlloc for ServerAllocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        match layout.size() < LARGE_BLOCK_BYTES_MIN {
-            true => unsafe { MiMalloc.alloc(layout) },
-            false => unsafe { System.alloc(layout) },
+        if layout.size() < LARGE_BLOCK_BYTES_MIN {
+            unsafe { MiMalloc.alloc(layout) }
+        } else {
+            unsafe { System.alloc(layout) }
         }
     }
 
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        match layout.size() < LARGE_BLOCK_BYTES_MIN {
-            true => unsafe { MiMalloc.alloc_zeroed(layout) },
-            false => unsafe { System.alloc_zeroed(layout) },
+        if layout.size() < LARGE_BLOCK_BYTES_MIN {
+            unsafe { MiMalloc.alloc_zeroed(layout) }
+        } else {
+            unsafe { System.alloc_zeroed(layout) }
         }
     }
 
     #[inline]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
-        match layout.size() < LARGE_BLOCK_BYTES_MIN {
-            true => unsafe { MiMalloc.dealloc(block, layout) },
-            false => unsafe { System.dealloc(block, layout) },
+        if layout.size() < LARGE_BLOCK_BYTES_MIN {
+            unsafe { MiMalloc.dealloc(block, layout) }
+        } else {
+            unsafe { System.dealloc(block, layout) }
         }
     }
 

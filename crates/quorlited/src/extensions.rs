@@ -159,9 +159,12 @@ pub fn format_extension_flags(extensions: &[LocalExtension], paths: &[PathBuf]) 
     let (libraries, built_in): (Vec<_>, Vec<_>) = extensions
         .iter()
         .partition(|extension| matches!(extension, LocalExtension::Library(_)));
-    let flag = |name: &str, values: Vec<String>| match values.is_empty() {
-        true => String::new(),
-        false => format!(" -{name}={}", values.join(",")),
+    let flag = |name: &str, values: Vec<String>| {
+        if values.is_empty() {
+            String::new()
+        } else {
+            format!(" -{name}={}", values.join(","))
+        }
     };
     let paths = paths.iter().filter(|_| !libraries.is_empty());
     let names = built_in.iter().map(|extension| extension.descriptor().name);

@@ -180,9 +180,10 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     // the next startup as a crash caused by the log entry that is currently being applied.
     crash_guard.expect_exit();
     signals.ignore_further_signals();
-    match config.is_ephemeral {
-        true => running.stop_immediately(reason).await,
-        false => running.shutdown(reason, &config).await,
+    if config.is_ephemeral {
+        running.stop_immediately(reason).await
+    } else {
+        running.shutdown(reason, &config).await
     }
 }
 
@@ -693,9 +694,10 @@ impl JoinMethod {
     /// Looks for an existing cluster, and returns the address of one of its members. Returns `None` without searching
     /// if this node already belongs to a cluster.
     async fn find_cluster(&self, node: &Node, client: &PeerClient) -> Option<String> {
-        match node.is_initialized() {
-            true => None,
-            false => self.plan.find_cluster(node, client).await,
+        if node.is_initialized() {
+            None
+        } else {
+            self.plan.find_cluster(node, client).await
         }
     }
 

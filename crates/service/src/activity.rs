@@ -59,9 +59,10 @@ impl Service {
         }
         Ok(NodeActivity {
             statistics: request.wants_statistics.then(|| node.statement_statistics().snapshot()),
-            events: match request.wants_events {
-                true => node.events().list(),
-                false => Vec::new(),
+            events: if request.wants_events {
+                node.events().list()
+            } else {
+                Vec::new()
             },
         })
     }

@@ -46,9 +46,10 @@ impl Operation for RemoveNodeRequest {
     }
 
     async fn run(&mut self, _: &Service, backend: &Backend, _: &Caller) -> Result<(), RouteError> {
-        let policy = match self.force {
-            true => RemovalPolicy::Force,
-            false => RemovalPolicy::PreserveQuorum,
+        let policy = if self.force {
+            RemovalPolicy::Force
+        } else {
+            RemovalPolicy::PreserveQuorum
         };
         Ok(backend.require_leader()?.remove_member(&self.name, policy).await?)
     }

@@ -132,9 +132,10 @@ pub(crate) enum Resend {
 impl Resend {
     /// Returns `self` if the operation has an idempotency key, and [`Self::Never`] otherwise.
     pub fn if_keyed(self, key: Option<&IdempotencyKey>) -> Self {
-        match key.is_some_and(|key| key.origin.is_some()) {
-            true => self,
-            false => Self::Never,
+        if key.is_some_and(|key| key.origin.is_some()) {
+            self
+        } else {
+            Self::Never
         }
     }
 }
@@ -169,9 +170,10 @@ impl Response for WriteReply {
         // The thread that applies log entries does not wait for replies to be sent, so large replies can accumulate. If
         // this reply does not fit within the memory limit, send it without its statement results.
         let fits = Share::Results.reserve(sqlite::reply_bytes(&self)).is_ok();
-        match fits {
-            true => encode(&self),
-            false => encode(&self.without_results(RESULTS_EXCEED_MEMORY)),
+        if fits {
+            encode(&self)
+        } else {
+            encode(&self.without_results(RESULTS_EXCEED_MEMORY))
         }
     }
 

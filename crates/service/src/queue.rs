@@ -241,12 +241,13 @@ impl WriteQueue {
 impl QueueState {
     /// Returns the result of `request`, whose own statements were applied at `index`.
     fn result_after_earlier_writes(&self, request: &BatchedRequest, index: u64) -> QueueResult {
-        match self.dropped_count > request.dropped_at_arrival {
-            true => QueueResult::EarlierWriteDropped {
+        if self.dropped_count > request.dropped_at_arrival {
+            QueueResult::EarlierWriteDropped {
                 sequence: self.last_dropped,
                 index,
-            },
-            false => QueueResult::Applied(index),
+            }
+        } else {
+            QueueResult::Applied(index)
         }
     }
 }

@@ -278,9 +278,10 @@ impl Backend {
                 return Ok(Err(store::Error::TooLarge { bytes, limit }.into()));
             }
         }
-        let execution_time = match bytes > SLOW_REQUEST_BYTES_MIN {
-            true => EXECUTION_WAIT_MAX,
-            false => outgoing.execution_time_max.min(EXECUTION_WAIT_MAX),
+        let execution_time = if bytes > SLOW_REQUEST_BYTES_MIN {
+            EXECUTION_WAIT_MAX
+        } else {
+            outgoing.execution_time_max.min(EXECUTION_WAIT_MAX)
         };
         let extended = deadline + execution_time;
         let can_run_elsewhere = outgoing.policy.resend != Resend::Never;

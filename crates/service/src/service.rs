@@ -339,9 +339,10 @@ pub(crate) struct Backend {
 impl Backend {
     /// Returns this node if it is the leader.
     pub fn require_leader(&self) -> Result<&Node, RouteError> {
-        match self.node.is_active_leader() {
-            true => Ok(&self.node),
-            false => Err(RouteError::NotLeader(self.node.leader())),
+        if self.node.is_active_leader() {
+            Ok(&self.node)
+        } else {
+            Err(RouteError::NotLeader(self.node.leader()))
         }
     }
 }

@@ -458,9 +458,10 @@ impl<'r> Session<'r> {
         }
         // The settings are sent with the first statement instead of BEGIN, because running a statement takes the
         // transaction's snapshot.
-        let settings = match self.state.has_unsent_settings {
-            true => self.state.transaction_pragmas(),
-            false => Vec::new(),
+        let settings = if self.state.has_unsent_settings {
+            self.state.transaction_pragmas()
+        } else {
+            Vec::new()
         };
         let settings_count = settings.len();
         let statements = settings.into_iter().map(Statement::new).chain(sql.statements).collect();

@@ -552,9 +552,10 @@ pub fn check_no_row_conditions(statements: &[Statement], reason: &str) -> Result
 /// the internal tables of `quorlite run`, unless the caller has [`Permission::Run`].
 pub(crate) fn check_request(caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
     check_pragmas(&sql.statements)?;
-    match sql.is_privileged {
-        true => authorize(caller, Permission::Run),
-        false => Ok(()),
+    if sql.is_privileged {
+        authorize(caller, Permission::Run)
+    } else {
+        Ok(())
     }
 }
 

@@ -268,9 +268,10 @@ async fn stream_backup(
             begun: Some((started_tx, backup.revision.clone())),
             buffer: Vec::with_capacity(CHUNK_BYTES),
         };
-        let result = match compress {
-            true => write_compressed(backup, &mut sink),
-            false => write_uncompressed(backup, &mut sink),
+        let result = if compress {
+            write_compressed(backup, &mut sink)
+        } else {
+            write_uncompressed(backup, &mut sink)
         };
         sink.finish_body(result);
     });

@@ -554,9 +554,10 @@ impl Archiver {
         // `-auto-restore`, in which case another cluster's objects may be the very data that this cluster failed to
         // restore. Likewise, the old base backups of a corrupt database may be its only intact copies.
         let is_enabled = self.service.auto_backups_enabled().await.map_err(copy_error)?;
-        let retention = match is_enabled && !is_database_corrupt(&self.service) {
-            true => self.retention,
-            false => Retention::default(),
+        let retention = if is_enabled && !is_database_corrupt(&self.service) {
+            self.retention
+        } else {
+            Retention::default()
         };
         let (archive, bytes) = (self.archive.clone(), database_bytes(&self.service));
         let task = tokio::spawn(async move {
@@ -631,14 +632,13 @@ async fn remove_expired_objects(archive: &Archive, cluster: u64, retention: Rete
     for (other, backups) in clusters {
         let own_spans = spans.iter().filter(|span| span.cluster == other);
         let is_obsolete = other != cluster && policy.is_obsolete(&own_us, backups.seen_us);
-        let (expired, first) = match is_obsolete {
-            true => (backups.bases.as_slice(), None),
-            false => {
-                let (expired, needed) = backups
-                    .bases
-                    .split_at(policy.count_expired_backups(&backups.modified_us));
-                (expired, needed.first())
-            }
+        let (expired, first) = if is_obsolete {
+            (backups.bases.as_slice(), None)
+        } else {
+            let (expired, needed) = backups
+                .bases
+                .split_at(policy.count_expired_backups(&backups.modified_us));
+            (expired, needed.first())
         };
         if expired.is_empty() {
             continue;

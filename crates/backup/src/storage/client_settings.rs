@@ -14,9 +14,10 @@ pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Prepends `https://` to a non-empty endpoint that has no scheme.
 pub(crate) fn with_default_scheme(endpoint: &str) -> String {
-    match endpoint.is_empty() || endpoint.contains("://") {
-        true => endpoint.to_owned(),
-        false => format!("https://{endpoint}"),
+    if endpoint.is_empty() || endpoint.contains("://") {
+        endpoint.to_owned()
+    } else {
+        format!("https://{endpoint}")
     }
 }
 

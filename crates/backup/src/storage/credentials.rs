@@ -172,9 +172,10 @@ impl AwsProfile {
             )
         })?;
         let builder = builder.with_access_key_id(key.id).with_secret_access_key(key.secret);
-        sanitize_header_values(match key.token.is_empty() {
-            true => builder,
-            false => builder.with_token(key.token),
+        sanitize_header_values(if key.token.is_empty() {
+            builder
+        } else {
+            builder.with_token(key.token)
         })
     }
 }

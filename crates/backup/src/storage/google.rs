@@ -73,9 +73,10 @@ impl GoogleBucket {
                 .build()
                 .map_err(|error| format!("invalid `sub` configuration: {error}"))?,
             access: Arc::new(access),
-            endpoint: match endpoint.is_empty() {
-                true => DEFAULT_ENDPOINT.to_owned(),
-                false => endpoint.trim_end_matches('/').to_owned(),
+            endpoint: if endpoint.is_empty() {
+                DEFAULT_ENDPOINT.to_owned()
+            } else {
+                endpoint.trim_end_matches('/').to_owned()
             },
             bucket,
         })
@@ -103,9 +104,10 @@ impl GoogleBucket {
         limit: usize,
     ) -> Result<Vec<ListedObject>, StorageError> {
         let (mut names, mut page_token) = (Vec::new(), String::new());
-        let start = match first.is_empty() {
-            true => String::new(),
-            false => format!("&startOffset={}", percent_encode(&format!("{prefix}{first}"))),
+        let start = if first.is_empty() {
+            String::new()
+        } else {
+            format!("&startOffset={}", percent_encode(&format!("{prefix}{first}")))
         };
         loop {
             let query = format!(
@@ -258,11 +260,12 @@ impl GoogleBucket {
         let sent = self.send_with_retries(Method::PUT, url, |request| {
             request.header("content-range", &range).body(bytes.clone())
         });
-        match sent.await?.status() == StatusCode::PERMANENT_REDIRECT && total != "*" {
-            true => Err(StorageError::from_message(
+        if sent.await?.status() == StatusCode::PERMANENT_REDIRECT && total != "*" {
+            Err(StorageError::from_message(
                 "Google Cloud Storage did not complete the upload after receiving the last part",
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 
@@ -283,9 +286,10 @@ impl GoogleBucket {
             let credential = self.access.current().get_credential().await;
             let credential = credential.map_err(StorageError::from)?;
             let request = self.client.request(method.clone(), url);
-            let request = match credential.bearer.is_empty() {
-                true => request,
-                false => request.bearer_auth(&credential.bearer),
+            let request = if credential.bearer.is_empty() {
+                request
+            } else {
+                request.bearer_auth(&credential.bearer)
             };
             let (error, is_transient) = match customize(request).send().await {
                 Ok(response)

@@ -64,10 +64,11 @@ impl ObjectBucket {
     pub fn open_azure(sub: &ConfigObject, timeout: Duration) -> ConfigResult<(Self, String)> {
         let (account, container) = (sub.required_string("account")?, sub.required_string("container")?);
         let key = sub.string("access_key")?;
-        let mut builder = match key.is_empty() {
+        let mut builder = if key.is_empty() {
             // Use the machine's credentials from the environment or a managed identity.
-            true => MicrosoftAzureBuilder::from_env(),
-            false => MicrosoftAzureBuilder::new().with_access_key(key),
+            MicrosoftAzureBuilder::from_env()
+        } else {
+            MicrosoftAzureBuilder::new().with_access_key(key)
         };
         let endpoint = with_default_scheme(&sub.string("endpoint")?);
         if !endpoint.is_empty() {
@@ -92,11 +93,12 @@ impl ObjectBucket {
         let bucket = sub.required_string("bucket")?;
         let (key, secret) = (sub.string("access_key_id")?, sub.string("secret_access_key")?);
         let has_no_key = key.is_empty() || secret.is_empty();
-        let mut builder = match has_no_key {
-            true => AmazonS3Builder::from_env(),
-            false => AmazonS3Builder::new()
+        let mut builder = if has_no_key {
+            AmazonS3Builder::from_env()
+        } else {
+            AmazonS3Builder::new()
                 .with_access_key_id(key)
-                .with_secret_access_key(secret),
+                .with_secret_access_key(secret)
         };
         let region = sub.string("region")?;
         if !region.is_empty() {
@@ -107,9 +109,10 @@ impl ObjectBucket {
         // Virtual-hosted style prepends the bucket to the host name, which is impossible with an IP address.
         let is_path_style = sub.flag("force_path_style")? || has_ip_host(&endpoint);
         if !endpoint.is_empty() {
-            builder = builder.with_endpoint(match is_path_style {
-                true => endpoint.clone(),
-                false => endpoint.replacen("://", &format!("://{bucket}."), 1),
+            builder = builder.with_endpoint(if is_path_style {
+                endpoint.clone()
+            } else {
+                endpoint.replacen("://", &format!("://{bucket}."), 1)
             });
         }
         let wants_checksum = sub.flag("checksum")?;
@@ -150,9 +153,10 @@ impl ObjectBucket {
                 leading_slash_store: rooted,
                 metadata_keys: S3_METADATA_KEYS,
             },
-            match is_amazon {
-                true => format!("s3://{bucket}"),
-                false => format!("{endpoint}/{bucket}"),
+            if is_amazon {
+                format!("s3://{bucket}")
+            } else {
+                format!("{endpoint}/{bucket}")
             },
         ))
     }
@@ -167,12 +171,12 @@ impl ObjectBucket {
     /// Lists one page of the objects under `prefix` whose names sort after `after`, in name order.
     pub async fn list_page(&self, prefix: &str, after: &str) -> Result<Vec<ListedObject>, StorageError> {
         let prefix = ObjectPath::parse(prefix)?;
-        let listed = match after.is_empty() {
-            true => self.store.current().list(Some(&prefix)),
-            false => self
-                .store
+        let listed = if after.is_empty() {
+            self.store.current().list(Some(&prefix))
+        } else {
+            self.store
                 .current()
-                .list_with_offset(Some(&prefix), &ObjectPath::parse(format!("{prefix}/{after}"))?),
+                .list_with_offset(Some(&prefix), &ObjectPath::parse(format!("{prefix}/{after}"))?)
         };
         let page = listed.take(LIST_PAGE_SIZE).map_ok(|object| ListedObject::from(&object));
         Ok(page.try_collect().await?)

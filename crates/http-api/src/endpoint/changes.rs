@@ -258,9 +258,10 @@ impl MessageSource for ChangeSource {
             let (backlog, state) = (self.reader.backlog_bytes(), Arc::clone(&self.state));
             // Allow only one stream at a time to read a long backlog of changes. This limits all clients that are
             // catching up to one CPU core in total.
-            let backlog_guard = match backlog > INLINE_BYTES_MAX {
-                true => Some(state.feed_backlog_lock.lock().await),
-                false => None,
+            let backlog_guard = if backlog > INLINE_BYTES_MAX {
+                Some(state.feed_backlog_lock.lock().await)
+            } else {
+                None
             };
             let messages = run_cpu_bound(backlog, || self.read_messages(backlog.clamp(1, TIME_SLICE_BYTES)))?;
             drop(backlog_guard);
@@ -395,9 +396,10 @@ impl<S: MessageSource> OpenStream<S> {
         if admitted == Err(AccessDenied::InvalidTicket) {
             return Err("the ticket has expired or was revoked; get a new one from /db/ticket");
         }
-        match admitted.is_ok_and(|identity| self.source.restrict_to(&identity)) {
-            true => Ok(()),
-            false => Err("this user no longer has permission to read this stream"),
+        if admitted.is_ok_and(|identity| self.source.restrict_to(&identity)) {
+            Ok(())
+        } else {
+            Err("this user no longer has permission to read this stream")
         }
     }
 

@@ -126,9 +126,10 @@ async fn run_in_session(
     if let Some(keyed) = &mut keyed {
         keyed.set_plan(PlannedEntries::for_whole_request(&state, &sql.statements));
     }
-    let warnings = match is_in_transaction || has_session {
-        true => Vec::new(),
-        false => pragma_warnings(request, &sql.statements),
+    let warnings = if is_in_transaction || has_session {
+        Vec::new()
+    } else {
+        pragma_warnings(request, &sql.statements)
     };
     let wants_visible_index =
         kind == RequestKind::Query && !is_in_transaction && request.params.has_flag("visible_index");
@@ -150,9 +151,10 @@ async fn run_in_session(
     };
     let make_encoder = || {
         let encoder = JsonRowEncoder::new(style, shape, began).with_warnings(warnings.clone());
-        match wants_visible_index {
-            true => encoder.with_visible_index(),
-            false => encoder,
+        if wants_visible_index {
+            encoder.with_visible_index()
+        } else {
+            encoder
         }
     };
     let mut session = Session::resume(request.service(), &request.caller, state);
@@ -173,9 +175,10 @@ async fn run_in_session(
         }
         (_, Err(error)) => error_response(request, &error),
     };
-    match has_session {
-        true => transaction::with_session_headers(response, &session.state),
-        false => response,
+    if has_session {
+        transaction::with_session_headers(response, &session.state)
+    } else {
+        response
     }
 }
 

@@ -247,9 +247,10 @@ async fn load_from_body(
     if UTF_16_BOMS.iter().any(|bom| first.starts_with(bom)) {
         return Err(bad_request(UTF_16_BODY_MESSAGE));
     }
-    let form = match is_database(&first) {
-        true => LoadFormat::File,
-        false => LoadFormat::Sql,
+    let form = if is_database(&first) {
+        LoadFormat::File
+    } else {
+        LoadFormat::Sql
     };
     if form == LoadFormat::File {
         check_no_application_files(request).await?;
@@ -260,9 +261,10 @@ async fn load_from_body(
     }
     match append_chunks(request, &mut load, first, chunks, form).await {
         Ok(key) => {
-            let timeout = match request.params.has_flag("timeout") {
-                true => request.caller.timeout,
-                false => load.default_finish_timeout(),
+            let timeout = if request.params.has_flag("timeout") {
+                request.caller.timeout
+            } else {
+                load.default_finish_timeout()
             };
             load.timings = request.params.has_flag("timings");
             if form == LoadFormat::Sql {

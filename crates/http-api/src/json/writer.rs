@@ -197,9 +197,10 @@ impl JsonWriter {
     /// Returns the bytes that separate two items of the current array: a comma, followed in indented output by a line
     /// break and the indentation.
     pub(super) fn item_separator(&self) -> Vec<u8> {
-        match self.pretty {
-            true => format!(",\n{}", "    ".repeat(self.depth)).into_bytes(),
-            false => b",".to_vec(),
+        if self.pretty {
+            format!(",\n{}", "    ".repeat(self.depth)).into_bytes()
+        } else {
+            b",".to_vec()
         }
     }
 
@@ -467,9 +468,10 @@ pub struct TimeOutOfRange;
 /// Formats an integer from a `date`, `datetime` or `timestamp` column as RFC 3339. The integer counts seconds since the
 /// Unix epoch, or milliseconds if its magnitude exceeds [`TIMESTAMP_SECONDS_MAX`].
 pub fn format_integer_timestamp(value: i64) -> Result<String, TimeOutOfRange> {
-    let time = match value.unsigned_abs() > TIMESTAMP_SECONDS_MAX {
-        true => DateTime::from_timestamp_millis(value),
-        false => DateTime::from_timestamp(value, 0),
+    let time = if value.unsigned_abs() > TIMESTAMP_SECONDS_MAX {
+        DateTime::from_timestamp_millis(value)
+    } else {
+        DateTime::from_timestamp(value, 0)
     };
     let time = time.filter(|time| (0..=9999).contains(&time.year()));
     Ok(format_rfc3339(time.ok_or(TimeOutOfRange)?.naive_utc(), "Z"))

@@ -36,9 +36,10 @@ pub fn plan_request(
         expanded_bytes: 0,
     };
     run_cpu_bound(body_bytes as u64, || add_statements(&mut planner));
-    keyed.set_plan(match planner.expanded_bytes > MESSAGE_BYTES_MAX {
-        true => PlannedEntries::Several,
-        false => planner.entries.finish(),
+    keyed.set_plan(if planner.expanded_bytes > MESSAGE_BYTES_MAX {
+        PlannedEntries::Several
+    } else {
+        planner.entries.finish()
     });
     Some(keyed)
 }
@@ -84,10 +85,11 @@ impl RequestPlanner<'_> {
             match (block_length, condition) {
                 (Some(length), _) => {
                     let mut block = steps[index..index + length].iter().flat_map(|(_, each)| each);
-                    match block.any(|each| is_write(&each.kind)) {
-                        true => self.entries.add_atomic_write(),
+                    if block.any(|each| is_write(&each.kind)) {
+                        self.entries.add_atomic_write()
+                    } else {
                         // Inside a transaction, the BEGIN of the block fails, so its ROLLBACK runs.
-                        false => self.entries.add(&StatementKind::Control(Control::Rollback)),
+                        self.entries.add(&StatementKind::Control(Control::Rollback))
                     }
                 }
                 (None, Some(_)) => self.entries.add_conditional(&statement.kind),

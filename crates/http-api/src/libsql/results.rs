@@ -529,9 +529,10 @@ pub async fn add_read_results(body: ResponseBody, count: usize, results: &mut Re
         results.record_error(error.into());
     }
     results.skip_until(end);
-    match results.is_ok(end - 1) {
-        true => GroupOutcome::Applied,
-        false => GroupOutcome::NotApplied,
+    if results.is_ok(end - 1) {
+        GroupOutcome::Applied
+    } else {
+        GroupOutcome::NotApplied
     }
 }
 
@@ -587,9 +588,10 @@ pub fn add_reply(reply: &WriteReply, kinds: &[StatementKind], results: &mut Resu
         }
     }
     results.skip_until(end);
-    match is_applied {
-        true => GroupOutcome::Applied,
-        false => GroupOutcome::NotApplied,
+    if is_applied {
+        GroupOutcome::Applied
+    } else {
+        GroupOutcome::NotApplied
     }
 }
 

@@ -296,9 +296,10 @@ impl Connection {
         let (opened_at, mut is_ping_pending, mut has_large_buffer) = (tokio::time::Instant::now(), false, false);
         loop {
             let is_logged_in = self.meter.is_logged_in.load(Ordering::Relaxed);
-            let timeout = match is_logged_in {
-                true => PING_INTERVAL,
-                false => LOGIN_TIMEOUT.saturating_sub(opened_at.elapsed()),
+            let timeout = if is_logged_in {
+                PING_INTERVAL
+            } else {
+                LOGIN_TIMEOUT.saturating_sub(opened_at.elapsed())
             };
             let message = match tokio::time::timeout(timeout, messages.next()).await {
                 Ok(Some(Ok(message))) => message,
@@ -443,11 +444,12 @@ impl Connection {
         self.stored_sql
             .expand(queued.request.sql_sources(), &mut queued.memory)?;
         let bytes = bytes + queued.memory.bytes();
-        match bytes <= LOGIN_BYTES_MAX {
+        if bytes <= LOGIN_BYTES_MAX {
             // Accept a small request even if the memory budget is exhausted. It may be a COMMIT or `close_stream`,
             // which frees more memory than it uses.
-            true => queued.memory.resize(bytes),
-            false => queued.memory.try_resize(bytes)?,
+            queued.memory.resize(bytes)
+        } else {
+            queued.memory.try_resize(bytes)?
         }
         let share = bytes.min(QUEUED_BYTES_MAX as usize) as u32;
         queued.permit = Arc::clone(&self.queue_capacity).acquire_many_owned(share).await.ok();

@@ -844,9 +844,10 @@ async fn commit_fails_while_a_temp_table_exists() {
         let codes: Vec<_> = results.iter().map(|result| result["code"].as_str()).collect();
         // After a rejected COMMIT, the table and the transaction still exist.
         let mut expected = vec![None; statements.len() - 3];
-        expected.extend(match is_rejected {
-            true => [Some("SQLITE_MISUSE"), None, None],
-            false => [None, Some("SQL_INPUT_ERROR"), Some("SQLITE_UNKNOWN")],
+        expected.extend(if is_rejected {
+            [Some("SQLITE_MISUSE"), None, None]
+        } else {
+            [None, Some("SQL_INPUT_ERROR"), Some("SQLITE_UNKNOWN")]
         });
         assert_eq!(codes, expected, "{script}");
     }

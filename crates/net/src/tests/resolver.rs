@@ -55,9 +55,12 @@ async fn make_resolver(host: Option<u8>, latency: Duration) -> (Resolver, Arc<Mu
 /// Dials [`NAME`], and returns how long that took. Only `live_host` responds.
 async fn dial(resolver: &Resolver, live_host: u8) -> io::Result<Duration> {
     let started = Instant::now();
-    let connect = async |addresses: Vec<SocketAddr>| match addresses == [make_address(live_host)] {
-        true => Ok(()),
-        false => std::future::pending().await,
+    let connect = async |addresses: Vec<SocketAddr>| {
+        if addresses == [make_address(live_host)] {
+            Ok(())
+        } else {
+            std::future::pending().await
+        }
     };
     timeout(2 * SLOW_LOOKUP, resolver.connect(NAME, connect)).await??;
     Ok(started.elapsed())

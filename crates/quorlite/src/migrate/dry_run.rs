@@ -189,9 +189,10 @@ impl StateQueries {
 impl Changes {
     /// Formats the changes for a terminal.
     pub fn format_text(&self) -> String {
-        let mut lines = match self.schema.is_empty() {
-            true => vec!["\nNo schema changes.".to_owned()],
-            false => vec!["\nSchema changes:".to_owned()],
+        let mut lines = if self.schema.is_empty() {
+            vec!["\nNo schema changes.".to_owned()]
+        } else {
+            vec!["\nSchema changes:".to_owned()]
         };
         for change in &self.schema {
             for (sign, sql) in [('-', &change.before), ('+', &change.after)] {

@@ -37,9 +37,10 @@ pub struct Migration {
 /// Fails if there are no migrations, if their order is undefined, or if a file is unreadable or not UTF-8.
 pub fn read_migrations(directory: &Path) -> anyhow::Result<Vec<Migration>> {
     let journal = directory.join("meta/_journal.json");
-    let files = match journal.exists() {
-        true => list_journal_entries(directory, &journal).with_context(|| journal.display().to_string())?,
-        false => list_numbered_files(directory)?,
+    let files = if journal.exists() {
+        list_journal_entries(directory, &journal).with_context(|| journal.display().to_string())?
+    } else {
+        list_numbered_files(directory)?
     };
     ensure!(
         !files.is_empty(),

@@ -66,9 +66,10 @@ impl EventSplitter {
         // belongs to a later event only if an empty line, which ends an event, separates it from the ID.
         let (mut has_later_message, mut has_data) = (false, false);
         for line in events.rsplit(|byte| *byte == b'\n') {
-            let id = match self.is_json_lines {
-                true => serde_json::from_slice(line).ok().map(|Message { id }| id.as_bytes()),
-                false => line.strip_prefix(b"id: "),
+            let id = if self.is_json_lines {
+                serde_json::from_slice(line).ok().map(|Message { id }| id.as_bytes())
+            } else {
+                line.strip_prefix(b"id: ")
             };
             if let Some(id) = id.and_then(|id| HeaderValue::from_bytes(id).ok()) {
                 // A heartbeat that is sent between two parts of a large write repeats the previous ID. The client has

@@ -186,9 +186,10 @@ impl Forwarder {
         if !is_upgrade {
             remove_hop_by_hop_headers(&mut head.headers);
         }
-        let (buffered, rest) = match is_upgrade || EventSplitter::for_response(&head.headers).is_some() {
-            true => (Bytes::new(), Some(body)),
-            false => read_body_prefix(body, RESPONSE_BUFFER_BYTES_MAX).await?,
+        let (buffered, rest) = if is_upgrade || EventSplitter::for_response(&head.headers).is_some() {
+            (Bytes::new(), Some(body))
+        } else {
+            read_body_prefix(body, RESPONSE_BUFFER_BYTES_MAX).await?
         };
         let rest = rest.map(|rest| (host.to_owned(), rest));
         Ok(Response::from_parts(head, NodeBody { buffered, rest }))

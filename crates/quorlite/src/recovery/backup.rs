@@ -138,9 +138,10 @@ fn verify_backup(client: &ApiClient, name: Option<&str>) -> anyhow::Result<Repor
     let path = build_path("quorlite/backups/verify", &[("name", name)]);
     let json = run_task(client, TaskKind::Maintenance, &path)?;
     let (name, is_valid) = (as_text(&json["backup"]["name"]), json["is_valid"] == true);
-    let line = match is_valid {
-        true => format!("ok: {name} can be restored"),
-        false => format!("{name} cannot be restored: {}", as_text(&json["problem"])),
+    let line = if is_valid {
+        format!("ok: {name} can be restored")
+    } else {
+        format!("{name} cannot be restored: {}", as_text(&json["problem"]))
     };
     Ok(Report {
         needs_attention: !is_valid,

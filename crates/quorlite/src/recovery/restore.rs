@@ -144,9 +144,10 @@ fn restore_file(client: &ApiClient, file: &Path, options: &ReplaceArguments) -> 
     let path = decompressed.as_ref().map_or(file, NamedTempFile::path);
     let (is_sqlite, bytes) = inspect_file(path)?;
     let (name, url) = (file.display().to_string(), client.url());
-    options.confirmation.confirm(&match is_sqlite {
-        true => format!("Replace the entire database at {url} with {name}?"),
-        false => format!("Run the SQL in {name} on the database at {url}?"),
+    options.confirmation.confirm(&if is_sqlite {
+        format!("Replace the entire database at {url} with {name}?")
+    } else {
+        format!("Run the SQL in {name} on the database at {url}?")
     })?;
     client.catch_interrupts();
     let counter = ProgressCounter::new(Some(bytes), ProgressUnit::Bytes);

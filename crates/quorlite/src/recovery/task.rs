@@ -85,9 +85,10 @@ impl CommonArguments {
             .and_then(|client| command(&client));
         let error = match result {
             Ok(report) => {
-                match self.json {
-                    true => print_lines(io::stdout(), format!("{:#}", report.json).lines())?,
-                    false => print_lines(io::stdout(), &report.lines)?,
+                if self.json {
+                    print_lines(io::stdout(), format!("{:#}", report.json).lines())?
+                } else {
+                    print_lines(io::stdout(), &report.lines)?
                 }
                 return Ok(ExitCode::from(if report.needs_attention { EXIT_ATTENTION } else { 0 }));
             }

@@ -686,9 +686,10 @@ fn configure_headers(session: &mut Session, argument: &str) -> Result<(), Client
 
 fn configure_nullvalue(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     let argument = require_argument(argument, "the text to show for NULL, e.g. NULL or ''")?;
-    session.settings.null_text = Some(match argument.starts_with(['"', '\'']) {
-        true => split_first_word(argument).0,
-        false => argument.to_owned(),
+    session.settings.null_text = Some(if argument.starts_with(['"', '\'']) {
+        split_first_word(argument).0
+    } else {
+        argument.to_owned()
     });
     Ok(())
 }

@@ -146,15 +146,16 @@ impl Import<'_> {
     /// into the existing table.
     fn import_through_staging_table(&self, session: &Session, table: &str, is_new: bool) -> Result<(), ClientError> {
         let name = format!("{table}{STAGING_TABLE_INFIX}{}", std::process::id());
-        let create = match is_new {
-            true => self.plan.create_table_sql(&name),
+        let create = if is_new {
+            self.plan.create_table_sql(&name)
+        } else {
             // Declare the staging table's columns without types, so that SQLite does not convert the values before they
             // are copied into the existing table.
-            false => format!(
+            format!(
                 "CREATE TABLE {}({})",
                 syntax::quote_identifier(&name),
                 self.plan.column_list()
-            ),
+            )
         };
         let result = self.fill_staging_table(session, &name, create).and_then(|()| {
             let (from, to) = (syntax::quote_identifier(&name), syntax::quote_identifier(table));

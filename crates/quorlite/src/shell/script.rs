@@ -84,9 +84,10 @@ fn run_statements(
                 continue;
             }
             if is_line_mode && !session.transaction.uses_semicolons() {
-                match reader.continues_on_next_line(&line)? {
-                    true => session.report_statement_error(&ClientError::Usage(CONTINUED_STATEMENT_MESSAGE.to_owned())),
-                    false => run_sql_and_report_error(session, &line)?,
+                if reader.continues_on_next_line(&line)? {
+                    session.report_statement_error(&ClientError::Usage(CONTINUED_STATEMENT_MESSAGE.to_owned()))
+                } else {
+                    run_sql_and_report_error(session, &line)?
                 }
                 continue;
             }

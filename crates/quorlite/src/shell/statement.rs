@@ -252,9 +252,10 @@ fn report_statement_errors(
 /// to queries if the user has set a limit, `db_timeout`.
 fn http_timeout(session: &Session, batch: &StatementBatch<'_>, db_timeout: Duration) -> RequestTimeout {
     let is_read = batch.texts.iter().all(|text| syntax::looks_like_query(text));
-    match session.has_http_timeout || is_read && db_timeout.is_zero() {
-        true => batch.timeout,
-        false => RequestTimeout::None,
+    if session.has_http_timeout || is_read && db_timeout.is_zero() {
+        batch.timeout
+    } else {
+        RequestTimeout::None
     }
 }
 
@@ -279,9 +280,10 @@ fn path_with_parameters(session: &Session, path: &str, batch: &StatementBatch<'_
         path.push_str("&blob_array");
     }
     // Text that is not valid UTF-8 fails an export, but must not prevent the user from looking at a table.
-    path.push_str(match session.preserves_values() {
-        true => "&stored_values",
-        false => "&lossy_text",
+    path.push_str(if session.preserves_values() {
+        "&stored_values"
+    } else {
+        "&lossy_text"
     });
     path
 }
@@ -320,9 +322,10 @@ impl ResultPrinter<'_> {
 impl ResultSink for ResultPrinter<'_> {
     fn begin_table(&mut self, summary: &ResultSummary) -> io::Result<()> {
         self.flush_row_count_lines()?;
-        let renderer = match self.preserves_values {
-            true => self.mode.create_export_renderer(),
-            false => self.mode.create_renderer(self.screen),
+        let renderer = if self.preserves_values {
+            self.mode.create_export_renderer()
+        } else {
+            self.mode.create_renderer(self.screen)
         };
         let renderer = self.renderer.insert(self.display.apply(renderer));
         renderer.begin_table(summary, &mut self.out)

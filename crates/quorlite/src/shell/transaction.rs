@@ -62,9 +62,10 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
     if session.transaction.is_autocommit() && can_send_in_one_request(&statements) {
         return run_in_one_request(session, text, &statements);
     }
-    let syntax = match sql_syntax::is_complete(text) {
-        true => ScriptSyntax::Semicolons,
-        false => ScriptSyntax::Lines,
+    let syntax = if sql_syntax::is_complete(text) {
+        ScriptSyntax::Semicolons
+    } else {
+        ScriptSyntax::Lines
     };
     let errors_before = session.error_count;
     for statement in statements {
@@ -432,9 +433,10 @@ fn load_buffered_transaction(session: &mut Session, open: &BufferedTransaction) 
         line += padding + statement.lines().count();
     }
     text.push_str("COMMIT;");
-    let path = match db_timeout.is_zero() {
-        true => "db/load".to_owned(),
-        false => format!("db/load?db_timeout={}us", db_timeout.as_micros()),
+    let path = if db_timeout.is_zero() {
+        "db/load".to_owned()
+    } else {
+        format!("db/load?db_timeout={}us", db_timeout.as_micros())
     };
     let request = OutgoingRequest::post(&path, Upload::sql(text))
         .with_timeout(RequestTimeout::None)

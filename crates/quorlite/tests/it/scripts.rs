@@ -58,9 +58,10 @@ fn a_prisma_table_rebuild_keeps_parent_and_child_rows() {
             ".read {}",
             node.write_file("migration.sql", PRISMA_TABLE_REBUILD_SCRIPT)
         );
-        let (code, _, stderr) = match is_piped {
-            true => run_script(node.shell_command(&[]), PRISMA_TABLE_REBUILD_SCRIPT),
-            false => run_script(node.shell_command(&["-e", &read]), ""),
+        let (code, _, stderr) = if is_piped {
+            run_script(node.shell_command(&[]), PRISMA_TABLE_REBUILD_SCRIPT)
+        } else {
+            run_script(node.shell_command(&["-e", &read]), "")
         };
         assert_eq!(code, 0, "{stderr}");
         assert_eq!(node.execute("SELECT * FROM User"), "id,name\n1,unknown\n2,unknown\n");

@@ -220,9 +220,10 @@ async fn wait_until_archive_lag_covers_now(leader: &TestServer) -> Instant {
 /// Asserts that all files under `dir` are encrypted, and returns the number of files.
 fn count_encrypted_files(dir: &Path) -> usize {
     let entries = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
-    let count = |path: PathBuf| match path.is_dir() {
-        true => count_encrypted_files(&path),
-        false => {
+    let count = |path: PathBuf| {
+        if path.is_dir() {
+            count_encrypted_files(&path)
+        } else {
             let (bytes, mut head) = (std::fs::read(&path).unwrap(), &b"age-encryption.org/v1\n"[..]);
             // The node may have been killed before it wrote the complete encryption header.
             if path.extension().is_some_and(|extension| extension == "unfinished") {

@@ -41,9 +41,10 @@ impl TransactionToken {
     /// Returns the permission required for every request in the transaction. It is the same permission that BEGIN
     /// required.
     pub(crate) fn required_permission(&self) -> Permission {
-        match is_read_only(self.id()) {
-            true => Permission::Query,
-            false => Permission::Request,
+        if is_read_only(self.id()) {
+            Permission::Query
+        } else {
+            Permission::Request
         }
     }
 

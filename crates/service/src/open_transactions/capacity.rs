@@ -30,9 +30,10 @@ impl Transactions {
     /// Checks whether [`Self::admit`] would currently succeed, so that a BEGIN can fail before it waits for the write
     /// lock.
     pub(crate) fn check_capacity(&self, caller: &Caller, open_max: usize) -> Result<(), Error> {
-        match self.has_free_slot(caller, open_max) || !self.list_evictable(caller).is_empty() {
-            true => Ok(()),
-            false => Err(too_many_transactions_error()),
+        if self.has_free_slot(caller, open_max) || !self.list_evictable(caller).is_empty() {
+            Ok(())
+        } else {
+            Err(too_many_transactions_error())
         }
     }
 

@@ -26,9 +26,10 @@ pub const INLINE_BYTES_MAX: u64 = 32 * 1024;
 pub fn run_cpu_bound<T>(bytes: u64, work: impl FnOnce() -> T) -> T {
     let has_one_thread =
         || Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::CurrentThread);
-    match bytes <= INLINE_BYTES_MAX || has_one_thread() {
-        true => work(),
-        false => tokio::task::block_in_place(work),
+    if bytes <= INLINE_BYTES_MAX || has_one_thread() {
+        work()
+    } else {
+        tokio::task::block_in_place(work)
     }
 }
 
@@ -116,9 +117,10 @@ impl<E: ResultEncoder> MeteredEncoder<E> {
     }
 
     fn pause_if_full(&self) -> ControlFlow<()> {
-        match self.encoder.has_full_chunk() {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
+        if self.encoder.has_full_chunk() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
         }
     }
 }

@@ -416,9 +416,10 @@ impl BodySender {
             let sent = tx.send_timeout(Ok(chunk), self.stall_timeout);
             self.runtime.block_on(sent).is_ok() && (!is_large || self.wait_until_empty(tx, self.stall_timeout))
         });
-        match is_sent.map_err(spill_error)? {
-            true => Ok(()),
-            false => Err(TruncatedBody(STALLED_CLIENT_MESSAGE.to_owned())),
+        if is_sent.map_err(spill_error)? {
+            Ok(())
+        } else {
+            Err(TruncatedBody(STALLED_CLIENT_MESSAGE.to_owned()))
         }
     }
 }

@@ -226,9 +226,10 @@ impl KeyedRequest {
 
     /// Fails if a SAVEPOINT that was planned inside a transaction would begin a new transaction, which RELEASE commits.
     pub(super) fn check_can_begin_savepoint(&self) -> Result<(), Error> {
-        match self.has_lost_transaction && self.plan != PlannedEntries::Several {
-            true => Err(SqlError::with_code(SQLITE_ABORT, UNPLANNED_WRITE_MESSAGE).into()),
-            false => Ok(()),
+        if self.has_lost_transaction && self.plan != PlannedEntries::Several {
+            Err(SqlError::with_code(SQLITE_ABORT, UNPLANNED_WRITE_MESSAGE).into())
+        } else {
+            Ok(())
         }
     }
 

@@ -55,9 +55,10 @@ impl FaultSuite {
         proxy.set_round_trip(arguments.round_trip);
         let library = disk::build_powerloss_library(dir)?;
         let bin = arguments.bin.canonicalize()?;
-        let security = match arguments.is_secure {
-            true => Some(Arc::new(SecuritySettings::create(dir, &bin, &topology, nodes)?)),
-            false => None,
+        let security = if arguments.is_secure {
+            Some(Arc::new(SecuritySettings::create(dir, &bin, &topology, nodes)?))
+        } else {
+            None
         };
         let flags = security.as_ref().map_or(&[][..], |security| &security.flags);
         let node = |id: NodeIndex| {

@@ -222,9 +222,10 @@ impl<T: Transport> WorkloadClient<T> {
     ) -> RetryResult {
         let mut is_certain = true;
         for number in 0..WRITE_ATTEMPTS_MAX {
-            let node = match number == 0 && !self.rng.one_in(10) {
-                true => NodeChoice::Preferred,
-                false => self.pick_node(),
+            let node = if number == 0 && !self.rng.one_in(10) {
+                NodeChoice::Preferred
+            } else {
+                self.pick_node()
             };
             let attempt = WriteAttempt {
                 node,

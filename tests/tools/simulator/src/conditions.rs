@@ -74,8 +74,9 @@ impl Conditions {
 
 /// Returns the share of `limit` that applies to one machine or route: usually all of it, and otherwise a random part.
 pub fn pick_share(limit: Duration, rng: &mut SeededRng) -> Duration {
-    match rng.one_in(3) {
-        true => limit * u32::try_from(rng.below(100)).unwrap_or(0) / 100,
-        false => limit,
+    if rng.one_in(3) {
+        limit * u32::try_from(rng.below(100)).unwrap_or(0) / 100
+    } else {
+        limit
     }
 }

@@ -109,9 +109,10 @@ impl Network {
         let state = &mut *self.state();
         state.conditions = conditions;
         for ((from, to), route) in &mut state.routes {
-            let round_trip = match from.max(to) < &voters {
-                true => conditions.voter_round_trip,
-                false => conditions.replica_round_trip,
+            let round_trip = if from.max(to) < &voters {
+                conditions.voter_round_trip
+            } else {
+                conditions.replica_round_trip
             };
             route.distance = pick_share(round_trip / 2, &mut state.rng);
             route.bytes_per_second = conditions.bytes_per_second;

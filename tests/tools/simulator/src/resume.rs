@@ -55,9 +55,12 @@ pub async fn interrupt_transfer(world: &World, leader: MachineId, machine: Machi
     }
     let resumed = |running: &RunningNode| running.node.metrics().transfers_resumed.load(Ordering::Relaxed);
     let resumed_before = resumed(&receiver);
-    let has_resumed = |running: RunningNode| match running.process.name == receiver.process.name {
-        true => resumed(&running) > resumed_before,
-        false => resumed(&running) > 0,
+    let has_resumed = |running: RunningNode| {
+        if running.process.name == receiver.process.name {
+            resumed(&running) > resumed_before
+        } else {
+            resumed(&running) > 0
+        }
     };
     if wait_until(|| world.machines[machine].running().is_some_and(has_resumed)).await {
         world.counts.add("transfers resumed");

@@ -64,9 +64,10 @@ impl ImportFile {
                 let mut file = BufReader::with_capacity(READ_BUFFER_BYTES, file);
                 let start = file.fill_buf().map_err(ClientError::file(&self.path))?;
                 let text = String::new();
-                match start.trim_ascii_start().starts_with(b"[") {
-                    true => (Reader::Array { file, text }, 1),
-                    false => (Reader::Lines { file, text }, 0),
+                if start.trim_ascii_start().starts_with(b"[") {
+                    (Reader::Array { file, text }, 1)
+                } else {
+                    (Reader::Lines { file, text }, 0)
                 }
             }
             Some(dialect) => {

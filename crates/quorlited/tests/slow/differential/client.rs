@@ -106,9 +106,10 @@ impl Client {
             Action::Execute(statement) => vec![statement.clone()],
             Action::Batch(mode, body) => [&[begin(mode)], &body[..], &[Statement::plain("COMMIT")]].concat(),
         };
-        Response::Results(match self.front_end.is_libsql() {
-            true => self.run_libsql(node, &statements).await,
-            false => self.run_native(node, &statements).await,
+        Response::Results(if self.front_end.is_libsql() {
+            self.run_libsql(node, &statements).await
+        } else {
+            self.run_native(node, &statements).await
         })
     }
 

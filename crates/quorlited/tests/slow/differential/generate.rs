@@ -149,9 +149,10 @@ impl Generator {
 
     pub fn next_action(&mut self, constraints: &Constraints) -> Action {
         let has_session = constraints.front_end != FrontEnd::Token;
-        let modes: &[&'static str] = match constraints.may_write {
-            true => &["", "DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT", "READONLY"],
-            false => &["", "CONCURRENT", "READONLY"],
+        let modes: &[&'static str] = if constraints.may_write {
+            &["", "DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT", "READONLY"]
+        } else {
+            &["", "CONCURRENT", "READONLY"]
         };
         match (self.below(20), constraints.is_autocommit) {
             (0 | 1, true) => Action::Begin(self.choose(modes)),

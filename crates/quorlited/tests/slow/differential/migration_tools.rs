@@ -34,9 +34,10 @@ async fn compare_migrations(init: &str, rebuild: &str, flags: &[&str]) {
             let path = migrations.path().join(format!("{number}.sql"));
             fs::write(&path, script).unwrap();
             let mut command = shell_command();
-            match is_piped {
-                true => command.stdin(File::open(&path).unwrap()),
-                false => command.arg("migrate").arg(migrations.path()),
+            if is_piped {
+                command.stdin(File::open(&path).unwrap())
+            } else {
+                command.arg("migrate").arg(migrations.path())
             };
             let output = command.args(["-H", &node.http]).output().unwrap();
             assert!(output.status.success(), "{script}\n{output:?}");

@@ -42,9 +42,10 @@ impl<T: Transport> WorkloadClient<T> {
         let sent = self
             .send_with_retries(&statements, RequestKind::Request, key.as_deref())
             .await;
-        let outcome = match sent.is_trusted() {
-            true => sent.outcome(Effect::Row),
-            false => Outcome::Unknown,
+        let outcome = if sent.is_trusted() {
+            sent.outcome(Effect::Row)
+        } else {
+            Outcome::Unknown
         };
         if let (Outcome::Acknowledged { .. }, AttemptResult::Completed { results, .. }) = (outcome, &sent.last) {
             fill_in_reads(&mut steps, &results.rows);

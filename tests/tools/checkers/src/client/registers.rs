@@ -20,13 +20,14 @@ impl<T: Transport> WorkloadClient<T> {
             return self.read_register(register).await;
         }
         let id = self.next_write_id();
-        let action = match self.rng.one_in(2) {
-            true => RegisterAction::Write(unique_value(id)),
-            false => RegisterAction::CompareAndSet {
+        let action = if self.rng.one_in(2) {
+            RegisterAction::Write(unique_value(id))
+        } else {
+            RegisterAction::CompareAndSet {
                 from: self.register_values.get(&register).copied().unwrap_or_default(),
                 to: unique_value(id),
                 succeeded: None,
-            },
+            }
         };
         self.write_register(id, register, action).await;
     }

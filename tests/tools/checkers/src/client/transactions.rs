@@ -75,9 +75,10 @@ impl<T: Transport> WorkloadClient<T> {
     /// Runs a list-append transaction with one request per step.
     pub async fn run_interactive_list_transaction(&mut self, mut steps: Vec<ListStep>) {
         let id = self.next_write_id();
-        let kind = match is_read_only(&steps) {
-            true => TransactionKind::ListRead,
-            false => TransactionKind::ListAppend,
+        let kind = if is_read_only(&steps) {
+            TransactionKind::ListRead
+        } else {
+            TransactionKind::ListAppend
         };
         let begin = self.transport.next_logical_time();
         let mut outcome = Outcome::Rejected;

@@ -82,9 +82,10 @@ impl SimTransport {
     /// Begins a transaction in a random mode. Returns `None` on failure.
     pub(super) async fn begin_transaction(&mut self, seen_index: u64) -> Option<OpenTransaction> {
         self.transaction_count += 1;
-        let mode = match runs_only_lock_holders() {
-            true => TransactionMode::Write,
-            false => *self.rng.pick(&TRANSACTION_MODES),
+        let mode = if runs_only_lock_holders() {
+            TransactionMode::Write
+        } else {
+            *self.rng.pick(&TRANSACTION_MODES)
         };
         let machine = match mode {
             TransactionMode::Concurrent => self.random_machine(),

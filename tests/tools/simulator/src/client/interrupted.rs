@@ -24,9 +24,10 @@ impl SimClient {
         let id = self.workload.next_write_id();
         let statements = workload::write_statements(id, Effect::Row);
         let begin = self.world.trace.next_logical_time();
-        let outcome = match self.rng.one_in(2) {
-            true => self.send_write_that_times_out(statements).await,
-            false => self.cancel_write(id, statements).await,
+        let outcome = if self.rng.one_in(2) {
+            self.send_write_that_times_out(statements).await
+        } else {
+            self.cancel_write(id, statements).await
         };
         self.workload
             .record_write("interrupted write", id, Effect::Row, begin, outcome);
@@ -39,9 +40,10 @@ impl SimClient {
         statements.push(Statement::new(SLOW_SQL));
         let (timeout_ms, is_atomic) = (self.rng.between(1, 20), self.rng.one_in(2));
         let path = format!("/db/execute?timeout=3s&db_timeout={timeout_ms}ms&atomic={is_atomic}");
-        let machine = match self.rng.one_in(2) {
-            true => self.workload.transport.leader_hint,
-            false => self.rng.index(self.world.machines.len()),
+        let machine = if self.rng.one_in(2) {
+            self.workload.transport.leader_hint
+        } else {
+            self.rng.index(self.world.machines.len())
         };
         let request = make_request(&path, &statements);
         if let HttpOutcome::Response(response) = send_request(&self.world, machine, &request, REQUEST_TIMEOUT).await {

@@ -85,12 +85,13 @@ impl SimTransport {
                     error: first_error(&reply),
                     ..convert_results(&reply.outcomes)
                 };
-                match was_untrusted || machine.may_be_corrupt() {
-                    true => self.distrust_results(reply.index, &results),
-                    false => AttemptResult::Completed {
+                if was_untrusted || machine.may_be_corrupt() {
+                    self.distrust_results(reply.index, &results)
+                } else {
+                    AttemptResult::Completed {
                         index: reply.index,
                         results,
-                    },
+                    }
                 }
             }
             Err(Error::NotLeader { leader }) => {
@@ -191,16 +192,18 @@ impl Transport for SimTransport {
     }
 
     async fn write(&mut self, attempt: WriteAttempt<'_>) -> AttemptResult {
-        match self.rng.one_in(3) {
-            true => self.write_over_http(attempt).await,
-            false => self.write_to_store(attempt).await,
+        if self.rng.one_in(3) {
+            self.write_over_http(attempt).await
+        } else {
+            self.write_to_store(attempt).await
         }
     }
 
     async fn read(&mut self, statements: &[Statement], consistency: ReadConsistency) -> Option<ReadResults> {
-        match self.rng.one_in(3) {
-            true => self.read_over_http(statements, consistency).await,
-            false => self.read_from_store(statements, consistency).await,
+        if self.rng.one_in(3) {
+            self.read_over_http(statements, consistency).await
+        } else {
+            self.read_from_store(statements, consistency).await
         }
     }
 

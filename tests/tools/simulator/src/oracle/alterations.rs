@@ -41,9 +41,10 @@ impl Grammar {
                 format!("RENAME TO {name}")
             }
             1 if last != "id" => {
-                let name = match last.starts_with('p') {
-                    true => self.model.new_name("p"),
-                    false => self.model.new_quoted_name(&mut self.rng, "c"),
+                let name = if last.starts_with('p') {
+                    self.model.new_name("p")
+                } else {
+                    self.model.new_quoted_name(&mut self.rng, "c")
                 };
                 for it in self.model.tables.iter_mut().flat_map(|table| &mut table.columns) {
                     if it.name == last {
@@ -144,9 +145,10 @@ impl Grammar {
         self.record_kind("stale index");
         let (index, added) = (self.model.new_name("i"), self.model.new_name("c"));
         let (name, column) = (&table.name, &self.rng.pick(&table.columns).name);
-        let create = match self.rng.one_in(2) {
-            true => format!(r#"CREATE INDEX {index} ON {name}({column}) WHERE {column} = "{added}""#),
-            false => format!(r#"CREATE INDEX {index} ON {name}(ifnull({column}, 0) || "{added}")"#),
+        let create = if self.rng.one_in(2) {
+            format!(r#"CREATE INDEX {index} ON {name}({column}) WHERE {column} = "{added}""#)
+        } else {
+            format!(r#"CREATE INDEX {index} ON {name}(ifnull({column}, 0) || "{added}")"#)
         };
         self.model.indexes.push(index);
         self.add_to_model(table, make_column(&added, ColumnType::Integer));

@@ -210,9 +210,10 @@ impl ReferenceDatabase {
             let outcome = self.run_sql(text, kind);
             let is_unfinished = outcome.is_ok() && !self.connection.is_autocommit();
             self.roll_back();
-            return match is_unfinished {
-                true => OutcomeKind::Error(SqlError::new(UNFINISHED_TRANSACTION_ERROR)),
-                false => outcome.unwrap_or_else(error_outcome),
+            return if is_unfinished {
+                OutcomeKind::Error(SqlError::new(UNFINISHED_TRANSACTION_ERROR))
+            } else {
+                outcome.unwrap_or_else(error_outcome)
             };
         }
         self.execute_ignoring_errors("BEGIN");

@@ -89,9 +89,10 @@ impl World {
                 return self.write_after_failover(term, time_max).await;
             }
         };
-        match leader.node.status().term == term && leader.node.is_elected() {
-            true => Ok(index),
-            false => Err("a healthy cluster lost its leader".to_owned()),
+        if leader.node.status().term == term && leader.node.is_elected() {
+            Ok(index)
+        } else {
+            Err("a healthy cluster lost its leader".to_owned())
         }
     }
 
