@@ -29,7 +29,8 @@ fn main() -> ExitCode {
 }
 
 fn run() -> Result<()> {
-    let (task, root) = (Task::parse(), workspace_root()?);
+    let task = Task::parse();
+    let root = workspace_root()?;
     match task {
         Task::Ci => ci::run_checks(&root),
         Task::Fix => ci::apply_fixes(&root),

@@ -78,7 +78,8 @@ fn copy_pages(root: &Path, to: &Path) -> Result<()> {
         is_at_root || SOURCE_DIRS.iter().any(|dir| name.starts_with(dir))
     };
     for name in listed.split('\0').filter(is_wanted) {
-        let (from, to) = (root.join(name), to.join(name));
+        let from = root.join(name);
+        let to = to.join(name);
         if let (true, Some(dir)) = (from.is_file(), to.parent()) {
             fs::create_dir_all(dir).with_context(|| format!("could not create the directory for {name}"))?;
             fs::copy(from, to).with_context(|| format!("could not copy {name}"))?;

@@ -183,7 +183,8 @@ impl AccessControl {
             CredentialLookup::Valid(grant) => Authorization::Decided(caller.authorize(grant)),
             CredentialLookup::Invalid if is_public => Authorization::Decided(caller.authorize_anonymously()),
             CredentialLookup::Invalid | CredentialLookup::Unverified => {
-                let (file, audit_log) = (Arc::clone(file), self.audit_log.clone());
+                let file = Arc::clone(file);
+                let audit_log = self.audit_log.clone();
                 Authorization::Pending(Box::pin(async move {
                     let credentials = caller.credentials.clone().unwrap_or_default();
                     // Log the name only if the user exists, because an unknown name may be a password that was typed in

@@ -78,7 +78,8 @@ impl AuditLog {
         let mut failures = self.failures.lock().unwrap_or_else(PoisonError::into_inner);
         let second = now_s();
         if failures.second != second {
-            (failures.second, failures.count) = (second, 0);
+            failures.second = second;
+            failures.count = 0;
         }
         failures.count += 1;
         if failures.count > FAILED_LOGINS_PER_SECOND_MAX {

@@ -54,7 +54,8 @@ pub(crate) fn verify(users: &Users, key: &Key, ticket: &Ticket, now: SystemTime)
         .parse()
         .ok()
         .filter(|expires_s| unix_seconds(now) < *expires_s)?;
-    let (name, tag) = (String::from_utf8(decode_hex(name)?).ok()?, decode_hex(tag)?);
+    let name = String::from_utf8(decode_hex(name)?).ok()?;
+    let tag = decode_hex(tag)?;
     let is_signed =
         |secret_hash| hmac::verify(key, &signed_message(expires_s, &name, &ticket.scope, secret_hash), &tag).is_ok();
     let signer = users

@@ -61,7 +61,8 @@ impl StoredBackups {
         // The size after decompression is unknown, so assume that it is similar to the size of the current database.
         let database = std::fs::metadata(self.node.status().database);
         let needed = backup.bytes.max(database.map_or(0, |metadata| metadata.len()));
-        let (available, parent) = (self.node.disk_headroom_bytes(), self.node.database_dir());
+        let available = self.node.disk_headroom_bytes();
+        let parent = self.node.database_dir();
         let what = format!("download {} to {}", backup.name, parent.display());
         if needed > available {
             let reason = format!("not enough disk space: about {needed} bytes needed, {available} available");
@@ -71,7 +72,9 @@ impl StoredBackups {
         let dir = dir.map_err(Error::file(&what))?;
         let path = dir.path().join("backup.sqlite");
         let file = File::create_new(&path).map_err(Error::file(&what))?;
-        let (progress, total_bytes, mut bytes) = (progress.clone(), backup.bytes, 0);
+        let progress = progress.clone();
+        let total_bytes = backup.bytes;
+        let mut bytes = 0;
         let chunks = self.destination.get(&backup.name).await?.inspect_ok(move |chunk| {
             bytes += chunk.len() as u64;
             progress.set(Stage::Downloading { bytes, total_bytes });

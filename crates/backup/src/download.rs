@@ -34,7 +34,8 @@ pub(crate) async fn consume_download<T: Send + 'static>(
     what: &str,
     consume: impl FnOnce(DownloadReader) -> T + Send + 'static,
 ) -> Result<(T, usize), Error> {
-    let ((tx, chunks), chunk) = (mpsc::channel(DOWNLOAD_QUEUE_CHUNKS_MAX), Bytes::new());
+    let (tx, chunks) = mpsc::channel(DOWNLOAD_QUEUE_CHUNKS_MAX);
+    let chunk = Bytes::new();
     let consumer = tokio::task::spawn_blocking(move || consume(DownloadReader { chunks, chunk }));
     let mut received = 0;
     while let Some(chunk) = download.next().await {

@@ -141,7 +141,9 @@ impl Restore {
     pub async fn install(self, node: Node, service: Service) -> Result<(), Error> {
         let copies = &service.counters().copies;
         let is_backup = !matches!(self.0, InitialDatabase::Empty);
-        let (mut was_follower, mut delay, mut last_logged) = (false, POLL_INTERVAL, String::new());
+        let mut was_follower = false;
+        let mut delay = POLL_INTERVAL;
+        let mut last_logged = String::new();
         let initial_backoff = Backoff::new(POLL_INTERVAL * 2, BACKOFF_MAX);
         let mut backoff = initial_backoff;
         loop {
@@ -150,7 +152,8 @@ impl Restore {
                 continue;
             }
             if !node.is_active_leader() {
-                (delay, backoff) = (POLL_INTERVAL, initial_backoff);
+                delay = POLL_INTERVAL;
+                backoff = initial_backoff;
                 if !was_follower && is_backup {
                     increment(&copies.num_auto_restores_skipped);
                     info!(
@@ -345,11 +348,10 @@ async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Re
 
 /// Loads a database file on every node through the Raft log, and returns its size.
 async fn load_through_log(mut file: File, node: &Node) -> Result<u64, AttemptError> {
-    let (load_id, mut offset) = (node.generate_random_id(), 0);
-    let (job, total_bytes) = (
-        node.begin_job(JobKind::Restore),
-        file.metadata().map_err(read_error)?.len(),
-    );
+    let load_id = node.generate_random_id();
+    let mut offset = 0;
+    let job = node.begin_job(JobKind::Restore);
+    let total_bytes = file.metadata().map_err(read_error)?.len();
     file.rewind().map_err(read_error)?;
     loop {
         job.set_progress(JobPhase::Copying, offset, total_bytes);
@@ -363,7 +365,8 @@ async fn load_through_log(mut file: File, node: &Node) -> Result<u64, AttemptErr
         if bytes.is_empty() {
             break;
         }
-        let (length, bytes) = (bytes.len() as u64, bytes.into());
+        let length = bytes.len() as u64;
+        let bytes = bytes.into();
         append_chunk(node, LoadChunk { load_id, offset, bytes }).await?;
         offset += length;
     }

@@ -152,7 +152,8 @@ impl Uploader {
 
     /// Runs until the sender of `stop` is dropped. A backup in progress is then aborted and its partial upload deleted.
     pub async fn run(mut self, mut stop: watch::Receiver<()>) {
-        let (interval, destination) = (self.config.interval, self.config.destination.describe());
+        let interval = self.config.interval;
+        let destination = self.config.destination.describe();
         info!(%destination, interval = duration::format_duration(interval), "automatic backups enabled");
         let service = self.service.clone();
         loop {
@@ -171,7 +172,8 @@ impl Uploader {
             } else {
                 Trigger::Request
             };
-            let (started, previous) = (TokioInstant::now(), self.schedule.latest.clone());
+            let started = TokioInstant::now();
+            let previous = self.schedule.latest.clone();
             let outcome = self.back_up(trigger, &stop).await;
             match &outcome {
                 Ok(_) => self.update_status(|status| {
@@ -392,7 +394,8 @@ impl Uploader {
     /// Copies another cluster's backup to a new name before this cluster's first backup overwrites it. The other
     /// cluster may have lost all its disks, in which case its backup is the only remaining copy of its data.
     async fn preserve_foreign_backup(&self, metadata: &BackupMetadata) -> Result<(), Error> {
-        let (destination, name) = (&self.config.destination, self.config.destination.name());
+        let destination = &self.config.destination;
+        let name = self.config.destination.name();
         let new_name = format!("{name}.replaced-{}", metadata.index);
         match destination.copy(name, &new_name, database_bytes(&self.service)).await {
             Ok(_) => warn!(name = new_name, "preserved another cluster's backup under a new name"),
@@ -422,7 +425,8 @@ impl Uploader {
 
     /// Reads the metadata of the most recently stored backup.
     async fn read_latest_metadata(&self) -> Result<StoredBackup, Error> {
-        let (destination, name) = (&self.config.destination, self.config.destination.name());
+        let destination = &self.config.destination;
+        let name = self.config.destination.name();
         if !self.config.is_timestamped {
             return destination.read_metadata(name).await;
         }
@@ -555,7 +559,8 @@ impl Uploader {
     /// Deletes expired backups. `newest` is the name of the backup that was just uploaded, and `revision` is its
     /// revision. If a deletion fails, the next call deletes the remaining backups.
     async fn remove_expired_backups(&mut self, newest: &str, revision: &Revision) {
-        let (destination, retention) = (Arc::clone(&self.config.destination), self.config.retention);
+        let destination = Arc::clone(&self.config.destination);
+        let retention = self.config.retention;
         // Delete nothing while the destination is shared, because the other cluster's backups would count toward this
         // cluster's retention limit.
         if !self.config.is_timestamped || self.is_destination_shared() || retention == Retention::default() {

@@ -265,7 +265,8 @@ impl CdcSender {
     /// Sends a document, and retries failed attempts according to the configured retry policy.
     async fn deliver(&self, document: Bytes, stop: &mut watch::Receiver<()>) -> DeliveryOutcome {
         let cdc = self.service.cdc();
-        let (mut attempts, mut backoff) = (0, self.config.backoff);
+        let mut attempts = 0;
+        let mut backoff = self.config.backoff;
         loop {
             attempts += 1;
             let sent = self.send_once(&document).await;

@@ -297,7 +297,8 @@ impl NodePool {
             Err(error) if error.is_timeout() => return None,
             Err(error) => return Some(add_connection_hint(&common::root_cause(&error.without_url()))),
         };
-        let (status, body) = (response.status(), response.text().await.ok()?);
+        let status = response.status();
+        let body = response.text().await.ok()?;
         match status {
             StatusCode::BAD_REQUEST => Some(add_connection_hint(body.trim())),
             // A body means that the user is known, but lacks a permission. A client without credentials may be a proxy
@@ -311,7 +312,8 @@ impl NodePool {
 
     async fn run_discovery(&self, log: impl Fn(&str)) -> Infallible {
         let mut next_discovery = Instant::now();
-        let (mut last_report, mut last_status) = (Vec::new(), String::new());
+        let mut last_report = Vec::new();
+        let mut last_status = String::new();
         loop {
             if Instant::now() >= next_discovery
                 && let Some(members) = self.discover(self.discovery_timeout()).await
@@ -383,7 +385,8 @@ impl NodePool {
     /// Checks each node independently of the others. By the time that the check of a frozen leader times out, the nodes
     /// that have elected its successor are therefore already known to be ready.
     async fn run_health_checks(&self) -> Infallible {
-        let (mut checks, mut pending_hosts) = (FuturesUnordered::new(), HashSet::<String>::new());
+        let mut checks = FuturesUnordered::new();
+        let mut pending_hosts = HashSet::<String>::new();
         let mut interval = tokio::time::interval(HEALTH_CHECK_INTERVAL);
         interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {

@@ -603,7 +603,8 @@ impl Coordinator {
 
     fn start_round(&mut self, target_count: usize, number: u64, secret: SecretRecord) -> Vec<BootstrapAction> {
         self.rounds += 1;
-        let (me, rounds) = (self.me.id, self.rounds);
+        let me = self.me.id;
+        let rounds = self.rounds;
         self.announcements.retain(|_, announcement| {
             announcement.peer.id == me || rounds - announcement.round <= ANNOUNCEMENT_LIFETIME_ROUNDS
         });

@@ -818,7 +818,8 @@ impl ChunkReassembler {
         if !fragment.continues {
             return Ok(Some(fragment.bytes));
         }
-        let (mut chunk, mut memory) = (fragment.bytes.to_vec(), Reservation::new(Share::Results));
+        let mut chunk = fragment.bytes.to_vec();
+        let mut memory = Reservation::new(Share::Results);
         loop {
             let Some(fragment) = self.next_fragment().await? else {
                 return Err(TruncatedBody(

@@ -72,7 +72,8 @@ pub async fn join(
         return continue_as_single_node(node, client, &options.targets).await;
     }
     let request = make_join_request(node, voter);
-    let (mut pass, mut rejected_passes) = (0_u32, 0_u32);
+    let mut pass = 0_u32;
+    let mut rejected_passes = 0_u32;
     loop {
         pass = pass.saturating_add(1);
         let errors = match run_pass(node, bootstrap, client, &options.targets, &request).await {
@@ -82,7 +83,8 @@ pub async fn join(
             }
             Err(errors) => errors,
         };
-        let (mut last_error, mut is_unavailable) = (Error::NoLeader, true);
+        let mut last_error = Error::NoLeader;
+        let mut is_unavailable = true;
         for (target, error) in errors {
             if pass <= options.passes.max(1) || !error.is_cluster_unavailable() {
                 warn!(%target, pass, %error, "join failed");
@@ -155,7 +157,8 @@ pub(crate) struct TargetProbe<'t> {
 /// Probes all `targets` concurrently. As soon as one of them knows a leader, returns with that target first, so that an
 /// unresponsive target does not delay a join. Otherwise waits for every probe, and preserves the order of `targets`.
 pub(crate) async fn probe_targets<'t>(client: &PeerClient, targets: &'t [String]) -> Vec<TargetProbe<'t>> {
-    let (mut probes, mut running) = (Vec::new(), FuturesUnordered::new());
+    let mut probes = Vec::new();
+    let mut running = FuturesUnordered::new();
     for (place, target) in targets.iter().enumerate() {
         probes.push(TargetProbe { target, result: None });
         running.push(async move { (place, client.probe(target, client.request_timeout()).await) });

@@ -18,6 +18,7 @@ pub(crate) fn is_member_at_any_address(node: &Node) -> bool {
 
 /// Returns whether this node is the only member of its cluster.
 pub(crate) fn is_single_node(node: &Node) -> bool {
-    let (me, members) = (node.peer(), node.members());
+    let me = node.peer();
+    let members = node.members();
     node.is_initialized() && members.iter().all(|member| member.peer.id == me.id) && !members.is_empty()
 }

@@ -119,7 +119,8 @@ impl RegistrySearch<'_> {
     /// Tries to create the missing leader key and form a cluster, if this node is eligible. Returns a message that
     /// explains why this node is still waiting for a leader.
     async fn try_create_leader_key(&self) -> Result<String, Error> {
-        let (formation, location) = (self.formation, self.registry.location());
+        let formation = self.formation;
+        let location = self.registry.location();
         if formation.node.is_initialized() {
             return Ok(format!(
                 "{location} does not exist, and the other nodes are not responding"
@@ -149,8 +150,10 @@ impl RegistrySearch<'_> {
     /// Joins or forms a cluster according to `record`. Returns a message that explains why this node is still waiting
     /// for a leader.
     async fn join_or_form_from_record(&self, record: &LeaderRecord) -> Result<String, Error> {
-        let (formation, location) = (self.formation, self.registry.location());
-        let (node, me) = (&formation.node, formation.node.peer());
+        let formation = self.formation;
+        let location = self.registry.location();
+        let node = &formation.node;
+        let me = formation.node.peer();
         let is_mine = record.incarnation == me.id.to_string();
         // If this node created the key but has not formed the cluster, form it now. This happens if the response to the
         // create request was lost, or if the node restarted before it could form the cluster.

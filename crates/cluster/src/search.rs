@@ -173,8 +173,11 @@ impl ClusterSearch<'_> {
     /// Joins through the first target that knows a leader and accepts the request. Targets without a leader are
     /// skipped.
     async fn try_join(&self, probes: Vec<TargetProbe<'_>>) -> Result<JoinRoundOutcome, Error> {
-        let (mut unreachable, mut responders, mut candidates) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut reasons, mut is_rejected) = (Vec::new(), false);
+        let mut unreachable = Vec::new();
+        let mut responders = Vec::new();
+        let mut candidates = Vec::new();
+        let mut reasons = Vec::new();
+        let mut is_rejected = false;
         for TargetProbe { target, result } in probes {
             match result {
                 Some(Ok(description)) => {
@@ -370,7 +373,8 @@ pub async fn watch_leader(service: &Service, progress_timeout: Duration) -> Infa
                 service.cluster_search().clear_waiting_reason();
                 info!(%leader, "leader is available again");
             }
-            (last_check, is_reported) = (Instant::now(), false);
+            last_check = Instant::now();
+            is_reported = false;
         } else if last_check.elapsed() >= NO_LEADER_DIAGNOSIS_DELAY {
             let diagnosis = tokio::select! {
                 biased;
@@ -435,7 +439,8 @@ fn quorum_loss_reason(responses: &[(Peer, DescribeResult)]) -> Option<String> {
             .filter(|(_, result)| matches!(result, Some(Ok(_))) == is_reachable);
         matching.map(|(peer, _)| peer.to_string()).collect::<Vec<_>>()
     };
-    let (reachable, unreachable) = (names(true), names(false));
+    let reachable = names(true);
+    let unreachable = names(false);
     let needed = responses.len() / 2 + 1;
     (reachable.len() < needed && !responses.is_empty()).then(|| {
         let reachable = if reachable.is_empty() {

@@ -59,7 +59,8 @@ struct LossyTransport {
 
 impl Dial for LossyTransport {
     fn dial(&self, address: &str, channel: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
-        let (dialing, drop_next_response) = (self.tcp.dial(address, channel), Arc::clone(&self.drop_next_response));
+        let dialing = self.tcp.dial(address, channel);
+        let drop_next_response = Arc::clone(&self.drop_next_response);
         let delay = *self.dial_delay.lock().unwrap();
         Box::pin(async move {
             if !delay.is_zero() {
@@ -115,7 +116,8 @@ impl TestNode {
     /// Starts a node with `-bootstrap-expect` set to `expect`.
     async fn start_with_bootstrap_expect(name: &str, expect: usize) -> Self {
         let net = Arc::new(net::ListenerCounters::default());
-        let (dir, secrets) = (tempfile::tempdir().unwrap(), NodeSecrets::default());
+        let dir = tempfile::tempdir().unwrap();
+        let secrets = NodeSecrets::default();
         let secret = SecretFile::open(dir.path(), secrets.clone()).unwrap();
         let listener = PeerListener::bind("127.0.0.1:0", Handle::current, Arc::clone(&net), secrets.clone())
             .await
@@ -214,7 +216,8 @@ impl TestNode {
 
 async fn serve_connections(listener: PeerListener, node: Node, server: PeerServer) {
     let accept = move |channel, duplex, from| {
-        let (node, server) = (node.clone(), server.clone());
+        let node = node.clone();
+        let server = server.clone();
         tokio::spawn(async move {
             match channel {
                 Channel::Service | Channel::Admission => server.serve(channel, duplex, from).await,

@@ -151,7 +151,8 @@ fn nanoseconds_per_unit(unit: &str) -> Option<u64> {
 
 /// Formats `value / unit` as a decimal number without trailing zeros. `unit` must be a power of ten.
 fn format_decimal(value: u64, unit: u64) -> String {
-    let (whole, part) = (value / unit, value % unit);
+    let whole = value / unit;
+    let part = value % unit;
     if part == 0 {
         return whole.to_string();
     }

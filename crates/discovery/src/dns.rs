@@ -75,7 +75,8 @@ impl Dns {
 
     /// Creates a lookup that uses SRV records.
     pub(crate) fn from_srv_records(config: &ConfigObject, service: &Service) -> ConfigResult<Self> {
-        let (name, service_name) = (name_or_default(config, "name")?, name_or_default(config, "service")?);
+        let name = name_or_default(config, "name")?;
+        let service_name = name_or_default(config, "service")?;
         service.cluster_search().set_discovery_source(DiscoverySource::DnsSrv {
             name: name.clone(),
             service: service_name.clone(),
@@ -133,12 +134,15 @@ impl Dns {
             DnsQuery::Service { name, service } => {
                 let resolver = self.build_resolver()?;
                 let lookup = resolver.srv_lookup(format!("_{service}._tcp.{name}")).await?;
-                let (mut all, mut unresolved) = (Vec::new(), Vec::new());
+                let mut all = Vec::new();
+                let mut unresolved = Vec::new();
                 // Resolve the hosts concurrently, so that a slow name server delays the result only once.
                 let mut lookups = JoinSet::new();
                 for record in lookup.answers() {
                     let RData::SRV(srv) = &record.data else { continue };
-                    let (resolver, host, port) = (resolver.clone(), srv.target.to_string(), srv.port);
+                    let resolver = resolver.clone();
+                    let host = srv.target.to_string();
+                    let port = srv.port;
                     lookups.spawn(async move { (resolve_host(&resolver, &host, port).await, host, port) });
                 }
                 for (resolved, host, port) in lookups.join_all().await {

@@ -274,7 +274,8 @@ fn field_or_env(config: &ConfigObject, field: &str, variable: &str) -> ConfigRes
 
 /// Reads the `username` and `password` fields, which default to empty.
 fn read_credentials(config: &ConfigObject) -> ConfigResult<(String, String)> {
-    let (username, password) = (config.raw_string("username")?, config.raw_string("password")?);
+    let username = config.raw_string("username")?;
+    let password = config.raw_string("password")?;
     Ok((username.unwrap_or_default(), password.unwrap_or_default()))
 }
 
@@ -468,7 +469,8 @@ impl Endpoint {
 /// Sends a request and returns the response body, or `None` for status 404.
 async fn send_request(request: RequestBuilder) -> io::Result<Option<Vec<u8>>> {
     let exchange = async {
-        let (mut response, mut body) = (request.send().await?, Vec::new());
+        let mut response = request.send().await?;
+        let mut body = Vec::new();
         while body.len() <= BODY_BYTES_MAX
             && let Some(chunk) = response.chunk().await?
         {

@@ -54,7 +54,8 @@ fn unknown_config_fields_are_ignored() {
     )
     .unwrap();
     let source = service.cluster_search().discovery().unwrap().source;
-    let (name, service) = ("a.b".to_owned(), "raft".to_owned());
+    let name = "a.b".to_owned();
+    let service = "raft".to_owned();
     assert_eq!(source, DiscoverySource::DnsSrv { name, service });
     let etcd = r#"{"endpoints":["a:1","https://b:2"],"TLS":{"ServerName":"e","InsecureSkipVerify":true},"MaxCallSendMsgSize":5}"#;
     assert_eq!(

@@ -69,7 +69,8 @@ impl MetricsHistory {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         loop {
             ticks.tick().await;
-            let (history, service) = (Arc::clone(&self), service.clone());
+            let history = Arc::clone(&self);
+            let service = service.clone();
             tokio::task::spawn_blocking(move || history.record_hash_sample(&service))
                 .await
                 .ok();
@@ -79,7 +80,8 @@ impl MetricsHistory {
 
 impl MetricsSample {
     fn collect(service: &Service) -> Result<Self, Error> {
-        let (status, metrics) = (service.status()?, service.store_metrics()?);
+        let status = service.status()?;
+        let metrics = service.store_metrics()?;
         let lag = |matched: &u64| status.last_log.0.saturating_sub(*matched);
         let [execute, ..] = &service.metrics().durations;
         Ok(Self {

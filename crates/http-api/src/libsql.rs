@@ -151,7 +151,8 @@ async fn handle_cursor(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Resul
     };
     let values = requested_value_encoding(request);
     if stream.is_unchanged_by(&steps) {
-        let (state, caller) = (Arc::clone(&request.state), request.caller.clone());
+        let state = Arc::clone(&request.state);
+        let caller = request.caller.clone();
         return stream_cursor_response(state, caller, stream.into_state(), keyed, steps, values).await;
     }
     let keyed = plan_request(keyed, &stream, body.len(), |planner| planner.add_batch(&steps));

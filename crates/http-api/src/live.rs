@@ -423,7 +423,8 @@ impl LiveQueryRunner {
     /// Reads the changes since the last call, and returns whether any of them could affect the result.
     async fn scan_changes(&mut self) -> bool {
         let result_index = self.versions.borrow().result.as_ref().map_or(0, |result| result.index);
-        let (mut is_changed, mut is_schema_changed) = (false, false);
+        let mut is_changed = false;
+        let mut is_schema_changed = false;
         loop {
             is_schema_changed |= self.reader.skip_backlog(BACKLOG_BYTES_MAX);
             match self.reader.read_next(&WithoutValues) {
@@ -514,7 +515,8 @@ impl LiveQueryRunner {
             .await
             .ok()?
             .into_iter();
-        let (program, roots) = (results.next()?.ok()?, results.next()?.ok()?);
+        let program = results.next()?.ok()?;
+        let roots = results.next()?.ok()?;
         let mut pages = BTreeSet::new();
         for row in &program.rows {
             let cells: Vec<serde_json::Value> = serde_json::from_slice(&row.json).ok()?;
@@ -578,7 +580,8 @@ impl LiveQueryRunner {
             ResponseBody::Complete(bytes) => stream::iter([Ok(bytes)]).boxed(),
             ResponseBody::Stream(chunks) => chunks,
         };
-        let (mut lines, mut memory) = (Vec::new(), Reservation::new(Share::Subscriptions));
+        let mut lines = Vec::new();
+        let mut memory = Reservation::new(Share::Subscriptions);
         while let Some(chunk) = chunks.next().await {
             let chunk = chunk.map_err(|broken| Some(broken.0))?;
             if lines.len() + chunk.len() > RESULT_BYTES_MAX {

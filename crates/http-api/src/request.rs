@@ -492,7 +492,8 @@ impl StallTimer {
         self.bytes += bytes;
         self.waited += waited;
         if self.bytes >= PROGRESS_BYTES_MIN {
-            (self.bytes, self.waited) = (0, Duration::ZERO);
+            self.bytes = 0;
+            self.waited = Duration::ZERO;
         }
     }
 }

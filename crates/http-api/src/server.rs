@@ -152,7 +152,8 @@ impl HttpListener {
                     // Each response is sent with as few writes as possible, so Nagle's algorithm would only add
                     // latency.
                     socket.set_nodelay(true).ok();
-                    let (state, stop) = (Arc::clone(&state), stop.clone());
+                    let state = Arc::clone(&state);
+                    let stop = stop.clone();
                     match self.tls.clone() {
                         None => connections.spawn(serve_http1(state, (socket, slot), Some(client), stop)),
                         Some(tls) => {

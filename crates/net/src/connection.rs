@@ -400,7 +400,8 @@ impl PeerListener {
                 },
                 Some(_) = connections.join_next() => continue,
             };
-            let (state, accept) = (self.state.clone(), Arc::clone(&accept));
+            let state = self.state.clone();
+            let accept = Arc::clone(&accept);
             let slot = state.unauthenticated.acquire(peer.ip());
             connections.spawn(async move { state.serve_connection(socket, peer, slot, &*accept).await });
         }

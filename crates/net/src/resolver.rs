@@ -166,7 +166,8 @@ impl Resolver {
 
     fn start_lookup(&self, name: &str) -> Lookup {
         let (sender, result) = watch::channel(None);
-        let (resolver, name) = (self.clone(), name.to_owned());
+        let resolver = self.clone();
+        let name = name.to_owned();
         tokio::spawn(async move {
             let result = match (resolver.look_up)(name.clone()).await {
                 Ok(found) if found.is_empty() => Err("no addresses found".to_owned()),

@@ -192,7 +192,8 @@ impl TlsOptions {
         authorities: Option<LoadedAuthorities>,
         customize: impl Fn(&mut ServerConfig) + Send + Sync + 'static,
     ) -> Result<Acceptor, Error> {
-        let (options, presented) = (self.clone(), Arc::clone(&certificate));
+        let options = self.clone();
+        let presented = Arc::clone(&certificate);
         let config = ReloadingConfig::new(authorities.filter(|_| self.verifies_clients), move |clients| {
             let mut config = options.build_server_config(Arc::clone(&presented), clients)?;
             customize(&mut config);

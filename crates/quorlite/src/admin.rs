@@ -298,7 +298,8 @@ fn report_foreign_key_violations(client: &ApiClient) -> anyhow::Result<()> {
         .json()?;
     let rows = response["results"][0]["values"].as_array().cloned().unwrap_or_default();
     for row in rows {
-        let (table, count) = (row[0].as_str().unwrap_or_default(), &row[1]);
+        let table = row[0].as_str().unwrap_or_default();
+        let count = &row[1];
         let (noun, verb) = if *count == 1 {
             ("row", "violates")
         } else {

@@ -54,7 +54,8 @@ pub struct ProxyArguments {
 ///
 /// Fails if an option or a certificate is invalid, or if the listen address cannot be bound.
 pub fn main(arguments: &ProxyArguments) -> anyhow::Result<ExitCode> {
-    let (settings, listen) = (arguments.connection.resolve()?, &arguments.listen);
+    let settings = arguments.connection.resolve()?;
+    let listen = &arguments.listen;
     let nodes = Arc::new(NodePool::new(settings.clone(), CONNECT_TIMEOUT)?);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
@@ -73,7 +74,8 @@ pub fn main(arguments: &ProxyArguments) -> anyhow::Result<ExitCode> {
             // Accept no connections until the first round of health checks and discovery has finished. Discovery
             // finds out whether the servers support idempotency keys, without which writes cannot be retried safely.
             nodes.wait_until_initialized().await;
-            let (address, hosts) = (listener.client_address()?, settings.endpoints.hosts.join(", "));
+            let address = listener.client_address()?;
+            let hosts = settings.endpoints.hosts.join(", ");
             log(&format!("listening on {address}, configured nodes: {hosts}"));
             listener.serve(Arc::new(forwarder), stopped, log).await;
             Ok(ExitCode::SUCCESS)

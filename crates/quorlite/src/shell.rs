@@ -147,7 +147,8 @@ pub fn main(name: ProgramName, command: clap::Command, args: &[String]) -> ExitC
 /// Formats an error on one line. The text for an unknown option matches rqlite's shell.
 fn format_usage_error(error: &clap::Error) -> String {
     if let (ErrorKind::UnknownArgument, Some(option)) = (error.kind(), error.get(ContextKind::InvalidArg)) {
-        let (option, command) = (option.to_string(), ShellArguments::command());
+        let option = option.to_string();
+        let command = ShellArguments::command();
         let names = command.get_arguments().filter_map(clap::Arg::get_long);
         let hint = common::closest_match(option.trim_start_matches('-'), names);
         let hint = hint.map_or(String::new(), |name| format!(": did you mean --{name}?"));

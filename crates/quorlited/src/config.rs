@@ -529,7 +529,8 @@ fn check_tls_flags(parsed: &ParsedArgs) -> CheckResult {
 }
 
 fn check_addresses(parsed: &ParsedArgs) -> CheckResult {
-    let (http, raft) = (parsed.text("http-addr"), parsed.text("raft-addr"));
+    let http = parsed.text("http-addr");
+    let raft = parsed.text("raft-addr");
     let identity = NodeIdentity::from_args(parsed);
     let has_free_port = |address: &str| parsed.bool("ephemeral") && address.ends_with(":0");
     reject_if(
@@ -685,10 +686,8 @@ fn check_raft_timing_flags(parsed: &ParsedArgs) -> CheckResult {
             format!("-{name} must be at least {min_ms}ms"),
         )?;
     }
-    let (heartbeat, election) = (
-        parsed.duration_ns("raft-heartbeat-timeout"),
-        parsed.duration_ns("raft-election-timeout"),
-    );
+    let heartbeat = parsed.duration_ns("raft-heartbeat-timeout");
+    let election = parsed.duration_ns("raft-election-timeout");
     let lease = parsed.duration_ns("raft-leader-lease-timeout");
     reject_if(
         heartbeat != 0 && lease > heartbeat,

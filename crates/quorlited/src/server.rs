@@ -140,7 +140,8 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
 
     let rpc_counters = Arc::new(cluster::RpcCounters::new(listeners.counters));
     let client = PeerClient::with_access(transport, rpc_counters, access);
-    let (dir, me) = (&config.store.dir, node.peer().clone());
+    let dir = &config.store.dir;
+    let me = node.peer().clone();
     let bootstrap = Bootstrap::open(dir, me, join_method.bootstrap_expect, client.clone(), secret_file);
     let bootstrap = Arc::new(bootstrap.map_err(error_with_causes)?);
     let server = PeerServer::new(node.clone(), service.clone(), Arc::clone(&bootstrap), client.clone());
@@ -217,7 +218,8 @@ fn read_cdc_config(config: &Config) -> Result<Option<cdc::Config>> {
 
 /// Starts the task that delivers row changes to the configured endpoint.
 fn start_cdc(config: cdc::Config, node: &Node, service: &Service) -> BackgroundTask {
-    let (node, service) = (node.clone(), service.clone());
+    let node = node.clone();
+    let service = service.clone();
     BackgroundTask::start("change data capture", move |stop| {
         cdc::CdcSender::new(config.clone(), node.clone(), service.clone()).run(stop)
     })
@@ -521,7 +523,9 @@ fn serve_inter_node(
 ) -> (JoinHandle<()>, watch::Sender<bool>) {
     let (open_sender, is_open) = watch::channel(false);
     let accept = move |channel: Channel, duplex: Duplex, from: SocketAddr| {
-        let (node, server, mut is_open) = (node.clone(), server.clone(), is_open.clone());
+        let node = node.clone();
+        let server = server.clone();
+        let mut is_open = is_open.clone();
         tokio::spawn(async move {
             let must_wait = channel != Channel::Admission || node.is_initialized();
             if must_wait && is_open.wait_for(|is_open| *is_open).await.is_err() {
@@ -708,7 +712,8 @@ impl JoinMethod {
     ///   to a different cluster.
     /// * With Consul or etcd discovery, the task publishes this node's address while this node is the leader.
     async fn run(self, formation: Formation) -> Result<(), cluster::Error> {
-        let (node, client) = (formation.node.clone(), formation.client.clone());
+        let node = formation.node.clone();
+        let client = formation.client.clone();
         let service = formation.service.clone();
         let targets = match &self.plan {
             FormationPlan::Bootstrap { targets, .. } => Some(Arc::clone(targets)),
@@ -802,7 +807,9 @@ impl BackupConfigs {
         service.set_backup_catalog(Box::new(StoredBackups::new(&config, node.clone())));
         let archiver = config.archive_delay.map(|delay| {
             service.set_log_archive(Box::new(PastStateBuilder::new(&config, node.clone())));
-            let (config, node, service) = (config.clone(), node.clone(), service.clone());
+            let config = config.clone();
+            let node = node.clone();
+            let service = service.clone();
             BackgroundTask::start("archive", move |stop| {
                 Archiver::new(&config, delay, node.clone(), service.clone()).run(stop)
             })

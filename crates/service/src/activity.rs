@@ -91,7 +91,9 @@ impl Service {
         let fetch = |peer| self.fetch_activity(peer, request, caller.timeout);
         let requests: Vec<_> = peers.into_iter().map(fetch).collect();
         let mut responses = stream::iter(requests).buffer_unordered(CONCURRENT_REQUESTS_MAX);
-        let (statistics, mut reports, mut members) = (StatementStatistics::default(), Vec::new(), Vec::new());
+        let statistics = StatementStatistics::default();
+        let mut reports = Vec::new();
+        let mut members = Vec::new();
         while let Some((name, response)) = responses.next().await {
             let error = response.as_ref().err().cloned();
             let activity = response.unwrap_or_default();

@@ -63,7 +63,8 @@ pub(crate) async fn run(service: Weak<ServiceInner>, mut batches: BatchReceiver)
 
 /// Proposes a batch, and sends the result to the clients that are waiting for it.
 async fn flush_batch(service: &Service, batch: Batch) {
-    let (queue, counters) = (service.queue(), service.counters());
+    let queue = service.queue();
+    let counters = service.counters();
     increment(&counters.queue.num_flush);
     let count = batch.requests.len();
     match propose_batch(service, batch.statements, &batch.identity).await {
@@ -106,7 +107,8 @@ async fn retry_while_discarded(
     mut attempt: Result<QueueResult, DiscardedStatements>,
     identity: &CallerIdentity,
 ) -> QueueResult {
-    let (mut resource_retries, mut limit_retries) = (0, 0);
+    let mut resource_retries = 0;
+    let mut limit_retries = 0;
     let mut backoff = Backoff::new(RETRY_DELAY, RETRY_DELAY_MAX);
     loop {
         let DiscardedStatements { error, statements } = match attempt {

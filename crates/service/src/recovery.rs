@@ -132,7 +132,8 @@ impl Service {
         let result = async {
             let downloaded = self.backup_catalog()?.download(backup, progress).await?;
             progress.set(Stage::Checking);
-            let (node, cancel) = (&self.backend()?.node, CancelOnDrop(QueryCancelToken::new()));
+            let node = &self.backend()?.node;
+            let cancel = CancelOnDrop(QueryCancelToken::new());
             let checked = node.validate_database_file(downloaded.path.clone(), cancel.0.clone());
             Ok::<(), Error>(checked.await?)
         };
@@ -217,10 +218,13 @@ impl Service {
         confirmed.await.map_err(|error| to_failed_error(error.into()))?;
         let memory = reserve_backup_memory()?;
         let cancel = CancelOnDrop(QueryCancelToken::new());
-        let (token, tables, is_preview) = (cancel.0.clone(), request.tables.clone(), request.is_preview);
+        let token = cancel.0.clone();
+        let tables = request.tables.clone();
+        let is_preview = request.is_preview;
         let prepared = run_blocking(move || {
             // Move all of `past`, so that its directory is removed on this thread, and only afterward.
-            let (past, _memory): (RecoveredDatabase, _) = (past, memory);
+            let past: RecoveredDatabase = past;
+            let _memory = memory;
             let restore = node.prepare_table_restore(&past.replay, tables, &token)?;
             let script = (!is_preview).then(|| restore.write_script(&past.replay, &token));
             Ok((restore.plan().clone(), script.transpose()?))
@@ -265,13 +269,15 @@ impl Service {
             non_leader_policy: NonLeaderPolicy::Forward,
             ..caller.clone()
         };
-        let (file, mut bytes) = (Arc::new(file), 0);
+        let file = Arc::new(file);
+        let mut bytes = 0;
         let mut guard = CancelLoadOnDrop(None);
         let load = guard.0.insert(self.begin_load(&caller).await?);
         load.expected_bytes = total_bytes;
         while bytes < total_bytes {
             progress.set(Stage::Replicating { bytes, total_bytes });
-            let (file, length) = (Arc::clone(&file), LOAD_CHUNK_BYTES.min(total_bytes - bytes));
+            let file = Arc::clone(&file);
+            let length = LOAD_CHUNK_BYTES.min(total_bytes - bytes);
             let chunk = run_blocking(move || {
                 let mut chunk = vec![0; length as usize];
                 (&*file).read_exact(&mut chunk).map(|()| chunk).map_err(to_read_error)

@@ -408,7 +408,8 @@ impl<'s> RetryState<'s> {
     ) -> Result<Served<O::Response>, RouteError> {
         if let Some(key @ None) = operation.key_mut() {
             let (new_key, pending) = self.backend.forward_keys.next_key(&self.backend.node);
-            (*key, self.pending_key) = (Some(new_key), Some(pending));
+            *key = Some(new_key);
+            self.pending_key = Some(pending);
         }
         let remaining = self.deadline.saturating_duration_since(Instant::now());
         let mut outgoing = Outgoing::take(operation, self.backend, self.caller, remaining);

@@ -333,7 +333,8 @@ impl<'r> Session<'r> {
         let mut kinds = statements.iter().enumerate().flat_map(|(position, statement)| {
             sql_syntax::split_statements(&statement.sql).map(move |text| (position, sql_syntax::classify(text)))
         });
-        let (mut changes, mut is_in_transaction) = (Vec::new(), self.state.transaction.is_some());
+        let mut changes = Vec::new();
+        let mut is_in_transaction = self.state.transaction.is_some();
         let has_savepoints = !self.state.savepoints.is_empty();
         let is_single = matches!(statements, [only] if sql_syntax::split_statements(&only.sql).nth(1).is_none());
         let check = |(position, kind)| {

@@ -246,7 +246,8 @@ impl Service {
     pub async fn execute(&self, caller: &Caller, sql: SqlRequest) -> Result<Served<WriteReply>, Error> {
         authorize(caller, Permission::Execute)?;
         check_request(caller, &sql)?;
-        let (client_id, started_at) = (caller.client_id(), now());
+        let client_id = caller.client_id();
+        let started_at = now();
         let mut execute = Execute(SqlRequest { client_id, ..sql });
         let error = match self.run(caller, &mut execute).await {
             Ok(served) => return Ok(served),
@@ -278,7 +279,8 @@ impl Service {
     ) -> Result<Served<SqlResponse>, Error> {
         authorize(caller, Permission::Request)?;
         check_request(caller, &sql)?;
-        let (client_id, started_at) = (caller.client_id(), now());
+        let client_id = caller.client_id();
+        let started_at = now();
         let sql = SqlRequest { client_id, ..sql };
         let mut request = Request { sql, encoder };
         let error = match self.run(caller, &mut request).await {
@@ -390,7 +392,8 @@ impl Service {
             }
             Err(error) => {
                 let write = submitted.into_write();
-                (sql.statements, sql.key) = (write.statements, write.key);
+                sql.statements = write.statements;
+                sql.key = write.key;
                 Err(error.into())
             }
         }
@@ -405,7 +408,8 @@ impl Service {
         encoder: impl Fn() -> E,
     ) -> Result<ResponseBody, RouteError> {
         let confirmed = backend.node.confirm_read(make_read_request(caller, sql)).await?;
-        let (mut session, bit) = (sql.session.unwrap_or_default(), sql_syntax::Setting::ForeignKeys.bit());
+        let mut session = sql.session.unwrap_or_default();
+        let bit = sql_syntax::Setting::ForeignKeys.bit();
         if session.setting(bit).is_none() {
             session.set(bit, backend.node.enforces_foreign_keys());
         }
@@ -437,7 +441,8 @@ impl Service {
         }
         // Classifying prepares each statement, which needs a read connection and may block.
         let _permit = self.reads().admit(query_deadline(sql)).await?;
-        let (node, statements) = (backend.node.clone(), mem::take(&mut sql.statements));
+        let node = backend.node.clone();
+        let statements = mem::take(&mut sql.statements);
         let classified = node
             .runner()
             .run_blocking(move || (classify_execution_path(&node, &statements), statements));

@@ -241,7 +241,8 @@ impl Service {
         if let Some(on) = begin.foreign_keys {
             transaction.enforce_foreign_keys(on);
         }
-        let (high, low) = (node.generate_random_id(), node.generate_random_id());
+        let high = node.generate_random_id();
+        let low = node.generate_random_id();
         let token = TransactionToken {
             node: node.peer().id.0,
             high,
@@ -327,7 +328,9 @@ impl Service {
     }
 
     async fn commit_locally(&self, caller: &Caller, end: &EndTransaction) -> Result<TransactionReply, Error> {
-        let (token, id, request_key) = (end.token, end.token.id(), end.request_key.as_ref());
+        let token = end.token;
+        let id = end.token.id();
+        let request_key = end.request_key.as_ref();
         let open = match self.0.transactions.find(id) {
             Ok(open) => open,
             Err(Some(TransactionEnd::Committed { index })) => return Ok(committed_reply(index)),
@@ -505,7 +508,9 @@ impl Operation for EndTransaction {
             return Ok(service.rollback_locally(caller, self.token).await?);
         }
         // Commit in a separate task, so that the outcome is recorded even if the client disconnects.
-        let (service, caller, end) = (service.clone(), caller.clone(), self.clone());
+        let service = service.clone();
+        let caller = caller.clone();
+        let end = self.clone();
         let committing = tokio::spawn(async move { service.commit_boxed(&caller, &end).await });
         let join_error = |_| Error::new(FailureKind::Unknown, "COMMIT ended unexpectedly");
         Ok(committing.await.map_err(join_error)??)

@@ -219,7 +219,8 @@ fn check_vacuum_space(node: &Node, backup: &BackupRequest) -> Result<(), store::
         return Ok(());
     }
     let database_bytes = std::fs::metadata(node.status().database).map_or(0, |metadata| metadata.len());
-    let (needed, available) = (VACUUM_SPACE_FACTOR * database_bytes, node.disk_headroom_bytes());
+    let needed = VACUUM_SPACE_FACTOR * database_bytes;
+    let available = node.disk_headroom_bytes();
     if needed > available {
         return Err(store::Error::ApplyPaused(format!(
             "not enough disk space for a vacuumed backup: {needed} bytes needed, {available} available; retry \
@@ -613,7 +614,8 @@ impl LoadUpload {
 
     /// Discards the stored chunks. If no leader is reachable, the chunks remain until a later load replaces them.
     pub async fn cancel(self) {
-        let (load_id, timeout) = (self.load_id, self.caller.timeout);
+        let load_id = self.load_id;
+        let timeout = self.caller.timeout;
         if let Err(error) = self.finish(entry::LoadFormat::Cancel, None, timeout).await {
             info!(load = load_id, %error, "could not cancel the database load");
         }

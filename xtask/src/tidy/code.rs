@@ -73,8 +73,14 @@ fn block_comment_length(rest: &[char]) -> usize {
     let mut at = 0;
     while at < rest.len() {
         match &rest[at..] {
-            ['/', '*', ..] => (depth, at) = (depth + 1, at + 2),
-            ['*', '/', ..] => (depth, at) = (depth - 1, at + 2),
+            ['/', '*', ..] => {
+                depth = depth + 1;
+                at = at + 2;
+            }
+            ['*', '/', ..] => {
+                depth = depth - 1;
+                at = at + 2;
+            }
             _ => at += 1,
         }
         if depth == 0 {

@@ -66,7 +66,8 @@ fn imports_by_parent<'t>(tree: &'t Tree, dir: &str) -> BTreeMap<ModulePath<'t>, 
             };
             let depth = module.iter().zip(&target).take_while(|(a, b)| a == b).count();
             let sibling = |path: &[&'t str]| path[..path.len().min(depth + 1)].to_vec();
-            let (from, to) = (sibling(module), sibling(&target));
+            let from = sibling(module);
+            let to = sibling(&target);
             let imports = by_parent.entry(module[..depth].to_vec()).or_default();
             if !imports.iter().any(|known| known.from == from && known.to == to) {
                 imports.push(Import { from, to, file, line });

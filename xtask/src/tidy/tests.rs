@@ -568,7 +568,8 @@ fn declarations_comments_tests_and_other_crates_do_not_form_import_cycles() {
 #[test]
 fn guide_must_stay_under_the_word_limit() {
     // The literals are split so that tidy does not report them as references to missing pages.
-    let (guide, reference) = (concat!("docs/guides/a", ".md"), concat!("docs/reference/a", ".md"));
+    let guide = concat!("docs/guides/a", ".md");
+    let reference = concat!("docs/reference/a", ".md");
     let short = format!("{}| --- |\n<!-- run\nhidden words\n-->\n", "word ".repeat(1499));
     let long = format!("{short}more");
     assert_no_findings(&[(guide, &short), (reference, &long)]);

@@ -110,7 +110,8 @@ async fn password_guessing_is_throttled_without_delaying_cached_logins() {
             .is_ok()
     );
     assert_eq!(start.elapsed(), Duration::ZERO);
-    let (mut checked, mut throttled) = (0, 0);
+    let mut checked = 0;
+    let mut throttled = 0;
     for guess in guesses {
         match guess.await.unwrap() {
             Err(AccessDenied::Throttled) => throttled += 1,
@@ -242,7 +243,8 @@ async fn ticket_is_rejected_if_expired_forged_revoked_or_out_of_scope() {
     let fixture = Fixture::new(&text);
     let [issuer, peer, other_cluster] =
         [1, 1, 2].map(|key| fixture.load_access_control().with_ticket_key(move || Some([key; 32])));
-    let (now, ttl) = (std::time::SystemTime::now(), Duration::from_secs(60));
+    let now = std::time::SystemTime::now();
+    let ttl = Duration::from_secs(60);
     let mut tickets = Vec::new();
     for credentials in [ada_credentials("s3cret"), Some(Credentials::token("t0ken"))] {
         let user = issuer.authorize(credentials, Query, None).await.unwrap();

@@ -134,7 +134,8 @@ fn accepted_password_is_cached() {
         let file = format!(r#"[{{"username":"ada",{secret},"perms":["query"]}}]"#);
         let key = Key::generate(HMAC_SHA256, &SystemRandom::new()).unwrap();
         let users = Users::parse(file.as_bytes(), key.clone()).unwrap();
-        let (ada, wrong) = (Credentials::user("ada", "s3cret"), Credentials::user("ada", "secret"));
+        let ada = Credentials::user("ada", "s3cret");
+        let wrong = Credentials::user("ada", "secret");
         let is_cached = |users: &Users| matches!(users.look_up(&ada), CredentialLookup::Valid(_));
         assert!(!is_cached(&users));
         assert!(users.verify_password(&wrong).is_none() && !is_cached(&users));

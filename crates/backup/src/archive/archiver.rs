@@ -211,7 +211,9 @@ impl Archiver {
     /// Brings the archive up to date if this node is the leader.
     async fn tick(&mut self) -> Result<(), Error> {
         if !self.node.is_elected() || !self.node.is_ready() {
-            (self.state, self.upload, self.concurrent_clusters) = (None, None, None);
+            self.state = None;
+            self.upload = None;
+            self.concurrent_clusters = None;
             self.heartbeat_due = Instant::now();
             self.service.auto_backup().update(|backup| backup.archive = None);
             return Ok(());
@@ -316,10 +318,8 @@ impl Archiver {
         // Restores select the cluster with the latest base backup before the target. The initial base backup is dated
         // at this cluster's first write. If another cluster archived to this location after that write, restores would
         // therefore select the other cluster, even though this cluster is now the active one.
-        let (bases, spans) = (
-            self.archive.list_base_backups().await?,
-            self.archive.list_cluster_spans().await?,
-        );
+        let bases = self.archive.list_base_backups().await?;
+        let spans = self.archive.list_cluster_spans().await?;
         let base_times = bases.iter().map(|base| (base.cluster, base.time_us));
         let mut times = base_times.chain(spans.iter().map(|span| (span.cluster, span.until_us)));
         if times.any(|(cluster, other_us)| cluster != state.cluster && other_us >= time_us) {
@@ -384,7 +384,8 @@ impl Archiver {
         let mut bases = self.archive.list_base_backups().await?;
         bases.retain(|base| base.cluster == cluster);
         bases.sort_unstable_by_key(|base| base.index);
-        let (mut object, mut after) = (None, status.purged);
+        let mut object = None;
+        let mut after = status.purged;
         while let Some(last) = self.archive.list_segments(cluster, after).await?.pop() {
             after = last.last;
             object = Some(last);
@@ -412,8 +413,9 @@ impl Archiver {
             if !self.node.contains_entry(last).await? {
                 return Err(self.diverged_history_error(object.last));
             }
-            (state.contiguous_after, state.last, state.time_us) =
-                (segment.contiguous_after, object.last, object.time_us);
+            state.contiguous_after = segment.contiguous_after;
+            state.last = object.last;
+            state.time_us = object.time_us;
             state.clock_regressions = segment.clock_regressions;
             if segment.release != release_versions() {
                 // Another Quorlite release wrote the segment. Force a base backup, because this release may apply the
@@ -444,7 +446,9 @@ impl Archiver {
                     .ignore_undecryptable(self.archive.probe_base_backup(&base).await)?
                     .is_some()
             {
-                (state.contiguous_after, state.last, state.time_us) = (base.index, base.index, base.time_us);
+                state.contiguous_after = base.index;
+                state.last = base.index;
+                state.time_us = base.time_us;
                 state.base = Some(base);
             }
         }
@@ -491,7 +495,9 @@ impl Archiver {
         let bytes: usize = segment.entries.iter().map(|entry| entry.body.len()).sum();
         let object = LogSegment { last, first, time_us };
         self.archive.put_segment(state.cluster, &object, segment).await?;
-        (state.last, state.time_us, state.clock_regressions) = (last, time_us, clock_regressions);
+        state.last = last;
+        state.time_us = time_us;
+        state.clock_regressions = clock_regressions;
         state.bytes_since_base = state.bytes_since_base.saturating_add(bytes as u64);
         Ok(())
     }
@@ -546,7 +552,9 @@ impl Archiver {
                     after_us: base.time_us,
                 });
             }
-            (state.contiguous_after, state.last, state.time_us) = (base.index, base.index, base.time_us);
+            state.contiguous_after = base.index;
+            state.last = base.index;
+            state.time_us = base.time_us;
         }
         state.bytes_since_base = 0;
         let (stop_tx, stop) = watch::channel(());
@@ -559,7 +567,8 @@ impl Archiver {
         } else {
             Retention::default()
         };
-        let (archive, bytes) = (self.archive.clone(), database_bytes(&self.service));
+        let archive = self.archive.clone();
+        let bytes = database_bytes(&self.service);
         let task = tokio::spawn(async move {
             let sent = archive.put_base_backup(&base, abort_on_stop(stop, body), bytes).await?;
             if let Err(error) = remove_expired_objects(&archive, base.cluster, retention).await {
@@ -584,7 +593,8 @@ impl Archiver {
         match task.await.unwrap_or_else(|error| Err(Error::Copy(error.to_string()))) {
             Ok(bytes) => {
                 info!(index = base.index, bytes, "uploaded base backup");
-                (self.upload_error, state.previous_release) = (None, None);
+                self.upload_error = None;
+                state.previous_release = None;
                 if base.index >= state.contiguous_after {
                     state.base = Some(base);
                 }

@@ -43,7 +43,8 @@ pub(super) async fn record_heartbeat(archive: &Archive, cluster: u64, now_us: i6
 /// Describes clusters and their archiving periods for messages.
 pub(super) fn describe_spans(spans: &[ClusterSpan]) -> String {
     let descriptions = spans.iter().map(|span| {
-        let (since, until) = (format_utc(span.since_us), format_utc(span.until_us));
+        let since = format_utc(span.since_us);
+        let until = format_utc(span.until_us);
         format!("{:016x} (from {since} to {until})", span.cluster)
     });
     descriptions.collect::<Vec<_>>().join(", ")

@@ -115,7 +115,8 @@ impl LogSegment {
 
 impl ClusterSpan {
     pub fn name(&self) -> String {
-        let (since, until) = (format_name_time(self.since_us), format_name_time(self.until_us));
+        let since = format_name_time(self.since_us);
+        let until = format_name_time(self.until_us);
         format!("{:016x}-{since}-{until}{OBJECT_NAME_SUFFIX}", self.cluster)
     }
 

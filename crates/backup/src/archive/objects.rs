@@ -56,7 +56,8 @@ impl Archive {
     /// Lists all objects in a directory in name order.
     pub async fn list_all(&self, dir: &str) -> Result<Vec<ListedObject>, Error> {
         let dir = format!("{}/{dir}", self.dir);
-        let (mut all, mut after) = (Vec::new(), String::new());
+        let mut all = Vec::new();
+        let mut after = String::new();
         loop {
             let page = self.destination.list_page(&dir, &after).await?;
             let Some(last) = page.last() else { return Ok(all) };

@@ -167,7 +167,8 @@ impl Recovery {
             (reached, replay) = applied.await.map_err(Error::file("replay the log"))?;
             progress(replay.index(), replay.revision().clock_us);
             let reached = reached.map_err(|error| {
-                let (error, last) = (common::error_chain(&error), replay.last_valid_index());
+                let error = common::error_chain(&error);
+                let last = replay.last_valid_index();
                 Error::Invalid(format!(
                     "{error}; the archive is intact up to entry {last}, which you can restore with --index {last}"
                 ))
@@ -230,7 +231,8 @@ impl Recovery {
     /// result, and only selects the cluster and the base backup from which the search starts.
     pub async fn fetch_end_time_us(&self, until: RecoveryTarget) -> Result<i64, Error> {
         let base = self.base_backup_before(until)?;
-        let (mut end_us, mut index) = (base.time_us, base.index);
+        let mut end_us = base.time_us;
+        let mut index = base.index;
         loop {
             let segments = self.archive.list_segments(base.cluster, index).await?;
             let Some(last) = segments.last() else { return Ok(end_us) };
@@ -270,7 +272,8 @@ impl Recovery {
     /// segment also lists the clock regressions of all earlier segments.
     async fn fetch_clock_regressions(&self, cluster: u64) -> Result<Vec<ClockRegression>, Error> {
         for base in self.base_backups_of(cluster).iter().rev() {
-            let (mut last, mut after) = (None, base.index);
+            let mut last = None;
+            let mut after = base.index;
             while let Some(object) = self.archive.list_segments(cluster, after).await?.pop() {
                 after = object.last;
                 last = Some(object);
@@ -352,7 +355,8 @@ impl Recovery {
         dir: &Path,
         extensions: Vec<LocalExtension>,
     ) -> Result<ArchiveReplay, Error> {
-        let (download, dir) = (self.archive.fetch_base_backup(base).await?, dir.to_owned());
+        let download = self.archive.fetch_base_backup(base).await?;
+        let dir = dir.to_owned();
         let begin = move |reader| {
             let mut decompressed = MultiGzDecoder::new(BufReader::new(reader));
             ArchiveReplay::begin(&dir, extensions, Runner::Threads, &mut decompressed)
@@ -444,10 +448,8 @@ impl PastStateBuilder {
 
     async fn build(&self, until: RecoveryTarget, progress: &Progress) -> Result<RecoveredDatabase, Error> {
         let _permit = self.build_lock.acquire().await.map_err(|_| Error::Stopped)?;
-        let (needed, available) = (
-            RECOVERY_DISK_SPACE_FACTOR * self.database_bytes(),
-            self.node.disk_headroom_bytes(),
-        );
+        let needed = RECOVERY_DISK_SPACE_FACTOR * self.database_bytes();
+        let available = self.node.disk_headroom_bytes();
         if needed > available {
             let message = format!(
                 "not enough disk space for point-in-time recovery: about {needed} bytes needed, {available} \

@@ -67,7 +67,8 @@ fn make_object(bytes: Vec<u8>) -> Object {
 /// restores.
 fn read_counters(node: &SingleNode) -> [u64; 5] {
     let read = |counter: &std::sync::atomic::AtomicU64| counter.load(std::sync::atomic::Ordering::Relaxed);
-    let (copies, downloader) = (&node.service.counters().copies, &node.service.counters().downloader);
+    let copies = &node.service.counters().copies;
+    let downloader = &node.service.counters().downloader;
     [
         read(&downloader.num_downloads_ok),
         read(&downloader.num_downloads_fail),

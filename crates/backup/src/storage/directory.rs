@@ -43,7 +43,8 @@ pub(super) struct Directory {
 impl Directory {
     /// Creates the configured directory if necessary, and checks that it is writable.
     pub fn new(sub: &ConfigObject) -> ConfigResult<Self> {
-        let (dir, name) = (PathBuf::from(sub.required_string("dir")?), sub.required_string("name")?);
+        let dir = PathBuf::from(sub.required_string("dir")?);
+        let name = sub.required_string("name")?;
         if !dir.is_absolute() {
             return Err("`dir` must be an absolute path".to_owned());
         }
@@ -129,7 +130,8 @@ impl Directory {
         let mut file = created
             .and_then(|()| create_temp_file(&self.dir))
             .map_err(Error::file(what()))?;
-        let (mut body, mut sent) = (upload.body, 0);
+        let mut body = upload.body;
+        let mut sent = 0;
         while let Some(chunk) = body.next().await {
             let chunk = chunk.map_err(|error| Error::Copy(error.0))?;
             sent += chunk.len() as u64;

@@ -144,7 +144,8 @@ impl fmt::Debug for EncryptionKey {
 /// Returns [`Error::File`] if the file already exists or cannot be written.
 pub fn create_key_file(path: &Path) -> Result<String, Error> {
     let key = Identity::generate();
-    let (public, secret) = (key.to_public().to_string(), key.to_string());
+    let public = key.to_public().to_string();
+    let secret = key.to_string();
     let write = || {
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
         let now = chrono::Utc::now().format("%Y-%m-%dT%H:%M:%SZ");
@@ -168,7 +169,8 @@ pub(crate) fn decrypt(keys: Vec<EncryptionKey>, body: Download) -> Download {
 
 /// Checks the encryption header at the start of `body` against `keys`, and returns the stream of plaintext.
 async fn read_header(keys: Vec<EncryptionKey>, body: Download) -> Result<Download, StorageError> {
-    let (mut body, mut start) = (body.fuse(), BytesMut::new());
+    let mut body = body.fuse();
+    let mut start = BytesMut::new();
     let wanted_bytes = if keys.is_empty() { MAGIC.len() } else { HEADER_BYTES_MAX };
     while start.len() < wanted_bytes
         && let Some(chunk) = body.try_next().await?

@@ -103,7 +103,8 @@ impl GoogleBucket {
         first: &str,
         limit: usize,
     ) -> Result<Vec<ListedObject>, StorageError> {
-        let (mut names, mut page_token) = (Vec::new(), String::new());
+        let mut names = Vec::new();
+        let mut page_token = String::new();
         let start = if first.is_empty() {
             String::new()
         } else {
@@ -173,7 +174,9 @@ impl GoogleBucket {
         };
         let metadata = json!({"name": path, "metadata": metadata});
         let part_bytes = usize::try_from(PART_BYTES_MIN).unwrap_or(usize::MAX);
-        let (mut body, mut buffer, mut sent) = (upload.body, Vec::with_capacity(part_bytes), 0);
+        let mut body = upload.body;
+        let mut buffer = Vec::with_capacity(part_bytes);
+        let mut sent = 0;
         while let Some(chunk) = body.next().await {
             let mut chunk = chunk.map_err(|error| StorageError::Copy(error.0))?;
             // Keep a full part buffered until more data arrives. It may be the last part, whose request must state the
@@ -238,7 +241,8 @@ impl GoogleBucket {
 
     /// Starts a resumable upload and returns its session URL.
     async fn start_upload_session(&self, metadata: &Value) -> Result<String, StorageError> {
-        let (url, body) = (self.upload_url("resumable"), metadata.to_string());
+        let url = self.upload_url("resumable");
+        let body = metadata.to_string();
         let response = self.send_with_retries(Method::POST, &url, |request| {
             request
                 .header("content-type", "application/json; charset=UTF-8")
@@ -281,7 +285,8 @@ impl GoogleBucket {
         url: &str,
         customize: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, StorageError> {
-        let (mut retries, mut backoff) = (0, Backoff::new(INITIAL_RETRY_DELAY, Duration::MAX));
+        let mut retries = 0;
+        let mut backoff = Backoff::new(INITIAL_RETRY_DELAY, Duration::MAX);
         loop {
             let credential = self.access.current().get_credential().await;
             let credential = credential.map_err(StorageError::from)?;

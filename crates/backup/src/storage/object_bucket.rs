@@ -62,7 +62,8 @@ impl ObjectBucket {
     /// Creates an Azure client from a configuration, and returns it with a description of the container. See
     /// [`super::Destination::new`] for `timeout`.
     pub fn open_azure(sub: &ConfigObject, timeout: Duration) -> ConfigResult<(Self, String)> {
-        let (account, container) = (sub.required_string("account")?, sub.required_string("container")?);
+        let account = sub.required_string("account")?;
+        let container = sub.required_string("container")?;
         let key = sub.string("access_key")?;
         let mut builder = if key.is_empty() {
             // Use the machine's credentials from the environment or a managed identity.
@@ -91,7 +92,8 @@ impl ObjectBucket {
     /// Like [`Self::open_azure`], but creates a client for an S3 or S3-compatible bucket.
     pub fn open_s3(sub: &ConfigObject, timeout: Duration) -> ConfigResult<(Self, String)> {
         let bucket = sub.required_string("bucket")?;
-        let (key, secret) = (sub.string("access_key_id")?, sub.string("secret_access_key")?);
+        let key = sub.string("access_key_id")?;
+        let secret = sub.string("secret_access_key")?;
         let has_no_key = key.is_empty() || secret.is_empty();
         let mut builder = if has_no_key {
             AmazonS3Builder::from_env()
@@ -192,7 +194,8 @@ impl ObjectBucket {
             .current()
             .get_opts(&ObjectPath::parse(path)?, options)
             .await?;
-        let (attributes, time) = (object.attributes, object.meta.last_modified.into());
+        let attributes = object.attributes;
+        let time = object.meta.last_modified.into();
         let value = |key: &'static str| attributes.get(&Attribute::Metadata(key.into()));
         let [index_key, revision] = self.metadata_keys;
         let index = value(index_key).and_then(|index| index.parse().ok());
@@ -219,7 +222,8 @@ impl ObjectBucket {
         let mut writer = BufWriter::with_capacity(self.store.current(), ObjectPath::parse(path)?, part_bytes)
             .with_max_concurrency(PARTS_IN_FLIGHT_MAX)
             .with_attributes(Attributes::from_iter(attributes));
-        let (mut body, mut sent) = (upload.body, 0);
+        let mut body = upload.body;
+        let mut sent = 0;
         while let Some(chunk) = body.next().await {
             let put = match chunk {
                 Ok(chunk) => {

@@ -86,7 +86,8 @@ fn discovered_nodes_follow_configured_nodes_and_are_removed_when_they_leave() {
 #[test]
 fn unreachable_member_keeps_its_host() {
     let pool = make_pool("a:1");
-    let (first, unreachable) = (("1", "http://a:1"), ("2", ""));
+    let first = ("1", "http://a:1");
+    let unreachable = ("2", "");
     assert_eq!(set_voters(&pool, &[first, ("2", "http://b:1")]), ["a:1", "b:1"]);
     assert_eq!(set_voters(&pool, &[first, unreachable]), ["a:1", "b:1"]);
     assert_eq!(set_voters(&pool, &[first]), ["a:1"]);

@@ -51,10 +51,8 @@ async fn three_nodes_form_one_cluster_and_a_fourth_joins_it() {
 
 #[tokio::test]
 async fn bootstrap_times_out_with_two_of_three_nodes() {
-    let (n1, n2) = (
-        TestNode::start_with_bootstrap_expect("n1", 3).await,
-        TestNode::start_with_bootstrap_expect("n2", 3).await,
-    );
+    let n1 = TestNode::start_with_bootstrap_expect("n1", 3).await;
+    let n2 = TestNode::start_with_bootstrap_expect("n2", 3).await;
     let n3 = TestNode::start_with_bootstrap_expect("n3", 3).await;
     let all = [&n1, &n2, &n3];
     n3.serving.abort();
@@ -80,10 +78,8 @@ async fn empty_nodes_do_not_bootstrap_next_to_a_cluster_without_a_leader() {
         make_peer(3, "n3", "127.0.0.1:2"),
     ];
     survivor.node.initialize(voters).await.unwrap();
-    let (n2, n3) = (
-        TestNode::start_with_bootstrap_expect("n2", 2).await,
-        TestNode::start_with_bootstrap_expect("n3", 2).await,
-    );
+    let n2 = TestNode::start_with_bootstrap_expect("n2", 2).await;
+    let n3 = TestNode::start_with_bootstrap_expect("n3", 2).await;
     let all = [&survivor, &n2, &n3];
     let form = |node| run_bootstrap(node, true, &all, Duration::from_millis(300));
     // The nodes remember the cluster while its member is unreachable.
@@ -117,10 +113,8 @@ async fn read_replica_does_not_take_part_in_bootstrap() {
 
 #[tokio::test]
 async fn incompatible_announcements_are_rejected() {
-    let (n1, n2) = (
-        TestNode::start_with_bootstrap_expect("n1", 2).await,
-        TestNode::start_with_bootstrap_expect("n2", 3).await,
-    );
+    let n1 = TestNode::start_with_bootstrap_expect("n1", 2).await;
+    let n2 = TestNode::start_with_bootstrap_expect("n2", 3).await;
     let twin = TestNode::start_with_bootstrap_expect("n1", 2).await;
     for (from, to, why) in [
         (&n1, &n2, "-bootstrap-expect is 2 on the sender but 3 on the receiver"),
@@ -152,10 +146,8 @@ fn make_bootstrap_attempt(voters: &[&TestNode]) -> BootstrapAttempt {
 
 /// Starts two nodes, ordered by incarnation. The first is therefore the coordinator.
 async fn start_ordered_pair() -> (TestNode, TestNode) {
-    let (a, b) = (
-        TestNode::start_with_bootstrap_expect("a", 3).await,
-        TestNode::start_with_bootstrap_expect("b", 3).await,
-    );
+    let a = TestNode::start_with_bootstrap_expect("a", 3).await;
+    let b = TestNode::start_with_bootstrap_expect("b", 3).await;
     if a.peer().id < b.peer().id { (a, b) } else { (b, a) }
 }
 

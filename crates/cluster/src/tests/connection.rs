@@ -40,7 +40,8 @@ impl FakePeer {
 }
 
 fn connect_to_fake_peer() -> (Arc<MultiplexedConnection>, FakePeer) {
-    let ((tx, requests), (peer, rx)) = (mpsc::channel(64), mpsc::channel(64));
+    let (tx, requests) = mpsc::channel(64);
+    let (peer, rx) = mpsc::channel(64);
     (
         MultiplexedConnection::new(Duplex::new(tx, rx)),
         FakePeer { requests, tx: peer },
@@ -73,7 +74,8 @@ async fn receive_chunks(mut call: PendingCall) -> service::BodyStream {
 #[tokio::test]
 async fn out_of_order_responses_reach_their_requests() {
     let (connection, peer) = connect_to_fake_peer();
-    let (mut first, mut second) = (connection.register_request(1), connection.register_request(2));
+    let mut first = connection.register_request(1);
+    let mut second = connection.register_request(2);
     peer.respond(2, PeerResponseKind::rejected("two")).await;
     peer.respond(1, PeerResponseKind::rejected("one")).await;
     for (call, text) in [(&mut first, "one"), (&mut second, "two")] {
@@ -145,12 +147,14 @@ async fn dropped_request_is_canceled() {
 #[tokio::test]
 async fn truncated_response_is_an_error() {
     let (connection, peer) = connect_to_fake_peer();
-    let (aborted, disconnected) = (connection.register_request(1), connection.register_request(2));
+    let aborted = connection.register_request(1);
+    let disconnected = connection.register_request(2);
     peer.respond(1, make_streaming_head("a", false)).await;
     peer.respond(1, PeerResponseKind::Aborted("disk I/O error".to_owned()))
         .await;
     peer.respond(2, make_streaming_head("a", false)).await;
-    let (mut aborted, mut disconnected) = (receive_chunks(aborted).await, receive_chunks(disconnected).await);
+    let mut aborted = receive_chunks(aborted).await;
+    let mut disconnected = receive_chunks(disconnected).await;
     drop(peer);
     for (chunks, error) in [
         (&mut aborted, "disk I/O error"),
@@ -186,7 +190,8 @@ struct StalledTransport(Arc<StalledPeer>);
 
 impl Dial for StalledTransport {
     fn dial(&self, _: &str, _: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
-        let ((tx, requests), (responses, rx)) = (mpsc::channel(1), mpsc::channel(1));
+        let (tx, requests) = mpsc::channel(1);
+        let (responses, rx) = mpsc::channel(1);
         self.0.0.lock().unwrap().push((requests, responses));
         Box::pin(async { Ok(Duplex::new(tx, rx)) })
     }

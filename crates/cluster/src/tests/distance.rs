@@ -25,7 +25,8 @@ const DISTANT_DIAL: Duration = Duration::from_millis(1200);
 
 #[tokio::test]
 async fn distant_node_joins_at_the_first_attempt() {
-    let (leader, joiner) = (TestNode::start_leader("n1").await, TestNode::start("n2").await);
+    let leader = TestNode::start_leader("n1").await;
+    let joiner = TestNode::start("n2").await;
     *joiner.dial_delay.lock().unwrap() = DISTANT_DIAL;
     join_ok(&joiner, &leader).await;
 }
@@ -54,7 +55,8 @@ async fn distant_member_prevents_a_bootstrap() {
 
 #[tokio::test]
 async fn frozen_target_does_not_delay_a_join() {
-    let (leader, joiner) = (TestNode::start_leader("n1").await, TestNode::start("n2").await);
+    let leader = TestNode::start_leader("n1").await;
+    let joiner = TestNode::start("n2").await;
     let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let mut options = join_options(&[&leader]);
     options.targets.insert(0, frozen.local_addr().unwrap().to_string());
@@ -68,9 +70,11 @@ async fn frozen_target_does_not_delay_a_join() {
 #[tokio::test]
 async fn idle_connection_stays_open() {
     let node = TestNode::start("n1").await;
-    let (bootstrap, client) = (Arc::clone(&node.bootstrap), node.client.clone());
+    let bootstrap = Arc::clone(&node.bootstrap);
+    let client = node.client.clone();
     let server = crate::PeerServer::new(node.node.clone(), node.service.clone(), bootstrap, client);
-    let ((requests, rx), (tx, mut responses)) = (mpsc::channel(1), mpsc::channel(1));
+    let (requests, rx) = mpsc::channel(1);
+    let (tx, mut responses) = mpsc::channel(1);
     let from = node.address().parse().unwrap();
     tokio::spawn(async move { server.serve(Channel::Service, Duplex::new(tx, rx), from).await });
     for id in 1..=3 {
@@ -92,7 +96,8 @@ struct SlowLeader {
 
 impl Dial for SlowLeader {
     fn dial(&self, _: &str, channel: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
-        let ((tx, mut requests), (responses, rx)) = (mpsc::channel::<bytes::Bytes>(8), mpsc::channel(8));
+        let (tx, mut requests) = mpsc::channel::<bytes::Bytes>(8);
+        let (responses, rx) = mpsc::channel(8);
         let Self {
             dial,
             membership_change,
@@ -137,7 +142,8 @@ async fn join_timeout_grows_until_a_slow_join_succeeds_and_then_shrinks() {
     let client = make_client(Duration::ZERO, Duration::from_secs(100));
     let mut outcomes = Vec::new();
     for _ in 0..4 {
-        let (request, started) = (JoinRequest::default(), Instant::now());
+        let request = JoinRequest::default();
+        let started = Instant::now();
         let joined = client
             .join("leader", &request, client.request_timeout(), |_| Ok(()))
             .await;
@@ -167,8 +173,11 @@ struct DescribingPeers {
 
 impl Dial for DescribingPeers {
     fn dial(&self, address: &str, _: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
-        let ((tx, mut requests), (responses, rx)) = (mpsc::channel::<bytes::Bytes>(8), mpsc::channel(8));
-        let (delay, open, is_leader) = (self.delay, Arc::clone(&self.open), address == "leader");
+        let (tx, mut requests) = mpsc::channel::<bytes::Bytes>(8);
+        let (responses, rx) = mpsc::channel(8);
+        let delay = self.delay;
+        let open = Arc::clone(&self.open);
+        let is_leader = address == "leader";
         tokio::spawn(async move {
             let _open = open;
             while let Some(frame) = requests.recv().await {

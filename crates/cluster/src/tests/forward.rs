@@ -292,7 +292,8 @@ async fn write_is_applied_after_thousands_of_other_writes_overtake_it() {
         had_request: AtomicBool::new(false),
         release: tokio::sync::Notify::new(),
     });
-    let (service, caller) = (Service::new(test_options()), Caller::internal(TEST_TIMEOUT));
+    let service = Service::new(test_options());
+    let caller = Caller::internal(TEST_TIMEOUT);
     service.open(followers[0].node.clone(), peers.clone(), 77);
     let insert = || service.execute(&caller, make_sql_request(INSERT_ROW));
     let overtake = async {

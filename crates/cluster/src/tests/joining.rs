@@ -70,10 +70,13 @@ impl TargetSource for ReportingTargets {
 
 #[tokio::test]
 async fn check_for_other_clusters_waits_until_the_node_knows_its_own_cluster() {
-    let (leader, joiner) = (TestNode::start_leader("n1").await, TestNode::start("n2").await);
+    let leader = TestNode::start_leader("n1").await;
+    let joiner = TestNode::start("n2").await;
     let (sender, mut lookups) = mpsc::unbounded_channel();
     let targets = Arc::new(ReportingTargets(joiner.node.clone(), sender));
-    let (node, client, service) = (joiner.node.clone(), joiner.client.clone(), joiner.service.clone());
+    let node = joiner.node.clone();
+    let client = joiner.client.clone();
+    let service = joiner.service.clone();
     let watching = tokio::spawn(search::watch_other_clusters(node, client, service, targets));
     join_ok(&joiner, &leader).await;
     assert_eq!(with_timeout(lookups.recv()).await, Some(leader.node.cluster_id()));
@@ -94,7 +97,8 @@ async fn join_is_redirected_to_leader() {
 
 #[tokio::test]
 async fn node_with_different_settings_is_rejected() {
-    let (leader, joiner) = (TestNode::start_leader("n1").await, TestNode::start("n2").await);
+    let leader = TestNode::start_leader("n1").await;
+    let joiner = TestNode::start("n2").await;
     let mut settings = joiner.node.flag_settings().clone();
     settings.extensions = vec![ExtensionId {
         name: "other.so".to_owned(),
@@ -121,7 +125,8 @@ async fn node_with_different_settings_is_rejected() {
 
 #[tokio::test]
 async fn join_retries_all_addresses() {
-    let (dead, later) = (TestNode::start("n1").await, TestNode::start("n2").await);
+    let dead = TestNode::start("n1").await;
+    let later = TestNode::start("n2").await;
     let joiner = TestNode::start("n3").await;
     let mut options = join_options(&[&dead, &later]);
     dead.stop().await;
@@ -138,13 +143,15 @@ async fn join_retries_all_addresses() {
 
 #[tokio::test]
 async fn single_node_cluster_does_not_join_another() {
-    let (leader, joiner) = (TestNode::start_leader("n1").await, TestNode::start_leader("n2").await);
+    let leader = TestNode::start_leader("n1").await;
+    let joiner = TestNode::start_leader("n2").await;
     let error = run_join(&joiner, &join_options(&[&leader])).await.unwrap_err();
     assert!(matches!(&error, Error::SingleNodeCluster { target, .. } if target == leader.address()));
     assert!(error.to_string().contains("start without -join"), "{error}");
     assert_eq!(leader.cluster_counter("num_join_req"), 0);
     // The node keeps running if no reachable target belongs to another cluster.
-    let (newcomer, options) = (TestNode::start("n3").await, join_options(&[&leader]));
+    let newcomer = TestNode::start("n3").await;
+    let options = join_options(&[&leader]);
     leader.stop().await;
     run_join(&joiner, &options).await.unwrap();
     run_join(&joiner, &self::join_options(&[&newcomer, &joiner]))
@@ -154,7 +161,8 @@ async fn single_node_cluster_does_not_join_another() {
 
 #[tokio::test]
 async fn joiner_stores_secret_before_becoming_member() {
-    let (leader, joiner) = (TestNode::start_leader("n1").await, TestNode::start("n2").await);
+    let leader = TestNode::start_leader("n1").await;
+    let joiner = TestNode::start("n2").await;
     let result = joiner.client.describe(leader.address(), TEST_TIMEOUT).await;
     assert!(result.unwrap_err().incompatibility_reason().is_some());
     let probed = joiner.client.probe(leader.address(), TEST_TIMEOUT).await.unwrap();

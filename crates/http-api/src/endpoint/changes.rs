@@ -231,7 +231,8 @@ impl ChangeSource {
     /// one log entry).
     fn read_messages(&mut self, bytes_max: u64) -> Result<Vec<FeedMessage>, String> {
         let mut messages = Vec::new();
-        let (mut bytes, until) = (0, self.reader.bytes_read() + bytes_max);
+        let mut bytes = 0;
+        let until = self.reader.bytes_read() + bytes_max;
         while bytes < CHUNK_BYTES && self.reader.bytes_read() < until {
             let selection = Arc::clone(&self.feed.view);
             let encode = |item| match item {
@@ -255,7 +256,8 @@ impl ChangeSource {
 impl MessageSource for ChangeSource {
     async fn next(&mut self) -> Result<Vec<FeedMessage>, String> {
         loop {
-            let (backlog, state) = (self.reader.backlog_bytes(), Arc::clone(&self.state));
+            let backlog = self.reader.backlog_bytes();
+            let state = Arc::clone(&self.state);
             // Allow only one stream at a time to read a long backlog of changes. This limits all clients that are
             // catching up to one CPU core in total.
             let backlog_guard = if backlog > INLINE_BYTES_MAX {
@@ -285,7 +287,8 @@ impl MessageSource for ChangeSource {
     }
 
     fn restrict_to(&mut self, identity: &CallerIdentity) -> bool {
-        let (requested, allowed) = (self.tables.clone(), identity.tables().cloned());
+        let requested = self.tables.clone();
+        let allowed = identity.tables().cloned();
         let has = |names: &[String], table: &str| names.iter().any(|name| name.eq_ignore_ascii_case(table));
         self.feed.view = Arc::new(ChangeView {
             is_filtered: !requested.is_empty() || allowed.is_some(),

@@ -325,7 +325,8 @@ async fn handle_readyz(request: &mut ApiRequest) -> ApiResponse {
 ///
 /// Returns the line for the first check that fails.
 async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Result<(), String> {
-    let (service, timeout) = (request.service(), request.params.timeout());
+    let service = request.service();
+    let timeout = request.params.timeout();
     let started = Instant::now();
     let leader = describe_leader(service, timeout).await?;
     lines.push("[+]leader ok".to_owned());
@@ -670,7 +671,8 @@ const PERMISSION_NAMES: [(&str, Permission); 10] = [
 
 /// Returns the client's username and permissions, so that a web page does not have to probe for them.
 async fn handle_me(request: &mut ApiRequest) -> ApiResponse {
-    let (access, client) = (request.service().access(), request.caller.client);
+    let access = request.service().access();
+    let client = request.caller.client;
     // If anonymous clients have a permission, `authorize` grants it without verifying the password and reports no
     // username. Therefore check each permission separately, and take the username from any check that did verify the
     // password.

@@ -165,7 +165,8 @@ fn write_disk_metrics(page: &mut MetricsPage, store: &Config) {
 
 fn write_request_metrics(page: &mut MetricsPage, state: &ApiState) {
     let service = &state.service;
-    let (counters, queue) = (service.counters(), service.queue());
+    let counters = service.counters();
+    let queue = service.queue();
     page.write_events("quorlite_http_events_total", "http", counters.requests.all());
     let name = "quorlite_request_duration_seconds";
     page.begin_family(

@@ -73,7 +73,8 @@ async fn list_backups(request: &mut ApiRequest) -> HandlerResult {
 
 async fn take_backup(request: &mut ApiRequest) -> HandlerResult {
     request.service().backup_catalog().map_err(reject(request))?;
-    let (service, caller) = (request.service().clone(), request.caller.clone());
+    let service = request.service().clone();
+    let caller = request.caller.clone();
     Ok(stream_task(move |progress| async move {
         Ok(json!({"index": service.take_backup(&caller, &progress).await?}))
     }))
@@ -81,7 +82,8 @@ async fn take_backup(request: &mut ApiRequest) -> HandlerResult {
 
 async fn verify_backup(request: &mut ApiRequest) -> HandlerResult {
     let backup = find_backup(request).await?;
-    let (service, caller) = (request.service().clone(), request.caller.clone());
+    let service = request.service().clone();
+    let caller = request.caller.clone();
     Ok(stream_task(move |progress| async move {
         let problem = service.verify_backup(&caller, &backup, &progress).await?;
         Ok(json!({"backup": format_backup(&backup), "is_valid": problem.is_none(), "problem": problem}))
@@ -98,7 +100,8 @@ async fn restore_backup(request: &mut ApiRequest) -> HandlerResult {
         return Err(reject(request)(backup.to_replaced_error()));
     }
     check_no_application_files(request).await?;
-    let (service, caller) = (request.service().clone(), request.caller.clone());
+    let service = request.service().clone();
+    let caller = request.caller.clone();
     Ok(stream_task(move |progress| async move {
         let index = service.restore_backup(&caller, &backup, &progress).await?;
         Ok(json!({"backup": format_backup(&backup), "index": index}))
@@ -125,7 +128,8 @@ async fn restore_tables(request: &mut ApiRequest) -> HandlerResult {
         return Ok(ApiResponse::failure(StatusCode::BAD_REQUEST, text));
     }
     request.service().require_log_archive().map_err(reject(request))?;
-    let (service, caller) = (request.service().clone(), request.caller.clone());
+    let service = request.service().clone();
+    let caller = request.caller.clone();
     Ok(stream_task(move |progress| async move {
         Ok(format_report(
             &service.restore_tables(&caller, &restore, &progress).await?,

@@ -144,7 +144,8 @@ async fn run_in_session(
         sql.statements.insert(0, Statement::new(VISIBLE_INDEX_QUERY));
         sql.atomic = true;
     }
-    let (style, began) = (request.params.style(), request.caller.started_at);
+    let style = request.params.style();
+    let began = request.caller.started_at;
     let shape = match kind {
         RequestKind::Query => ElementShape::Query,
         RequestKind::Execute | RequestKind::Request => ElementShape::Mixed,

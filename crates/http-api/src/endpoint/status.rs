@@ -116,7 +116,8 @@ fn memory_section() -> Value {
 fn cdc_section(state: &ApiState) -> Option<Value> {
     let sink = state.service.cdc().sink()?;
     let changes = state.service.change_log().ok()?;
-    let (delivered, waiting) = (changes.delivered(), changes.count_after(changes.delivered()).ok()?);
+    let delivered = changes.delivered();
+    let waiting = changes.count_after(changes.delivered()).ok()?;
     let mut section = json!({
         "node_id": state.options.store.name,
         "dir": changes.dir().display().to_string(),
@@ -190,7 +191,8 @@ fn build_section() -> Value {
 }
 
 fn http_section(state: &ApiState) -> Value {
-    let (options, queue) = (&state.options, state.service.queue());
+    let options = &state.options;
+    let queue = state.service.queue();
     let mut section = json!({
         "bind_addr": options.bind,
         "auth": if state.service.access().is_enabled() { "enabled" } else { "disabled" },

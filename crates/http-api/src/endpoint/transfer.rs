@@ -119,7 +119,9 @@ async fn handle_backup(request: &mut ApiRequest) -> ApiResponse {
 /// Lists the entries in the log archive, with their timestamps.
 async fn handle_archive(request: &mut ApiRequest) -> ApiResponse {
     let text = |name| request.params.text(name).unwrap_or_default();
-    let (since, at, contains) = (text("since"), text("at"), text("contains"));
+    let since = text("since");
+    let at = text("at");
+    let contains = text("contains");
     let filter = ArchiveFilter {
         since: &since,
         at: &at,

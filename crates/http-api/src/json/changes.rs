@@ -257,7 +257,8 @@ impl FeedEncoder {
             contents.push(MessageContent::Rows(Vec::new()));
         }
         let count = contents.len();
-        let (mut messages, mut parts) = (Vec::with_capacity(count), self.parts);
+        let mut messages = Vec::with_capacity(count);
+        let mut parts = self.parts;
         for (position, content) in contents.into_iter().enumerate() {
             let is_last = position + 1 == count && !group.has_more;
             let mut json = JsonWriter::new(Pretty::No);

@@ -97,7 +97,8 @@ pub fn parse_statements(body: &[u8]) -> Result<Vec<Statement>, ParseError> {
 /// Estimates the number of array items and object members by counting the commas, opening brackets and opening braces
 /// outside of strings.
 pub fn count_items(json: &[u8]) -> usize {
-    let (mut count, mut rest) = (0, json);
+    let mut count = 0;
+    let mut rest = json;
     while let [byte, tail @ ..] = rest {
         rest = if *byte == b'"' { skip_string(tail) } else { tail };
         count += usize::from(matches!(byte, b',' | b'{' | b'['));

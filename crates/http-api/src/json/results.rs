@@ -331,7 +331,8 @@ impl ResultsWriter {
     /// Writes one value according to its storage class and its column's declared type. After an error, the writer may
     /// contain partial output.
     fn write_cell(&mut self, column: &Column, cell: CellRef<'_>) -> Result<(), CellError> {
-        let (json, style) = (&mut self.json, self.style);
+        let json = &mut self.json;
+        let style = self.style;
         match cell {
             CellRef::Null => json.null(),
             CellRef::Integer(value) if column.is_boolean => json.boolean(value > 0),

@@ -492,8 +492,12 @@ pub fn format_text_timestamp(text: &[u8]) -> String {
 
 /// Formats a time like Go's `RFC3339Nano`, which omits the trailing zeros of the fraction. `zone` is `Z` or an offset.
 fn format_rfc3339(time: NaiveDateTime, zone: &str) -> String {
-    let (year, month, day) = (time.year(), time.month(), time.day());
-    let (hour, minute, second) = (time.hour(), time.minute(), time.second());
+    let year = time.year();
+    let month = time.month();
+    let day = time.day();
+    let hour = time.hour();
+    let minute = time.minute();
+    let second = time.second();
     let fraction = format!(".{:09}", time.nanosecond());
     let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}{zone}")

@@ -75,7 +75,8 @@ impl RequestPlanner<'_> {
     /// Adds the steps of [`HranaStream::run_batch`].
     pub fn add_batch(&mut self, steps: &[BatchStep]) {
         let classify_step = |step: &BatchStep| {
-            let (statement, kind) = (Statement::default(), self.classify_source(&step.statement.text));
+            let statement = Statement::default();
+            let kind = self.classify_source(&step.statement.text);
             (step.condition.clone(), Ok(ClassifiedStatement { statement, kind }))
         };
         let steps: Vec<ValidatedStep> = steps.iter().map(classify_step).collect();

@@ -293,7 +293,9 @@ struct Connection {
 impl Connection {
     /// Reads messages until the client closes the socket, violates the protocol or times out.
     async fn read_messages(mut self, mut messages: impl Stream<Item = Result<Message, Error>> + Unpin) {
-        let (opened_at, mut is_ping_pending, mut has_large_buffer) = (tokio::time::Instant::now(), false, false);
+        let opened_at = tokio::time::Instant::now();
+        let mut is_ping_pending = false;
+        let mut has_large_buffer = false;
         loop {
             let is_logged_in = self.meter.is_logged_in.load(Ordering::Relaxed);
             let timeout = if is_logged_in {
@@ -396,7 +398,8 @@ impl Connection {
                 };
                 let (requests, receiver) = mpsc::channel(QUEUED_REQUESTS_MAX);
                 self.streams.insert(target_id, requests);
-                let (state, responses) = (Arc::clone(&self.state), self.responses.clone());
+                let state = Arc::clone(&self.state);
+                let responses = self.responses.clone();
                 tokio::spawn(run_stream(state, (identity, self.client), receiver, responses, memory));
                 "open_stream"
             }
@@ -480,7 +483,9 @@ async fn run_stream(
     let mut stream = stream::StreamState::default();
     while let Some(queued) = requests.recv().await {
         drop(queued.permit);
-        let (id, request, caller) = (queued.id, queued.request, caller(queued.identity));
+        let id = queued.id;
+        let request = queued.request;
+        let caller = caller(queued.identity);
         let mut resumed = Connected::resume(&state.service, &caller, stream);
         let prefix = format!("{{\"type\":\"response_ok\",\"request_id\":{id},\"response\":");
         let mut out = OutputBuffer::from(prefix.as_bytes());

@@ -95,7 +95,8 @@ fn match_arguments(names: &[&str], arguments: Arguments) -> Result<Vec<Parameter
         let message = "a statement cannot have both positional and named arguments";
         return Err(HranaError::new("ARGS_BOTH_POSITIONAL_AND_NAMED", message));
     }
-    let (expected, given) = (names.len(), positional.len() + named.len());
+    let expected = names.len();
+    let given = positional.len() + named.len();
     if given > expected || given < expected && named.is_empty() {
         let problem = if given < expected { "not enough" } else { "too many" };
         return Err(invalid(format!("{problem} args: expected {expected}, got {given}")));

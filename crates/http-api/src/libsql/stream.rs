@@ -324,7 +324,8 @@ impl<'r> HranaStream<'r> {
         let steps: Vec<ValidatedStep> = run_cpu_bound(cost, || steps.into_iter().map(validate).collect());
         let mut steps = steps.into_iter();
         while let Some((condition, _)) = steps.as_slice().first() {
-            let (index, is_autocommit) = (results.outcomes.len(), self.is_autocommit());
+            let index = results.outcomes.len();
+            let is_autocommit = self.is_autocommit();
             let should_run = |condition: &StepCondition| evaluate_condition(condition, results, is_autocommit);
             if !condition.as_ref().is_none_or(should_run) {
                 if steps.next().as_ref().is_some_and(is_write_step) {

@@ -863,7 +863,8 @@ async fn a_request_can_leave_a_temp_table_behind_only_at_the_end_of_its_session(
         "/db/execute?sqlite_code&transaction",
         "/db/execute?sqlite_code&transaction=false",
     ] {
-        let (session, body) = ([("x-quorlite-session", "new")], json!(copy).to_string());
+        let session = [("x-quorlite-session", "new")];
+        let body = json!(copy).to_string();
         let response = server.send(hyper::Method::POST, path, &session, &body).await;
         assert!(response.body.contains("SQLITE_MISUSE"), "{}", response.body);
     }

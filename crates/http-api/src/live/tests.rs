@@ -60,7 +60,8 @@ fn query_error_is_reported_once() {
 
 #[test]
 fn all_queries_share_one_rate_limit() {
-    let (rate_limiter, now) = (MessageRateLimiter::default(), tokio::time::Instant::now());
+    let rate_limiter = MessageRateLimiter::default();
+    let now = tokio::time::Instant::now();
     let ms = Duration::from_millis;
     assert_eq!(rate_limiter.charge(500, now), now + ms(50));
     assert_eq!(rate_limiter.charge(500, now), now + ms(100));

@@ -7,7 +7,8 @@ use super::{MEMORY_BYTES_PER_STREAM, SharedStreams, StreamLimiter};
 #[test]
 fn connection_keeps_one_stream_when_the_shared_streams_are_taken() {
     let shared = SharedStreams::new(3 * MEMORY_BYTES_PER_STREAM);
-    let (greedy, other) = (StreamLimiter::new(shared.clone()), StreamLimiter::new(shared));
+    let greedy = StreamLimiter::new(shared.clone());
+    let other = StreamLimiter::new(shared);
     let request = Request::new(());
     let mut taken: Vec<_> = (0..100).filter_map(|_| greedy.admit(&request)).collect();
     assert_eq!(taken.len(), 4);

@@ -68,7 +68,8 @@ async fn file_secret_or_generated_secret_authenticates() {
 
 #[tokio::test]
 async fn unauthenticated_peers_can_only_use_admission_channel() {
-    let (member, newcomer) = (make_secrets(None, Some(SECRET)), make_secrets(None, None));
+    let member = make_secrets(None, Some(SECRET));
+    let newcomer = make_secrets(None, None);
     for other in [&newcomer, &make_secrets(None, Some(OTHER_SECRET))] {
         for [dialer, listener] in [[&member, other], [other, &member]] {
             assert!(!dialer.shares_secret_with(listener));
@@ -127,7 +128,8 @@ async fn reflected_proof_is_rejected() {
     let secrets = make_secrets(None, Some(SECRET));
     let (mut near, mut far) = tokio::io::duplex(1024);
     let mirror = async {
-        let (mut key, mut proofs) = ([7; 32], [0; 64]);
+        let mut key = [7; 32];
+        let mut proofs = [0; 64];
         far.write_all(&key).await.unwrap();
         far.read_exact(&mut key).await.unwrap();
         far.read_exact(&mut proofs).await.unwrap();
@@ -150,7 +152,8 @@ async fn admission_frames_are_encrypted_and_authenticated() {
     // Relay frames between the two ends, inspecting each frame and tampering with the third.
     let (near_end, mut near_wire) = make_duplex_pair();
     let (far_end, far_wire) = make_duplex_pair();
-    let (dialer, mut listener) = (near.wrap(near_end), far.wrap(far_end));
+    let dialer = near.wrap(near_end);
+    let mut listener = far.wrap(far_end);
     for n in 0..3_u8 {
         dialer.tx.send(Bytes::from_static(b"the secret")).await.unwrap();
         let mut ciphertext = near_wire.rx.recv().await.unwrap().to_vec();

@@ -37,7 +37,8 @@ async fn make_resolver(host: Option<u8>, latency: Duration) -> (Resolver, Arc<Mu
     let resolver = Resolver::new(move |_| {
         let mut dns = shared.lock().unwrap();
         dns.lookup_count += 1;
-        let (host, latency) = (dns.host, dns.latency);
+        let host = dns.host;
+        let latency = dns.latency;
         Box::pin(async move {
             pass_time(latency).await;
             Ok(vec![make_address(host.ok_or(io::ErrorKind::TimedOut)?)])

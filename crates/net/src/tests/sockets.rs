@@ -279,7 +279,8 @@ async fn version_mismatch_error_includes_peer_versions() {
 
 #[tokio::test]
 async fn cluster_mismatch_error_includes_both_ids() {
-    let (local, remote) = (ClusterId::default(), ClusterId::default());
+    let local = ClusterId::default();
+    let remote = ClusterId::default();
     let listener = PeerListener::bind("127.0.0.1:0", Handle::current, Arc::default(), make_shared_secrets()).await;
     let listener = listener.unwrap().with_cluster(remote.clone());
     let address = listener.local_addr().unwrap().to_string();
@@ -379,13 +380,15 @@ async fn stopping_listener_closes_its_connections() {
 async fn both_ends_see_the_progress_of_a_slow_frame() {
     let mut listener = TestListener::open().await;
     let relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (relay_address, target) = (relay.local_addr().unwrap().to_string(), listener.address.clone());
+    let relay_address = relay.local_addr().unwrap().to_string();
+    let target = listener.address.clone();
     tokio::spawn(async move {
         let (mut from_dialer, mut to_dialer) = relay.accept().await.unwrap().0.into_split();
         let (mut from_listener, mut to_listener) = TcpStream::connect(target).await.unwrap().into_split();
         tokio::spawn(async move { tokio::io::copy(&mut from_listener, &mut to_dialer).await });
         // Forward 10 KB/s, so that the frame takes much longer than the test.
-        let (mut ticks, mut buffer) = (tokio::time::interval(Duration::from_millis(10)), [0; 100]);
+        let mut ticks = tokio::time::interval(Duration::from_millis(10));
+        let mut buffer = [0; 100];
         while let Ok(length @ 1..) = from_dialer.read(&mut buffer).await {
             ticks.tick().await;
             to_listener.write_all(&buffer[..length]).await.unwrap();

@@ -20,7 +20,8 @@ use crate::{Channel, Duplex};
 /// Creates a listener and a transport that both use and trust the same self-signed certificate.
 async fn start_tls_listener() -> (TestListener, TcpTransport) {
     let dir = tempfile::tempdir().unwrap();
-    let (cert, key) = (dir.path().join("cert"), dir.path().join("key"));
+    let cert = dir.path().join("cert");
+    let key = dir.path().join("key");
     let pair = KeyPair::generate().unwrap();
     let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -81,7 +82,8 @@ async fn exchange_frames(duplex: Duplex, frames: &[Bytes]) -> Vec<Bytes> {
 #[test]
 fn certificate_expiry_is_parsed() {
     let dir = tempfile::tempdir().unwrap();
-    let (cert, key) = (dir.path().join("cert"), dir.path().join("key"));
+    let cert = dir.path().join("cert");
+    let key = dir.path().join("key");
     let pair = KeyPair::generate().unwrap();
     std::fs::write(&key, pair.serialize_pem()).unwrap();
     for is_ca in [IsCa::NoCa, IsCa::Ca(BasicConstraints::Unconstrained)] {
@@ -143,7 +145,8 @@ yT0Gi8cPgL9+LU4V3szvsyekd/Lu85bepWqW1IWp3Q==
 
 /// Writes a certificate and its key to `dir`, and returns options that refer to them.
 fn write_cert_and_key(dir: &Path, [cert, key]: [&str; 2]) -> TlsOptions {
-    let (cert_path, key_path) = (dir.join("cert"), dir.join("key"));
+    let cert_path = dir.join("cert");
+    let key_path = dir.join("key");
     std::fs::write(&cert_path, cert).unwrap();
     std::fs::write(&key_path, key).unwrap();
     TlsOptions {

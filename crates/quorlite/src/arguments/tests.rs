@@ -37,7 +37,8 @@ fn credentials(line: &str, environment: &str) -> Result<Option<Credentials>, Str
 }
 
 fn login(user: &str, password: &str) -> Option<Credentials> {
-    let (user, password) = (user.to_owned(), password.to_owned());
+    let user = user.to_owned();
+    let password = password.to_owned();
     Some(Credentials::Password { user, password })
 }
 

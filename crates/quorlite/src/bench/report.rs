@@ -55,7 +55,8 @@ impl Report<'_> {
 
     /// Formats the report as a table.
     pub fn to_table(&self) -> String {
-        let (recorder, options) = (self.recorder, self.options);
+        let recorder = self.recorder;
+        let options = self.options;
         let mut text = String::new();
         let mut line = |name: &str, value: String| {
             let _ = writeln!(text, "{name:10} {value}");
@@ -104,7 +105,8 @@ impl Report<'_> {
 
     /// Formats the report as JSON. Latencies are in microseconds. Points in time within the run are in milliseconds.
     pub fn to_json(&self) -> Value {
-        let (recorder, options) = (self.recorder, self.options);
+        let recorder = self.recorder;
+        let options = self.options;
         let elapsed = recorder.elapsed();
         let mut latency = json!({});
         for &(name, quantile) in PERCENTILES {
@@ -206,7 +208,8 @@ impl Report<'_> {
             return "fewer than two writes were acknowledged".to_owned();
         };
         let addresses = &self.options.addresses;
-        let (from, until) = (&addresses[gap.from.1], &addresses[gap.until.1]);
+        let from = &addresses[gap.from.1];
+        let until = &addresses[gap.until.1];
         let at = gap.from.0.as_secs_f64();
         format!(
             "{} without an acknowledgment, starting at {at:.3} s ({from}), until a write was acknowledged by {until}",

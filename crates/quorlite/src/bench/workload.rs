@@ -169,7 +169,8 @@ fn write_big_table_inserts(first: u64, rows: u64, body: &mut Vec<u8>) {
         body.extend_from_slice(if id == first { b"[" } else { b"," });
         let text = value_for_key(id);
         let text = String::from_utf8_lossy(&text);
-        let (name, note) = (&text[..16], &text[20..32]);
+        let name = &text[..16];
+        let note = &text[20..32];
         let _ = write!(
             body,
             r#"["INSERT INTO bench_big(id,name,weight,born,note) VALUES(?,?,?,?,?)",{id},"{name}",{}.25,{},"{note}"]"#,

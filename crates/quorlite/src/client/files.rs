@@ -27,7 +27,8 @@ pub fn download_to_file(client: &ApiClient, path: &str, file: &Path) -> Result<D
     let index = response.header("x-quorlite-index").and_then(|index| index.parse().ok());
     write_atomically(file, |path| {
         let mut file = File::create(path).map_err(ClientError::file(path))?;
-        let (mut chunk, mut bytes) = (vec![0; 256 * 1024], 0);
+        let mut chunk = vec![0; 256 * 1024];
+        let mut bytes = 0;
         while let count @ 1.. = response.read(&mut chunk)? {
             file.write_all(&chunk[..count]).map_err(ClientError::file(path))?;
             counter.add(count as u64);

@@ -86,7 +86,8 @@ pub fn run(
         .collect();
     let mut batch = Batch::default();
     let before = StateQueries::push(&mut batch, &tables);
-    let (mut positions, mut renames) = (Vec::new(), Renames::new());
+    let mut positions = Vec::new();
+    let mut renames = Renames::new();
     for migration in pending {
         positions.push(batch.push_migration(migration, options)?);
         for (_, statement) in migration.statements()? {
@@ -98,7 +99,8 @@ pub fn run(
     for (migration, positions) in pending.iter().zip(positions) {
         durations.push(batch.check_results(migration, positions, &results)?);
     }
-    let (before, after) = (before.read(&results)?, after.read(&results)?);
+    let before = before.read(&results)?;
+    let after = after.read(&results)?;
     let mut schema = pair_before_and_after(&before.definitions, &after.definitions);
     schema.retain(|change| change.before != change.after);
     Ok(Changes {

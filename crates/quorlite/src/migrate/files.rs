@@ -113,7 +113,8 @@ impl Migration {
     /// Fails if the file contains a down migration, a ROLLBACK or a savepoint statement. Also fails if it contains a
     /// NUL character, because SQLite would silently ignore the text after it.
     pub fn statements(&self) -> anyhow::Result<Vec<(usize, &str)>> {
-        let (path, text) = (self.path.display(), self.text.trim_start_matches('\u{feff}'));
+        let path = self.path.display();
+        let text = self.text.trim_start_matches('\u{feff}');
         ensure!(
             !text.contains('\0'),
             "{path}: the file contains a NUL character; save it as UTF-8"
@@ -127,7 +128,9 @@ impl Migration {
             !sql_syntax::lex(text).any(|token| token.kind.is_blank() && is_down_marker(token.text)),
             "{path}: the file contains a down migration, which would be executed too; move it to a .down.sql file"
         );
-        let (mut statements, mut line, mut counted) = (Vec::new(), 1, 0);
+        let mut statements = Vec::new();
+        let mut line = 1;
+        let mut counted = 0;
         for statement in sql_syntax::split_statements(text) {
             let statement = sql_syntax::tokenize(statement).rest();
             let offset = statement.as_ptr().addr() - text.as_ptr().addr();

@@ -64,7 +64,8 @@ impl EventSplitter {
         }
         // Scan the lines backward. In Server-Sent Events, the ID comes before the data of its event, so a data line
         // belongs to a later event only if an empty line, which ends an event, separates it from the ID.
-        let (mut has_later_message, mut has_data) = (false, false);
+        let mut has_later_message = false;
+        let mut has_data = false;
         for line in events.rsplit(|byte| *byte == b'\n') {
             let id = if self.is_json_lines {
                 serde_json::from_slice(line).ok().map(|Message { id }| id.as_bytes())

@@ -130,7 +130,9 @@ impl Forwarder {
         let number = self.key_counter.fetch_add(1, Ordering::Relaxed);
         let unique = format!("{:032x}", self.key_base.wrapping_add(number.into()));
         let now = format!("{:012x}", UNIX_EPOCH.elapsed().unwrap_or_default().as_millis());
-        let (high, middle, low) = (&unique[14..17], &unique[17..20], &unique[20..]);
+        let high = &unique[14..17];
+        let middle = &unique[17..20];
+        let low = &unique[20..];
         let key = HeaderValue::try_from(format!("{}-{}-7{high}-8{middle}-{low}", &now[..8], &now[8..]));
         Some((key.ok()?, self.nodes.recent_log_index()))
     }
@@ -283,7 +285,8 @@ async fn run_tunnel(nodes: Arc<NodePool>, host: String, (client, node): (OnUpgra
     let Ok((client, node)) = tokio::try_join!(client, node) else {
         return;
     };
-    let (mut client, mut node) = (TokioIo::new(client), TokioIo::new(node));
+    let mut client = TokioIo::new(client);
+    let mut node = TokioIo::new(node);
     tokio::select! {
         _ = tokio::io::copy_bidirectional(&mut client, &mut node) => {}
         () = nodes.wait_until_unresponsive(&host) => {}

@@ -137,7 +137,8 @@ fn list_backups(client: &ApiClient) -> anyhow::Result<Report> {
 fn verify_backup(client: &ApiClient, name: Option<&str>) -> anyhow::Result<Report> {
     let path = build_path("quorlite/backups/verify", &[("name", name)]);
     let json = run_task(client, TaskKind::Maintenance, &path)?;
-    let (name, is_valid) = (as_text(&json["backup"]["name"]), json["is_valid"] == true);
+    let name = as_text(&json["backup"]["name"]);
+    let is_valid = json["is_valid"] == true;
     let line = if is_valid {
         format!("ok: {name} can be restored")
     } else {

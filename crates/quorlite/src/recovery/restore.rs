@@ -143,7 +143,8 @@ fn restore_file(client: &ApiClient, file: &Path, options: &ReplaceArguments) -> 
     let decompressed = decompress_if_needed(file)?;
     let path = decompressed.as_ref().map_or(file, NamedTempFile::path);
     let (is_sqlite, bytes) = inspect_file(path)?;
-    let (name, url) = (file.display().to_string(), client.url());
+    let name = file.display().to_string();
+    let url = client.url();
     options.confirmation.confirm(&if is_sqlite {
         format!("Replace the entire database at {url} with {name}?")
     } else {
@@ -238,7 +239,8 @@ fn restore_backup(client: &ApiClient, name: Option<&str>, options: &ReplaceArgum
 }
 
 fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Result<Report> {
-    let (tables, at) = (arguments.tables.join(","), arguments.point.to_parameter());
+    let tables = arguments.tables.join(",");
+    let at = arguments.point.to_parameter();
     let path = build_path(
         "quorlite/restore/tables",
         &[
@@ -289,8 +291,10 @@ fn format_plan(plan: &Value) -> Vec<String> {
     )];
     let rows = |count: &Value| format_row_count(count.as_u64().unwrap_or(0));
     for table in as_list(&plan["tables"]) {
-        let (name, inserted) = (as_text(&table["name"]), rows(&table["rows_inserted"]));
-        let (updated, deleted) = (&table["rows_updated"], &table["rows_deleted"]);
+        let name = as_text(&table["name"]);
+        let inserted = rows(&table["rows_inserted"]);
+        let updated = &table["rows_updated"];
+        let deleted = &table["rows_deleted"];
         lines.push(format!("{name}: insert {inserted}, update {updated}, delete {deleted}"));
         let changes = as_list(&table["schema_changes"]).iter();
         lines.extend(changes.map(|change| format!("{name}: {}", as_text(change))));

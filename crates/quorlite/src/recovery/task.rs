@@ -95,7 +95,8 @@ impl CommonArguments {
             Err(error) => error,
         };
         // Each message already includes its cause.
-        let (message, is_unknown) = (error.to_string(), error.is::<OutcomeUnknown>());
+        let message = error.to_string();
+        let is_unknown = error.is::<OutcomeUnknown>();
         if self.json {
             let report = json!({"error": message, "is_outcome_unknown": is_unknown});
             print_lines(io::stdout(), format!("{report:#}").lines())?;
@@ -223,7 +224,8 @@ impl StatusLine {
 
     /// Shows `text` and the elapsed time. The command continues even if stderr is closed.
     fn show(&mut self, text: &str) {
-        let (text, seconds) = (replace_control_chars(text), self.started.elapsed().as_secs());
+        let text = replace_control_chars(text);
+        let seconds = self.started.elapsed().as_secs();
         if io::stderr().is_terminal() {
             let _ = write!(io::stderr(), "\r\x1b[K{text} ({seconds} s)");
         } else if self.last_logged.elapsed() >= PROGRESS_LOG_INTERVAL {

@@ -163,7 +163,8 @@ pub fn show_events(session: &mut Session, argument: &str) -> Result<(), ClientEr
         // A table would truncate the reasons.
         let mut out = session.result_writer();
         for [time, kind, summary, detail] in &rows {
-            let (summary, detail) = (replace_control_chars(summary), replace_control_chars(detail));
+            let summary = replace_control_chars(summary);
+            let detail = replace_control_chars(detail);
             writeln!(out, "{time}  {kind:10}  {summary}").map_err(ClientError::Output)?;
             if !detail.is_empty() {
                 writeln!(out, "{:34}{detail}", "").map_err(ClientError::Output)?;

@@ -14,7 +14,8 @@ pub fn require_argument<'a>(argument: &'a str, what: &str) -> Result<&'a str, Cl
 /// backslash, as in the paths that tab completion inserts.
 pub fn split_first_word(text: &str) -> (String, &str) {
     let text = text.trim_start();
-    let (mut word, mut quote) = (String::new(), None);
+    let mut word = String::new();
+    let mut quote = None;
     let mut characters = text.char_indices();
     while let Some((at, c)) = characters.next() {
         match (c, quote) {

@@ -328,7 +328,8 @@ fn take_snapshot(session: &mut Session, argument: &str) -> Result<(), ClientErro
 
 fn reap_snapshots(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
     let reaped = session.client.fetch(&OutgoingRequest::post("reap", None))?.json()?;
-    let (snapshots, files) = (&reaped["snapshots_reaped"], &reaped["wals_checkpointed"]);
+    let snapshots = &reaped["snapshots_reaped"];
+    let files = &reaped["wals_checkpointed"];
     session.print(&format!("snapshots reaped: {snapshots}, WALs checkpointed: {files}"))
 }
 

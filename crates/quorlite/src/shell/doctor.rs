@@ -275,7 +275,8 @@ fn format_seconds(seconds: u64) -> String {
 
 /// Returns a finding if the node's last verification failed or is too old.
 fn check_verification(node: &NodeStatus) -> Option<String> {
-    let (id, verification) = (&node.id, &node.verification);
+    let id = &node.id;
+    let verification = &node.verification;
     let problem = if !verification.error.is_empty() {
         format!(
             "Node {id} did not complete its last verification: {}",
@@ -304,7 +305,8 @@ fn diagnose_cluster(nodes: &[NodeStatus]) -> Vec<String> {
         );
     }
     for node in nodes {
-        let (id, lag) = (&node.id, newest - node.applied_index);
+        let id = &node.id;
+        let lag = newest - node.applied_index;
         if let Some(error) = &node.error {
             found.push(format!(
                 "Node {id} is unreachable: {error}. Check that quorlited is running and that the network allows \
@@ -371,7 +373,8 @@ fn describe_stalls(nodes: &[NodeStatus]) -> Vec<String> {
         }
     }
     let describe = |(stall, names): (&Stall, Vec<&str>)| {
-        let (id, names) = (&stall.node_id, names.join(", "));
+        let id = &stall.node_id;
+        let names = names.join(", ");
         format!(
             "Node {id} is stalled: {} (reported by {names}). Hint: {}.",
             stall.description, stall.hint

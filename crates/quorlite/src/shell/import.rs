@@ -158,7 +158,8 @@ impl Import<'_> {
             )
         };
         let result = self.fill_staging_table(session, &name, create).and_then(|()| {
-            let (from, to) = (syntax::quote_identifier(&name), syntax::quote_identifier(table));
+            let from = syntax::quote_identifier(&name);
+            let to = syntax::quote_identifier(table);
             if is_new {
                 return run_atomically(session, &[&format!("ALTER TABLE {from} RENAME TO {to}")]);
             }
@@ -553,7 +554,8 @@ impl ImportPlan {
         let mut rows = source.open()?;
         let mut names = rows.header()?.unwrap_or_default();
         let mut columns: Vec<Column> = Vec::new();
-        let (mut count, mut bytes) = (0, 0);
+        let mut count = 0;
+        let mut bytes = 0;
         while let Some(cells) = rows.next_row(&mut names)? {
             count += 1;
             if columns.len() < cells.len() {

@@ -160,8 +160,10 @@ pub fn send_and_print(
     }
     let response = response.error_for_status()?;
     let source = session.source;
-    let (screen, mode) = (session.terminal_size(), session.settings.mode.clone());
-    let (shows_timer, shows_last_insert_id) = (session.settings.timer, session.settings.changes);
+    let screen = session.terminal_size();
+    let mode = session.settings.mode.clone();
+    let shows_timer = session.settings.timer;
+    let shows_last_insert_id = session.settings.changes;
     let mut printer = ResultPrinter {
         texts,
         preserves_values: session.preserves_values(),
@@ -208,7 +210,8 @@ pub fn send_and_print(
 /// The server accepts this PRAGMA only as a separate request, which would split an atomic batch. The PRAGMA is
 /// therefore replaced with a query that returns the same result, e.g. `SELECT 600000 AS db_timeout`.
 pub fn apply_timeout_pragmas<'t>(session: &mut Session, texts: &[&'t str]) -> (Vec<Cow<'t, str>>, Duration) {
-    let (mut statements, mut longest) = (Vec::new(), Duration::ZERO);
+    let mut statements = Vec::new();
+    let mut longest = Duration::ZERO;
     for &text in texts {
         if let StatementKind::Timeout(TimeoutPragma::Statement(milliseconds)) = sql_syntax::classify(text) {
             let timeout = milliseconds.map_or(session.settings.timeout, Duration::from_millis);

@@ -421,7 +421,8 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
 fn load_buffered_transaction(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
     let texts: Vec<&str> = open.statements.iter().map(String::as_str).collect();
     let (statements, db_timeout) = apply_timeout_pragmas(session, &texts);
-    let (mut text, mut line) = ("BEGIN;".to_owned(), 1);
+    let mut text = "BEGIN;".to_owned();
+    let mut line = 1;
     for (statement, location) in statements.iter().zip(&open.locations) {
         // Pad with newlines so that each statement keeps its line number from the script, because the server's error
         // messages include line numbers.

@@ -153,7 +153,8 @@ fn a_failover_trace_reports_the_gap_and_continues_on_the_other_node() {
     for server in [&stopped, &survivor] {
         assert_eq!(run_bench("write -n 1", &[server]).1, 0);
     }
-    let (stopped_address, survivor_address) = (stopped.address.to_string(), survivor.address.to_string());
+    let stopped_address = stopped.address.to_string();
+    let survivor_address = survivor.address.to_string();
     drop(stopped);
     let addresses = format!("{stopped_address},{survivor_address}");
     let line = "write -n 50 -c 2 --failover-trace --verify";

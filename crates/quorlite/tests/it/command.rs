@@ -81,7 +81,8 @@ fn reports_an_unreachable_node() {
 #[test]
 fn fails_over_to_the_next_host() {
     let node = Node::start();
-    let (one, other) = (free_port(), free_port());
+    let one = free_port();
+    let other = free_port();
     let args = [
         "-H",
         "127.0.0.1",

@@ -77,7 +77,8 @@ fn matches_lines(patterns: &[String], lines: &[String]) -> bool {
 fn check_golden_file(node: &Node, path: &Path) -> Result<(), String> {
     let text = std::fs::read_to_string(path).unwrap();
     let script = parse_golden_file(&text);
-    let (port, dir) = (node.port.to_string(), node.path(""));
+    let port = node.port.to_string();
+    let dir = node.path("");
     let expand = |text: &str| text.replace("{port}", &port).replace("{dir}", &dir);
     let input: String = script.iter().map(|line| expand(&line.input) + "\n").collect();
     let output = run_with_stdin(&mut node.rqlite_shell_command(&[]), &input);
@@ -93,7 +94,8 @@ fn check_golden_file(node: &Node, path: &Path) -> Result<(), String> {
     );
     assert_eq!(parts.pop(), Some("bye~\n"), "the shell exits at the end of the input");
     let mut parts = parts.into_iter();
-    let (mut new, mut mismatches) = (String::new(), String::new());
+    let mut new = String::new();
+    let mut mismatches = String::new();
     for line in &script {
         let printed = parts
             .next()

@@ -17,7 +17,8 @@ fn import_and_export_round_trip() {
         .map(|n| format!("{n},{}.5,\"name, {n}\",0{n}\n", n % 7))
         .collect();
     let text = format!("id,weight,name,zip\n{rows}");
-    let (from, to) = (node.write_file("pets.csv", &text), node.path("out.csv"));
+    let from = node.write_file("pets.csv", &text);
+    let to = node.path("out.csv");
     let (code, printed) = run_shell(&node, &format!(".import {from} pets"));
     assert_eq!(code, 0, "{printed}");
     assert!(

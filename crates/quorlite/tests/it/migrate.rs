@@ -322,7 +322,8 @@ fn a_dry_run_does_not_block_writes_and_ctrl_c_cancels_it() {
         let mut are_started = are_running();
         for child in &mut children {
             if child.try_wait().unwrap().is_some() {
-                (*child, are_started) = (start(), false);
+                *child = start();
+                are_started = false;
             }
         }
         are_started

@@ -61,7 +61,8 @@ impl Proxy {
             .build()
             .unwrap();
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
-        let (port, node_port) = (listener.local_addr().unwrap().port(), node.port);
+        let port = listener.local_addr().unwrap().port();
+        let node_port = node.port;
         runtime.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let acceptor = acceptor.clone();
@@ -84,7 +85,9 @@ fn verifies_the_server_and_presents_a_client_certificate() {
     let node = Node::start();
     let proxy = Proxy::start(&node);
     let port = proxy.port.to_string();
-    let (ca, certificate, key) = (node.path("ca.pem"), node.path("client.pem"), node.path("client.key"));
+    let ca = node.path("ca.pem");
+    let certificate = node.path("client.pem");
+    let key = node.path("client.key");
     let run = |args: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
         command
@@ -120,7 +123,9 @@ fn verifies_the_server_and_presents_a_client_certificate() {
 fn never_sends_plaintext_when_tls_is_required() {
     let node = Node::start();
     let tls = Proxy::start(&node);
-    let (ca, certificate, key) = (node.path("ca.pem"), node.path("client.pem"), node.path("client.key"));
+    let ca = node.path("ca.pem");
+    let certificate = node.path("client.pem");
+    let key = node.path("client.key");
     let port = tls.port.to_string();
     let args = [
         "-s",

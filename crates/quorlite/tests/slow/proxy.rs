@@ -40,7 +40,8 @@ impl Proxy {
             child,
             address: String::new(),
         };
-        let (stderr, log) = (proxy.child.stderr.take().unwrap(), Arc::new(Mutex::new(Vec::new())));
+        let stderr = proxy.child.stderr.take().unwrap();
+        let log = Arc::new(Mutex::new(Vec::new()));
         let shared = Arc::clone(&log);
         // Keep draining stderr, so that the proxy can continue to write log lines to the pipe.
         let lines = BufReader::new(stderr).lines().map_while(Result::ok);
@@ -100,7 +101,8 @@ pub fn run_under_write_load(address: &str, scenario: impl FnOnce(&AtomicU64)) {
         send_request(address, "POST /db/execute", "[\"CREATE TABLE t (n)\"]").0,
         200
     );
-    let (numbers, should_stop) = (AtomicU64::new(0), AtomicBool::new(false));
+    let numbers = AtomicU64::new(0);
+    let should_stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
         let writers = [(); 4].map(|()| scope.spawn(|| insert_until_stopped(address, &numbers, &should_stop)));
         // Stop the writers even if the scenario panics.
@@ -171,7 +173,8 @@ fn a_follower_stops_waiting_for_a_frozen_leader() {
 fn writes_wait_while_the_cluster_has_no_leader() {
     let mut nodes = Node::start_cluster_with(2, &[]);
     nodes[0].execute("CREATE TABLE t (n)");
-    let (proxy, follower) = (Proxy::start(nodes[1].port, "127.0.0.1:0"), nodes[1].http_address());
+    let proxy = Proxy::start(nodes[1].port, "127.0.0.1:0");
+    let follower = nodes[1].http_address();
     let count_rejected_requests = || {
         let (_, counters) = send_request(&follower, "GET /debug/vars?key=http", "");
         let counters: Value = serde_json::from_str(&counters).unwrap();
@@ -248,7 +251,8 @@ type RelayedRequests = Arc<Mutex<Vec<Headers>>>;
 /// requests, as a node that crashes would. Returns the relay's port.
 fn start_response_dropping_relay(port: u16, lost_count: usize) -> (u16, RelayedRequests) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (relay, requests) = (listener.local_addr().unwrap().port(), RelayedRequests::default());
+    let relay = listener.local_addr().unwrap().port();
+    let requests = RelayedRequests::default();
     let shared = Arc::clone(&requests);
     std::thread::spawn(move || {
         for client in listener.incoming() {

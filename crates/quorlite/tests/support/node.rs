@@ -164,9 +164,11 @@ impl SupervisedNode {
     fn start(dir: &Path, flags: &[&str]) -> SupervisedNode {
         let home = tempfile::tempdir_in(dir).unwrap().keep();
         let (mut process, port, raft_address) = start_server(&home, flags);
-        let (file, release) = (dir.join(&raft_address), dir.join("releases-ahead"));
+        let file = dir.join(&raft_address);
+        let release = dir.join("releases-ahead");
         std::fs::write(&file, process.id().to_string()).unwrap();
-        let (pid, should_stop) = (Arc::new(AtomicU32::new(process.id())), Arc::new(AtomicBool::new(false)));
+        let pid = Arc::new(AtomicU32::new(process.id()));
+        let should_stop = Arc::new(AtomicBool::new(false));
         let shared = (Arc::clone(&pid), Arc::clone(&should_stop));
         let supervisor = std::thread::spawn(move || {
             while !shared.1.load(Ordering::SeqCst) {
@@ -201,7 +203,8 @@ impl Drop for SupervisedNode {
 /// Starts a node with its data below `dir`, and waits until it is ready. Also returns the node's HTTP port and its
 /// inter-node address.
 fn start_server(dir: &Path, flags: &[&str]) -> (ServerProcess, u16, String) {
-    let (command, addresses) = (Command::new(server_binary_path()), Addresses::free());
+    let command = Command::new(server_binary_path());
+    let addresses = Addresses::free();
     let mut process = ServerProcess::start_node(command, &addresses, flags, &dir.join("data")).unwrap();
     process.wait_ready(&addresses.http).unwrap();
     let (_, port) = addresses.http.split_once(':').unwrap();
@@ -245,7 +248,8 @@ pub fn run_with_stdin(command: &mut Command, input: impl AsRef<[u8]>) -> Output 
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    let (mut stdin, input) = (child.stdin.take().unwrap(), input.as_ref());
+    let mut stdin = child.stdin.take().unwrap();
+    let input = input.as_ref();
     std::thread::scope(|scope| {
         // Write from a separate thread, because the shell's output must be drained at the same time to avoid a
         // deadlock. Write errors are ignored, because the shell may stop reading after an error.

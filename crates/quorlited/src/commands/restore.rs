@@ -140,7 +140,8 @@ async fn restore_into_data_dir(
     move_into_data_dir(&staging, dir)
         .with_context(|| format!("could not move the restored files into {}", dir.display()))?;
     let mut out = io::stdout().lock();
-    let (index, time) = (restored.index, format_utc(restored.time_us));
+    let index = restored.index;
+    let time = format_utc(restored.time_us);
     writeln!(
         out,
         "restored: entry {index} at {time} UTC, content hash {:016x}",
@@ -177,7 +178,8 @@ async fn restore_to_staging(
     staging: &Path,
     extension_paths: Vec<PathBuf>,
 ) -> anyhow::Result<RestoreSummary> {
-    let (replay_dir, node_dir) = (staging.join("replay"), staging.join("node"));
+    let replay_dir = staging.join("replay");
+    let node_dir = staging.join("node");
     let libraries = extensions::extract_libraries(&extension_paths, &node_dir.join(EXTENSIONS_DIR))?;
     let mut last_report = None::<Instant>;
     let mut progress = |index: u64, time_us: i64| {

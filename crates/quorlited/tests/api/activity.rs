@@ -37,14 +37,16 @@ async fn begin_transaction(node: &TestServer) -> String {
 }
 
 async fn send_in_transaction(node: &TestServer, token: &str, target: &str, sql: &str) -> String {
-    let (headers, body) = ([("x-quorlite-transaction", token)], json!([sql]).to_string());
+    let headers = [("x-quorlite-transaction", token)];
+    let body = json!([sql]).to_string();
     node.send(Method::POST, target, &headers, &body).await.body
 }
 
 #[tokio::test]
 async fn any_node_reports_the_statements_of_the_whole_cluster_once() {
     let mut cluster = TestCluster::form().await;
-    let (leader, follower) = (&cluster.nodes[0], &cluster.nodes[1]);
+    let leader = &cluster.nodes[0];
+    let follower = &cluster.nodes[1];
     send_sql(follower, "/db/execute", CREATE_PETS).await;
     for node in &cluster.nodes {
         for id in 1..=3 {

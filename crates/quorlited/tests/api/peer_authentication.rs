@@ -84,7 +84,8 @@ async fn rejoining_restores_a_lost_cluster_secret() {
         raft: last.raft.clone(),
     };
     last.stop().await;
-    let (first, dir) = (cluster.nodes[0].raft.clone(), cluster.dir(2));
+    let first = cluster.nodes[0].raft.clone();
+    let dir = cluster.dir(2);
     let secret = std::fs::read(dir.join("secret")).unwrap();
     std::fs::remove_file(dir.join("secret")).unwrap();
     let lost = TestServer::spawn(&dir, &addresses, &["-node-id", "n3"]);
@@ -138,7 +139,8 @@ async fn cluster_secret_appears_only_in_its_own_file() {
     for target in ["/db/backup", "/status", "/debug/vars", "/nodes", "/metrics"] {
         haystacks.push(node.download(target).await.to_vec());
     }
-    let (secret_file, mut paths) = (cluster.dir(0).join("secret"), vec![cluster.dir(0)]);
+    let secret_file = cluster.dir(0).join("secret");
+    let mut paths = vec![cluster.dir(0)];
     while let Some(path) = paths.pop() {
         match std::fs::read_dir(&path) {
             Ok(entries) => paths.extend(entries.flatten().map(|entry| entry.path())),

@@ -74,7 +74,8 @@ impl Route {
 
 async fn select_secret_as_runner(server: &TestServer, target: &str) -> TestResponse {
     let authorization = format!("Basic {}", STANDARD.encode("runner:r"));
-    let (headers, body) = ([("authorization", &*authorization)], json!([SELECT_SECRET]).to_string());
+    let headers = [("authorization", &*authorization)];
+    let body = json!([SELECT_SECRET]).to_string();
     server.send(Method::POST, target, &headers, &body).await
 }
 
@@ -99,7 +100,8 @@ async fn store_secret(server: &TestServer) {
 
 /// Stores the secret, and restarts the server with [`USERS_JSON`].
 async fn start_server_with_secret() -> (TempDir, TestServer) {
-    let ((temp_dir, dir), addresses) = (temp_data_dir(), Addresses::free());
+    let (temp_dir, dir) = temp_data_dir();
+    let addresses = Addresses::free();
     let server = TestServer::spawn(&dir, &addresses, &[]);
     server.wait_ready().await;
     store_secret(&server).await;

@@ -122,7 +122,8 @@ async fn writes_and_short_reads_proceed_during_many_long_queries() {
         .await;
     let mut times = Vec::new();
     for count in 1..=WRITES {
-        let (started, cpu_time_before) = (Instant::now(), read_cpu_time(&server));
+        let started = Instant::now();
+        let cpu_time_before = read_cpu_time(&server);
         let written = server.post_text("/db/execute", r#"["UPDATE n SET v=v+1"]"#).await;
         // The long queries keep at least one CPU busy, so the server's CPU time advances more slowly than real time
         // only while other processes prevent the server from running. Do not count that time as latency.
@@ -156,13 +157,16 @@ async fn read_after_acknowledgment_sees_the_write() {
     const WRITES: i64 = 100;
     const READERS: usize = 3;
     let (_temp_dir, server) = start_with_counter_table().await;
-    let (acknowledged, is_over) = (Arc::new(AtomicI64::new(0)), Arc::new(AtomicBool::new(false)));
+    let acknowledged = Arc::new(AtomicI64::new(0));
+    let is_over = Arc::new(AtomicBool::new(false));
     let readers: Vec<_> = ["none", "weak", "linearizable"]
         .into_iter()
         .cycle()
         .take(READERS)
         .map(|level| {
-            let (server, acknowledged, is_over) = (server.clone(), acknowledged.clone(), is_over.clone());
+            let server = server.clone();
+            let acknowledged = acknowledged.clone();
+            let is_over = is_over.clone();
             tokio::spawn(async move {
                 let mut reads = 0;
                 while !is_over.load(Ordering::Acquire) {

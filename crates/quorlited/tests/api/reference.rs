@@ -68,7 +68,9 @@ const UNSAMPLED_LABELS: &[(&str, &str)] = &[
 
 #[test]
 fn configuration_page_is_current() {
-    let (mut text, mut ignored, mut unsupported) = (String::new(), String::new(), String::new());
+    let mut text = String::new();
+    let mut ignored = String::new();
+    let mut unsupported = String::new();
     for flag in flags::ALL_FLAGS {
         if let Some((_, title)) = flags::HELP_SECTIONS.iter().find(|(first, _)| *first == flag.name) {
             text += &format_table_header(title, &["Flag", "Type", "Default", "Description"]);

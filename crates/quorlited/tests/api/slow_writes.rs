@@ -97,7 +97,8 @@ async fn retry_waits_for_the_attempt_whose_client_disconnected() {
     let (_temp_dir, dir) = temp_data_dir();
     let server = TestServer::start(&dir, &["-db-write-timeout=0s"]).await;
     server.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
-    let (target, insert) = ("/db/execute?timeout=10m", r#"["INSERT INTO t VALUES(1)"]"#);
+    let target = "/db/execute?timeout=10m";
+    let insert = r#"["INSERT INTO t VALUES(1)"]"#;
     let send_with_key = || server.send(hyper::Method::POST, target, &[("idempotency-key", "once")], insert);
 
     // The endless write keeps all later writes in the queue until it is canceled.

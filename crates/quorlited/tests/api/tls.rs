@@ -389,7 +389,8 @@ async fn metrics_report_when_the_current_certificates_expire() {
     let server = server.with_tls(Some(certificates.make_connector("ca", None)));
     server.wait_ready().await;
 
-    let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+    let mut params = CertificateParams::default();
+    let key = KeyPair::generate().unwrap();
     params.not_after = rcgen::date_time_ymd(2033, 1, 1);
     let dir = certificates.0.path();
     std::fs::write(dir.join("raft.pem"), params.self_signed(&key).unwrap().pem()).unwrap();

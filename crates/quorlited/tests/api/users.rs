@@ -496,7 +496,8 @@ async fn ticket_opens_only_its_own_stream_on_any_node() {
         let issued = post_as_user(&leader, "reader:r", &format!("/db/ticket?{parameters}"), "").await;
         issued.json()["ticket"].as_str().unwrap().to_owned()
     };
-    let (for_query, for_feed) = (issue("q=SELECT+1").await, issue("tables=t&values=false").await);
+    let for_query = issue("q=SELECT+1").await;
+    let for_feed = issue("tables=t&values=false").await;
     let mut live = JsonLineStream::open(&follower, &format!("/db/subscribe?q=SELECT%201&ticket={for_query}")).await;
     assert_eq!(live.next().await["rows"], serde_json::json!([[1]]));
     JsonLineStream::open(

@@ -176,7 +176,8 @@ async fn insert_until_stopped(
 
 /// Waits until the row counter `written` has increased by at least `rows`.
 async fn wait_for_rows(written: &AtomicUsize, rows: usize) {
-    let (wanted, deadline) = (written.load(Ordering::Relaxed) + rows, Instant::now() + TEST_TIMEOUT);
+    let wanted = written.load(Ordering::Relaxed) + rows;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     let mut ticker = tokio::time::interval(Duration::from_millis(20));
     while written.load(Ordering::Relaxed) < wanted {
         assert!(Instant::now() < deadline, "no writes");
@@ -224,7 +225,8 @@ fn count_encrypted_files(dir: &Path) -> usize {
         if path.is_dir() {
             count_encrypted_files(&path)
         } else {
-            let (bytes, mut head) = (std::fs::read(&path).unwrap(), &b"age-encryption.org/v1\n"[..]);
+            let bytes = std::fs::read(&path).unwrap();
+            let mut head = &b"age-encryption.org/v1\n"[..];
             // The node may have been killed before it wrote the complete encryption header.
             if path.extension().is_some_and(|extension| extension == "unfinished") {
                 head = &head[..head.len().min(bytes.len())];
@@ -271,7 +273,8 @@ async fn losing_all_disks_under_load_loses_only_unarchived_writes() {
     cluster.nodes[0]
         .post_text("/db/execute", r#"["CREATE TABLE t(id INTEGER PRIMARY KEY)"]"#)
         .await;
-    let (written, stop) = (AtomicUsize::new(0), AtomicBool::new(false));
+    let written = AtomicUsize::new(0);
+    let stop = AtomicBool::new(false);
     let fail = async {
         let nodes: Vec<&TestServer> = cluster.nodes.iter().collect();
         let leader = wait_for_archiving_leader(&nodes).await;

@@ -127,7 +127,8 @@ async fn interrupt_restore(stored: &StoredBackup, files: &ConfigFiles) -> (tempf
 #[tokio::test]
 async fn corrupt_backup_is_fatal_and_the_next_start_restores_a_valid_one() {
     let stored = StoredBackup::new(3_000_000).await;
-    let (valid, mut corrupt) = (stored.object(), stored.object());
+    let valid = stored.object();
+    let mut corrupt = stored.object();
     // Corrupt the backup by overwriting an overflow page's pointer to the next page.
     corrupt.bytes[300 * PAGE_BYTES..][..4].fill(0xff);
     stored.bucket.put(BACKUP_NAME, corrupt.clone());

@@ -282,7 +282,9 @@ async fn change_feed_resumes_from_a_given_log_index() {
     server
         .post_text("/db/execute", r#"["CREATE TABLE u(a)", "INSERT INTO u VALUES(1)"]"#)
         .await;
-    let (first, second, third) = (feed.next().await, feed.next().await, feed.next().await);
+    let first = feed.next().await;
+    let second = feed.next().await;
+    let third = feed.next().await;
     assert_eq!(first["events"][0]["after"], json!({"id": 1, "name": "x"}));
     assert_eq!(
         (&second["part"], &second["sql"]),
@@ -546,7 +548,9 @@ async fn live_query_of_a_pragma_is_updated() {
 
 #[tokio::test]
 async fn event_id_is_rejected_by_another_cluster() {
-    let (mut servers, mut ids, mut temp_dirs) = (Vec::new(), Vec::new(), Vec::new());
+    let mut servers = Vec::new();
+    let mut ids = Vec::new();
+    let mut temp_dirs = Vec::new();
     for rows in [1, 10] {
         let (temp_dir, dir) = temp_data_dir();
         let server = TestServer::start(&dir, &[]).await;

@@ -338,7 +338,8 @@ async fn hostile_files_do_not_crash_the_server() {
     let addresses = Addresses::free();
     let mut server = TestServer::spawn(&dir, &addresses, &[]);
     server.wait_ready().await;
-    let (mut accepted, mut rejected) = (0, 0);
+    let mut accepted = 0;
+    let mut rejected = 0;
     for number in 0..env_number_or_default("HOSTILE_FILES", DEFAULT_FILE_COUNT) {
         let kind = rng.next_below(valid.len());
         let mut file = valid[kind].clone();

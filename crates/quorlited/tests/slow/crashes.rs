@@ -37,7 +37,8 @@ struct CrashingExtension {
 
 impl CrashingExtension {
     fn new() -> Self {
-        let (dir, elsewhere) = (tempfile::tempdir().unwrap(), std::env::temp_dir());
+        let dir = tempfile::tempdir().unwrap();
+        let elsewhere = std::env::temp_dir();
         let fault = elsewhere.join(format!("{}-fault", dir.path().file_name().unwrap().display()));
         compile_extension(
             dir.path(),

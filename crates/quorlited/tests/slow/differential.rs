@@ -263,7 +263,8 @@ async fn shell_scripts_behave_like_sqlite_scripts() {
 /// Generates a script while the oracle runs it. Returns the script, the rows that it prints, and whether it succeeds.
 fn generate_script(generator: &mut Generator, oracle: &mut Oracle) -> (String, Vec<Value>, bool) {
     let id = oracle.connect(false);
-    let (mut script, mut printed) = (String::new(), Vec::new());
+    let mut script = String::new();
+    let mut printed = Vec::new();
     for step in 0.. {
         let statement = match step {
             12.. if oracle.is_autocommit(id) => break,

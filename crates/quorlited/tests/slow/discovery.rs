@@ -209,7 +209,8 @@ async fn wiped_leader_rejoins_its_cluster() {
     drop(nodes.remove(position));
     std::fs::remove_dir_all(&machines[position].dir).unwrap();
     // The bucket is empty, so a download at startup would be fatal.
-    let (bucket, config_dir) = (TestBucket::start().await, tempfile::tempdir().unwrap());
+    let bucket = TestBucket::start().await;
+    let config_dir = tempfile::tempdir().unwrap();
     let restore = write_backup_config(&config_dir, &bucket, "");
     machines[position]
         .args

@@ -58,7 +58,8 @@ async fn status_and_metrics_show_shares_that_fit_in_the_limit() {
     let (server, _temp_dir) = start_with_limit(128, &[]).await;
     let memory = server.get("/status?key=memory").await.json();
     assert_eq!(memory["limit"], 128 * MB);
-    let (shares, metrics) = (memory["shares"].as_object().unwrap(), server.get("/metrics").await.body);
+    let shares = memory["shares"].as_object().unwrap();
+    let metrics = server.get("/metrics").await.body;
     let total: u64 = shares.values().map(|share| share["limit"].as_u64().unwrap()).sum();
     assert!((1..128 << 20).contains(&total), "{total}");
     for (name, share) in shares {
@@ -159,7 +160,8 @@ async fn idle_read_only_transactions_do_not_starve_other_transactions() {
 #[tokio::test]
 async fn parameters_of_subscriptions_are_counted_until_the_subscriptions_end() {
     let (server, _temp_dir) = start_with_limit(128, &[]).await;
-    let (mut streams, mut statuses) = (Vec::new(), Vec::new());
+    let mut streams = Vec::new();
+    let mut statuses = Vec::new();
     for number in 0..3 {
         let body = json!([[format!("SELECT {number}, ? IS NULL"), "a".repeat(MB)]]).to_string();
         let mut stream = send_raw(&server, &Request::post("/db/subscribe", body).encode());

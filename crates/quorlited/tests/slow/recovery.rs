@@ -198,7 +198,8 @@ async fn member_keeps_serving_local_reads_while_its_cluster_is_unreachable() {
         node.wait_for_exit().await;
     }
     let restart = |place: usize, args: &[&str]| {
-        let (http, raft) = (cluster.nodes[place].http.clone(), cluster.nodes[place].raft.clone());
+        let http = cluster.nodes[place].http.clone();
+        let raft = cluster.nodes[place].raft.clone();
         let name = format!("-node-id=n{}", place + 1);
         let args = [&[name.as_str(), "-join", &cluster.nodes[0].raft], args].concat();
         TestServer::spawn(&cluster.dir(place), &Addresses { http, raft }, &args)
@@ -228,7 +229,8 @@ async fn member_keeps_serving_local_reads_while_its_cluster_is_unreachable() {
         let rows = moved.get("/db/query?level=none&q=SELECT+a+FROM+t").await.body;
         assert!(rows.contains("[[250]]"), "{rows}");
         if args == join {
-            let (http, raft) = (cluster.nodes[0].http.clone(), cluster.nodes[0].raft.clone());
+            let http = cluster.nodes[0].http.clone();
+            let raft = cluster.nodes[0].raft.clone();
             let _first = TestServer::spawn(&cluster.dir(0), &Addresses { http, raft }, &["-node-id=n1"]);
             let _third = restart(2, &[]);
             moved.wait_ready().await;
@@ -273,7 +275,8 @@ async fn recovered_cluster_with_authentication_keeps_its_secret() {
     let users = write_users_file(&temp_dir);
     let auth_args = users.each_ref().map(String::as_str);
     let mut cluster = TestCluster::form_with(&auth_args).await;
-    let (gone, dir) = (cluster.nodes[0].raft.clone(), cluster.dir(1));
+    let gone = cluster.nodes[0].raft.clone();
+    let dir = cluster.dir(1);
     let at = Addresses {
         http: cluster.nodes[1].http.clone(),
         raft: cluster.nodes[1].raft.clone(),

@@ -5,7 +5,8 @@ use std::process::Command;
 
 /// Compiles `source` to `dir/name.so`.
 pub fn compile_extension(dir: &Path, name: &str, source: &str) -> PathBuf {
-    let (text, library) = (dir.join(format!(".{name}.c")), dir.join(format!("{name}.so")));
+    let text = dir.join(format!(".{name}.c"));
+    let library = dir.join(format!("{name}.so"));
     std::fs::write(&text, source).unwrap();
     let mut command = Command::new("cc");
     command

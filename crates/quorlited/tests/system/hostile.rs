@@ -57,7 +57,8 @@ impl Drop for MemoryCgroup {
 /// Returns `CREATE VIEW` statements for a chain of 60 views, each of which reads the previous view through 80 nested
 /// subqueries.
 fn deeply_nested_views() -> Vec<String> {
-    let (open, close) = ("SELECT max(a) a FROM (".repeat(80), ")".repeat(80));
+    let open = "SELECT max(a) a FROM (".repeat(80);
+    let close = ")".repeat(80);
     let view = |number| format!("CREATE VIEW z{number} AS {open}SELECT a FROM z{}{close}", number - 1);
     (1..=60).map(view).collect()
 }
@@ -110,7 +111,8 @@ async fn attack_ports(node: &TestServer) -> Vec<TcpStream> {
         assert_eq!(rejected.status, 403, "{rejected}");
     }
     assert_unauthenticated_peer_can_only_join(node).await;
-    let (request, mut sockets) = (Request::get("/readyz").encode(), Vec::new());
+    let request = Request::get("/readyz").encode();
+    let mut sockets = Vec::new();
     for _ in 0..50 {
         let mut endless = TcpStream::connect(&node.http).unwrap();
         endless.write_all(request.strip_suffix(b"\r\n\r\n").unwrap()).unwrap();
@@ -240,7 +242,8 @@ async fn node_survives_responses_much_larger_than_their_values() {
     let mut names = vec!["INSERT INTO b VALUES(1)"];
     names.extend(["SELECT * FROM c"; 500]);
     let pipeline = json!({"requests": [{"type": "execute", "stmt": {"sql": escaped}}]});
-    let (no_memory, has_run) = ("more memory than this node has left", "the request was applied");
+    let no_memory = "more memory than this node has left";
+    let has_run = "the request was applied";
     for (path, body, expected) in [
         ("/db/subscribe?timeout=10m", json!([escaped]), no_memory),
         ("/v2/pipeline", pipeline, no_memory),

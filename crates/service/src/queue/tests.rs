@@ -36,8 +36,10 @@ impl FileFaults for TemporarilyFullDisk {
 /// Starts a single node with an empty table, whose queue flushes batches of exactly two requests.
 async fn start_node(dir: &TempDir) -> (Node, Service) {
     let mut options = test_options();
-    (options.queue.batch_size, options.queue.timeout) = (2, Duration::from_secs(3600));
-    let (node, service) = (open_node(dir, "a", "a:4002", NoPeers).await, Service::new(options));
+    options.queue.batch_size = 2;
+    options.queue.timeout = Duration::from_secs(3600);
+    let node = open_node(dir, "a", "a:4002", NoPeers).await;
+    let service = Service::new(options);
     service.open(node.clone(), Arc::new(NoPeers), 1);
     node.initialize(vec![node.peer().clone()]).await.unwrap();
     node.wait_ready(TEST_TIMEOUT).await.unwrap();
@@ -50,7 +52,8 @@ async fn start_node(dir: &TempDir) -> (Node, Service) {
 }
 
 async fn enqueue(service: &Service, sql: &str) -> QueuedWrite {
-    let (queue, statements) = (service.queue(), vec![Statement::new(sql)]);
+    let queue = service.queue();
+    let statements = vec![Statement::new(sql)];
     let permit = memory::Share::QueuedWrites.reserve(sql.len()).unwrap();
     queue.push(CallerIdentity::TRUSTED, statements, permit).await.unwrap()
 }
@@ -80,7 +83,8 @@ async fn canceling_a_batch_drops_only_the_request_that_is_canceled_again() {
     let endless = "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c";
     let endless = enqueue(&service, endless).await;
     let innocent = enqueue(&service, "INSERT INTO t VALUES(1)").await;
-    let (mut poll, mut cancellations) = (tokio::time::interval(Duration::from_millis(5)), 0);
+    let mut poll = tokio::time::interval(Duration::from_millis(5));
+    let mut cancellations = 0;
     while cancellations < 2 {
         poll.tick().await;
         let active = node.active_writes();
@@ -91,7 +95,8 @@ async fn canceling_a_batch_drops_only_the_request_that_is_canceled_again() {
         matches!(&result, QueueResult::Failed { message, .. } if message.contains("canceled")),
         "{result:?}"
     );
-    let (sequence, index) = (endless.sequence, before + 1);
+    let sequence = endless.sequence;
+    let index = before + 1;
     let result = innocent.done.await.unwrap();
     assert_eq!(result, QueueResult::EarlierWriteDropped { sequence, index });
     assert_eq!(service.queue().dropped_count(), 1);

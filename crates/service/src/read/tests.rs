@@ -115,7 +115,8 @@ async fn read_is_unregistered_before_its_response_ends() {
     // The reader thread logs a slow query after it has responded, which must not keep the read registered.
     options.slow_query_threshold = Duration::from_nanos(1);
     let single_node = SingleNode::start(Service::new(options)).await;
-    let (service, caller) = (&single_node.service, client_caller());
+    let service = &single_node.service;
+    let caller = client_caller();
     for row_count in (1..20).chain([20_000]) {
         let result = service.query(&caller, make_query_with_row_count(row_count), RowEncoder::default);
         if let ResponseBody::Stream(chunks) = result.await.unwrap().response {
@@ -156,7 +157,8 @@ async fn slow_client_receives_full_result_from_spill_file() {
     // The read spills to a file after waiting for a sixth of this timeout.
     options.reads.stall_timeout = Duration::from_secs(30);
     let single_node = SingleNode::start(Service::new(options)).await;
-    let (reads, caller) = (single_node.service.reads(), client_caller());
+    let reads = single_node.service.reads();
+    let caller = client_caller();
     let result = single_node
         .service
         .query(&caller, make_query_with_row_count(300_000), RowEncoder::default);

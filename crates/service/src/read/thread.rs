@@ -83,8 +83,12 @@ pub(super) async fn run<E: ResultEncoder>(
         },
         has_begun: false,
     };
-    let (slow_queries, node, cancel_token) = (reads.slow_queries, node.clone(), cancel.0.clone());
-    let (options, index, client) = (query.options, query.index, query.caller.client);
+    let slow_queries = reads.slow_queries;
+    let node = node.clone();
+    let cancel_token = cancel.0.clone();
+    let options = query.options;
+    let index = query.index;
+    let client = query.caller.client;
     node.runner().start_low_priority(move || {
         let started_at = Instant::now();
         execute_read(&node, &running, &options, sink, index, &cancel_token);

@@ -94,7 +94,10 @@ impl EntryPlanner {
             StatementKind::Control(Control::Release(_)) if self.may_commit_on_release => self.add_commit(),
             StatementKind::Control(Control::Rollback) => self.may_autocommit = true,
             kind if is_write(kind) && self.may_autocommit => self.autocommit_writes += 1,
-            kind if is_write(kind) => (self.may_have_writes, self.has_transaction_write) = (true, true),
+            kind if is_write(kind) => {
+                self.may_have_writes = true;
+                self.has_transaction_write = true;
+            }
             _ => {}
         }
     }
@@ -119,7 +122,8 @@ impl EntryPlanner {
 
     fn add_commit(&mut self) {
         self.commits += usize::from(self.may_have_writes);
-        (self.may_autocommit, self.may_have_writes) = (true, false);
+        self.may_autocommit = true;
+        self.may_have_writes = false;
     }
 
     /// Returns the plan for the statements that were added.

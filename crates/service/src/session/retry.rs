@@ -152,7 +152,8 @@ impl KeyedRequest {
 
     /// Makes the request report that its transaction has committed, without executing the transaction's statements.
     pub fn skip_committed_transaction(&mut self) {
-        (self.is_committed_earlier, self.has_effects) = (true, true);
+        self.is_committed_earlier = true;
+        self.has_effects = true;
     }
 
     /// Returns the value that lets a BEGIN of this attempt replace the transactions of earlier attempts.
@@ -325,7 +326,10 @@ impl KeyedRequest {
         let committed = service.commit_with_key(caller, token, key.as_ref(), number).await;
         match &committed {
             Ok(served) if served.response.has_only_read => {}
-            Ok(_) => (self.has_effects, self.has_used_key) = (true, self.has_used_key || key.is_some()),
+            Ok(_) => {
+                self.has_effects = true;
+                self.has_used_key = self.has_used_key || key.is_some();
+            }
             // The client must not receive the token, because a COMMIT or ROLLBACK with only the token would look for
             // the outcome under another key.
             Err(error) if key.is_some() && error.outcome() == WriteOutcome::Unknown => {

@@ -84,7 +84,9 @@ impl SessionState {
         self.transaction = token;
         if token.is_none() {
             self.savepoints.clear();
-            (self.has_unsent_settings, self.is_aborted, self.has_temp_table) = (false, false, false);
+            self.has_unsent_settings = false;
+            self.is_aborted = false;
+            self.has_temp_table = false;
             self.statement_number = 0;
         }
     }

@@ -224,7 +224,9 @@ async fn longest_idle_transaction_is_evicted_at_the_limit() {
     let rejected = try_begin(&client, &client.caller, TransactionMode::Deferred).await;
     assert_eq!(rejected, Err(FailureKind::Busy));
 
-    let (idle, longest_idle, running) = (tokens[0], tokens[1], tokens[2]);
+    let idle = tokens[0];
+    let longest_idle = tokens[1];
+    let running = tokens[2];
     for (token, factor) in [(idle, 1), (longest_idle, 2), (running, 3)] {
         set_idle_time(&client, token, EVICTION_IDLE_MIN * factor);
     }
@@ -258,7 +260,9 @@ async fn eviction_prefers_own_transactions_and_requires_execute_for_others() {
             ..client.caller.clone()
         }
     };
-    let (ada, bob, reader) = (log_in("ada").await, log_in("bob").await, log_in("reader").await);
+    let ada = log_in("ada").await;
+    let bob = log_in("bob").await;
+    let reader = log_in("reader").await;
     let of_reader = try_begin(&client, &reader, TransactionMode::Read).await.unwrap();
     let of_bob = try_begin(&client, &bob, TransactionMode::Deferred).await.unwrap();
     let of_ada = try_begin(&client, &ada, TransactionMode::Deferred).await.unwrap();

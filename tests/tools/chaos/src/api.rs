@@ -82,7 +82,8 @@ impl FaultSuite {
                     String::from_utf8_lossy(&body).into_owned()
                 })
             };
-            let (raft, ready) = (fetch("/status?key=store.raft"), fetch("/readyz"));
+            let raft = fetch("/status?key=store.raft");
+            let ready = fetch("/readyz");
             format!(
                 "{}: ready {ready:?}, nodes {}, raft {raft}",
                 self.nodes[node].name,

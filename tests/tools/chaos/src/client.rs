@@ -114,7 +114,8 @@ impl HttpTransport {
 
     /// Sends one statement at a time, so that a list transaction is not atomic. Used for `--weaken batches`.
     fn send_statements_separately(&mut self, attempt: WriteAttempt<'_>) -> AttemptResult {
-        let (mut last_index, mut all) = (0, StatementResults::default());
+        let mut last_index = 0;
+        let mut all = StatementResults::default();
         for (position, statements) in attempt.statements.chunks(1).enumerate() {
             // Each statement has its own key, so that the missing atomicity is the only bug for the checkers to find.
             let key = attempt.key.map(|key| format!("{key}-{position}"));

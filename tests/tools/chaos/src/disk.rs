@@ -144,7 +144,8 @@ impl FaultyDisk {
             PowerLossMode::Drop => "drop",
             PowerLossMode::Mix => "mix",
         };
-        let (root, shadow) = (self.root(), &self.shadow);
+        let root = self.root();
+        let shadow = &self.shadow;
         let args = [
             "python3",
             POWERLOSS_SCRIPT,
@@ -243,7 +244,8 @@ impl FaultyDisk {
 /// allows no mounts.
 fn mount_dedicated_file_system(dir: &Path, name: &str, mount: &Path, sandbox: Sandbox) -> Result<bool> {
     let image = dir.join(format!("{name}.ext4"));
-    let (image_text, mount_text) = (image.to_string_lossy(), mount.to_string_lossy());
+    let image_text = image.to_string_lossy();
+    let mount_text = mount.to_string_lossy();
     if sandbox == Sandbox::Root {
         File::create(&image)?.set_len(FILE_SYSTEM_BYTES)?;
         let mounted = shell::run(&["mkfs.ext4", "-q", "-m", "0", &image_text])

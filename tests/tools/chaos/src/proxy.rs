@@ -225,11 +225,10 @@ struct ProxiedConnection {
 
 impl ProxiedConnection {
     async fn forward(self, mut caller: TcpStream, mut node: TcpStream) {
-        let (outbound, inbound) = (
-            self.proxy.route(self.from, self.to),
-            self.proxy.route(self.to, self.from),
-        );
-        let (mut outbound_resets, mut inbound_resets) = (outbound.resets.subscribe(), inbound.resets.subscribe());
+        let outbound = self.proxy.route(self.from, self.to);
+        let inbound = self.proxy.route(self.to, self.from);
+        let mut outbound_resets = outbound.resets.subscribe();
+        let mut inbound_resets = inbound.resets.subscribe();
         for stream in [&caller, &node] {
             _ = stream.set_nodelay(true);
         }

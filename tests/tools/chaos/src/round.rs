@@ -119,7 +119,8 @@ impl Round {
         self.is_injecting_faults.store(true, Ordering::Relaxed);
         let mut threads = Vec::new();
         for number in 1..=self.plan.clients {
-            let (round, id) = (self.clone(), self.client_id(number));
+            let round = self.clone();
+            let id = self.client_id(number);
             threads.push(std::thread::Builder::new().spawn(move || client::run(&round, id, initial_index))?);
         }
         let consumer = ChangeFeedConsumer::new(self.clone());

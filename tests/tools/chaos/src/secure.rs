@@ -43,7 +43,8 @@ impl SecuritySettings {
             ]
         });
         let names: Vec<String> = std::iter::once("node".to_owned()).chain(addresses).collect();
-        let (bin, dir_text) = (bin.to_string_lossy(), dir.to_string_lossy());
+        let bin = bin.to_string_lossy();
+        let dir_text = dir.to_string_lossy();
         shell::run(&[&bin, "cert", &dir_text, &names.join(",")])?;
         std::fs::write(dir.join("users.json"), USERS_JSON)?;
         Ok(SecuritySettings {

@@ -65,7 +65,8 @@ impl Topology {
             "rule del prio 0".to_owned(),
         ];
         for node in 0..self.nodes {
-            let (name, number) = (namespace_name(node), node + 1);
+            let name = namespace_name(node);
+            let number = node + 1;
             shell::run(&["ip", "netns", "add", &name])?;
             lines.extend([
                 format!("link add v{number} type veth peer name eth0 netns {name}"),
@@ -218,7 +219,8 @@ impl Topology {
     /// breaks existing connections.
     pub fn set_proxy_bypass(&self, is_bypassed: bool) -> Result<()> {
         let lines = |node: NodeIndex| {
-            let (public, own) = (self.advertised_ip(node), self.node_ip(node));
+            let public = self.advertised_ip(node);
+            let own = self.node_ip(node);
             if is_bypassed {
                 [
                     format!("addr del {public}/32 dev lo"),

@@ -112,7 +112,8 @@ impl<T: Transport> WorkloadClient<T> {
             ClientOperation::ListTransaction => self.run_list_transaction().await,
             ClientOperation::InteractiveTransaction => self.run_interactive_transaction().await,
             ClientOperation::InsertBlob { bytes_max } => {
-                let (bytes, is_trimming) = (self.rng.between(1_000, bytes_max), self.rng.one_in(2));
+                let bytes = self.rng.between(1_000, bytes_max);
+                let is_trimming = self.rng.one_in(2);
                 self.send_unrecorded_write(&workload::random_blob_statements(bytes, is_trimming))
                     .await;
             }
@@ -164,7 +165,8 @@ impl<T: Transport> WorkloadClient<T> {
     async fn run_write(&mut self) {
         let id = self.next_write_id();
         let effect = self.id_base.random_effect(&mut self.rng);
-        let (statements, key) = (workload::write_statements(id, effect), self.pick_key(id));
+        let statements = workload::write_statements(id, effect);
+        let key = self.pick_key(id);
         let begin = self.transport.next_logical_time();
         let sent = self
             .send_with_retries(&statements, RequestKind::Execute, key.as_deref())
@@ -183,7 +185,8 @@ impl<T: Transport> WorkloadClient<T> {
             return;
         }
         let (id, effect, original) = *self.rng.pick(&self.keyed_writes);
-        let (statements, key) = (workload::write_statements(id, effect), idempotency_key(id));
+        let statements = workload::write_statements(id, effect);
+        let key = idempotency_key(id);
         let attempt = WriteAttempt {
             node: self.pick_node(),
             key: Some(&key),
@@ -255,7 +258,9 @@ impl<T: Transport> WorkloadClient<T> {
     /// Runs queries in one snapshot. If the read succeeds, it has exactly one result per statement.
     async fn read(&mut self, statements: &[Statement], consistency: ReadConsistency) -> Option<ReadResults> {
         let results = self.transport.read(statements, consistency).await?;
-        let (node, expected, found) = (&results.node, statements.len(), results.rows.len());
+        let node = &results.node;
+        let expected = statements.len();
+        let found = results.rows.len();
         if found != expected {
             self.transport
                 .fail(format!("{node} returned {found} results for {expected} reads"));

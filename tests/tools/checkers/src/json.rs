@@ -106,7 +106,8 @@ pub fn parse_log_row(row: &[Value]) -> (WriteId, Effect) {
         client: unsigned_column(row, 0),
         sequence: unsigned_column(row, 1),
     };
-    let (a, b) = (unsigned_column(row, 3), unsigned_column(row, 4));
+    let a = unsigned_column(row, 3);
+    let b = unsigned_column(row, 4);
     let effect = match row.get(2).and_then(Value::as_str) {
         Some("increment") => Effect::Increment { counter: a },
         Some("move") => Effect::Transfer { from: a, to: b },

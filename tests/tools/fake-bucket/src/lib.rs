@@ -165,7 +165,8 @@ impl TestBucket {
     /// the fault.
     pub fn fail_uploads(&self, fault: Option<Fault>, parts_before: usize) {
         let mut state = lock_state(&self.state);
-        (state.fault, state.parts_before_fault) = (fault, parts_before);
+        state.fault = fault;
+        state.parts_before_fault = parts_before;
     }
 
     /// Simulates S3 Object Lock, which makes the server reject uploads without a checksum.
@@ -523,7 +524,8 @@ impl State {
             self.uploads_started += 1;
             self.incomplete_uploads
                 .insert(self.uploads_started, (object, BTreeMap::new()));
-            let (host, id) = (&request.host, self.uploads_started);
+            let host = &request.host;
+            let id = self.uploads_started;
             let location = format!("http://{host}/session/of-google/{id}?name={name}");
             return Response::new(200, "").with_header("Location", location);
         }

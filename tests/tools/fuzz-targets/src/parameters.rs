@@ -134,7 +134,8 @@ fn expected_rows(template: &Template, values: &[Parameter], got: ReportedCount) 
     let mut rows = Vec::new();
     let mut consumed = 0;
     for parameters in template.statements {
-        let (required, remaining) = (parameters.len(), values.len() - consumed);
+        let required = parameters.len();
+        let remaining = values.len() - consumed;
         if remaining < required {
             let got = if got == ReportedCount::Remaining {
                 remaining

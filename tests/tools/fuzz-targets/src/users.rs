@@ -52,7 +52,8 @@ pub fn run(data: &[u8], meter: &dyn Meter) {
 /// Checks that each user can authenticate with the password from the last entry for that username, and is granted that
 /// entry's permissions. Passwords are not verified if the file uses slow password hashes.
 fn check_against_model(users: &Users, entries: &[Value], data: &[u8]) {
-    let (mut named, mut anonymous) = (HashMap::new(), Permissions::default());
+    let mut named = HashMap::new();
+    let mut anonymous = Permissions::default();
     for entry in entries {
         match string_field(entry, "username") {
             "*" => anonymous = entry_permissions(entry),

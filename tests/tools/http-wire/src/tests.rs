@@ -37,7 +37,8 @@ fn only_missing_headers_are_added_to_a_request() {
 fn reads_consecutive_requests() {
     let bytes = [Request::post("/a", "[]").encode(), Request::get("/b").encode()].concat();
     let stream = &mut bytes.as_slice();
-    let (first, second) = (Request::read(stream).unwrap(), Request::read(stream).unwrap());
+    let first = Request::read(stream).unwrap();
+    let second = Request::read(stream).unwrap();
     assert_eq!(
         (&*first.method, &*first.target, &*first.body),
         ("POST", "/a", &b"[]"[..])
@@ -79,7 +80,8 @@ fn chunk_is_available_before_the_next_one_arrives() {
 
 #[tokio::test]
 async fn bytes_after_the_last_response_are_an_error() {
-    let (get, head) = (|| Request::get("/"), || Request::new("HEAD", "/", ""));
+    let get = || Request::get("/");
+    let head = || Request::new("HEAD", "/", "");
     let without_body = WITH_LENGTH.strip_suffix("hello").unwrap();
     assert!(send_to_canned_server(get(), WITH_LENGTH).await.is_ok());
     assert!(send_to_canned_server(get(), &format!("{WITH_LENGTH}!")).await.is_err());

@@ -110,10 +110,12 @@ async fn start_from_initial_backup(world: &World, leader: &RunningNode) -> Optio
 
 /// Starts an archive from a new base backup. Returns `None` if a load is in progress or the node is crashing.
 fn start_from_backup(leader: &RunningNode) -> Option<Archive> {
-    let (mut bytes, cancel) = (Vec::new(), QueryCancelToken::new());
+    let mut bytes = Vec::new();
+    let cancel = QueryCancelToken::new();
     let cluster_id = leader.node.status().cluster_id;
     let begun = leader.node.begin_backup(&BackupKind::Archive, &cancel).ok()?;
-    let (index, latest_us) = (begun.revision.index, begun.revision.clock_us);
+    let index = begun.revision.index;
+    let latest_us = begun.revision.clock_us;
     let written = begun.write(&mut |chunk| {
         bytes.extend_from_slice(chunk.as_ref());
         ControlFlow::Continue(())

@@ -30,7 +30,8 @@ impl BurstSchedule {
     /// Spreads up to four bursts, with a combined length of `burst_total`, over `fault_phase`.
     pub fn random(fault_phase: Duration, burst_total: Duration, rng: &mut SeededRng) -> BurstSchedule {
         let count = u32::try_from(rng.between(1, 5)).unwrap_or(1);
-        let (length, slot) = (burst_total / count, fault_phase / count);
+        let length = burst_total / count;
+        let slot = fault_phase / count;
         let slack_ms = u64::try_from(slot.saturating_sub(length).as_millis()).unwrap_or(0);
         let bursts = (0..count).map(|number| {
             let begin = slot * number + rng.millis(0, slack_ms);

@@ -55,7 +55,8 @@ pub struct SimClient {
 impl SimClient {
     /// Creates the client with the given `id`.
     pub fn new(world: Arc<World>, id: u64) -> SimClient {
-        let (seed, ids) = (world.plan.seed, (IdBase::default(), world.plan.clients));
+        let seed = world.plan.seed;
+        let ids = (IdBase::default(), world.plan.clients);
         let transport = SimTransport::new(world.clone(), id);
         SimClient {
             workload: WorkloadClient::new(transport, seed, id, ids, world.schema_index()),

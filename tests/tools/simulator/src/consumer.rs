@@ -156,11 +156,14 @@ impl FeedConsumer {
         let status = running.node.status();
         // The expected content is undefined if a database is corrupt or diverged.
         if self.world.was_corrupted() || status.health.quarantine.is_some() || !running.node.captures_changes() {
-            (self.mirror, self.saved) = (None, None);
+            self.mirror = None;
+            self.saved = None;
             return;
         }
         if status.cluster_id != self.cluster_id {
-            (self.cluster_id, self.mirror, self.saved) = (status.cluster_id, None, None);
+            self.cluster_id = status.cluster_id;
+            self.mirror = None;
+            self.saved = None;
         }
         if self.rng.one_in(CRASH_ONE_IN) {
             self.mirror = self.saved.clone();

@@ -81,7 +81,8 @@ impl Corruption {
     /// Returns whether `status` and `healthy` report the same hashes at the same log indexes, the hashes were taken
     /// after `through_index`, and the integrity check has passed.
     fn matches_healthy_node(&self, status: &NodeStatus, healthy: &NodeStatus) -> bool {
-        let (mine, theirs) = (&status.health, &healthy.health);
+        let mine = &status.health;
+        let theirs = &healthy.health;
         let is_recent = |mark: Option<StateHash>| mark.is_some_and(|mark| mark.index > self.through_index);
         let pass_index = mine.verification.pass_index;
         let verified = mine

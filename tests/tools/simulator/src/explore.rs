@@ -314,7 +314,8 @@ impl SeedResults {
         for (name, count) in &self.counts {
             println!("{count:>10} {name}");
         }
-        let (ok, failed) = (self.ok, self.failed.len());
+        let ok = self.ok;
+        let failed = self.failed.len();
         println!(
             "seeds {seeds:?}: {ok} ok, {failed} failed in {:.0} s",
             elapsed.as_secs_f64()

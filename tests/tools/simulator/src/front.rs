@@ -119,7 +119,8 @@ impl Frontend {
     /// Opens an in-memory HTTP connection.
     pub fn connect(&self) -> DuplexStream {
         let (near, far) = tokio::io::duplex(HTTP_BUFFER_BYTES);
-        let (api, stop) = (self.0.api.clone(), self.0.stop.clone());
+        let api = self.0.api.clone();
+        let stop = self.0.stop.clone();
         tokio::spawn(server::serve_connection(api, far, Some(REMOTE_ADDRESS), stop));
         near
     }

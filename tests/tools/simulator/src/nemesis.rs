@@ -286,8 +286,10 @@ impl Nemesis {
             return;
         };
         self.record_fault("wrong clock", machine);
-        let (ahead, fails_over) = (*self.rng.pick(&WRONG_CLOCK_OFFSETS_US), self.rng.one_in(2));
-        let (first, then) = (self.rng.millis(300, 4000), self.rng.millis(300, 4000));
+        let ahead = *self.rng.pick(&WRONG_CLOCK_OFFSETS_US);
+        let fails_over = self.rng.one_in(2);
+        let first = self.rng.millis(300, 4000);
+        let then = self.rng.millis(300, 4000);
         self.world.machines[machine].clock.jump(ahead);
         let world = self.world.clone();
         tokio::spawn(async move {
@@ -551,7 +553,8 @@ impl Nemesis {
             return;
         };
         self.record_fault("large packet loss", machine);
-        let (world, pause) = (self.world.clone(), self.rng.millis(8_000, 20_000));
+        let world = self.world.clone();
+        let pause = self.rng.millis(8_000, 20_000);
         tokio::spawn(async move {
             let set_dropping = |is_dropping| {
                 for other in 0..world.machines.len() {

@@ -245,7 +245,8 @@ impl Network {
     ) -> io::Result<Duplex> {
         let to = self.state().addresses.get(&address).copied();
         let to = to.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "no such address"))?;
-        let (conditions, lookup) = (self.state().conditions, (process.name.clone(), address));
+        let conditions = self.state().conditions;
+        let lookup = (process.name.clone(), address);
         if !self.state().known_addresses.contains(&lookup) {
             tokio::time::sleep(conditions.lookup_time).await;
             self.state().known_addresses.insert(lookup);
@@ -274,7 +275,8 @@ impl Network {
 
     /// Creates a stream, passes one end to the listening process, and returns the other end.
     fn open_stream(&self, near: (MachineId, Arc<SimProcess>), far: (MachineId, Listener), channel: Channel) -> Duplex {
-        let ((from, dialer), (to, listener)) = (near, far);
+        let (from, dialer) = near;
+        let (to, listener) = far;
         let link = Arc::new(Link::new(from, to, channel));
         let mut state = self.state();
         state.links.retain(|link| link.strong_count() > 0);
@@ -284,11 +286,10 @@ impl Network {
         let (into_far, far_rx) = mpsc::channel(QUEUED_FRAMES_MAX);
         let (far_tx, back) = mpsc::channel(QUEUED_FRAMES_MAX);
         let (into_near, near_rx) = mpsc::channel(QUEUED_FRAMES_MAX);
-        let (near, far) = (Duplex::new(near_tx, near_rx), Duplex::new(far_tx, far_rx));
-        let (processes, progress) = (
-            [dialer, listener.process],
-            [near.delivery.clone(), far.delivery.clone()],
-        );
+        let near = Duplex::new(near_tx, near_rx);
+        let far = Duplex::new(far_tx, far_rx);
+        let processes = [dialer, listener.process];
+        let progress = [near.delivery.clone(), far.delivery.clone()];
         let flow = |route| Flow::new(self.clone(), link.clone(), route, processes.clone(), progress.clone());
         tokio::spawn(flow((from, to)).run(out, into_far));
         tokio::spawn(flow((to, from)).run(back, into_near));
@@ -328,7 +329,8 @@ pub struct ProcessTransport {
 
 impl Dial for ProcessTransport {
     fn dial(&self, address: &str, channel: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
-        let (network, process) = (self.network.clone(), self.process.clone());
+        let network = self.network.clone();
+        let process = self.process.clone();
         Box::pin(network.connect(self.machine, process, address.to_owned(), channel))
     }
 }

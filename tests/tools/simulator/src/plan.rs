@@ -366,7 +366,8 @@ fn pick_fault_weights(seed: u64, rng: &mut SeededRng, later_rng: &mut SeededRng)
 /// Adds the faults that only a third of the seeds enable. Each has its own RNG, so that it does not change the other
 /// random choices that are made for a given seed.
 fn add_optional_faults(faults: &mut Vec<(u64, SimFault)>, seed: u64, workload: SimWorkload, voters: usize) {
-    let (is_mixed, has_all_voters) = (workload == SimWorkload::Mixed, voters == VOTERS_MAX);
+    let is_mixed = workload == SimWorkload::Mixed;
+    let has_all_voters = voters == VOTERS_MAX;
     for (name, is_possible, one_in, fault) in [
         ("recovery", has_all_voters, RECOVERY_ONE_IN, SimFault::Recovery),
         ("poison", is_mixed, POISON_ONE_IN, SimFault::Poison),

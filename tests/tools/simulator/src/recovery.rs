@@ -44,7 +44,8 @@ pub fn start_disaster_recovery(world: &Arc<World>, lost: MachineId, rng: &mut Se
         }
     }
     for machine in survivors {
-        let (world, id) = (world.clone(), machine.id);
+        let world = world.clone();
+        let id = machine.id;
         tokio::spawn(async move {
             // Once the node is running, its recovery is complete. Clear the setting, so that a later restart does not
             // repeat the recovery after other nodes have joined.

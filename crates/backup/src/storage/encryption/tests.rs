@@ -185,7 +185,8 @@ async fn decryption_matches_official_age_test_vectors() {
         let path = file.unwrap().path();
         let bytes = std::fs::read(&path).unwrap();
         let head = bytes.windows(2).position(|two| two == b"\n\n").unwrap();
-        let (head, mut body) = (std::str::from_utf8(&bytes[..head]).unwrap(), bytes[head + 2..].to_vec());
+        let mut body = bytes[head + 2..].to_vec();
+        let head = std::str::from_utf8(&bytes[..head]).unwrap();
         let field = |name: &str| {
             head.lines()
                 .find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))

@@ -343,7 +343,8 @@ async fn first_backup_preserves_the_backup_of_a_lost_cluster() {
 async fn backups_of_a_corrupt_database_do_not_replace_or_expire_other_backups() {
     for fields in [r#""vacuum": true,"#, r#""timestamp": true, "keep_last": 1,"#] {
         let fixture = Fixture::new().await;
-        let (node, bucket) = (&fixture.node.node, &fixture.bucket);
+        let node = &fixture.node.node;
+        let bucket = &fixture.bucket;
         let read_bucket = || -> Vec<_> {
             let names = bucket.object_names().into_iter();
             names.map(|name| (bucket.object(&name), name)).collect()

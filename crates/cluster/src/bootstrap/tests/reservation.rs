@@ -402,7 +402,8 @@ impl World {
                     initializing,
                     ..
                 } = &mut self.nodes[node];
-                (*coordinating, *initializing) = (None, None);
+                *coordinating = None;
+                *initializing = None;
                 *reservation = BootstrapReservation::new(NodeId(*id), reservation.record().clone());
             }
             Step::Wipe { node } => self.nodes[node] = self.new_incarnation(),

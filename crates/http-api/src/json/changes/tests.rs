@@ -92,7 +92,8 @@ fn an_entry_with_several_messages_has_numbered_parts() {
 
 #[test]
 fn webhook_messages_have_numbered_parts() {
-    let (view, mut parts) = (ChangeView::all(), PartCounter::default());
+    let view = ChangeView::all();
+    let mut parts = PartCounter::default();
     let mut write = |rows: Vec<Change>, has_more| {
         let mut json = JsonWriter::new(Pretty::No);
         view.write_group(&mut json, &make_group(rows, has_more), &mut parts);

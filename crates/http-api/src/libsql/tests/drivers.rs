@@ -35,10 +35,8 @@ async fn stored_values_returns_infinities_and_invalid_text_exactly() {
         r#"[{"type":"float","value":null},{"type":"float","value":null},"#,
         r#"{"type":"text","value":"a\ufffd"},{"type":"text","value":"é"}]"#
     );
-    let (read, write) = (
-        format!("SELECT {values}"),
-        format!("INSERT INTO t VALUES(1) RETURNING {values}"),
-    );
+    let read = format!("SELECT {values}");
+    let write = format!("INSERT INTO t VALUES(1) RETURNING {values}");
     // Rows come from a reader, from the log, and from an interactive transaction.
     for statements in [&[&*read][..], &[&*write], &["BEGIN", &*read, "ROLLBACK"]] {
         let requests: Value = statements.iter().map(|sql| make_execute_request(sql)).collect();

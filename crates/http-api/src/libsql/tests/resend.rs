@@ -130,7 +130,8 @@ async fn reads_are_never_logged_and_a_transaction_costs_one_entry() {
         ("BEGIN; INSERT INTO t VALUES(1); INSERT INTO t VALUES(1); COMMIT", 1),
     ] {
         for attempt in ["first", "resend"] {
-            let (before, key) = (last_log_index(&server), format!("{attempt}-{}", script.len()));
+            let before = last_log_index(&server);
+            let key = format!("{attempt}-{}", script.len());
             assert_eq!(
                 send_pipeline(&server, &key, attempt, &make_pipeline(script)).await.0,
                 200
@@ -160,7 +161,8 @@ async fn a_request_with_several_entries_runs_only_as_a_first_attempt() {
             "BEGIN; INSERT INTO t VALUES(1); COMMIT; INSERT INTO t VALUES(2)",
         ),
     ] {
-        let (body, before) = (make_pipeline(script), last_log_index(&server));
+        let body = make_pipeline(script);
+        let before = last_log_index(&server);
         for attempt in ["resend", "resolve"] {
             assert_undeterminable(send_pipeline(&server, key, attempt, &body).await);
         }
@@ -253,7 +255,8 @@ async fn a_resend_does_not_report_the_results_of_a_transaction_that_did_not_comm
 #[tokio::test]
 async fn delayed_attempt_cannot_apply_a_write_reported_as_skipped() {
     let server = start_server().await;
-    let (guard, insert) = ("SELECT * FROM later", "INSERT INTO t VALUES(1)");
+    let guard = "SELECT * FROM later";
+    let insert = "INSERT INTO t VALUES(1)";
     let write = [batch_step(guard, Value::Null), if_ok(insert, 0)];
     // Without a final ROLLBACK, these steps do not form an atomic batch.
     let commit = [

@@ -17,7 +17,8 @@ async fn start_server() -> TestServer {
 
 /// Runs each statement in its own request to `path`. Returns the error codes, and the last baton.
 async fn run_one_by_one(server: &TestServer, path: &str, statements: &[&str]) -> (Vec<String>, Value) {
-    let (mut codes, mut baton) = (Vec::new(), Value::Null);
+    let mut codes = Vec::new();
+    let mut baton = Value::Null;
     for sql in statements {
         let body = json!({ "baton": baton, "requests": [make_execute_request(sql)] });
         let response: Value = serde_json::from_str(&server.post(path, &body.to_string()).await.body).unwrap();

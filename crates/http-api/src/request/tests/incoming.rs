@@ -87,7 +87,8 @@ async fn read_http2_body_ending_with(last_frame: Vec<u8>) -> Result<(), BodyErro
 
 #[tokio::test]
 async fn http2_body_is_incomplete_after_a_reset_with_any_code() {
-    let (no_error, cancel) = (0_u32, 8_u32);
+    let no_error = 0_u32;
+    let cancel = 8_u32;
     for code in [no_error, cancel] {
         let result = read_http2_body_ending_with(encode_frame(RST_STREAM, 0, &code.to_be_bytes())).await;
         assert!(

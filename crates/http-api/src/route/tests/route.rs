@@ -419,7 +419,8 @@ async fn authenticated_console_requests_get_no_www_authenticate_header() {
     let server = TestServer::with_users(r#"[{"username":"ada","password":"x","perms":["query"]}]"#);
     let ada = format!("Basic {}", STANDARD.encode("ada:x"));
     let basic_challenge = Some("Basic realm=\"rqlite\"");
-    let (console, authorization) = (("x-quorlite-console", "1"), ("authorization", ada.as_str()));
+    let console = ("x-quorlite-console", "1");
+    let authorization = ("authorization", ada.as_str());
     for (headers, challenge) in [
         (&[console, authorization][..], None),
         // These requests must receive the `WWW-Authenticate` challenge, because a browser sends its saved credentials

@@ -12,7 +12,8 @@ fn check_truncation_at_every_byte(content_type: &'static str, events: &[(&str, O
         let mut splitter = EventSplitter::for_response(&headers).unwrap();
         let chunks = text.as_bytes()[..cut].chunks(chunk_bytes);
         let passed_on: Vec<u8> = chunks.flat_map(|chunk| splitter.push(chunk)).collect();
-        let (mut expected, mut expected_id) = (String::new(), Some(""));
+        let mut expected = String::new();
+        let mut expected_id = Some("");
         for (event, id) in events {
             if expected.len() + event.len() > cut {
                 break;

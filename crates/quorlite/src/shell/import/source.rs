@@ -136,7 +136,8 @@ impl DelimitedReader {
         let mut raw = vec![0; (end - std::mem::replace(&mut self.raw_offset, end)) as usize];
         self.raw.read_exact(&mut raw)?;
         let raw = raw.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&raw);
-        let (mut is_quoted, mut is_in_quotes) = (vec![false], false);
+        let mut is_quoted = vec![false];
+        let mut is_in_quotes = false;
         let mut is_at_start = true;
         for &byte in raw.iter().skip_while(|byte| b"\r\n".contains(byte)) {
             if let (b'"', Some(is_field_quoted)) = (byte, is_quoted.last_mut()) {
@@ -413,7 +414,8 @@ fn detect_separator(sample: &[u8], is_whole_file: bool) -> io::Result<u8> {
     ranked.sort_by_key(|(cells, _)| std::cmp::Reverse(*cells));
     let [(cells, best), (next_cells, next), _] = ranked;
     if cells > 0 && cells == next_cells {
-        let (best, next) = (best.escape_ascii(), next.escape_ascii());
+        let best = best.escape_ascii();
+        let next = next.escape_ascii();
         return Err(io::Error::other(format!(
             "ambiguous separator: the file could use either '{best}' or '{next}'; add a first line that declares \
              the separator, such as sep={next}"
@@ -467,10 +469,15 @@ enum QuoteState {
 /// - A quoted cell spans lines although every line has the same number of tabs.
 fn uses_quoting(file: &mut impl BufRead) -> io::Result<bool> {
     let mut state = QuoteState::Start;
-    let (mut needs_quotes, mut has_quoted_header, mut has_multiline_cells) = (false, false, false);
+    let mut needs_quotes = false;
+    let mut has_quoted_header = false;
+    let mut has_multiline_cells = false;
     // The content of the quoted cell, up to the first character that requires quotes.
     let mut content = Vec::new();
-    let (mut lines, mut tabs, mut tabs_before, mut is_uniform) = (0_u64, 0_u64, 0, true);
+    let mut lines = 0_u64;
+    let mut tabs = 0_u64;
+    let mut tabs_before = 0;
+    let mut is_uniform = true;
     loop {
         let bytes = file.fill_buf()?;
         if bytes.is_empty() {
@@ -518,7 +525,9 @@ fn uses_quoting(file: &mut impl BufRead) -> io::Result<bool> {
                 tabs += 1;
             } else if byte == b'\n' {
                 is_uniform &= tabs > 0 && (lines == 0 || tabs == tabs_before);
-                (lines, tabs_before, tabs) = (lines + 1, tabs, 0);
+                lines = lines + 1;
+                tabs_before = tabs;
+                tabs = 0;
             }
         }
         let count = bytes.len();

@@ -41,7 +41,8 @@ impl FrontEnd {
         let Response::Results(results) = response else { return };
         for result in results.iter_mut().filter(|_| !self.is_libsql()) {
             if result.changes.is_some() && !result.columns.is_empty() {
-                (result.changes, result.rowid) = (None, None);
+                result.changes = None;
+                result.rowid = None;
             }
             result.rowid = result.rowid.filter(|_| self == Self::Session);
         }
@@ -216,7 +217,8 @@ impl Client {
     async fn run_cursor(&mut self, node: &TestServer, steps: &[Value]) -> Vec<Value> {
         let body = json!({"baton": self.state, "batch": {"steps": steps}});
         let text = node.post_text("/v3/cursor", &body.to_string()).await;
-        let (mut outcomes, mut step) = (vec![Value::Null; steps.len()], 0);
+        let mut outcomes = vec![Value::Null; steps.len()];
+        let mut step = 0;
         for event in text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()) {
             step = event["step"].as_u64().map_or(step, |step| step.try_into().unwrap());
             let outcome = &mut outcomes[step];
@@ -271,7 +273,8 @@ fn names(objects: &Value) -> Vec<Option<String>> {
 }
 
 fn encode_libsql(statement: &Statement) -> Value {
-    let (mut positional, mut named) = (Vec::new(), Vec::new());
+    let mut positional = Vec::new();
+    let mut named = Vec::new();
     for (name, value) in &statement.arguments {
         let value = match value {
             Value::String(text) => json!({"type": "text", "value": text}),

@@ -260,7 +260,8 @@ impl Generator {
 
     /// Picks one of `templates` at random, and replaces its placeholders with random values.
     fn expand(&mut self, templates: &[&str], effect: Effect) -> Statement {
-        let (mut rest, mut chosen) = (*self.pick(templates), String::new());
+        let mut rest = *self.pick(templates);
+        let mut chosen = String::new();
         // An angle bracket that is followed by a space is SQL's less-than operator.
         let is_choice = |rest: &str, at: usize| !rest[at..].starts_with("< ");
         while let Some((start, _)) = rest.match_indices('<').find(|(at, _)| is_choice(rest, *at)) {

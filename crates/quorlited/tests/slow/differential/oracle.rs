@@ -132,7 +132,8 @@ impl Oracle {
                 client.snapshot = Some(self.version);
             }
         } else {
-            (client.snapshot, client.is_read_only) = (None, false);
+            client.snapshot = None;
+            client.is_read_only = false;
             if self.writer.take_if(|writer| *writer == id).is_some() {
                 self.version += 1;
             }

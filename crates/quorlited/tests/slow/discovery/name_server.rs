@@ -49,7 +49,8 @@ impl NameServer {
     /// points to a host name that does not resolve.
     pub fn set_srv_records(&self, name: &str, host: &str, ports: &[u16]) {
         let data = |(host, port): (&str, u16)| {
-            let (priority, weight) = ([0, 10], [0, 5]);
+            let priority = [0, 10];
+            let weight = [0, 5];
             [&priority[..], &weight, &port.to_be_bytes(), &encode_name(host)].concat()
         };
         let targets = ports.iter().map(|port| (host, *port)).chain([("gone.test", 4002)]);
@@ -85,7 +86,8 @@ fn build_response(query: &[u8], records: &Records) -> Vec<u8> {
         labels.push(String::from_utf8(query[at + 1..end].to_vec()).unwrap().to_lowercase());
         at = end;
     }
-    let (name, kind) = (labels.join("."), u16::from_be_bytes([query[at + 1], query[at + 2]]));
+    let name = labels.join(".");
+    let kind = u16::from_be_bytes([query[at + 1], query[at + 2]]);
     let question = &query[HEADER_BYTES..at + 5];
     let is_known = records.keys().any(|(known, _)| *known == name);
     let found = records.get(&(name, kind)).map(Vec::as_slice).unwrap_or_default();
@@ -94,7 +96,8 @@ fn build_response(query: &[u8], records: &Records) -> Vec<u8> {
     let counts = [0, 1, 0, found.len() as u8, 0, 0, 0, 0];
     let mut response = [&query[..2], &flags, &counts, question].concat();
     for data in found {
-        let (class, ttl) = ([0, 1], [0; 4]);
+        let class = [0, 1];
+        let ttl = [0; 4];
         let length = (data.len() as u16).to_be_bytes();
         response.extend(
             [

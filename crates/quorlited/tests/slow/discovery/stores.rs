@@ -119,7 +119,8 @@ fn handle_etcd(path: &str, token: Option<String>, body: &Bytes, keys: &Keys) -> 
             json!({"header": {"revision": "8"}})
         }
         "/v3/kv/txn" => {
-            let (compare, put) = (&request["compare"][0], &request["success"][0]["requestPut"]);
+            let compare = &request["compare"][0];
+            let put = &request["success"][0]["requestPut"];
             assert_eq!(
                 (&compare["target"], &compare["version"]),
                 (&json!("VERSION"), &json!("0"))

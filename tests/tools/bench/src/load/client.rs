@@ -134,8 +134,10 @@ impl LoadClient {
     }
 
     async fn transfer(&mut self, begin: &str) -> anyhow::Result<u64> {
-        let (from, to) = (self.random_key(ACCOUNTS), self.random_key(ACCOUNTS));
-        let (from, to) = (from.to_string(), to.to_string());
+        let from = self.random_key(ACCOUNTS);
+        let to = self.random_key(ACCOUNTS);
+        let from = from.to_string();
+        let to = to.to_string();
         let mut retries = 0;
         loop {
             let outcome = match &mut self.connection {

@@ -29,7 +29,8 @@ impl HttpConnection {
     /// The chunk sizes are not removed from a chunked body. Only responses to bulk writes are large enough to be
     /// chunked, and they are searched rather than parsed.
     pub async fn post(&mut self, path: &str, body: &str) -> anyhow::Result<&str> {
-        let (host, length) = (&self.host, body.len());
+        let host = &self.host;
+        let length = body.len();
         self.buffer.clear();
         write!(
             self.buffer,

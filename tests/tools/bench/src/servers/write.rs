@@ -67,7 +67,8 @@ impl Handler for WriteHandler {
     async fn handle(&self, path: &str, body: Bytes) -> anyhow::Result<Bytes> {
         if path != "/db/execute" {
             // The benchmark compares the row count with the number of acknowledged writes.
-            let (rows, flushes) = (self.0.rows.get(), self.0.fsyncs.get());
+            let rows = self.0.rows.get();
+            let flushes = self.0.fsyncs.get();
             return Ok(format!(r#"{{"rows":{rows},"flushes":{flushes}}}"#).into());
         }
         let (done, stored) = oneshot::channel();

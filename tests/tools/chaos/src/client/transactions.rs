@@ -68,7 +68,8 @@ impl HttpTransport {
         if !self.round.is_injecting_faults() {
             return None;
         }
-        let (mode, node) = (*self.rng.pick(&TRANSACTION_MODES), self.random_node());
+        let mode = *self.rng.pick(&TRANSACTION_MODES);
+        let node = self.random_node();
         let body = format!(r#"{{"mode":"{mode}"}}"#);
         let response = self
             .send_transaction_request(node, "/db/transaction", &body, None)
@@ -107,7 +108,8 @@ impl HttpTransport {
             self.counts().add("transaction conflicts");
         }
         // A statement error is a violation even if the transaction has ended, so the workload must receive it.
-        let (rows, error) = (envelope.rows(), envelope.statement_error());
+        let rows = envelope.rows();
+        let error = envelope.statement_error();
         (envelope.error.is_none() || error.is_some()).then_some(StatementResults { rows, error })
     }
 

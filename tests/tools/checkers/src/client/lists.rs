@@ -37,7 +37,8 @@ impl<T: Transport> WorkloadClient<T> {
 
     pub(super) async fn write_lists(&mut self, mut steps: Vec<ListStep>) {
         let id = self.next_write_id();
-        let (statements, key) = (workload::list_statements(&steps), self.pick_key(id));
+        let statements = workload::list_statements(&steps);
+        let key = self.pick_key(id);
         let begin = self.transport.next_logical_time();
         let sent = self
             .send_with_retries(&statements, RequestKind::Request, key.as_deref())
@@ -54,7 +55,8 @@ impl<T: Transport> WorkloadClient<T> {
     }
 
     async fn read_lists(&mut self, mut steps: Vec<ListStep>) {
-        let (id, consistency) = (self.next_write_id(), self.pick_linearizable_level());
+        let id = self.next_write_id();
+        let consistency = self.pick_linearizable_level();
         let begin = self.transport.next_logical_time();
         if let Some(results) = self.read(&workload::list_statements(&steps), consistency).await {
             fill_in_reads(&mut steps, &results.rows);

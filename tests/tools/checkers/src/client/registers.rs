@@ -33,7 +33,8 @@ impl<T: Transport> WorkloadClient<T> {
     }
 
     pub(super) async fn write_register(&mut self, id: WriteId, register: u64, mut action: RegisterAction) {
-        let (statements, key) = (workload::register_statements(register, action), self.pick_key(id));
+        let statements = workload::register_statements(register, action);
+        let key = self.pick_key(id);
         let begin = self.transport.next_logical_time();
         let sent = self
             .send_with_retries(&statements, RequestKind::Execute, key.as_deref())

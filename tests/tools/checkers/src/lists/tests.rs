@@ -170,7 +170,8 @@ fn long_valid_history_has_no_violations() {
     let mut history = Vec::new();
     let mut seen = Vec::new();
     for number in 0..4000_u64 {
-        let (list, value) = (1 + number / 100, number.cast_signed());
+        let list = 1 + number / 100;
+        let value = number.cast_signed();
         if number % 100 == 0 {
             seen.clear();
         }

@@ -53,7 +53,8 @@ fn parse_statement(item: &str) -> ParseResult<Statement> {
 
 /// Parses a statement of the form `{"sql": …, "params": …, "rows": …}`.
 fn parse_object_statement(object: &str) -> ParseResult<Statement> {
-    let (mut sql, mut statement) = (None, Statement::default());
+    let mut sql = None;
+    let mut statement = Statement::default();
     for (name, item) in split_object(object) {
         match (decode_string(name).as_str(), item.as_bytes()[0]) {
             ("sql", b'"') => sql = Some(decode_string(item)),

@@ -38,7 +38,8 @@ impl SimClient {
     /// the response.
     async fn send_write_that_times_out(&mut self, mut statements: Vec<Statement>) -> Outcome {
         statements.push(Statement::new(SLOW_SQL));
-        let (timeout_ms, is_atomic) = (self.rng.between(1, 20), self.rng.one_in(2));
+        let timeout_ms = self.rng.between(1, 20);
+        let is_atomic = self.rng.one_in(2);
         let path = format!("/db/execute?timeout=3s&db_timeout={timeout_ms}ms&atomic={is_atomic}");
         let machine = if self.rng.one_in(2) {
             self.workload.transport.leader_hint
@@ -63,7 +64,8 @@ impl SimClient {
         let Some(running) = self.world.machines[self.workload.transport.leader_hint].running() else {
             return Outcome::Rejected;
         };
-        let (node, marker) = (&running.node, format!(" -- cancel {}-{}", id.client, id.sequence));
+        let node = &running.node;
+        let marker = format!(" -- cancel {}-{}", id.client, id.sequence);
         statements[0].sql.push_str(&marker);
         let mut write = pin!(node.write(node.stamp(statements, RequestKind::Execute, true), REQUEST_TIMEOUT));
         let result = if let Ok(result) = timeout(Duration::from_millis(self.rng.below(3)), &mut write).await {

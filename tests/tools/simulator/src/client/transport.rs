@@ -120,10 +120,8 @@ impl SimTransport {
         };
         let machine = self.random_machine();
         let running = self.wait_until_readable(machine, level, min_index).await?;
-        let (node, may_be_corrupt) = (
-            running.process.name.clone(),
-            self.world.machines[machine].may_be_corrupt(),
-        );
+        let node = running.process.name.clone();
+        let may_be_corrupt = self.world.machines[machine].may_be_corrupt();
         match sql::run_queries(&running.node, statements) {
             Ok(_) if may_be_corrupt => self.world.counts.add("responses from suspect nodes"),
             Ok(results) => {

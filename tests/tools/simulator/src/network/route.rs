@@ -65,7 +65,9 @@ impl Route {
     /// Ends all faults of the route.
     pub fn heal(&mut self) {
         self.slowdown = 1;
-        (self.is_partitioned, self.drops_large_packets, self.is_paused) = (false, false, false);
+        self.is_partitioned = false;
+        self.drops_large_packets = false;
+        self.is_paused = false;
     }
 
     /// Returns whether a frame that is `bytes` bytes long is lost on every attempt to send it.

@@ -143,8 +143,10 @@ impl Grammar {
     /// the string as the column from then on, without rebuilding the index.
     fn make_index_stale(&mut self, table: &TableModel) -> Vec<String> {
         self.record_kind("stale index");
-        let (index, added) = (self.model.new_name("i"), self.model.new_name("c"));
-        let (name, column) = (&table.name, &self.rng.pick(&table.columns).name);
+        let index = self.model.new_name("i");
+        let added = self.model.new_name("c");
+        let name = &table.name;
+        let column = &self.rng.pick(&table.columns).name;
         let create = if self.rng.one_in(2) {
             format!(r#"CREATE INDEX {index} ON {name}({column}) WHERE {column} = "{added}""#)
         } else {

@@ -59,7 +59,8 @@ impl DatabaseContents {
     /// Describes the first difference from `expected`, or returns `None` if the contents are equal.
     pub fn describe_difference(&self, expected: &DatabaseContents) -> Option<String> {
         for position in 0..self.0.len().max(expected.0.len()) {
-            let (actual_query, expected_query) = (self.0.get(position), expected.0.get(position));
+            let actual_query = self.0.get(position);
+            let expected_query = expected.0.get(position);
             if actual_query == expected_query {
                 continue;
             }

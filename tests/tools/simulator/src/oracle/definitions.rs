@@ -110,7 +110,8 @@ impl Grammar {
         };
         self.record_kind("create table as");
         let name = self.model.new_quoted_name(&mut self.rng, "t");
-        let (mut columns, mut results) = (Vec::new(), Vec::new());
+        let mut columns = Vec::new();
+        let mut results = Vec::new();
         for _ in 0..3 {
             let original = self.rng.pick(&source.columns);
             let column = make_column(&self.model.new_name("c"), original.kind);
@@ -133,7 +134,8 @@ impl Grammar {
 
     fn table_constraint(&mut self, columns: &[ColumnModel]) -> String {
         self.record_kind("table constraint");
-        let (one, other) = (&self.rng.pick(columns).name, &self.rng.pick(columns).name);
+        let one = &self.rng.pick(columns).name;
+        let other = &self.rng.pick(columns).name;
         match self.rng.below(4) {
             0 => format!("UNIQUE({one}, {other} DESC)"),
             1 => format!("UNIQUE({one} COLLATE NOCASE, {other}) ON CONFLICT REPLACE"),

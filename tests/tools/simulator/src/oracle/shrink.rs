@@ -173,10 +173,8 @@ fn apply_and_compare(writes: &[WriteRequest], foreign_keys: bool, batch: usize) 
 pub fn check_batch_independence(writes: &[WriteRequest], foreign_keys: bool) -> Option<String> {
     for mode in COMPARED_MODES {
         let differs = |writes: &[WriteRequest], mode| {
-            let (expected, actual) = (
-                read_state_after_apply(writes, foreign_keys, BASELINE_MODE),
-                read_state_after_apply(writes, foreign_keys, mode),
-            );
+            let expected = read_state_after_apply(writes, foreign_keys, BASELINE_MODE);
+            let actual = read_state_after_apply(writes, foreign_keys, mode);
             (expected != actual).then(|| Mismatch {
                 entries: writes.len(),
                 description: format!(

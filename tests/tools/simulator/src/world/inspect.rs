@@ -204,7 +204,9 @@ impl World {
         let mut all = self.observed.lock();
         let observed = all.entry(machine.id).or_default();
         if observed.process != process {
-            (observed.alarms, observed.quarantines, observed.resyncs) = (0, 0, 0);
+            observed.alarms = 0;
+            observed.quarantines = 0;
+            observed.resyncs = 0;
             process.clone_into(&mut observed.process);
         }
         if status.blocked_entry.is_some() && !self.poison.explains_blocked_entry(machine.io_crashes()) {
@@ -236,8 +238,9 @@ impl World {
         }
         let verified = health.content.map_or(0, |mark| mark.index);
         self.count_verifications(health, observed, process);
-        (observed.quarantines, observed.resyncs, observed.verified_index) =
-            (health.quarantines, health.resyncs, verified);
+        observed.quarantines = health.quarantines;
+        observed.resyncs = health.resyncs;
+        observed.verified_index = verified;
     }
 
     fn count_verifications(&self, health: &DatabaseHealth, observed: &mut ObservedState, process: &str) {

@@ -90,7 +90,8 @@ impl Fixture {
                 ticks.tick().await;
             }
         });
-        let (names, status) = (self.bucket.object_names(), self.archive_status());
+        let names = self.bucket.object_names();
+        let status = self.archive_status();
         waited
             .await
             .unwrap_or_else(|_| panic!("{names:#?} {status:?} {:?}", self.archive_status()));
@@ -210,7 +211,8 @@ async fn every_state_is_restorable_across_a_failover() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn recovery_to_a_time_handles_clock_jumps() {
-    let (fixture, hour_us) = (Fixture::new("").await, 3_600_000_000);
+    let fixture = Fixture::new("").await;
+    let hour_us = 3_600_000_000;
     let running = fixture.start_archiver();
     fixture.execute_write("CREATE TABLE t(v)").await;
     fixture.wait_until_archived().await;
@@ -366,7 +368,8 @@ async fn sqlite_upgrade_triggers_a_base_backup() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn archive_with_a_diverged_history_is_not_continued() {
-    let (fixture, other) = (Fixture::new("").await, Fixture::new("").await);
+    let fixture = Fixture::new("").await;
+    let other = Fixture::new("").await;
     let running = fixture.start_archiver();
     fixture.execute_write("CREATE TABLE t(v)").await;
     fixture.wait_until_archived().await;
@@ -374,10 +377,8 @@ async fn archive_with_a_diverged_history_is_not_continued() {
     fixture.wait_until_archived().await;
     running.stop().await;
     // Copy this cluster's objects under the other cluster's ID, as if the other cluster had been rolled back.
-    let (cluster, other_id) = (
-        fixture.node.node.status().cluster_id,
-        other.node.node.status().cluster_id,
-    );
+    let cluster = fixture.node.node.status().cluster_id;
+    let other_id = other.node.node.status().cluster_id;
     for name in fixture.bucket.object_names() {
         let renamed = name.replace(&format!("{cluster:016x}"), &format!("{other_id:016x}"));
         other.bucket.put(&renamed, fixture.bucket.object(&name).unwrap());
@@ -604,7 +605,8 @@ async fn deleted_base_backup_is_replaced() {
     assert_eq!(fixture.base_backup_count(), 0);
     fixture.execute_write("INSERT INTO t VALUES(1)").await;
     // Skip the heartbeat interval and the base backup retry delay.
-    (archiver.heartbeat_due, archiver.next_upload_at) = (Instant::now(), Instant::now());
+    archiver.heartbeat_due = Instant::now();
+    archiver.next_upload_at = Instant::now();
     archiver.tick().await.unwrap();
     wait_for_base_backup(&mut archiver).await;
     fixture.assert_archive_matches_node().await;

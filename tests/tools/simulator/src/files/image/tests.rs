@@ -69,7 +69,8 @@ fn corruption_reappears_if_power_loss_drops_the_overwrite() {
     let corrupted = image.synced.clone();
     let new = [7; 8192];
     image.write(0, &new);
-    let (mut still_corrupt, mut overwritten) = (0, 0);
+    let mut still_corrupt = 0;
+    let mut overwritten = 0;
     for seed in 0..300 {
         let mut survivor = image.clone();
         survivor.lose_power(&mut SeededRng::new(seed, "scar"));

@@ -92,7 +92,9 @@ impl ReferenceDatabase {
 
 /// Replaces the item at `position` in the parenthesized list of a generated CREATE TABLE, keeping the spaces around it.
 fn replace_list_item(sql: &str, position: u32, item: &str) -> String {
-    let (mut depth, mut closing_quote, mut separators) = (0, None, Vec::new());
+    let mut depth = 0;
+    let mut closing_quote = None;
+    let mut separators = Vec::new();
     for (offset, character) in sql.char_indices() {
         match (closing_quote, character) {
             (Some(quote), _) => closing_quote = (character != quote).then_some(quote),
@@ -106,7 +108,8 @@ fn replace_list_item(sql: &str, position: u32, item: &str) -> String {
             (None, _) => {}
         }
     }
-    let (start, end) = (separators[position as usize] + 1, separators[position as usize + 1]);
+    let start = separators[position as usize] + 1;
+    let end = separators[position as usize + 1];
     let old = &sql[start..end];
     format!(
         "{}{}{}",
