@@ -40,8 +40,12 @@ const PROBE_METHODS: &[Method] = &[Method::GET, Method::HEAD, Method::OPTIONS];
 /// The method list of a route that accepts every method.
 pub const ANY_METHOD: &[Method] = &[];
 
+/// The result of a handler. The client receives the response in either case; `Err` lets a handler use `?` to stop at
+/// the first failure. The error is boxed because an `ApiResponse` is large.
+pub type HandlerResult = Result<ApiResponse, Box<ApiResponse>>;
+
 /// A function that handles a request.
-pub type RouteHandler = for<'c> fn(&'c mut ApiRequest) -> BoxFuture<'c, ApiResponse>;
+pub type RouteHandler = for<'c> fn(&'c mut ApiRequest) -> BoxFuture<'c, HandlerResult>;
 
 /// A path, with its allowed methods, its required permission and its handler.
 pub struct ApiRoute {

@@ -24,8 +24,8 @@ use net::BoxFuture;
 use service::{AccessDenied, Authorization, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
 
 use crate::endpoint::{
-    ApiRoute, PathMatch, READYZ_PATH, activity, changes, cluster, console, debug, dry_run, metrics, recovery, sql,
-    status, transaction, transfer,
+    ApiRoute, HandlerResult, PathMatch, READYZ_PATH, activity, changes, cluster, console, debug, dry_run, metrics,
+    recovery, sql, status, transaction, transfer,
 };
 use crate::failure;
 use crate::libsql::{self, socket};
@@ -74,7 +74,7 @@ impl ApiRoute {
         Some(matching.find(|route| !route.rejects_method(method)).unwrap_or(first))
     }
 
-    fn handle<'r>(&self, request: &'r mut ApiRequest) -> BoxFuture<'r, ApiResponse> {
+    fn handle<'r>(&self, request: &'r mut ApiRequest) -> BoxFuture<'r, HandlerResult> {
         if dry_run::is_requested(&request.params) {
             Box::pin(dry_run::handle(request, self.path))
         } else {
@@ -183,7 +183,7 @@ pub async fn dispatch(
     if route.rejects_method(&request.method) {
         return route.method_not_allowed_response(&request.method);
     }
-    route.handle(&mut request).await
+    route.handle(&mut request).await.unwrap_or_else(|response| *response)
 }
 
 /// The value of `-http-allow-origin` that allows every origin.

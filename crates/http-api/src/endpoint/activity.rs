@@ -9,7 +9,7 @@ use service::activity::{ActivityRequest, ClusterActivity, ReportedEvent, Stateme
 use service::{FailureKind, Permission};
 
 use crate::endpoint::PathMatch::Exactly;
-use crate::endpoint::{ApiRoute, GET, json_route};
+use crate::endpoint::{ApiRoute, GET, HandlerResult, json_route};
 use crate::json::writer::{self, JsonWriter, Pretty};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
@@ -41,14 +41,14 @@ const SORT_KEYS: [(&str, SortKey); 7] = [
 /// The first keywords of the statements that have a query plan.
 const PLANNED_VERBS: [&str; 7] = ["SELECT", "VALUES", "WITH", "INSERT", "REPLACE", "UPDATE", "DELETE"];
 
-async fn handle_statements(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_statements(request: &mut ApiRequest) -> HandlerResult {
     let sort = request.params.text("sort");
     let Some((_, sort_key)) = SORT_KEYS
         .iter()
         .find(|(name, _)| sort.as_deref().is_none_or(|sort| sort == *name))
     else {
         let names = SORT_KEYS.map(|(name, _)| name).join(", ");
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, format!("sort must be one of {names}"));
+        return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, format!("sort must be one of {names}")).into());
     };
     let resets_statistics = request.method == Method::DELETE;
     let selection = ActivityRequest {
@@ -74,7 +74,7 @@ async fn handle_statements(request: &mut ApiRequest) -> ApiResponse {
     .await
 }
 
-async fn handle_events(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_events(request: &mut ApiRequest) -> HandlerResult {
     let selection = ActivityRequest {
         wants_events: true,
         ..ActivityRequest::default()
@@ -98,13 +98,13 @@ async fn respond(
     request: &mut ApiRequest,
     selection: ActivityRequest,
     write_fields: impl FnOnce(&mut JsonWriter, &mut ClusterActivity, usize),
-) -> ApiResponse {
+) -> HandlerResult {
     let Ok(limit) = request
         .params
         .text("limit")
         .map_or(Ok(LIMIT_DEFAULT), |limit| limit.parse())
     else {
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, "limit is not a valid integer");
+        return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, "limit is not a valid integer").into());
     };
     let node = request.params.text("node");
     let collected = request
@@ -113,9 +113,9 @@ async fn respond(
     let mut activity = match collected.await {
         Ok(activity) => activity,
         Err(error) if error.kind() == FailureKind::Rejected => {
-            return ApiResponse::failure(StatusCode::BAD_REQUEST, error);
+            return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, error).into());
         }
-        Err(error) => return ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, error),
+        Err(error) => return Err(ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, error).into()),
     };
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     json.begin_object();
@@ -131,7 +131,7 @@ async fn respond(
     }
     json.end_array();
     json.end_object();
-    ApiResponse::json(json.out)
+    Ok(ApiResponse::json(json.out))
 }
 
 fn write_statement(json: &mut JsonWriter, StatementSummary { id, sql, counters }: &StatementSummary) {

@@ -23,7 +23,7 @@ use tokio::time::Instant;
 
 use crate::ApiState;
 use crate::endpoint::PathMatch::Exactly;
-use crate::endpoint::{ApiRoute, GET, GET_POST, POST, json_route, sql};
+use crate::endpoint::{ApiRoute, GET, GET_POST, HandlerResult, POST, json_route, sql};
 use crate::failure;
 use crate::json::changes::{ChangeView, FeedEncoder, FeedMessage};
 use crate::live::{MessageSource, Subscription};
@@ -69,7 +69,7 @@ const JSON_LINES_CONTENT_TYPE: &str = "application/jsonl";
 
 /// Handles `/db/changes`: streams the changes after the position in `Last-Event-ID` or `from`. Without either, streams
 /// only future changes.
-async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_changes(request: &mut ApiRequest) -> HandlerResult {
     let after = request.header("last-event-id").map(Cow::Borrowed);
     let after = after
         .or_else(|| request.params.text("from"))
@@ -77,7 +77,7 @@ async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
     if after == Some(None) {
         let error = "invalid resume position: the from parameter and the Last-Event-ID header must be the id of the last \
              message that you have received, or a log index such as the raft_index of a write";
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, error);
+        return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, error).into());
     }
     let (reader, cluster) = match request
         .service()
@@ -85,8 +85,8 @@ async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
         .await
     {
         Ok(opened) => opened,
-        Err(error) if client_should_reconnect(request, &error) => return make_reconnect_response(),
-        Err(error) => return failure::operation_error(request, "", &error),
+        Err(error) if client_should_reconnect(request, &error) => return Ok(make_reconnect_response()),
+        Err(error) => return Err(failure::operation_error(request, "", &error).into()),
     };
     let tables = request.params.text("tables").unwrap_or_default();
     let tables = tables.split(',').map(|name| name.trim().to_ascii_lowercase());
@@ -99,18 +99,15 @@ async fn handle_changes(request: &mut ApiRequest) -> ApiResponse {
         feed: FeedEncoder::new(ChangeView::all()),
     };
     source.restrict_to(&request.caller.identity);
-    make_streaming_response(request, source)
+    Ok(make_streaming_response(request, source))
 }
 
 /// Handles `/db/subscribe`: streams a query's full result, and then the differences whenever the result changes.
-async fn handle_subscribe(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_subscribe(request: &mut ApiRequest) -> HandlerResult {
     if request.method == Method::GET && request.params.bytes("q").unwrap_or_default().is_empty() {
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, "missing query; send it in the q parameter");
+        return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, "missing query; send it in the q parameter").into());
     }
-    let read = match sql::parse_read_request(request).await {
-        Ok(read) => read,
-        Err(response) => return *response,
-    };
+    let read = sql::parse_read_request(request).await?;
     let key = request.params.text("key").unwrap_or_default().into_owned();
     match Subscription::subscribe(
         request.service(),
@@ -121,24 +118,25 @@ async fn handle_subscribe(request: &mut ApiRequest) -> ApiResponse {
     )
     .await
     {
-        Ok(subscription) => make_streaming_response(request, subscription),
-        Err(error) if client_should_reconnect(request, &error) => make_reconnect_response(),
-        Err(error) => failure::sql_error(request, &error),
+        Ok(subscription) => Ok(make_streaming_response(request, subscription)),
+        Err(error) if client_should_reconnect(request, &error) => Ok(make_reconnect_response()),
+        Err(error) => Err(failure::sql_error(request, &error).into()),
     }
 }
 
 /// Handles `/db/ticket`: issues a ticket, which is a short-lived credential for one stream. The ticket is valid for the
 /// live query in the `q` parameter or, without `q`, for the change feed of the tables in the `tables` parameter.
-fn handle_ticket(request: &ApiRequest) -> ApiResponse {
+fn handle_ticket(request: &ApiRequest) -> HandlerResult {
     let ttl = request
         .params
         .text("ttl")
         .map_or(Some(TICKET_TTL_DEFAULT), |ttl| common::duration::parse(&ttl));
     let Some(ttl) = ttl.filter(|ttl| (Duration::from_secs(1)..=TICKET_TTL_MAX).contains(ttl)) else {
-        return ApiResponse::failure(
+        return Err(ApiResponse::failure(
             StatusCode::BAD_REQUEST,
             "the ttl parameter must be a duration between 1s and 24h, such as 15m",
-        );
+        )
+        .into());
     };
     let scope = ticket_scope(
         request,
@@ -155,9 +153,9 @@ fn handle_ticket(request: &ApiRequest) -> ApiResponse {
     {
         Ok(ticket) => {
             let issued = serde_json::json!({"expires_in": ttl.as_secs(), "ticket": ticket});
-            ApiResponse::json_value(&issued, request.params.has_flag("pretty"))
+            Ok(ApiResponse::json_value(&issued, request.params.has_flag("pretty")))
         }
-        Err(denied) => failure::access_denied(denied),
+        Err(denied) => Err(failure::access_denied(denied).into()),
     }
 }
 

@@ -24,7 +24,9 @@ use service::{Error, FailureKind, Permission, Served, Service};
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};
 use crate::endpoint::status::describe_stall;
-use crate::endpoint::{self, ApiRoute, GET, GET_POST, POST, PROBE_METHODS, READYZ_PATH, json_route, plain_route};
+use crate::endpoint::{
+    self, ApiRoute, GET, GET_POST, HandlerResult, POST, PROBE_METHODS, READYZ_PATH, json_route, plain_route,
+};
 use crate::failure;
 use crate::json::writer::{JsonWriter, Pretty};
 use crate::request::ApiRequest;
@@ -70,9 +72,9 @@ struct ReportedStatus {
 }
 
 /// Lists the cluster members, each with the status that it reports.
-async fn handle_nodes(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_nodes(request: &mut ApiRequest) -> HandlerResult {
     let Ok(status) = request.service().status() else {
-        return ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, "store nodes: store not open");
+        return Err(ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, "store nodes: store not open").into());
     };
     let mut members = status.members;
     members.retain(|member| member.voter || request.params.has_flag("nonvoters"));
@@ -91,7 +93,7 @@ async fn handle_nodes(request: &mut ApiRequest) -> ApiResponse {
         }
     }
     json.end_object();
-    ApiResponse::json(json.out)
+    Ok(ApiResponse::json(json.out))
 }
 
 /// Requests a member's status, and returns a report that contains either the status or the error.
@@ -174,13 +176,13 @@ impl NodeReport {
 }
 
 /// Returns the leader (GET), or transfers leadership (POST).
-async fn handle_leader(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_leader(request: &mut ApiRequest) -> HandlerResult {
     if request.method == Method::POST {
         return handle_step_down(request).await;
     }
     let status = request.service().status();
     let Some((leader, members)) = status.ok().and_then(|status| Some((status.leader?, status.members))) else {
-        return response::retry_later(Error::from(FailureKind::NoLeader));
+        return Err(response::retry_later(Error::from(FailureKind::NoLeader)).into());
     };
     let known = members.into_iter().find(|member| member.peer.id == leader.id);
     let member = known.unwrap_or(ClusterMember {
@@ -191,7 +193,7 @@ async fn handle_leader(request: &mut ApiRequest) -> ApiResponse {
     let node = describe_node(request.service(), member, request.params.timeout()).await;
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     node.write_json(&mut json);
-    ApiResponse::json(json.out)
+    Ok(ApiResponse::json(json.out))
 }
 
 /// The body of a `POST /leader` request, which transfers leadership. `id` optionally names the new leader.
@@ -202,23 +204,22 @@ struct StepDownBody {
     id: String,
 }
 
-async fn handle_step_down(request: &mut ApiRequest) -> ApiResponse {
-    let name = match read_step_down_target(request).await {
-        Ok(name) => name,
-        Err(response) => return response,
-    };
+async fn handle_step_down(request: &mut ApiRequest) -> HandlerResult {
+    let name = read_step_down_target(request).await?;
     let wait = request.params.has_flag("wait");
     let step_down = StepDownRequest { name, wait };
     match request.service().step_down(&request.caller, step_down).await {
-        Ok(served) => {
-            endpoint::with_served_by(request, ApiResponse::empty(StatusCode::OK), served.served_by.as_deref())
-        }
+        Ok(served) => Ok(endpoint::with_served_by(
+            request,
+            ApiResponse::empty(StatusCode::OK),
+            served.served_by.as_deref(),
+        )),
         Err(error) if error.kind() == FailureKind::NotOpen => {
-            ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, "stepdown: store not open")
+            Err(ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, "stepdown: store not open").into())
         }
         // Without a leader, there is no leadership to transfer.
-        Err(error) if error.kind() == FailureKind::NoLeader && !wait => ApiResponse::empty(StatusCode::OK),
-        Err(error) => failure::operation_error(request, "stepdown: ", &error),
+        Err(error) if error.kind() == FailureKind::NoLeader && !wait => Ok(ApiResponse::empty(StatusCode::OK)),
+        Err(error) => Err(failure::operation_error(request, "stepdown: ", &error).into()),
     }
 }
 
@@ -241,13 +242,10 @@ async fn read_step_down_target(request: &mut ApiRequest) -> Result<String, ApiRe
 }
 
 /// Removes a node from the cluster.
-async fn handle_remove(request: &mut ApiRequest) -> ApiResponse {
-    let body = match request.read_short_body().await {
-        Ok(body) => body,
-        Err(response) => return response,
-    };
+async fn handle_remove(request: &mut ApiRequest) -> HandlerResult {
+    let body = request.read_short_body().await?;
     let Some(name) = parse_remove_body(&body) else {
-        return ApiResponse::empty(StatusCode::BAD_REQUEST);
+        return Err(ApiResponse::empty(StatusCode::BAD_REQUEST).into());
     };
     let unknown = unknown_node_notice(request.service(), &name);
     let force = request.params.has_flag("force");
@@ -257,9 +255,9 @@ async fn handle_remove(request: &mut ApiRequest) -> ApiResponse {
             let response = unknown.map_or(ApiResponse::empty(StatusCode::OK), |text| {
                 ApiResponse::text(StatusCode::OK, text)
             });
-            endpoint::with_served_by(request, response, served.served_by.as_deref())
+            Ok(endpoint::with_served_by(request, response, served.served_by.as_deref()))
         }
-        Err(error) => failure::operation_error(request, "", &error),
+        Err(error) => Err(failure::operation_error(request, "", &error).into()),
     }
 }
 
@@ -298,23 +296,23 @@ const CATCH_UP_ROUND_TRIPS: u32 = 8;
 const CATCH_UP_WAIT_MAX: Duration = Duration::from_secs(6);
 
 /// Reports whether this node is ready to serve clients, with one line per check.
-async fn handle_readyz(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_readyz(request: &mut ApiRequest) -> HandlerResult {
     request.increment_counter(|requests| &requests.num_readyz);
     let mut lines = vec!["[+]node ok".to_owned()];
     if request.params.has_flag("noleader") {
-        return readiness_response(StatusCode::OK, &lines);
+        return Ok(readiness_response(StatusCode::OK, &lines));
     }
     if request.state.is_stopping() {
         lines.push("[+]node is stopping".to_owned());
-        return readiness_response(StatusCode::SERVICE_UNAVAILABLE, &lines);
+        return Ok(readiness_response(StatusCode::SERVICE_UNAVAILABLE, &lines));
     }
     match check_readiness(request, &mut lines).await {
-        Ok(()) => readiness_response(StatusCode::OK, &lines),
+        Ok(()) => Ok(readiness_response(StatusCode::OK, &lines)),
         Err(line) => {
             lines.push(line);
             let waiting = request.service().cluster_search().waiting_reason();
             lines.extend(waiting.map(|reason| format!("[+]waiting for a cluster: {reason}")));
-            readiness_response(StatusCode::SERVICE_UNAVAILABLE, &lines)
+            Ok(readiness_response(StatusCode::SERVICE_UNAVAILABLE, &lines))
         }
     }
 }
@@ -460,40 +458,41 @@ const RESYNC_NOTICE: &str = "this node is quarantined and serves no requests unt
 
 /// Takes a Raft snapshot on this node, which makes all applied entries durable in the database and purges older log
 /// entries.
-async fn handle_snapshot(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_snapshot(request: &mut ApiRequest) -> HandlerResult {
     request.increment_counter(|requests| &requests.user_snapshots);
     match request.service().take_snapshot(request.params.trailing_logs()).await {
-        Ok(true) => ApiResponse::empty(StatusCode::OK),
-        Ok(false) => ApiResponse::empty(StatusCode::NO_CONTENT),
-        Err(error) => failure::operation_error(request, "", &error),
+        Ok(true) => Ok(ApiResponse::empty(StatusCode::OK)),
+        Ok(false) => Ok(ApiResponse::empty(StatusCode::NO_CONTENT)),
+        Err(error) => Err(failure::operation_error(request, "", &error).into()),
     }
 }
 
 /// Handles `/reap`, which exists only for compatibility with rqlite and does nothing.
-async fn handle_reap(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_reap(request: &mut ApiRequest) -> HandlerResult {
     request.increment_counter(|requests| &requests.user_reaps);
     match request.service().check_open() {
-        Ok(()) => ApiResponse::json(NOTHING_REAPED_RESPONSE.as_bytes().to_vec()),
-        Err(error) => failure::operation_error(request, "", &error),
+        Ok(()) => Ok(ApiResponse::json(NOTHING_REAPED_RESPONSE.as_bytes().to_vec())),
+        Err(error) => Err(failure::operation_error(request, "", &error).into()),
     }
 }
 
 /// Returns the content hash of this node's database, and the log index at which it was computed.
-async fn handle_hash(request: &mut ApiRequest) -> ApiResponse {
-    let content = match request.service().compute_content_hash().await {
-        Ok(content) => content,
-        Err(error) => return failure::operation_error(request, "", &error),
-    };
+async fn handle_hash(request: &mut ApiRequest) -> HandlerResult {
+    let content = request
+        .service()
+        .compute_content_hash()
+        .await
+        .map_err(|error| failure::operation_error(request, "", &error))?;
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     json.begin_object();
     json.key("index").integer(content.index);
     json.key("hash").string(format!("{:016x}", content.hash));
     json.end_object();
-    ApiResponse::json(json.out)
+    Ok(ApiResponse::json(json.out))
 }
 
 /// Makes all nodes hash and check their databases range by range, and compare the results.
-async fn handle_verify(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_verify(request: &mut ApiRequest) -> HandlerResult {
     let served = request.service().verify(&request.caller).await;
     respond_from_leader(
         request,
@@ -507,14 +506,10 @@ fn respond_from_leader<T>(
     request: &ApiRequest,
     served: Result<Served<T>, service::Error>,
     render: impl FnOnce(T) -> Value,
-) -> ApiResponse {
-    match served {
-        Ok(served) => {
-            let served_by = served.served_by.as_deref().unwrap_or(&request.state.options.advertised);
-            json_response(&render(served.response)).with_served_by(served_by)
-        }
-        Err(error) => failure::operation_error(request, "", &error),
-    }
+) -> HandlerResult {
+    let served = served.map_err(|error| failure::operation_error(request, "", &error))?;
+    let served_by = served.served_by.as_deref().unwrap_or(&request.state.options.advertised);
+    Ok(json_response(&render(served.response)).with_served_by(served_by))
 }
 
 /// Builds a compact JSON response.
@@ -524,17 +519,17 @@ fn json_response(value: &Value) -> ApiResponse {
 
 /// Replaces this node's database with a copy of the leader's. An operator uses this when the local data is known to be
 /// corrupt or to have diverged. The request is never forwarded to the leader.
-async fn handle_resync(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_resync(request: &mut ApiRequest) -> HandlerResult {
     match request.service().resync(&request.caller) {
-        Ok(()) => json_response(&json!({ "message": RESYNC_NOTICE })),
-        Err(error) => failure::operation_error(request, "", &error),
+        Ok(()) => Ok(json_response(&json!({ "message": RESYNC_NOTICE }))),
+        Err(error) => Err(failure::operation_error(request, "", &error).into()),
     }
 }
 
 /// Lists the reads and writes in progress on this node (GET), or cancels one (DELETE).
-async fn handle_queries(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_queries(request: &mut ApiRequest) -> HandlerResult {
     if request.method == Method::DELETE {
-        return cancel_query(request);
+        return Ok(cancel_query(request));
     }
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     json.begin_object();
@@ -566,7 +561,7 @@ async fn handle_queries(request: &mut ApiRequest) -> ApiResponse {
     }
     json.end_array();
     json.end_object();
-    ApiResponse::json(json.out)
+    Ok(ApiResponse::json(json.out))
 }
 
 fn cancel_query(request: &ApiRequest) -> ApiResponse {
@@ -596,35 +591,30 @@ struct SettingsBody {
 }
 
 /// Returns the cluster settings (GET), or changes them (POST).
-async fn handle_settings(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_settings(request: &mut ApiRequest) -> HandlerResult {
     if request.method == Method::POST {
         return change_settings(request).await;
     }
     let service = request.service();
     match service.cluster_settings().await {
-        Ok(settings) => json_response(&json!({
+        Ok(settings) => Ok(json_response(&json!({
             "foreign_keys": settings.foreign_keys,
             "auto_backups": !settings.auto_backups_off,
             "changes": settings.captures_changes,
-        })),
-        Err(error) => failure::operation_error(request, "", &error),
+        }))),
+        Err(error) => Err(failure::operation_error(request, "", &error).into()),
     }
 }
 
-async fn change_settings(request: &mut ApiRequest) -> ApiResponse {
-    let body = match request.read_short_body().await {
-        Ok(body) => body,
-        Err(response) => return response,
-    };
-    let requested: SettingsBody = match serde_json::from_slice(&body) {
-        Ok(requested) => requested,
-        Err(error) => return invalid_settings_response(&error.to_string()),
-    };
+async fn change_settings(request: &mut ApiRequest) -> HandlerResult {
+    let body = request.read_short_body().await?;
+    let requested: SettingsBody =
+        serde_json::from_slice(&body).map_err(|error| invalid_settings_response(&error.to_string()))?;
     let notice = match (requested.foreign_keys, requested.auto_backups, requested.changes) {
         (Some(_), _, _) => FOREIGN_KEYS_NOTICE,
         (None, Some(_), _) => AUTO_BACKUPS_NOTICE,
         (None, None, Some(_)) => CHANGES_NOTICE,
-        (None, None, None) => return invalid_settings_response("no setting specified"),
+        (None, None, None) => return Err(invalid_settings_response("no setting specified").into()),
     };
     let change = SettingsChange {
         foreign_keys: requested.foreign_keys,
@@ -670,7 +660,7 @@ const PERMISSION_NAMES: [(&str, Permission); 10] = [
 ];
 
 /// Returns the client's username and permissions, so that a web page does not have to probe for them.
-async fn handle_me(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_me(request: &mut ApiRequest) -> HandlerResult {
     let access = request.service().access();
     let client = request.caller.client;
     // If anonymous clients have a permission, `authorize` grants it without verifying the password and reports no
@@ -684,5 +674,5 @@ async fn handle_me(request: &mut ApiRequest) -> ApiResponse {
     let permissions: Vec<&str> = admitted.iter().map(|(name, _)| *name).collect();
     let user = admitted.iter().find_map(|(_, identity)| identity.name());
     let tree = json!({"permissions": permissions, "user": user});
-    ApiResponse::json_value(&tree, request.params.has_flag("pretty"))
+    Ok(ApiResponse::json_value(&tree, request.params.has_flag("pretty")))
 }

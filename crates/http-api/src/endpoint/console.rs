@@ -14,7 +14,7 @@ use service::Permission::{Public, Ui};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};
-use crate::endpoint::{ANY_METHOD, ApiRoute, plain_route};
+use crate::endpoint::{ANY_METHOD, ApiRoute, HandlerResult, plain_route};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
 
@@ -101,25 +101,27 @@ impl Asset {
     }
 }
 
-async fn redirect_root_to_console(_: &mut ApiRequest) -> ApiResponse {
-    ApiResponse::redirect(StatusCode::FOUND, HOME_PATH)
+async fn redirect_root_to_console(_: &mut ApiRequest) -> HandlerResult {
+    Ok(ApiResponse::redirect(StatusCode::FOUND, HOME_PATH))
 }
 
-async fn redirect_to_trailing_slash(request: &mut ApiRequest) -> ApiResponse {
+async fn redirect_to_trailing_slash(request: &mut ApiRequest) -> HandlerResult {
     request.increment_counter(|requests| &requests.ui);
-    ApiResponse::redirect(StatusCode::MOVED_PERMANENTLY, HOME_PATH)
+    Ok(ApiResponse::redirect(StatusCode::MOVED_PERMANENTLY, HOME_PATH))
 }
 
-async fn serve_asset(request: &mut ApiRequest) -> ApiResponse {
+async fn serve_asset(request: &mut ApiRequest) -> HandlerResult {
     request.increment_counter(|requests| &requests.ui);
     let Some(file) = Asset::find(request.uri.path()) else {
-        return ApiResponse::failure(StatusCode::NOT_FOUND, "console file not found; open /console/ instead");
+        return Err(
+            ApiResponse::failure(StatusCode::NOT_FOUND, "console file not found; open /console/ instead").into(),
+        );
     };
     // The first request compresses the file, which takes a few milliseconds.
     let compressed = match tokio::task::spawn_blocking(|| file.compress_once()).await {
         Ok(Ok(compressed)) => compressed,
-        Ok(Err(error)) => return ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error),
-        Err(error) => return ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error),
+        Ok(Err(error)) => return Err(ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error).into()),
+        Err(error) => return Err(ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error).into()),
     };
     let mut headers: HeaderMap = ASSET_HEADERS
         .into_iter()
@@ -141,7 +143,7 @@ async fn serve_asset(request: &mut ApiRequest) -> ApiResponse {
         };
         response
     };
-    response.with_headers(headers)
+    Ok(response.with_headers(headers))
 }
 
 /// Checks whether any item of a comma-separated header satisfies `predicate`.

@@ -13,7 +13,7 @@ use service::{Permission, Service};
 
 use crate::ApiState;
 use crate::endpoint::PathMatch::{Exactly, Prefix};
-use crate::endpoint::{ANY_METHOD, ApiRoute, GET, json_route, plain_route};
+use crate::endpoint::{ANY_METHOD, ApiRoute, GET, HandlerResult, json_route, plain_route};
 use crate::json::writer::{JsonWriter, Pretty};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
@@ -75,7 +75,7 @@ const SNAPSHOT_KEYS: [&str; 15] = [
 /// Keys of the `sql.processor` map in `/debug/vars`. They are always zero, because Quorlite does not rewrite SQL.
 const SQL_REWRITER_KEYS: [&str; 2] = ["num_rewritten_stmts", "num_parser_panics"];
 
-async fn handle_vars(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_vars(request: &mut ApiRequest) -> HandlerResult {
     let mut vars = collect_vars(&request.state);
     if let Some(key) = request.params.text("key") {
         vars.retain(|name, _| *name == key);
@@ -90,16 +90,17 @@ async fn handle_vars(request: &mut ApiRequest) -> ApiResponse {
         text.push_str(&format!("\"{name}\": {}", String::from_utf8_lossy(&json.out)));
     }
     text.push_str("\n}\n");
-    ApiResponse::json(text.into_bytes())
+    Ok(ApiResponse::json(text.into_bytes()))
 }
 
 /// Responds with status 404 and a message that Go's `/debug/pprof` profiles are not available.
-async fn handle_pprof(_: &mut ApiRequest) -> ApiResponse {
-    ApiResponse::failure(
+async fn handle_pprof(_: &mut ApiRequest) -> HandlerResult {
+    Err(ApiResponse::failure(
         StatusCode::NOT_FOUND,
         "Go profiles are not available because Quorlite has no Go runtime; use perf to profile this process, and \
          /metrics for its counters",
     )
+    .into())
 }
 
 /// Builds the top-level variables of `/debug/vars`, keyed by name.
@@ -217,8 +218,11 @@ fn collect_memstats() -> Value {
 }
 
 /// Returns this node's metric samples from the last 15 minutes, for the console's charts.
-async fn handle_history(request: &mut ApiRequest) -> ApiResponse {
-    ApiResponse::json_value(&request.state.history.to_json(), request.params.has_flag("pretty"))
+async fn handle_history(request: &mut ApiRequest) -> HandlerResult {
+    Ok(ApiResponse::json_value(
+        &request.state.history.to_json(),
+        request.params.has_flag("pretty"),
+    ))
 }
 
 const MIT_LICENSE: &str = include_str!("../../../../LICENSE-MIT");
@@ -236,15 +240,15 @@ const OPENAPI_DOCUMENT: &str = include_str!("../openapi.yaml");
 /// The content type of YAML (RFC 9512).
 const YAML_CONTENT_TYPE: &str = "application/yaml";
 
-async fn handle_licenses(_: &mut ApiRequest) -> ApiResponse {
-    ApiResponse::text(
+async fn handle_licenses(_: &mut ApiRequest) -> HandlerResult {
+    Ok(ApiResponse::text(
         StatusCode::OK,
         format!("{LICENSES_PREAMBLE}{MIT_LICENSE}\n\n{APACHE_LICENSE}"),
-    )
+    ))
 }
 
-async fn handle_openapi(_: &mut ApiRequest) -> ApiResponse {
+async fn handle_openapi(_: &mut ApiRequest) -> HandlerResult {
     let mut response = ApiResponse::text(StatusCode::OK, OPENAPI_DOCUMENT);
     response.content_type = YAML_CONTENT_TYPE;
-    response
+    Ok(response)
 }

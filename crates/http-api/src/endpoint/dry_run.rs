@@ -7,6 +7,7 @@ use hyper::StatusCode;
 use protocol::request::RequestKind;
 use service::session::SessionState;
 
+use crate::endpoint::HandlerResult;
 use crate::endpoint::sql::{RawStatements, make_write_response, parse_write_request};
 use crate::endpoint::transaction;
 use crate::failure;
@@ -26,27 +27,30 @@ pub fn unsupported_response() -> ApiResponse {
 }
 
 /// Handles an authorized request for a dry run. `route_path` is the path of the route that matched the request.
-pub async fn handle(request: &mut ApiRequest, route_path: &str) -> ApiResponse {
+pub async fn handle(request: &mut ApiRequest, route_path: &str) -> HandlerResult {
     let kind = match route_path {
         "/db/execute" => RequestKind::Execute,
         "/db/request" => RequestKind::Request,
-        _ => return unsupported_response(),
+        _ => return Err(unsupported_response().into()),
     };
     let is_stateless = transaction::parse_session(request).is_ok_and(|state| state == SessionState::default());
     if request.params.has_flag("queue") || !is_stateless {
-        return unsupported_response();
+        return Err(unsupported_response().into());
     }
-    let source = match request.read_body().await {
-        Ok(body) if kind == RequestKind::Execute && request.is_plain_text() => RawStatements::Text(body),
-        Ok(body) => RawStatements::Json(body),
-        Err(response) => return response,
+    let body = request.read_body().await?;
+    let source = if kind == RequestKind::Execute && request.is_plain_text() {
+        RawStatements::Text(body)
+    } else {
+        RawStatements::Json(body)
     };
-    let sql = match parse_write_request(request, &source) {
-        Ok(sql) => sql,
-        Err(response) => return *response,
-    };
+    let sql = parse_write_request(request, &source)?;
     match request.service().dry_run(&request.caller, kind, sql).await {
-        Ok(reply) => make_write_response(request.params.style(), &reply, request.caller.started_at, Vec::new()),
-        Err(error) => failure::sql_error(request, &error),
+        Ok(reply) => Ok(make_write_response(
+            request.params.style(),
+            &reply,
+            request.caller.started_at,
+            Vec::new(),
+        )),
+        Err(error) => Err(failure::sql_error(request, &error).into()),
     }
 }

@@ -19,7 +19,7 @@ use service::{Error, Permission, Service, VERSION};
 
 use crate::ApiState;
 use crate::endpoint::PathMatch::Exactly;
-use crate::endpoint::{ApiRoute, GET, plain_route};
+use crate::endpoint::{ApiRoute, GET, HandlerResult, plain_route};
 use crate::history::database_file_bytes;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
@@ -33,15 +33,15 @@ pub const ROUTES: &[ApiRoute] = &[
     plain_route("/metrics", Exactly, GET, Permission::Status, |request| Box::pin(handle_metrics(request))),
 ];
 
-async fn handle_metrics(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_metrics(request: &mut ApiRequest) -> HandlerResult {
     let state = Arc::clone(&request.state);
     // Reading file sizes can block on disk I/O.
     match tokio::task::spawn_blocking(move || render_metrics(&state)).await {
-        Ok(text) => ApiResponse {
+        Ok(text) => Ok(ApiResponse {
             content_type: PROMETHEUS_CONTENT_TYPE,
             ..ApiResponse::text(StatusCode::OK, text)
-        },
-        Err(error) => ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error),
+        }),
+        Err(error) => Err(ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error).into()),
     }
 }
 

@@ -23,7 +23,7 @@ use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, ResponseBody, aut
 
 use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::transfer::{check_no_application_files, parse_tables};
-use crate::endpoint::{ApiRoute, GET, POST, json_route};
+use crate::endpoint::{ApiRoute, GET, HandlerResult, POST, json_route};
 use crate::failure;
 use crate::json::writer::format_time;
 use crate::request::ApiRequest;
@@ -32,26 +32,19 @@ use crate::response::ApiResponse;
 /// The routes handled by this module. A restore also requires the `backup` permission.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
-    json_route("/quorlite/backups", Exactly, GET, Permission::Backup, |request| respond(list_backups(request))),
+    json_route("/quorlite/backups", Exactly, GET, Permission::Backup, |request| Box::pin(list_backups(request))),
     // A backup can replace or expire earlier backups, so the permission to read backups is not enough.
-    json_route("/quorlite/backups", Exactly, POST, Permission::Snapshot, |request| respond(take_backup(request))),
-    json_route("/quorlite/backups/verify", Exactly, POST, Permission::Backup, |request| respond(verify_backup(request))),
-    json_route("/quorlite/restore/backup", Exactly, POST, Permission::Load, |request| respond(restore_backup(request))),
-    json_route("/quorlite/restore/tables", Exactly, GET, Permission::Backup, |request| respond(restore_tables(request))),
-    json_route("/quorlite/restore/tables", Exactly, POST, Permission::Load, |request| respond(restore_tables(request))),
+    json_route("/quorlite/backups", Exactly, POST, Permission::Snapshot, |request| Box::pin(take_backup(request))),
+    json_route("/quorlite/backups/verify", Exactly, POST, Permission::Backup, |request| Box::pin(verify_backup(request))),
+    json_route("/quorlite/restore/backup", Exactly, POST, Permission::Load, |request| Box::pin(restore_backup(request))),
+    json_route("/quorlite/restore/tables", Exactly, GET, Permission::Backup, |request| Box::pin(restore_tables(request))),
+    json_route("/quorlite/restore/tables", Exactly, POST, Permission::Load, |request| Box::pin(restore_tables(request))),
 ];
 
 const JSON_LINES_CONTENT_TYPE: &str = "application/x-ndjson";
 
 /// Time between progress reports.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
-
-/// A response, or the response for a request that was rejected before its task started.
-type HandlerResult = Result<ApiResponse, Box<ApiResponse>>;
-
-fn respond<'r>(handler: impl Future<Output = HandlerResult> + Send + 'r) -> net::BoxFuture<'r, ApiResponse> {
-    Box::pin(async move { handler.await.unwrap_or_else(|response| *response) })
-}
 
 /// Returns a `map_err` callback that builds the response for an error.
 fn reject(request: &ApiRequest) -> impl FnOnce(Error) -> Box<ApiResponse> {
@@ -125,7 +118,7 @@ async fn restore_tables(request: &mut ApiRequest) -> HandlerResult {
     };
     if restore.tables.is_empty() || restore.at.is_empty() {
         let text = "the tables and at parameters are required, e.g. ?tables=customers,orders&at=48212";
-        return Ok(ApiResponse::failure(StatusCode::BAD_REQUEST, text));
+        return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, text).into());
     }
     request.service().require_log_archive().map_err(reject(request))?;
     let service = request.service().clone();

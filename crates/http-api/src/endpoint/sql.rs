@@ -22,7 +22,7 @@ use sql_syntax::{Setting, StatementKind};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::PathMatch::Prefix;
-use crate::endpoint::{ApiRoute, GET_POST, POST, json_route, transaction, with_served_by};
+use crate::endpoint::{ApiRoute, GET_POST, HandlerResult, POST, json_route, transaction, with_served_by};
 use crate::failure;
 use crate::json::reader::{self, ParseError};
 use crate::json::results::{
@@ -63,24 +63,19 @@ pub enum RawStatements {
     Text(Bytes),
 }
 
-async fn handle_execute(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_execute(request: &mut ApiRequest) -> HandlerResult {
     request.increment_counter(|requests| &requests.executions);
-    let state = match transaction::parse_session(request) {
-        Ok(state) => state,
-        Err(response) => return *response,
-    };
+    let state = transaction::parse_session(request)?;
     if request.params.has_flag("queue") && state == SessionState::default() {
         return Box::pin(execute_queued(request)).await;
     }
-    let source = match request.read_body().await {
-        Ok(body) if request.is_plain_text() => RawStatements::Text(body),
-        Ok(body) => RawStatements::Json(body),
-        Err(response) => return response,
+    let body = request.read_body().await?;
+    let source = if request.is_plain_text() {
+        RawStatements::Text(body)
+    } else {
+        RawStatements::Json(body)
     };
-    let sql = match parse_write_request(request, &source) {
-        Ok(sql) => sql,
-        Err(response) => return *response,
-    };
+    let sql = parse_write_request(request, &source)?;
     add(
         &request.service().counters().requests.execute_stmts_rx,
         sql.statements.len(),
@@ -88,12 +83,9 @@ async fn handle_execute(request: &mut ApiRequest) -> ApiResponse {
     run_in_session(request, state, RequestKind::Execute, sql).await
 }
 
-async fn handle_query(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_query(request: &mut ApiRequest) -> HandlerResult {
     request.increment_counter(|requests| &requests.queries);
-    let mut sql = match parse_read_request(request).await {
-        Ok(sql) => sql,
-        Err(response) => return *response,
-    };
+    let mut sql = parse_read_request(request).await?;
     sql.atomic = request.params.has_flag("transaction");
     // A query needs a key only because it may run in the open transaction of a session.
     sql.key = sql.key.filter(|_| transaction::has_session(request));
@@ -101,10 +93,8 @@ async fn handle_query(request: &mut ApiRequest) -> ApiResponse {
         &request.service().counters().requests.query_stmts_rx,
         sql.statements.len(),
     );
-    match transaction::parse_session(request) {
-        Ok(state) => run_in_session(request, state, RequestKind::Query, sql).await,
-        Err(response) => *response,
-    }
+    let state = transaction::parse_session(request)?;
+    run_in_session(request, state, RequestKind::Query, sql).await
 }
 
 /// Runs a request's statements in the session whose state is `state`, and builds the response.
@@ -113,16 +103,13 @@ async fn run_in_session(
     state: SessionState,
     kind: RequestKind,
     mut sql: SqlRequest,
-) -> ApiResponse {
+) -> HandlerResult {
     let is_in_transaction = state.transaction().is_some();
     let has_session = transaction::has_session(request);
     if is_in_transaction && sql.key.is_some() && !has_session {
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, KEY_IN_TRANSACTION_MESSAGE);
+        return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, KEY_IN_TRANSACTION_MESSAGE).into());
     }
-    let mut keyed = match start_keyed_request(&request.headers, sql.key.take()) {
-        Ok(keyed) => keyed,
-        Err(response) => return *response,
-    };
+    let mut keyed = start_keyed_request(&request.headers, sql.key.take())?;
     if let Some(keyed) = &mut keyed {
         keyed.set_plan(PlannedEntries::for_whole_request(&state, &sql.statements));
     }
@@ -136,7 +123,7 @@ async fn run_in_session(
     if wants_visible_index && request.caller.identity.tables().is_some() {
         let text = "the visible_index parameter is not available to users who are restricted to specific tables; run the \
              query with level=strong and use the raft_index of that read instead";
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, text);
+        return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, text).into());
     }
     if wants_visible_index {
         // Read the last visible log index in the same transaction as the client's statements, so that the index
@@ -177,9 +164,9 @@ async fn run_in_session(
         (_, Err(error)) => error_response(request, &error),
     };
     if has_session {
-        transaction::with_session_headers(response, &session.state)
+        Ok(transaction::with_session_headers(response, &session.state))
     } else {
-        response
+        Ok(response)
     }
 }
 
@@ -193,10 +180,11 @@ pub async fn parse_read_request(request: &mut ApiRequest) -> Result<SqlRequest, 
     let source = if request.method == Method::GET {
         RawStatements::Text(request.params.bytes("q").unwrap_or_default().to_vec().into())
     } else {
-        match request.read_body().await {
-            Ok(body) if request.is_plain_text() => RawStatements::Text(body),
-            Ok(body) => RawStatements::Json(body),
-            Err(response) => return Err(Box::new(response)),
+        let body = request.read_body().await?;
+        if request.is_plain_text() {
+            RawStatements::Text(body)
+        } else {
+            RawStatements::Json(body)
         }
     };
     parse_request(request, &source)
@@ -204,24 +192,16 @@ pub async fn parse_read_request(request: &mut ApiRequest) -> Result<SqlRequest, 
 
 /// Handles `/db/request`, which mixes reads and writes. As in rqlite, this endpoint parses even `text/plain` bodies as
 /// JSON and ignores the `queue` parameter.
-async fn handle_mixed_request(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_mixed_request(request: &mut ApiRequest) -> HandlerResult {
     request.increment_counter(|requests| &requests.requests);
-    let source = match request.read_body().await {
-        Ok(body) => RawStatements::Json(body),
-        Err(response) => return response,
-    };
-    let sql = match parse_write_request(request, &source) {
-        Ok(sql) => sql,
-        Err(response) => return *response,
-    };
+    let source = RawStatements::Json(request.read_body().await?);
+    let sql = parse_write_request(request, &source)?;
     add(
         &request.service().counters().requests.request_stmts_rx,
         sql.statements.len(),
     );
-    match transaction::parse_session(request) {
-        Ok(state) => run_in_session(request, state, RequestKind::Request, sql).await,
-        Err(response) => *response,
-    }
+    let state = transaction::parse_session(request)?;
+    run_in_session(request, state, RequestKind::Request, sql).await
 }
 
 /// Builds the response to a write.
@@ -415,15 +395,12 @@ const QUEUE_FULL_MESSAGE: &str = "too many queued writes; try again later";
 
 /// Queues a write (`POST /db/execute?queue`). The response is sent before the write is applied, unless the client sets
 /// `wait`.
-async fn execute_queued(request: &mut ApiRequest) -> ApiResponse {
+async fn execute_queued(request: &mut ApiRequest) -> HandlerResult {
     request.increment_counter(|requests| &requests.queued_executions);
-    let body = match request.read_body().await {
-        Ok(body) => body,
-        Err(response) => return response,
-    };
+    let body = request.read_body().await?;
     if !request.params.has_flag("noleader") && request.service().leader().is_none() {
         request.increment_counter(|requests| &requests.leader_not_found);
-        return response::retry_later(Error::from(FailureKind::NoLeader));
+        return Err(response::retry_later(Error::from(FailureKind::NoLeader)).into());
     }
     let bytes_max = request.service().queued_write_bytes_max();
     let too_long = || {
@@ -431,35 +408,31 @@ async fn execute_queued(request: &mut ApiRequest) -> ApiResponse {
         ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text)
     };
     if body.len() > bytes_max {
-        return too_long();
+        return Err(too_long().into());
     }
-    let statements = match parse_queued_statements(request, &body) {
-        Ok(statements) => statements,
-        Err(response) => return *response,
-    };
+    let statements = parse_queued_statements(request, &body)?;
     // Include the per-statement overhead, as the size check for log entries does. Otherwise a write could be
     // acknowledged here, and later be rejected as too large when its batch is proposed.
     let bytes = body.len() + statements.iter().map(Statement::overhead_bytes).sum::<usize>();
     if bytes > bytes_max {
-        return too_long();
+        return Err(too_long().into());
     }
-    let reservation = match Share::QueuedWrites.reserve(bytes) {
-        Ok(reservation) => reservation,
-        Err(denial) => return denial.into(),
-    };
+    let reservation = Share::QueuedWrites.reserve(bytes).map_err(ApiResponse::from)?;
     drop(body);
     let deadline = tokio::time::Instant::now() + request.params.timeout();
     let queue = request.service().queue();
     let push = queue.push(request.caller.identity.clone(), statements, reservation);
     match tokio::time::timeout_at(deadline, push).await {
-        Ok(Some(queued)) if request.params.has_flag("wait") => wait_for_queued_write(request, queued, deadline).await,
+        Ok(Some(queued)) if request.params.has_flag("wait") => {
+            Ok(wait_for_queued_write(request, queued, deadline).await)
+        }
         Ok(Some(queued)) => {
             let mut response = queued_write_response(request, queued.sequence, None);
             response.is_volatile = true;
-            response
+            Ok(response)
         }
-        Ok(None) => response::retry_later("this node is stopping; send the request to another node"),
-        Err(_) => response::retry_later(QUEUE_FULL_MESSAGE),
+        Ok(None) => Err(response::retry_later("this node is stopping; send the request to another node").into()),
+        Err(_) => Err(response::retry_later(QUEUE_FULL_MESSAGE).into()),
     }
 }
 
@@ -533,15 +506,12 @@ const NO_STATEMENT_MESSAGE: &str = "EOF";
 /// Reports whether each statement is valid SQL (`/db/sql`). The statements are prepared against the current database
 /// but never executed. The `rewritten` field of a valid statement repeats the original text, because Quorlite does not
 /// rewrite SQL.
-async fn handle_syntax_check(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_syntax_check(request: &mut ApiRequest) -> HandlerResult {
     request.increment_counter(|requests| &requests.sql_analyze);
-    let statements = match read_statements_to_check(request).await {
-        Ok(statements) => statements,
-        Err(response) => return *response,
-    };
+    let statements = read_statements_to_check(request).await?;
     match request.service().check_syntax(statements).await {
-        Ok((statements, syntaxes)) => syntax_check_response(request, &statements, &syntaxes),
-        Err(error) => failure::sql_error(request, &error),
+        Ok((statements, syntaxes)) => Ok(syntax_check_response(request, &statements, &syntaxes)),
+        Err(error) => Err(failure::sql_error(request, &error).into()),
     }
 }
 
@@ -555,7 +525,7 @@ async fn read_statements_to_check(request: &mut ApiRequest) -> Result<Vec<Statem
             ))),
         };
     }
-    let body = request.read_body().await.map_err(Box::new)?;
+    let body = request.read_body().await?;
     parse_json_statements(&body).map_err(|error| invalid_body_response(&error))
 }
 

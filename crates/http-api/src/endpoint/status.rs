@@ -21,7 +21,7 @@ use service::{Error, Permission, Service, VERSION};
 
 use crate::endpoint::PathMatch::Prefix;
 use crate::endpoint::metrics::free_disk_bytes;
-use crate::endpoint::{ApiRoute, GET, json_route};
+use crate::endpoint::{ApiRoute, GET, HandlerResult, json_route};
 use crate::history::database_file_bytes;
 use crate::json::writer;
 use crate::request::ApiRequest;
@@ -37,15 +37,15 @@ pub const ROUTES: &[ApiRoute] = &[
     json_route("/status", Prefix, GET, Permission::Status, |request| Box::pin(handle_status(request))),
 ];
 
-async fn handle_status(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_status(request: &mut ApiRequest) -> HandlerResult {
     request.increment_counter(|requests| &requests.num_status);
     let state = Arc::clone(&request.state);
     // Reading file sizes and SQLite pragmas can block on disk I/O.
     let gathered = tokio::task::spawn_blocking(move || collect_status(&state)).await;
     let tree = gathered.unwrap_or_else(|error| json!({"error": error.to_string()}));
     match request.params.text("key") {
-        Some(key) => ApiResponse::json_value(&select_subtree(tree, &key), false),
-        None => ApiResponse::json_value(&tree, request.params.has_flag("pretty")),
+        Some(key) => Ok(ApiResponse::json_value(&select_subtree(tree, &key), false)),
+        None => Ok(ApiResponse::json_value(&tree, request.params.has_flag("pretty"))),
     }
 }
 

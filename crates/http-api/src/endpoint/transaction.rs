@@ -22,7 +22,7 @@ use service::{Error, FailureKind, Permission};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::PathMatch::Exactly;
-use crate::endpoint::{self, ApiRoute, POST, json_route};
+use crate::endpoint::{self, ApiRoute, HandlerResult, POST, json_route};
 use crate::failure;
 use crate::json::writer::{JsonWriter, Pretty};
 use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
@@ -55,16 +55,10 @@ struct BeginBody {
     foreign_keys: Option<bool>,
 }
 
-async fn handle_begin(request: &mut ApiRequest) -> ApiResponse {
-    let body = match request.read_short_body().await {
-        Ok(body) => body,
-        Err(response) => return response,
-    };
-    let key = parse_idempotency_key(&request.headers, request.caller.identity.name(), || xxh3_64(&body));
-    let attempt = match key.and_then(|key| start_keyed_request(&request.headers, key)) {
-        Ok(keyed) => keyed.map(|keyed| keyed.begin_attempt()),
-        Err(response) => return *response,
-    };
+async fn handle_begin(request: &mut ApiRequest) -> HandlerResult {
+    let body = request.read_short_body().await?;
+    let key = parse_idempotency_key(&request.headers, request.caller.identity.name(), || xxh3_64(&body))?;
+    let attempt = start_keyed_request(&request.headers, key)?.map(|keyed| keyed.begin_attempt());
     let options = match body.trim_ascii() {
         b"" => Some(BeginBody::default()),
         body => serde_json::from_slice(body).ok(),
@@ -84,7 +78,7 @@ async fn handle_begin(request: &mut ApiRequest) -> ApiResponse {
         })
     });
     let Some(begin) = begin else {
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, INVALID_BEGIN_BODY_MESSAGE);
+        return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, INVALID_BEGIN_BODY_MESSAGE).into());
     };
     let begun = request.service().begin(&request.caller, begin);
     match begun.await {
@@ -94,17 +88,18 @@ async fn handle_begin(request: &mut ApiRequest) -> ApiResponse {
             json.key("transaction")
                 .string(served.response.token.unwrap_or_default().to_string());
             json.end_object();
-            endpoint::with_served_by(request, ApiResponse::json(json.out), served.served_by.as_deref())
+            Ok(endpoint::with_served_by(
+                request,
+                ApiResponse::json(json.out),
+                served.served_by.as_deref(),
+            ))
         }
-        Err(error) => failure::sql_error(request, &error),
+        Err(error) => Err(failure::sql_error(request, &error).into()),
     }
 }
 
-async fn handle_commit(request: &mut ApiRequest) -> ApiResponse {
-    let token = match parse_required_token(request) {
-        Ok(token) => token,
-        Err(response) => return *response,
-    };
+async fn handle_commit(request: &mut ApiRequest) -> HandlerResult {
+    let token = parse_required_token(request)?;
     match request.service().commit(&request.caller, token).await {
         Ok(served) => {
             let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
@@ -113,20 +108,17 @@ async fn handle_commit(request: &mut ApiRequest) -> ApiResponse {
             json.end_object();
             let mut response = ApiResponse::json(json.out);
             response.index = served.response.index;
-            endpoint::with_served_by(request, response, served.served_by.as_deref())
+            Ok(endpoint::with_served_by(request, response, served.served_by.as_deref()))
         }
-        Err(error) => failure::sql_error(request, &error),
+        Err(error) => Err(failure::sql_error(request, &error).into()),
     }
 }
 
-async fn handle_rollback(request: &mut ApiRequest) -> ApiResponse {
-    let token = match parse_required_token(request) {
-        Ok(token) => token,
-        Err(response) => return *response,
-    };
+async fn handle_rollback(request: &mut ApiRequest) -> HandlerResult {
+    let token = parse_required_token(request)?;
     match request.service().rollback(&request.caller, token).await {
-        Ok(_) => ApiResponse::json(Bytes::from_static(b"{}")),
-        Err(error) => failure::sql_error(request, &error),
+        Ok(_) => Ok(ApiResponse::json(Bytes::from_static(b"{}"))),
+        Err(error) => Err(failure::sql_error(request, &error).into()),
     }
 }
 

@@ -23,7 +23,7 @@ use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, is_databas
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};
-use crate::endpoint::{self, ApiRoute, GET, POST, json_route, plain_route, sql, transaction};
+use crate::endpoint::{self, ApiRoute, GET, HandlerResult, POST, json_route, plain_route, sql, transaction};
 use crate::failure;
 use crate::json::writer;
 use crate::request::{ApiRequest, ChunkReader, Params, Utf8Validator, parse_idempotency_key};
@@ -65,17 +65,17 @@ enum BackupParamError {
 }
 
 /// Streams a backup.
-async fn handle_backup(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_backup(request: &mut ApiRequest) -> HandlerResult {
     request.increment_counter(|requests| &requests.backups);
     if let Err(error) = request.service().check_open() {
-        return failure::operation_error(request, "", &error);
+        return Err(failure::operation_error(request, "", &error).into());
     }
     let options = match parse_backup_options(&request.params) {
         Ok(options) => options,
         Err(invalid @ BackupParamError::VacuumWithFormat) => {
-            return ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, invalid);
+            return Err(ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, invalid).into());
         }
-        Err(invalid) => return ApiResponse::failure(StatusCode::BAD_REQUEST, invalid),
+        Err(invalid) => return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, invalid).into()),
     };
     let source = if request.params.has_flag("noleader") {
         BackupSource::Node
@@ -102,22 +102,22 @@ async fn handle_backup(request: &mut ApiRequest) -> ApiResponse {
             request.state.record_backup(SystemTime::now());
             let event = Event::info(EventKind::Backup, "a client started to download a backup");
             request.service().record_event(event);
-            ApiResponse {
+            Ok(ApiResponse {
                 content_type,
                 index,
                 payload: body.into(),
                 ..ApiResponse::empty(StatusCode::OK)
-            }
+            })
         }
         Err(error) if at.is_some() && error.kind() == FailureKind::Rejected => {
-            ApiResponse::failure(StatusCode::BAD_REQUEST, error)
+            Err(ApiResponse::failure(StatusCode::BAD_REQUEST, error).into())
         }
-        Err(error) => failure::operation_error(request, "", &error),
+        Err(error) => Err(failure::operation_error(request, "", &error).into()),
     }
 }
 
 /// Lists the entries in the log archive, with their timestamps.
-async fn handle_archive(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_archive(request: &mut ApiRequest) -> HandlerResult {
     let text = |name| request.params.text(name).unwrap_or_default();
     let since = text("since");
     let at = text("at");
@@ -132,13 +132,13 @@ async fn handle_archive(request: &mut ApiRequest) -> ApiResponse {
     let entries = match tokio::time::timeout(request.caller.timeout, listed).await {
         Ok(Ok(entries)) => entries,
         Ok(Err(error)) if error.kind() == FailureKind::Rejected => {
-            return ApiResponse::failure(StatusCode::BAD_REQUEST, error);
+            return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, error).into());
         }
-        Ok(Err(error)) => return failure::operation_error(request, "", &error),
+        Ok(Err(error)) => return Err(failure::operation_error(request, "", &error).into()),
         Err(_) => {
             let text = "timed out reading the log archive; narrow the range with the since and at parameters, or increase \
                  the timeout parameter";
-            return ApiResponse::failure(StatusCode::GATEWAY_TIMEOUT, text);
+            return Err(ApiResponse::failure(StatusCode::GATEWAY_TIMEOUT, text).into());
         }
     };
     let entry = |entry: &ArchivedEntrySummary| {
@@ -149,7 +149,7 @@ async fn handle_archive(request: &mut ApiRequest) -> ApiResponse {
         "entries": entries.iter().map(entry).collect::<Vec<_>>(),
         "has_more": entries.len() == ARCHIVE_ENTRIES_MAX,
     });
-    ApiResponse::json_value(&tree, request.params.has_flag("pretty"))
+    Ok(ApiResponse::json_value(&tree, request.params.has_flag("pretty")))
 }
 
 /// Parses the backup options from the query string.
@@ -202,17 +202,14 @@ const UTF_16_BODY_MESSAGE: &str = "the body is encoded as UTF-16, which PowerShe
 const REMOTE_ERROR_PREFIX: &str = "remote node failed to load: ";
 
 /// Handles `/db/load`, which imports a SQLite file or SQL dump on every node.
-async fn handle_load(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_load(request: &mut ApiRequest) -> HandlerResult {
     request.increment_counter(|requests| &requests.loads);
-    let session = match transaction::parse_session(request) {
-        Ok(session) if session.transaction().is_none() => session,
-        Ok(_) => {
-            return *bad_request(
-                "a load cannot be part of a transaction; commit or roll back the open transaction before calling /db/load",
-            );
-        }
-        Err(response) => return *response,
-    };
+    let session = transaction::parse_session(request)?;
+    if session.transaction().is_some() {
+        return Err(bad_request(
+            "a load cannot be part of a transaction; commit or roll back the open transaction before calling /db/load",
+        ));
+    }
     let mut chunks = ChunkReader::new(request.body.take());
     let response = load_from_body(request, &mut chunks, &session.pragmas().concat())
         .await
@@ -222,7 +219,7 @@ async fn handle_load(request: &mut ApiRequest) -> ApiResponse {
     if !response.status.is_redirection() && response.status != StatusCode::INSUFFICIENT_STORAGE {
         chunks.drain().await;
     }
-    response
+    Ok(response)
 }
 
 /// Replicates the request body to all nodes in chunks, and then makes every node load the uploaded data.
@@ -381,15 +378,15 @@ fn make_load_error_response(request: &ApiRequest, form: LoadFormat, error: &Erro
 }
 
 /// Replaces the database of a single-node cluster.
-async fn handle_boot(request: &mut ApiRequest) -> ApiResponse {
+async fn handle_boot(request: &mut ApiRequest) -> HandlerResult {
     request.increment_counter(|requests| &requests.boot);
     let mut chunks = ChunkReader::new(request.body.take());
     match boot_from_body(request, &mut chunks).await {
-        Ok(()) => ApiResponse::empty(StatusCode::OK),
-        Err(response) if response.status == StatusCode::INSUFFICIENT_STORAGE => *response,
+        Ok(()) => Ok(ApiResponse::empty(StatusCode::OK)),
+        Err(response) if response.status == StatusCode::INSUFFICIENT_STORAGE => Err(response),
         Err(response) => {
             chunks.drain().await;
-            *response
+            Err(response)
         }
     }
 }

@@ -5,6 +5,7 @@ use net::BoxFuture;
 use service::session::{AttemptError, KeyedRequest};
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::endpoint::HandlerResult;
 use crate::libsql::message::HranaProtocolError;
 use crate::libsql::results::HranaError;
 use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
@@ -21,16 +22,10 @@ pub(super) type BodyHandler =
     for<'r> fn(&'r ApiRequest, &'r [u8], Keyed) -> BoxFuture<'r, Result<ApiResponse, AttemptError>>;
 
 /// Reads the body of a request, and passes it to `handler`.
-pub(super) async fn serve_request(request: &mut ApiRequest, handler: BodyHandler) -> ApiResponse {
-    let body = match request.read_body().await {
-        Ok(body) => body,
-        Err(response) => return response,
-    };
-    let key = parse_idempotency_key(&request.headers, request.caller.identity.name(), || xxh3_64(&body));
-    let keyed = match key.and_then(|key| start_keyed_request(&request.headers, key)) {
-        Ok(keyed) => keyed,
-        Err(response) => return *response,
-    };
+pub(super) async fn serve_request(request: &mut ApiRequest, handler: BodyHandler) -> HandlerResult {
+    let body = request.read_body().await?;
+    let key = parse_idempotency_key(&request.headers, request.caller.identity.name(), || xxh3_64(&body))?;
+    let keyed = start_keyed_request(&request.headers, key)?;
     let handled = match (handler(request, &body, keyed.clone()).await, keyed) {
         // The results so far belong to a transaction that did not commit, so build the response again without them.
         (Err(AttemptError::CommittedEarlier), Some(mut keyed)) => {
@@ -39,7 +34,7 @@ pub(super) async fn serve_request(request: &mut ApiRequest, handler: BodyHandler
         }
         (handled, _) => handled,
     };
-    handled.unwrap_or_else(failed_attempt_response)
+    Ok(handled.unwrap_or_else(failed_attempt_response))
 }
 
 pub(super) fn ok_response(content_type: &'static str, body: impl Into<Payload>) -> ApiResponse {
