@@ -119,8 +119,12 @@ impl AccessControl {
 
     /// Returns whether `credentials` contain a valid token. Always false if there is no users file.
     pub fn is_valid_token(&self, credentials: &Credentials) -> bool {
-        let file = self.file.as_ref().filter(|_| !credentials.token.is_empty());
-        file.is_some_and(|file| matches!(file.current_users().look_up(credentials), CredentialLookup::Valid(_)))
+        if credentials.token.is_empty() {
+            return false;
+        }
+        self.file
+            .as_ref()
+            .is_some_and(|file| matches!(file.current_users().look_up(credentials), CredentialLookup::Valid(_)))
     }
 
     /// Returns the error from the most recent reload of the users file, if it failed. The last valid version of the
@@ -168,12 +172,9 @@ impl AccessControl {
         // exception: a request with that permission can open a libSQL stream or a transaction, whose later statements
         // may need the user's other permissions, e.g. `execute`.
         let is_public = caller.public_permissions.allows(permission);
-        let Some(credentials) = caller
-            .credentials
-            .as_ref()
-            .filter(|_| !is_public || permission == Permission::Query)
-        else {
-            return Authorization::Decided(caller.authorize(Grant::default()));
+        let credentials = match &caller.credentials {
+            Some(credentials) if !is_public || permission == Permission::Query => credentials,
+            _ => return Authorization::Decided(caller.authorize(Grant::default())),
         };
         let found = match from {
             Some(from) => users.look_up_throttled(credentials, client_network(from.ip())),
@@ -234,7 +235,9 @@ impl AccessControl {
             permissions: Permission::Query.to_set(),
             details: None,
         };
-        if let Some(file) = self.file.as_ref().filter(|_| !self.allows_anonymous(Permission::Query)) {
+        if let Some(file) = self.file.as_ref()
+            && !self.allows_anonymous(Permission::Query)
+        {
             let grant = ticket::verify(&file.current_users(), &self.ticket_key()?, ticket, now);
             let grant = grant.ok_or(AccessDenied::InvalidTicket)?;
             grant.permissions.require(Permission::Query)?;

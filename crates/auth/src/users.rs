@@ -239,7 +239,10 @@ impl Users {
                 matches!(secret, Some(StoredPassword::Hmac(tag)) if self.matches_hmac(tag, &credentials.password))
             }
         };
-        let user = user.filter(|_| is_correct)?;
+        if !is_correct {
+            return None;
+        }
+        let user = user?;
         // A concurrent request may already have cached the password.
         user.cached_login
             .get_or_init(|| self.password_hmac(&credentials.password));

@@ -35,9 +35,10 @@ pub(crate) fn timestamped_name(name: &str, time: DateTime<Utc>) -> String {
 pub(crate) fn parse_timestamp(name: &str, found: &str) -> Option<NaiveDateTime> {
     let (stamp, rest) = found.split_at_checked(TIMESTAMP_LENGTH)?;
     let is_backup_name = stamp.bytes().all(|byte| byte.is_ascii_digit()) && rest.strip_prefix('_') == Some(name);
-    NaiveDateTime::parse_from_str(stamp, TIMESTAMP_FORMAT)
-        .ok()
-        .filter(|_| is_backup_name)
+    if !is_backup_name {
+        return None;
+    }
+    NaiveDateTime::parse_from_str(stamp, TIMESTAMP_FORMAT).ok()
 }
 
 pub(crate) fn days_to_us(days: u64) -> i64 {

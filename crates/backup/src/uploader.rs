@@ -248,7 +248,11 @@ impl Uploader {
         // A directory may be local to each machine, in which case a follower does not see the leader's backups.
         let sees_all_backups = is_known && self.config.destination.clock_source() == ClockSource::Bucket;
         self.update_status(|status| {
-            status.changed_since = changed_since.filter(|_| leader_term.is_some() || sees_all_backups);
+            status.changed_since = if leader_term.is_some() || sees_all_backups {
+                changed_since
+            } else {
+                None
+            };
             if !self.service.is_active_leader() {
                 status.error = None;
             }

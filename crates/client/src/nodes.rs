@@ -142,7 +142,10 @@ impl NodePool {
     /// Sends a request of this pool. If connecting times out, later requests to that node get a longer connect timeout.
     pub async fn send(&self, request: RequestBuilder) -> reqwest::Result<Response> {
         request.send().await.inspect_err(|error| {
-            if let Some(url) = error.url().filter(|_| error.is_connect() && error.is_timeout()) {
+            if let Some(url) = error.url()
+                && error.is_connect()
+                && error.is_timeout()
+            {
                 self.record_slow_host(url);
             }
         })

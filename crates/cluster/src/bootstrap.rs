@@ -75,7 +75,9 @@ impl Bootstrap {
         let path = reservation_path(dir);
         let record = read_reservation(&path)?;
         let reserved_secret = record.reservation.as_ref().and_then(|attempt| attempt.secret.as_ref());
-        if let Some(reserved_secret) = reserved_secret.filter(|_| secret.record().is_none()) {
+        if let Some(reserved_secret) = reserved_secret
+            && secret.record().is_none()
+        {
             secret.store(reserved_secret)?;
         }
         Ok(Self {

@@ -414,7 +414,9 @@ impl PeerClient {
         retries: u32,
         deadline: Instant,
     ) -> Result<Result<Payload, RouteError>, PeerError> {
-        if let Some(operation) = forwarded.operation.as_ref().filter(|_| retries > 0) {
+        if let Some(operation) = forwarded.operation.as_ref()
+            && retries > 0
+        {
             self.counters().count_retry(operation);
         }
         let id = self.next_id();

@@ -471,7 +471,8 @@ impl LiveQueryRunner {
             Ok(results) => Ok(results),
         };
         let result = result.and_then(|mut results| {
-            let index = results.pop().filter(|_| !results.is_empty());
+            let last = results.pop();
+            let index = if results.is_empty() { None } else { last };
             let index = index.and_then(|index| parse_integer_row(index.ok()?.rows.first()?).first().copied());
             let mut result = results.pop().unwrap_or_else(|| Ok(ResultSet::default()))?;
             result.check_key_columns(&self.key)?;

@@ -164,7 +164,7 @@ impl TlsOptions {
         let certificate = Certificate::open(&self.cert, &self.key)?;
         let verifies_servers = *verification != ServerVerification::Disabled;
         let authorities = self.load_authorities(self.verifies_clients || verifies_servers)?;
-        let servers = authorities.clone().filter(|_| verifies_servers);
+        let servers = if verifies_servers { authorities.clone() } else { None };
         let connector = Connector::new(Arc::clone(&certificate), servers, verification)?;
         let limit_records = |config: &mut ServerConfig| config.max_fragment_size = Some(INTER_NODE_RECORD_BYTES_MAX);
         Ok((self.build_acceptor(certificate, authorities, limit_records)?, connector))
@@ -194,7 +194,8 @@ impl TlsOptions {
     ) -> Result<Acceptor, Error> {
         let options = self.clone();
         let presented = Arc::clone(&certificate);
-        let config = ReloadingConfig::new(authorities.filter(|_| self.verifies_clients), move |clients| {
+        let client_authorities = if self.verifies_clients { authorities } else { None };
+        let config = ReloadingConfig::new(client_authorities, move |clients| {
             let mut config = options.build_server_config(Arc::clone(&presented), clients)?;
             customize(&mut config);
             Ok(config)

@@ -30,7 +30,8 @@ pub struct UsageError(pub String);
 pub fn parse_duration(text: &str) -> Result<Duration, &'static str> {
     let parsed = match text.parse() {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).ok(),
-        Err(_) => common::duration::parse(text).filter(|_| !text.starts_with('-')),
+        Err(_) if text.starts_with('-') => None,
+        Err(_) => common::duration::parse(text),
     };
     parsed.ok_or("expected a number of seconds or a duration such as 500ms or 1m30s")
 }

@@ -95,8 +95,11 @@ impl ShellArguments {
     /// Takes the node's URL from the positional arguments, and rejects any other argument. When the shell is invoked as
     /// `rqlite`, it ignores them instead.
     fn apply_positional(&mut self, name: ProgramName) -> Result<(), UsageError> {
-        let arguments = std::mem::take(&mut self.positional).into_iter();
-        for (position, argument) in arguments.enumerate().filter(|_| name == ProgramName::Quorlite) {
+        let arguments = std::mem::take(&mut self.positional);
+        if name != ProgramName::Quorlite {
+            return Ok(());
+        }
+        for (position, argument) in arguments.into_iter().enumerate() {
             let is_url = argument.contains("://") && !argument.contains(char::is_whitespace);
             if position > 0 || !is_url {
                 // A second URL is not quoted, because it may contain a password.

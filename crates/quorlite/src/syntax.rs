@@ -66,7 +66,10 @@ pub fn statement_continues_in(text: &str, next: &str) -> bool {
     if lex(text).any(|token| token.kind == TokenKind::Comment { is_unterminated: true }) {
         return true;
     }
-    let last = split_statements(text).last().filter(|_| !sql_syntax::is_complete(text));
+    if sql_syntax::is_complete(text) {
+        return false;
+    }
+    let last = split_statements(text).last();
     let (Some(last), Some(first)) = (last, lex(next).find(|token| !token.kind.is_blank())) else {
         return false;
     };

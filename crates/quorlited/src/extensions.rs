@@ -166,11 +166,11 @@ pub fn format_extension_flags(extensions: &[LocalExtension], paths: &[PathBuf]) 
             format!(" -{name}={}", values.join(","))
         }
     };
-    let paths = paths.iter().filter(|_| !libraries.is_empty());
     let names = built_in.iter().map(|extension| extension.descriptor().name);
-    flag("extensions", names.collect())
-        + &flag(
-            "extensions-path",
-            paths.map(|path| path.display().to_string()).collect(),
-        )
+    let mut flags = flag("extensions", names.collect());
+    if !libraries.is_empty() {
+        let paths = paths.iter().map(|path| path.display().to_string());
+        flags += &flag("extensions-path", paths.collect());
+    }
+    flags
 }

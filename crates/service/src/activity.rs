@@ -84,7 +84,9 @@ impl Service {
         let others = self.members().into_iter().map(|member| member.peer);
         let mut peers: Vec<Peer> = others.filter(|peer| peer.id != me.id).chain([me.clone()]).collect();
         peers.retain(|peer| only.is_none_or(|name| peer.name == name));
-        if let Some(name) = only.filter(|_| peers.is_empty()) {
+        if let Some(name) = only
+            && peers.is_empty()
+        {
             let message = format!("node {name} is not a member of the cluster; see /nodes?nonvoters for the members");
             return Err(Error::new(FailureKind::Rejected, message));
         }

@@ -205,7 +205,9 @@ impl ForwardCounters<'_> {
     /// Counts a forwarded operation that has ended with `result`.
     pub fn count<T, E>(&self, result: &Result<T, E>) {
         increment(self.all);
-        if let Some(failed) = self.failed.filter(|_| result.is_err()) {
+        if let Some(failed) = self.failed
+            && result.is_err()
+        {
             increment(failed);
         }
     }

@@ -191,7 +191,8 @@ async fn propose_batch(
         if error.is_discarded_write() || error.kind() == FailureKind::TooLarge {
             let Execute(sql) = &mut execute;
             // The statements may be proposed again with a new key, so an earlier attempt must never take effect.
-            if let Some(key) = sql.key.take().filter(|_| earlier.lost().is_some())
+            if let Some(key) = sql.key.take()
+                && earlier.lost().is_some()
                 && let Some(result) = resolve_batch(service, &caller, key).await
             {
                 return Ok(result);

@@ -85,9 +85,11 @@ impl Service {
                 let time_max = deadline.saturating_duration_since(Instant::now());
                 let request = ExpediteRequest {
                     series_id: backend.queue_keys.current_series_id(),
-                    execution_time_max_us: u64::try_from(time_max.as_micros())
-                        .ok()
-                        .filter(|_| unfinished_count > 1),
+                    execution_time_max_us: if unfinished_count > 1 {
+                        u64::try_from(time_max.as_micros()).ok()
+                    } else {
+                        None
+                    },
                 };
                 let caller = Caller::internal(time_max);
                 if let Err(error) = self.authorize_and_run(&caller, request).await {

@@ -300,7 +300,9 @@ impl<'r> Session<'r> {
     pub async fn close(&mut self) {
         // A request that has stopped must leave its transaction to the resend.
         let has_stopped = self.keyed.as_ref().is_some_and(|keyed| keyed.stopped_by.is_some());
-        if let Some(token) = self.state.transaction.filter(|_| !has_stopped) {
+        if let Some(token) = self.state.transaction
+            && !has_stopped
+        {
             // A failed rollback can be ignored, because the transaction eventually times out.
             self.rollback(token).await.ok();
         }

@@ -197,7 +197,10 @@ fn parse_profile(text: &str, profile: &str) -> Option<S3Credentials> {
             in_section = name.trim() == profile;
             continue;
         }
-        let Some((name, value)) = line.split_once('=').filter(|_| in_section) else {
+        if !in_section {
+            continue;
+        }
+        let Some((name, value)) = line.split_once('=') else {
             continue;
         };
         let value = value.trim().to_owned();

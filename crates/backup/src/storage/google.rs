@@ -360,12 +360,9 @@ impl ResumableDownload {
                 }
                 Err(error) => error,
             };
-            let Some(url) = self
-                .pinned_url
-                .as_ref()
-                .filter(|_| self.resume_attempts < REQUEST_RETRIES_MAX)
-            else {
-                return Err(transport_error(&error));
+            let url = match &self.pinned_url {
+                Some(url) if self.resume_attempts < REQUEST_RETRIES_MAX => url,
+                _ => return Err(transport_error(&error)),
             };
             self.resume_attempts += 1;
             let range = format!("bytes={}-", self.offset);

@@ -162,11 +162,10 @@ fn handle_ticket(request: &ApiRequest) -> HandlerResult {
 /// Returns the request's ticket, if it has one and its endpoint accepts tickets. A POST request cannot use a ticket,
 /// because its query is in the body and would not be covered by the ticket's scope.
 pub(crate) fn parse_ticket(request: &ApiRequest) -> Option<Ticket> {
-    let text = request
-        .params
-        .text("ticket")
-        .filter(|_| request.method == Method::GET)?
-        .into_owned();
+    if request.method != Method::GET {
+        return None;
+    }
+    let text = request.params.text("ticket")?.into_owned();
     let scope = match request.uri.path() {
         "/db/changes" => ticket_scope(request, FEED_TICKET_PARAMS),
         "/db/subscribe" => ticket_scope(request, QUERY_TICKET_PARAMS),

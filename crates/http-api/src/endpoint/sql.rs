@@ -88,7 +88,9 @@ async fn handle_query(request: &mut ApiRequest) -> HandlerResult {
     let mut sql = parse_read_request(request).await?;
     sql.atomic = request.params.has_flag("transaction");
     // A query needs a key only because it may run in the open transaction of a session.
-    sql.key = sql.key.filter(|_| transaction::has_session(request));
+    if !transaction::has_session(request) {
+        sql.key = None;
+    }
     add(
         &request.service().counters().requests.query_stmts_rx,
         sql.statements.len(),

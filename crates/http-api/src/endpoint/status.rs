@@ -512,7 +512,7 @@ fn store_section(state: &ApiState) -> Result<Value, Error> {
     let config = &state.options.store;
     // Report the leader only once this node is ready, because deployment tools assume that a node with a leader can
     // serve requests.
-    let leader = status.leader.as_ref().filter(|_| status.ready);
+    let leader = if status.ready { status.leader.as_ref() } else { None };
     let nodes: Vec<Value> = status.members.iter().map(describe_member).collect();
     let bytes = dir_bytes(&config.dir);
     Ok(json!({

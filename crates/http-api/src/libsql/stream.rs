@@ -189,7 +189,9 @@ impl<'r> HranaStream<'r> {
                 Err(denial) => Some(HranaError::new("RESPONSE_TOO_LARGE", denial.to_string())),
             };
         }
-        if let Some(rejection) = self.rejection.clone().filter(|_| request != StreamRequest::Close) {
+        if let Some(rejection) = self.rejection.clone()
+            && request != StreamRequest::Close
+        {
             return Err(rejection);
         }
         let start = out.len();
@@ -237,7 +239,9 @@ impl<'r> HranaStream<'r> {
                 }
                 // A sequence stops at its first error. Only the commit of its own transaction therefore proves that
                 // the statements succeeded in the attempt that committed.
-                if let Some(error) = skipped_error.filter(|_| self.session.is_skipping_transaction()) {
+                if let Some(error) = skipped_error
+                    && self.session.is_skipping_transaction()
+                {
                     return Err(error);
                 }
             }

@@ -148,9 +148,9 @@ impl Forwarder {
             };
             let has_responded = matches!(received, Some(Ok(_)));
             let (failure, response) = match received {
-                Some(Ok(response)) => match find_retryable_failure(&response).filter(|_| request.accesses_database()) {
-                    Some(failure) => (failure, response),
-                    None => return response,
+                Some(Ok(response)) => match find_retryable_failure(&response) {
+                    Some(failure) if request.accesses_database() => (failure, response),
+                    _ => return response,
                 },
                 Some(Err(TransportError::Connect(reason))) => (AttemptFailure::NoEffect, unreachable_response(&reason)),
                 Some(Err(TransportError::ConnectionLost(_))) => (AttemptFailure::Lost, outcome_unknown_response(&host)),
@@ -161,15 +161,15 @@ impl Forwarder {
             if !(has_responded && failure == AttemptFailure::Lost) {
                 self.nodes.fail_over_from(&host);
             }
-            match retry.next_delay(failure).filter(|_| request.is_buffered) {
-                Some(delay) => tokio::time::sleep(delay).await,
+            match retry.next_delay(failure) {
+                Some(delay) if request.is_buffered => tokio::time::sleep(delay).await,
                 // This attempt had no effect, but an earlier one may have.
-                None if failure == AttemptFailure::NoEffect
+                _ if failure == AttemptFailure::NoEffect
                     && (retry.may_have_taken_effect() || request.is_resent_by_client()) =>
                 {
                     return text_response(StatusCode::BAD_GATEWAY, OUTCOME_UNKNOWN_MESSAGE);
                 }
-                None => return response,
+                _ => return response,
             }
         }
     }

@@ -118,8 +118,12 @@ fn print_plan(session: &Session, plan: &ImportPlan, table: &str, is_new: bool) -
         format_row_count(plan.rows),
         columns.join(", ")
     ))?;
-    let hints = plan.columns.iter().filter_map(|column| column.type_hint());
-    hints.filter(|_| is_new).try_for_each(|hints| session.print(&hints))
+    if is_new {
+        for hint in plan.columns.iter().filter_map(|column| column.type_hint()) {
+            session.print(&hint)?;
+        }
+    }
+    Ok(())
 }
 
 /// An import in progress.
@@ -488,12 +492,14 @@ impl Column {
     /// If all cells are numbers, returns an example of a cell that would be altered if it were stored in a numeric
     /// column, e.g. `9.50`.
     fn example_of_altered_number(&self) -> Option<&str> {
-        let long = self
-            .first_long_integer
-            .as_ref()
-            .filter(|_| self.kind == ColumnType::Real);
-        let changed = self.first_inexact_number.as_ref().or(long);
-        changed.filter(|_| self.kind < ColumnType::Text).map(String::as_str)
+        if self.kind >= ColumnType::Text {
+            return None;
+        }
+        match &self.first_inexact_number {
+            Some(number) => Some(number),
+            None if self.kind == ColumnType::Real => self.first_long_integer.as_deref(),
+            None => None,
+        }
     }
 
     /// If the column looks numeric but is stored as TEXT, returns a message that explains why.

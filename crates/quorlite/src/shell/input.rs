@@ -337,7 +337,10 @@ fn history_file_settings() -> Option<(PathBuf, usize)> {
         .ok()
         .and_then(|size| size.trim().parse::<i64>().ok());
     let entries_max = size.map_or(HISTORY_FILE_ENTRIES_DEFAULT, |size| usize::try_from(size).unwrap_or(0));
-    let home = std::env::home_dir().filter(|_| entries_max > 0)?;
+    if entries_max == 0 {
+        return None;
+    }
+    let home = std::env::home_dir()?;
     Some((home.join(".rqlite_history"), entries_max))
 }
 

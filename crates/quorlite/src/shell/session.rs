@@ -200,7 +200,11 @@ impl Session {
         let has_null_syntax = mode.writes_sql() || matches!(mode, OutputMode::Json | OutputMode::Jsonl);
         DisplayOptions {
             hides_header: !self.settings.headers,
-            null_text: self.settings.null_text.clone().filter(|_| !has_null_syntax),
+            null_text: if has_null_syntax {
+                None
+            } else {
+                self.settings.null_text.clone()
+            },
             has_blob_literals: self.name == ProgramName::Quorlite
                 && !self.settings.blobarray
                 && !self.preserves_values(),
@@ -289,7 +293,7 @@ impl Session {
         if let Some(file) = self.next_output.take() {
             return Box::new(BufWriter::new(file));
         }
-        let screen = self.terminal_size().filter(|_| self.uses_pager);
+        let screen = if self.uses_pager { self.terminal_size() } else { None };
         match (&mut self.output, screen) {
             (Output::File(_, file), _) => Box::new(file),
             (Output::Stdout, Some(screen)) => Box::new(Pager::new(screen.height)),

@@ -84,10 +84,12 @@ pub fn send_batch(session: &mut Session, batch: &StatementBatch<'_>) -> Result<R
             .texts
             .iter()
             .all(|text| syntax::looks_like_query(text) || syntax::is_control(text));
-    let path = match session.settings.forcewrites {
-        true => "db/execute",
-        false if is_read && session.is_read_only_user => "db/query",
-        false => "db/request",
+    let path = if session.settings.forcewrites {
+        "db/execute"
+    } else if is_read && session.is_read_only_user {
+        "db/query"
+    } else {
+        "db/request"
     };
     let result = send_and_print(session, path, batch);
     // A read-only user is not authorized to use `/db/request`, even for queries, so retry the query with
@@ -363,7 +365,7 @@ impl ResultSink for ResultPrinter<'_> {
             return Ok(());
         }
         self.warnings.extend(summary.warning);
-        let time = summary.time.filter(|_| self.shows_timer);
+        let time = if self.shows_timer { summary.time } else { None };
         if summary.is_table {
             return match time {
                 Some(time) => writeln!(self.out, "Run Time: {time:.6} seconds"),

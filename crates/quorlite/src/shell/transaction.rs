@@ -195,9 +195,9 @@ fn run_after_failure(session: &mut Session, statement: &str, control: Option<Con
     let is_script_transaction = session.transaction.script_syntax.is_some();
     // A file that is run by `.read` must not end a failed transaction that the user started.
     let may_end = is_script_transaction || !session.is_reading_file;
-    match control.filter(|_| may_end) {
-        Some(Control::Rollback) => session.transaction.state = State::Direct,
-        Some(Control::Commit) => {
+    match control {
+        Some(Control::Rollback) if may_end => session.transaction.state = State::Direct,
+        Some(Control::Commit) if may_end => {
             if let State::Failed(error) = std::mem::take(&mut session.transaction.state) {
                 return Err(ClientError::Usage(format!(
                     "nothing was committed because the transaction had already failed: {error}"
@@ -323,7 +323,9 @@ fn send_commit_or_rollback(session: &mut Session, statement: &str) -> Result<ser
         StatusCode::CONFLICT => response.json()?,
         _ => response.error_for_status()?.json()?,
     };
-    if let Some(headers) = headers.filter(|_| json["code"] != "outcome_unknown") {
+    if let Some(headers) = headers
+        && json["code"] != "outcome_unknown"
+    {
         session.transaction.update(headers);
     }
     session.schema.invalidate();

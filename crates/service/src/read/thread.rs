@@ -268,8 +268,10 @@ impl BodySender {
             return;
         }
         // The read stays listed while its spill file is sent, which can take a long time.
-        let registration = self.registration.take();
-        let registration = registration.filter(|_| matches!(self.state, SenderState::Spilling { .. }));
+        let mut registration = self.registration.take();
+        if !matches!(self.state, SenderState::Spilling { .. }) {
+            registration = None;
+        }
         match mem::replace(&mut self.state, SenderState::Ended) {
             SenderState::NotStarted(start) => drop(start.send(ResponseStart::Complete(rest))),
             SenderState::Streaming { last_permit, .. } => drop(last_permit.send(Ok(rest))),

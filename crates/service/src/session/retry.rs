@@ -237,7 +237,9 @@ impl KeyedRequest {
     /// Returns the key for the request's next entry, or `None` if an earlier entry has used the key.
     fn next_key(&self, service: &Service) -> Result<Option<ClientKey>, Error> {
         let mut key = (!self.has_used_key).then(|| self.key.clone());
-        if let Some(key) = key.as_mut().filter(|_| self.plan == PlannedEntries::Several) {
+        if let Some(key) = key.as_mut()
+            && self.plan == PlannedEntries::Several
+        {
             // The later entries have no key. If the client resends the request without marking it, that attempt must
             // stop at its first entry, so make the key look as if it belonged to a different request.
             key.body_hash ^= service.backend()?.node.generate_random_id();
@@ -322,7 +324,8 @@ impl KeyedRequest {
         token: TransactionToken,
         number: u64,
     ) -> Result<Served<TransactionReply>, Error> {
-        let key = self.next_key(service)?.filter(|_| self.has_begun);
+        let next_key = self.next_key(service)?;
+        let key = if self.has_begun { next_key } else { None };
         let committed = service.commit_with_key(caller, token, key.as_ref(), number).await;
         match &committed {
             Ok(served) if served.response.has_only_read => {}
@@ -340,7 +343,8 @@ impl KeyedRequest {
             // The COMMIT may or may not have used the key. The request's later entries can go without a key only if the
             // key is in the log, where it stops an unmarked resend.
             Err(_) => {
-                if let Some(key) = key.filter(|_| self.plan == PlannedEntries::Several)
+                if let Some(key) = key
+                    && self.plan == PlannedEntries::Several
                     && let Ok(Outcome::Undeterminable(_)) = self.resolve(service, caller, key).await
                 {
                     self.stop_undeterminable();

@@ -171,10 +171,11 @@ impl FromStr for SessionState {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self, Error> {
-        let bytes = URL_SAFE_NO_PAD
-            .decode(text)
-            .ok()
-            .filter(|_| text.len() <= TEXT_BYTES_MAX);
+        let bytes = if text.len() <= TEXT_BYTES_MAX {
+            URL_SAFE_NO_PAD.decode(text).ok()
+        } else {
+            None
+        };
         let state = bytes.and_then(|bytes| Self::decode(bytes.as_slice()).ok());
         let state = state.filter(|state| state.context.is_some());
         state.ok_or_else(|| Error::new(FailureKind::Rejected, "invalid session state; start a new session"))

@@ -232,21 +232,23 @@ impl<'w> WriteLookup<'w> {
     fn check_read(&self, read: &RecordedRead) -> Vec<String> {
         let mut violations = self.check_read_rows(read);
         let RecordedRead { node, begin, .. } = read;
-        for (counter, value) in read.counters.iter().filter(|_| read.is_linearizable) {
-            let writes = self.by_counter.get(counter).map_or(&[][..], Vec::as_slice);
-            let least = writes
-                .iter()
-                .filter(|write| is_acknowledged(write) && write.end < read.begin)
-                .count();
-            let most = writes
-                .iter()
-                .filter(|write| may_have_applied(write) && write.begin < read.end)
-                .count();
-            let range = i64::try_from(least).unwrap_or(i64::MAX)..=i64::try_from(most).unwrap_or(i64::MAX);
-            if !range.contains(value) {
-                violations.push(format!(
-                    "a read on {node} at {begin} saw counter {counter} at {value}, not in {range:?}"
-                ));
+        if read.is_linearizable {
+            for (counter, value) in &read.counters {
+                let writes = self.by_counter.get(counter).map_or(&[][..], Vec::as_slice);
+                let least = writes
+                    .iter()
+                    .filter(|write| is_acknowledged(write) && write.end < read.begin)
+                    .count();
+                let most = writes
+                    .iter()
+                    .filter(|write| may_have_applied(write) && write.begin < read.end)
+                    .count();
+                let range = i64::try_from(least).unwrap_or(i64::MAX)..=i64::try_from(most).unwrap_or(i64::MAX);
+                if !range.contains(value) {
+                    violations.push(format!(
+                        "a read on {node} at {begin} saw counter {counter} at {value}, not in {range:?}"
+                    ));
+                }
             }
         }
         if read.balance_sum % INITIAL_BALANCE != 0 {

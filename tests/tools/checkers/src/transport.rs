@@ -207,7 +207,12 @@ impl<'a> WriteAttempt<'a> {
             200 => Envelope::parse(body)?,
             _ => return None,
         };
-        Some(match envelope.code.as_deref().filter(|_| envelope.error.is_some()) {
+        let error_code = if envelope.error.is_some() {
+            envelope.code.as_deref()
+        } else {
+            None
+        };
+        Some(match error_code {
             Some("not_appended" | "write_discarded") => AttemptResult::Rejected,
             Some("outcome_unknown" | "key_expired") => AttemptResult::Unknown,
             // The write was applied, but its results were not stored with the idempotency key.

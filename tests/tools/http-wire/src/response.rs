@@ -89,7 +89,7 @@ impl Response {
         let mut slots = [httparse::EMPTY_HEADER; HEADERS_MAX];
         let mut parsed = httparse::Response::new(&mut slots);
         let is_complete = parsed.parse(head).map_err(io::Error::other)?.is_complete();
-        let status = parsed.code.filter(|_| is_complete);
+        let status = if is_complete { parsed.code } else { None };
         Ok(Self {
             status: status.ok_or_else(|| io::Error::other("missing status line"))?,
             headers: Headers::from_parsed(parsed.headers)?,

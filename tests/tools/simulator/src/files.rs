@@ -132,9 +132,12 @@ impl MachineFiles {
             .collect();
         for (floor, copied) in floors {
             let wal = PathBuf::from(floor.to_string_lossy().replace("-floor", "-wal"));
-            let Some(image) = images.get_mut(&wal).filter(|_| dir.join(&wal).exists()) else {
+            let Some(image) = images.get_mut(&wal) else {
                 continue;
             };
+            if !dir.join(&wal).exists() {
+                continue;
+            }
             let end = copied.min(image.current().len());
             if end > WAL_HEADER_BYTES {
                 let kept = WAL_HEADER_BYTES + rng.index(end - WAL_HEADER_BYTES);

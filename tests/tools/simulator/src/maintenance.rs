@@ -87,7 +87,8 @@ impl World {
     pub async fn pause_clients(&self, quiesce_timeout: Duration) -> Option<ExclusivePermit> {
         let permit = timeout(quiesce_timeout, self.maintenance.lock.clone().write_owned()).await;
         let is_any_suspect = self.machines.iter().any(|machine| machine.may_become_suspect());
-        permit.ok().filter(|_| self.is_fault_phase() && !is_any_suspect)
+        let permit = permit.ok()?;
+        (self.is_fault_phase() && !is_any_suspect).then_some(permit)
     }
 
     /// Commits one more entry after an attempt to replace the database. Once that entry is committed, an earlier

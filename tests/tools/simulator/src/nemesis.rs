@@ -165,7 +165,10 @@ impl Nemesis {
             running.is_some_and(|running| running.process.release() == Release::Next)
         };
         let upgraded = (0..self.world.machines.len()).find(is_next);
-        let machine = upgraded.filter(|_| self.rng.one_in(2)).unwrap_or(machine);
+        let machine = match upgraded {
+            Some(upgraded) if self.rng.one_in(2) => upgraded,
+            _ => machine,
+        };
         let Some(running) = self.world.machines[machine].running() else {
             return;
         };
@@ -470,9 +473,12 @@ impl Nemesis {
     /// nothing if the fault phase would end before the stall does.
     fn stall_apply(&mut self, machine: MachineId) {
         let has_time = self.world.fault_phase_elapsed() + STALL_DURATION < self.world.plan.fault_phase;
-        let Some(running) = self.world.machines[machine].running().filter(|_| has_time) else {
+        let Some(running) = self.world.machines[machine].running() else {
             return;
         };
+        if !has_time {
+            return;
+        }
         self.record_fault("stalled apply", machine);
         running.files.fill_disk();
         tokio::spawn(async move {
@@ -485,9 +491,12 @@ impl Nemesis {
     /// delayed, so that the leader still appends and acknowledges writes after the last log entry of its removal. Those
     /// writes must survive, even if no remaining node can apply them for a long time.
     async fn remove_leader(&mut self) {
-        let Some((leader, _)) = self.world.leader().filter(|_| self.world.plan.voters > 1) else {
+        let Some((leader, _)) = self.world.leader() else {
             return;
         };
+        if self.world.plan.voters <= 1 {
+            return;
+        }
         if !self.can_lose_one_node().await {
             return;
         }

@@ -106,7 +106,10 @@ pub async fn send_poisoned_request(world: Arc<World>, mut rng: SeededRng) {
     let count = rng.between(100_000, 110_000);
     let sql = format!("INSERT INTO bulk(data) VALUES(replace(hex(zeroblob({count})), '00', '{REQUEST_MARKER}'))");
     let request = make_request("/db/execute?timeout=3s", &[Statement::new(sql)]);
-    for _ in (0..REQUEST_ATTEMPTS_MAX).take_while(|_| world.is_fault_phase()) {
+    for _ in 0..REQUEST_ATTEMPTS_MAX {
+        if !world.is_fault_phase() {
+            break;
+        }
         let machine = rng.index(world.machines.len());
         if let HttpOutcome::Response(response) = send_request(&world, machine, &request, WRITE_TIMEOUT).await {
             let body = response.text();
@@ -124,9 +127,12 @@ pub async fn send_poisoned_request(world: Arc<World>, mut rng: SeededRng) {
 /// Writes an entry that crashes only `victim`, and waits until that machine is blocked on the entry. Does nothing if
 /// another poisoned entry is still active.
 pub async fn inject_poisoned_entry(world: Arc<World>, victim: MachineId) {
-    let Some((_, leader)) = world.leader().filter(|_| world.poison.victim.lock().is_none()) else {
+    let Some((_, leader)) = world.leader() else {
         return;
     };
+    if world.poison.victim.lock().is_some() {
+        return;
+    }
     *world.poison.victim.lock() = Some(victim);
     world.poison.entry_count.fetch_add(1, Ordering::Relaxed);
     let statement = Statement::new(format!("INSERT INTO bulk(data) VALUES('{ENTRY_MARKER}')"));

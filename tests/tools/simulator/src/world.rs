@@ -289,9 +289,12 @@ impl World {
     /// Returns whether the cluster has all its members, after waiting up to [`MEMBERSHIP_TIMEOUT`] for that membership
     /// to commit. A voter whose addition is not committed cannot yet be relied on for a quorum.
     pub async fn wait_for_full_membership(&self) -> bool {
-        let Some((_, leader)) = self.leader().filter(|_| self.has_all_members()) else {
+        let Some((_, leader)) = self.leader() else {
             return false;
         };
+        if !self.has_all_members() {
+            return false;
+        }
         let last = leader.node.status().last_log.0;
         let committed = leader.node.wait_applied(last, MEMBERSHIP_TIMEOUT).await;
         committed.is_ok() && leader.process.is_alive() && self.has_all_members()

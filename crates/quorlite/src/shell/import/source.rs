@@ -294,10 +294,14 @@ fn parse_json_row<'t>(text: &'t str, columns: &mut Vec<String>) -> Result<Vec<Fi
 /// Parses a BLOB in the format of JSON exports: an object whose only member, [`export::BLOB_KEY`], contains the bytes
 /// in hexadecimal. Returns `None` for any other JSON value.
 fn parse_json_blob(json: &str) -> Option<Vec<u8>> {
-    let members = json
-        .starts_with('{')
-        .then(|| serde_json::from_str::<HashMap<&str, &str>>(json).ok())??;
-    export::parse_hex(members.get(export::BLOB_KEY).filter(|_| members.len() == 1)?)
+    if !json.starts_with('{') {
+        return None;
+    }
+    let members: HashMap<&str, &str> = serde_json::from_str(json).ok()?;
+    if members.len() != 1 {
+        return None;
+    }
+    export::parse_hex(members.get(export::BLOB_KEY)?)
 }
 
 /// The members of a JSON object, in their original order.

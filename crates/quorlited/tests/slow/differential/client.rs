@@ -39,12 +39,17 @@ impl FrontEnd {
     /// the two responses can be compared.
     pub fn clear_unreported_fields(self, response: &mut Response) {
         let Response::Results(results) = response else { return };
-        for result in results.iter_mut().filter(|_| !self.is_libsql()) {
+        if self.is_libsql() {
+            return;
+        }
+        for result in results {
             if result.changes.is_some() && !result.columns.is_empty() {
                 result.changes = None;
                 result.rowid = None;
             }
-            result.rowid = result.rowid.filter(|_| self == Self::Session);
+            if self != Self::Session {
+                result.rowid = None;
+            }
         }
     }
 }
@@ -158,8 +163,12 @@ impl Client {
             let counter = |name: &str| has_counters.then(|| result[name].as_i64().unwrap_or(0));
             let has_rowid = statement.effect == Effect::Insert && self.front_end == FrontEnd::Session;
             ObservedResult {
-                changes: counter("rows_affected").filter(|_| reports_changes(statement)),
-                rowid: counter("last_insert_id").filter(|_| has_rowid),
+                changes: if reports_changes(statement) {
+                    counter("rows_affected")
+                } else {
+                    None
+                },
+                rowid: if has_rowid { counter("last_insert_id") } else { None },
                 ..observed
             }
         };

@@ -201,11 +201,13 @@ impl Generator {
                 self.expand(&["DROP TABLE copy"], Effect::Write),
             ]);
         }
-        match constraints.front_end.is_libsql() {
-            true => Action::Batch(self.choose(modes), statements),
+        if constraints.front_end.is_libsql() {
+            Action::Batch(self.choose(modes), statements)
+        } else if constraints.may_write {
             // A batch on `/db/request` goes through the log, so it needs the write lock even if it only reads.
-            false if constraints.may_write => Action::Batch("", statements),
-            false => Action::Execute(statements.remove(0)),
+            Action::Batch("", statements)
+        } else {
+            Action::Execute(statements.remove(0))
         }
     }
 

@@ -126,15 +126,15 @@ pub async fn send_request(
         result = timeout(request_timeout, send) => result.ok().flatten(),
     };
     machine.wait_unpaused().await;
-    match result.filter(|_| process.is_alive()) {
-        None => HttpOutcome::NoResponse,
-        Some(response) => {
+    match result {
+        Some(response) if process.is_alive() => {
             world.counts.add("requests over HTTP");
             if served_by(&response).ends_with(":4002") {
                 world.counts.add("requests forwarded");
             }
             HttpOutcome::Response(response)
         }
+        _ => HttpOutcome::NoResponse,
     }
 }
 

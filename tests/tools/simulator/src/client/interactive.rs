@@ -160,7 +160,8 @@ impl SimTransport {
         };
         machine.wait_unpaused().await;
         let is_delivered = open.running.process.is_alive();
-        match committed.filter(|_| is_delivered) {
+        let delivered = if is_delivered { committed } else { None };
+        match delivered {
             Some(Ok(outcome)) => return self.record_outcome(outcome),
             Some(Err(error)) if is_definite_rejection(&error) => {
                 if let Some(entry) = open.transaction.take_entry()
@@ -171,7 +172,9 @@ impl SimTransport {
                         _ = leader.process.crashed() => None,
                         sent = leader.node.commit_transaction(entry, REQUEST_TIMEOUT) => Some(sent),
                     };
-                    if let Some(Ok(outcome)) = sent.filter(|_| leader.process.is_alive()) {
+                    if let Some(Ok(outcome)) = sent
+                        && leader.process.is_alive()
+                    {
                         return self.record_outcome(outcome);
                     }
                 }
@@ -193,7 +196,9 @@ impl SimTransport {
                     aborted = leader.node.abort_transaction(key.clone(), REQUEST_TIMEOUT) => Some(aborted),
                 };
                 self.world.machines[machine].wait_unpaused().await;
-                if let Some(Ok(outcome)) = aborted.filter(|_| leader.process.is_alive()) {
+                if let Some(Ok(outcome)) = aborted
+                    && leader.process.is_alive()
+                {
                     self.world.counts.add("unknown COMMIT outcomes resolved");
                     return self.record_outcome(outcome);
                 }

@@ -69,7 +69,8 @@ fn reads_use_existing_keys_and_the_configured_level() {
 fn mixed_workload_respects_the_read_percentage() {
     let mut workload = new_workload("mixed --reads 75", 1);
     let reads = (0..4000)
-        .filter(|_| generate_request(&mut workload).0.keys.is_none())
+        .map(|_| generate_request(&mut workload).0)
+        .filter(|request| request.keys.is_none())
         .count();
     assert!((2900..3100).contains(&reads), "{reads} reads of 4000");
 }
