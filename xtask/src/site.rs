@@ -80,7 +80,9 @@ fn copy_pages(root: &Path, to: &Path) -> Result<()> {
     for name in listed.split('\0').filter(is_wanted) {
         let from = root.join(name);
         let to = to.join(name);
-        if let (true, Some(dir)) = (from.is_file(), to.parent()) {
+        if from.is_file()
+            && let Some(dir) = to.parent()
+        {
             fs::create_dir_all(dir).with_context(|| format!("could not create the directory for {name}"))?;
             fs::copy(from, to).with_context(|| format!("could not copy {name}"))?;
         }
@@ -94,7 +96,9 @@ fn render_table_of_contents(index_page: &str) -> String {
     for line in index_page.lines() {
         if let Some(part) = line.strip_prefix("## ") {
             summary += &format!("\n# {part}\n\n");
-        } else if let (true, Some((text, link))) = (line.starts_with("- "), line.split_once("](")) {
+        } else if line.starts_with("- ")
+            && let Some((text, link)) = line.split_once("](")
+        {
             let link = link
                 .strip_prefix("../")
                 .map_or_else(|| format!("docs/{link}"), str::to_owned);

@@ -292,10 +292,9 @@ fn load_consul_tls(config: &ConfigObject) -> ConfigResult<TlsSettings> {
         }
     };
     let mut authorities = Vec::from_iter(read_pem("ca", "CONSUL_CACERT")?);
-    if let (true, Some(dir)) = (
-        authorities.is_empty(),
-        field_or_env(config, "ca_path", "CONSUL_CAPATH")?,
-    ) {
+    if let Some(dir) = field_or_env(config, "ca_path", "CONSUL_CAPATH")?
+        && authorities.is_empty()
+    {
         let unreadable = |error| format!("could not read {dir}: {error}");
         for entry in std::fs::read_dir(&dir).map_err(unreadable)? {
             let path = entry.map_err(unreadable)?.path();

@@ -130,7 +130,9 @@ async fn open_connections(options: &BenchOptions) -> Result<Vec<BenchConnection>
     for client in 0..options.clients {
         let mut connection = BenchConnection::new(options, client, options.timeout);
         let opened = workload::open_connection(&mut connection).await;
-        if let (Err(failure), false) = (opened, options.keep_going) {
+        if let Err(failure) = opened
+            && !options.keep_going
+        {
             return Err(setup_error(options, failure));
         }
         connections.push(connection);

@@ -610,7 +610,9 @@ fn check_join_flags(parsed: &ParsedArgs) -> CheckResult {
     let self_entry = join
         .iter()
         .find(|entry| own_addresses.iter().any(|address| address == entry.trim()));
-    if let (Some(entry), false) = (self_entry, is_bootstrap) {
+    if let Some(entry) = self_entry
+        && !is_bootstrap
+    {
         return Err(ConfigError::Invalid(format!(
             "-join contains this node's own address ({entry}): a node cannot join itself"
         )));

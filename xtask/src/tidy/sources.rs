@@ -50,7 +50,10 @@ pub fn check_module_declarations(tree: &Tree) -> Vec<Finding> {
             Some(module) if !roots.contains(&name) => module,
             _ => continue,
         };
-        let (Some(end), false) = (file.path.find("/src/"), dir.contains("/bin")) else {
+        if dir.contains("/bin") {
+            continue;
+        }
+        let Some(end) = file.path.find("/src/") else {
             continue;
         };
         let source = &file.path[..end + "/src".len()];

@@ -549,7 +549,9 @@ impl RowSink for JsonRowEncoder {
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        if let (true, [CellRef::Integer(index)]) = (self.is_visible_index_pending, cells) {
+        if self.is_visible_index_pending
+            && let [CellRef::Integer(index)] = cells
+        {
             self.visible_index = u64::try_from(*index).ok();
             return ControlFlow::Continue(());
         }

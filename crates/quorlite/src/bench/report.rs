@@ -152,7 +152,9 @@ impl Report<'_> {
                 "unacknowledged_found": verified.unacknowledged_found,
             });
         }
-        if let (true, Some(gap)) = (self.options.failover_trace, recorder.gap) {
+        if self.options.failover_trace
+            && let Some(gap) = recorder.gap
+        {
             report["gap"] = json!({
                 "ms": gap.length().as_secs_f64() * 1e3,
                 "from_ms": gap.from.0.as_secs_f64() * 1e3,

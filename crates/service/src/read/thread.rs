@@ -249,7 +249,7 @@ impl BodySender {
             SenderState::Ended => SenderState::Ended,
         };
         // Let the client consume a large chunk before producing the next, to bound memory use.
-        if let (SenderState::Streaming { tx, .. }, true) = (&self.state, is_large) {
+        if is_large && let SenderState::Streaming { tx, .. } = &self.state {
             let started_at = Instant::now();
             scheduler::wait_without_slot(|| self.wait_until_empty(tx, self.time_until_spill()));
             self.waited += started_at.elapsed();

@@ -172,7 +172,10 @@ impl<T: Transport> WorkloadClient<T> {
             .send_with_retries(&statements, RequestKind::Execute, key.as_deref())
             .await;
         let outcome = sent.outcome(effect);
-        if let (Some(_), true, Outcome::Acknowledged { value, .. }) = (&key, sent.is_trusted(), outcome) {
+        if key.is_some()
+            && sent.is_trusted()
+            && let Outcome::Acknowledged { value, .. } = outcome
+        {
             self.keyed_writes.push((id, effect, value));
         }
         self.count_outcome(outcome);
