@@ -467,7 +467,7 @@ impl UsersFile {
             None => lock.await,
         };
         // Use a separate task, so that a client cannot release the lock early by disconnecting.
-        let checking = tokio::spawn(async move { self.check_password((lock, delay), users, credentials).await });
+        let checking = tokio::spawn(async move { self.check_password(lock, delay, users, credentials).await });
         checking.await.unwrap_or(Err(AccessDenied::Unauthorized))
     }
 
@@ -475,7 +475,8 @@ impl UsersFile {
     /// is held until `delay` has elapsed.
     async fn check_password(
         &self,
-        (_guard, delay): (OwnedMutexGuard<()>, Duration),
+        _guard: OwnedMutexGuard<()>,
+        delay: Duration,
         users: Arc<Users>,
         credentials: Credentials,
     ) -> Result<Grant, AccessDenied> {

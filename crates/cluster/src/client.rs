@@ -272,15 +272,12 @@ impl PeerClient {
             Permission::Public => None,
             _ => node.credentials(),
         };
-        let frame = |id, request| {
-            (
-                id,
-                PeerRequest::encode_frame_with_credentials(credentials.cloned(), id, request),
-            )
+        let call = |request| {
+            let id = self.next_id();
+            let frame = PeerRequest::encode_frame_with_credentials(credentials.cloned(), id, request);
+            self.call_once(address, channel, id, frame, deadline)
         };
-        let (origin, first) = self
-            .call_once((address, channel), frame(self.next_id(), request.clone()), deadline)
-            .await;
+        let (origin, first) = call(request.clone()).await;
         let result = match first {
             Err(PeerError::Unreachable { .. } | PeerError::NoResponse { .. })
                 if origin == ConnectionOrigin::Reused && Instant::now() < deadline =>
@@ -289,9 +286,7 @@ impl PeerClient {
                 if is_describe {
                     increment_counter(&self.counters().describe_req_retries);
                 }
-                self.call_once((address, channel), frame(self.next_id(), request), deadline)
-                    .await
-                    .1
+                call(request).await.1
             }
             first => first,
         };
@@ -309,8 +304,10 @@ impl PeerClient {
     /// Sends a request once and waits for the first response frame. Also returns whether the connection was reused.
     async fn call_once(
         &self,
-        (address, channel): (&str, Channel),
-        (id, frame): (u64, Bytes),
+        address: &str,
+        channel: Channel,
+        id: u64,
+        frame: Bytes,
         deadline: Instant,
     ) -> (ConnectionOrigin, Result<(PendingCall, ResponseStart), PeerError>) {
         let unreachable = |cause| PeerError::Unreachable {
@@ -422,7 +419,7 @@ impl PeerClient {
         let id = self.next_id();
         let frame = encode_forwarded_request(id, forwarded);
         let (call, start) = self
-            .call_once((&leader.address, Channel::Service), (id, frame), deadline)
+            .call_once(&leader.address, Channel::Service, id, frame, deadline)
             .await
             .1?;
         if !forwarded.is_for_transaction_owner() {

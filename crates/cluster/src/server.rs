@@ -129,7 +129,9 @@ impl PeerServer {
                             let busy = Error::new(FailureKind::Busy, "too many concurrent requests from one node to another; retry later");
                             connection.send(request.id, PeerResponseKind::Failed(busy)).await;
                         }
-                        kind => running.push(self.handle_request(&connection, request.id, (kind, request.credentials), from)),
+                        kind => {
+                            running.push(self.handle_request(&connection, request.id, kind, request.credentials, from));
+                        }
                     }
                 }
             }
@@ -140,7 +142,8 @@ impl PeerServer {
         &self,
         connection: &Connection,
         id: u64,
-        (kind, credentials): (Option<PeerRequestKind>, Option<Credentials>),
+        kind: Option<PeerRequestKind>,
+        credentials: Option<Credentials>,
         from: SocketAddr,
     ) {
         match kind {

@@ -155,10 +155,10 @@ impl HttpListener {
                     let state = Arc::clone(&state);
                     let stop = stop.clone();
                     match self.tls.clone() {
-                        None => connections.spawn(serve_http1(state, (socket, slot), Some(client), stop)),
+                        None => connections.spawn(serve_http1(state, socket, slot, Some(client), stop)),
                         Some(tls) => {
                             let streams = streams.clone();
-                            connections.spawn(serve_tls_connection(tls, state, (socket, slot), streams, client, stop))
+                            connections.spawn(serve_tls_connection(tls, state, socket, slot, streams, client, stop))
                         }
                     };
                 }
@@ -183,12 +183,13 @@ pub async fn serve_connection<S>(state: Arc<ApiState>, stream: S, client: Option
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    serve_http1(state, (stream, ConnectionSlot::default()), client, stop).await;
+    serve_http1(state, stream, ConnectionSlot::default(), client, stop).await;
 }
 
 async fn serve_http1<S>(
     state: Arc<ApiState>,
-    (stream, slot): (S, ConnectionSlot),
+    stream: S,
+    slot: ConnectionSlot,
     client: Option<SocketAddr>,
     stop: ShutdownSignal,
 ) where
@@ -422,7 +423,8 @@ const HTTP2_HEAD_BYTES_MAX: u32 = 64 * 1024;
 async fn serve_tls_connection(
     tls: Acceptor,
     state: Arc<ApiState>,
-    (socket, slot): (TcpStream, ConnectionSlot),
+    socket: TcpStream,
+    slot: ConnectionSlot,
     streams: SharedStreams,
     client: SocketAddr,
     mut stop: ShutdownSignal,
@@ -444,9 +446,9 @@ async fn serve_tls_connection(
             let certificate_loads = &state.service.counters().requests.tls_cert_fetched;
             certificate_loads.store(tls.load_count(), Ordering::Relaxed);
             if stream.get_ref().1.alpn_protocol() == Some(HTTP2_ALPN) {
-                serve_http2(state, (stream, slot), streams, client, stop).await;
+                serve_http2(state, stream, slot, streams, client, stop).await;
             } else {
-                serve_http1(state, (stream, slot), Some(client), stop).await;
+                serve_http1(state, stream, slot, Some(client), stop).await;
             }
         }
         Ok(None) => {}
@@ -457,7 +459,8 @@ async fn serve_tls_connection(
 /// Serves one multiplexed HTTP/2 connection. Browsers and Go clients use HTTP/2 whenever it is available.
 async fn serve_http2<S>(
     state: Arc<ApiState>,
-    (stream, slot): (S, ConnectionSlot),
+    stream: S,
+    slot: ConnectionSlot,
     streams: SharedStreams,
     client: SocketAddr,
     stop: ShutdownSignal,

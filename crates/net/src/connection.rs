@@ -196,11 +196,12 @@ impl TcpTransport {
         let Some(tls) = &self.tls else {
             let keys = self.handshake(&mut socket, channel).await?;
             let (reader, writer) = socket.into_split();
-            return Ok(spawn_connection((reader, writer), channel, keys, address));
+            return Ok(spawn_connection(reader, writer, channel, keys, address));
         };
         let mut socket = tls.connect(address, socket).await.map_err(classify_handshake_error)?;
         let keys = self.handshake(&mut socket, channel).await?;
-        Ok(spawn_connection(tokio::io::split(socket), channel, keys, address))
+        let (reader, writer) = tokio::io::split(socket);
+        Ok(spawn_connection(reader, writer, channel, keys, address))
     }
 
     /// Exchanges hello messages and authenticates both sides. Returns the encryption keys for a connection on the
@@ -275,7 +276,7 @@ fn classify_handshake_error(error: io::Error) -> ConnectionError {
 
 /// Spawns the task that transfers a connection's frames, and returns the [`Duplex`] through which the caller sends and
 /// receives them.
-fn spawn_connection<R, W>((reader, writer): (R, W), channel: Channel, keys: Option<FrameKeys>, address: &str) -> Duplex
+fn spawn_connection<R, W>(reader: R, writer: W, channel: Channel, keys: Option<FrameKeys>, address: &str) -> Duplex
 where
     R: AsyncRead + Unpin + Send + 'static,
     W: AsyncWrite + Unpin + Send + 'static,

@@ -123,7 +123,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let secrets = NodeSecrets::new(read_cluster_secret(&config)?);
     let access = Arc::new(load_access_control(&config, secrets.clone())?);
     let secret_file = SecretFile::open(&config.store.dir, secrets.clone()).map_err(error_with_causes)?;
-    let listeners = Listeners::bind(&mut config, (&cluster_id, &secrets), fd_budget).await?;
+    let listeners = Listeners::bind(&mut config, &cluster_id, &secrets, fd_budget).await?;
     let service = Service::with_access(config.service.clone(), Arc::clone(&access));
     let join_method = JoinMethod::from_config(&config, &service)?;
     let api = build_api_state(&config, &listeners, &service);
@@ -456,7 +456,8 @@ impl Listeners {
     /// Loads the TLS certificates and binds both ports. Connections are not accepted yet.
     async fn bind(
         config: &mut Config,
-        (cluster, secrets): (&ClusterId, &NodeSecrets),
+        cluster: &ClusterId,
+        secrets: &NodeSecrets,
         fd_budget: FileDescriptorBudget,
     ) -> Result<Self> {
         let https = config

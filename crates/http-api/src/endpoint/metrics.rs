@@ -76,7 +76,8 @@ fn write_open_store_metrics(page: &mut MetricsPage, service: &Service) -> Result
     let status = service.status()?;
     write_raft_metrics(page, &status);
     write_store_metrics(page, service, &*service.store_metrics()?);
-    write_database_metrics(page, service.read_connection_counts()?, &status);
+    let (open, open_max) = service.read_connection_counts()?;
+    write_database_metrics(page, open, open_max, &status);
     write_peer_metrics(page, service)
 }
 
@@ -377,7 +378,7 @@ fn write_store_metrics(page: &mut MetricsPage, service: &Service, metrics: &Stor
     }
 }
 
-fn write_database_metrics(page: &mut MetricsPage, (open, open_max): (usize, usize), status: &NodeStatus) {
+fn write_database_metrics(page: &mut MetricsPage, open: usize, open_max: usize, status: &NodeStatus) {
     page.write_gauge(
         "quorlite_database_bytes",
         "Size of the database file in bytes.",

@@ -210,7 +210,10 @@ fn http_section(state: &ApiState) -> Value {
     });
     let connections = state.service.connections();
     if !connections.is_empty() {
-        section["cluster"]["conn_pool_stats"] = connections.into_iter().map(describe_peer_connection).collect();
+        section["cluster"]["conn_pool_stats"] = connections
+            .into_iter()
+            .map(|(address, requests)| describe_peer_connection(address, requests))
+            .collect();
     }
     if let Some(origin) = &options.allow_origin {
         section["allow_origin"] = json!(origin);
@@ -237,7 +240,7 @@ fn tls_section(options: Option<&net::tls::TlsOptions>) -> Value {
 
 /// Returns a peer's address and the statistics of the connection to that peer. The connection count is always 1,
 /// because all requests to a peer share one connection.
-fn describe_peer_connection((address, requests): (String, usize)) -> (String, Value) {
+fn describe_peer_connection(address: String, requests: usize) -> (String, Value) {
     let stats = json!({
         "idle": usize::from(requests == 0),
         "open_connections": 1,
@@ -371,6 +374,7 @@ fn sqlite_section(service: &Service, status: &NodeStatus) -> Result<Value, Error
     // The store runs checkpoints itself, so automatic checkpoints are always disabled.
     pragmas.insert("wal_autocheckpoint".to_owned(), json!("0"));
     let options = results.get("compile_options").cloned().unwrap_or_default();
+    let (readers, readers_max) = service.read_connection_counts()?;
     Ok(json!({
         "version": sqlite_version(),
         "path": path.display().to_string(),
@@ -385,7 +389,7 @@ fn sqlite_section(service: &Service, status: &NodeStatus) -> Result<Value, Error
         "compile_options": options,
         "extensions": status.extensions.enabled,
         "mem_stats": sizes,
-        "conn_pool_stats": {"ro": describe_pool(service.read_connection_counts()?), "rw": describe_pool((1, 1))},
+        "conn_pool_stats": {"ro": describe_pool(readers, readers_max), "rw": describe_pool(1, 1)},
         "transaction": {"ro": false, "rw": false},
         "pragmas": {"ro": pragmas, "rw": pragmas},
     }))
@@ -393,7 +397,7 @@ fn sqlite_section(service: &Service, status: &NodeStatus) -> Result<Value, Error
 
 /// Describes a connection pool in the format of Go's `sql.DBStats`, as rqlite does. Quorlite reports only the open and
 /// maximum connection counts; every connection is shown as idle, and the other counters are always zero.
-fn describe_pool((open, open_max): (usize, usize)) -> Value {
+fn describe_pool(open: usize, open_max: usize) -> Value {
     json!({
         "max_open_connections": open_max,
         "open_connections": open,

@@ -400,7 +400,7 @@ impl Connection {
                 self.streams.insert(target_id, requests);
                 let state = Arc::clone(&self.state);
                 let responses = self.responses.clone();
-                tokio::spawn(run_stream(state, (identity, self.client), receiver, responses, memory));
+                tokio::spawn(run_stream(state, identity, self.client, receiver, responses, memory));
                 "open_stream"
             }
             SocketRequest::StoreSql(target_id, text) => {
@@ -468,7 +468,8 @@ impl Connection {
 /// Runs one stream's requests until the stream or its socket is closed.
 async fn run_stream(
     state: Arc<ApiState>,
-    (identity, client): (CallerIdentity, Option<SocketAddr>),
+    identity: CallerIdentity,
+    client: Option<SocketAddr>,
     mut requests: mpsc::Receiver<QueuedRequest>,
     responses: mpsc::Sender<Message>,
     _memory: Reservation,

@@ -471,7 +471,8 @@ fn batch_cost_bytes(steps: &[BatchStep]) -> u64 {
 /// A batch step's condition, and its statement or the reason why the statement is invalid.
 pub type ValidatedStep = (Option<StepCondition>, Result<ClassifiedStatement, HranaError>);
 
-fn is_write_step((_, statement): &ValidatedStep) -> bool {
+fn is_write_step(step: &ValidatedStep) -> bool {
+    let (_, statement) = step;
     statement.as_ref().is_ok_and(|statement| is_write(&statement.kind))
 }
 

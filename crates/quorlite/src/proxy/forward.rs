@@ -104,9 +104,9 @@ impl Forwarder {
         let mut response = self.send_with_retry(&mut request, retry).await;
         if response.status() == StatusCode::SWITCHING_PROTOCOLS
             && let Some((host, _)) = response.body_mut().rest.take()
-            && let Some(upgrades) = client_upgrade.zip(response.extensions_mut().remove::<OnUpgrade>())
+            && let Some((client, node)) = client_upgrade.zip(response.extensions_mut().remove::<OnUpgrade>())
         {
-            tokio::spawn(run_tunnel(Arc::clone(&self.nodes), host, upgrades));
+            tokio::spawn(run_tunnel(Arc::clone(&self.nodes), host, client, node));
         }
         match EventSplitter::for_response(response.headers()) {
             Some(splitter) if request.is_buffered => {
@@ -199,7 +199,7 @@ impl Forwarder {
 
     /// Returns the next chunk of a body from `host`, or `None` at its end. Fails if the connection is lost or the node
     /// becomes unresponsive.
-    async fn read_chunk(&self, (host, body): &mut (String, reqwest::Body)) -> Result<Option<Bytes>, AttemptFailure> {
+    async fn read_chunk(&self, host: &str, body: &mut reqwest::Body) -> Result<Option<Bytes>, AttemptFailure> {
         tokio::select! {
             biased;
             frame = body.frame() => {
@@ -217,7 +217,8 @@ impl Forwarder {
                 return Full::new(buffered).map_err(|never| match never {}).boxed_unsync();
             };
             let rest = stream::try_unfold((self, rest), |(forwarder, mut rest)| async move {
-                let chunk = forwarder.read_chunk(&mut rest).await;
+                let (host, body) = &mut rest;
+                let chunk = forwarder.read_chunk(host, body).await;
                 let chunk = chunk.map_err(|_| io::Error::from(io::ErrorKind::UnexpectedEof))?;
                 Ok(chunk.map(|chunk| (chunk, (forwarder, rest))))
             });
@@ -253,8 +254,8 @@ impl EventStream {
     /// Returns one or more complete events, or `None` if the stream cannot be continued.
     async fn next_events(&mut self) -> Option<Bytes> {
         loop {
-            let source = self.source.as_mut()?;
-            let failure = match self.forwarder.read_chunk(source).await {
+            let (host, body) = self.source.as_mut()?;
+            let failure = match self.forwarder.read_chunk(host, body).await {
                 Ok(Some(chunk)) => match self.splitter.push(&chunk) {
                     events if events.is_empty() => continue,
                     events => return Some(events),
@@ -281,7 +282,7 @@ impl EventStream {
 }
 
 /// Copies the bytes of a WebSocket in both directions, until either side closes it or the node becomes unresponsive.
-async fn run_tunnel(nodes: Arc<NodePool>, host: String, (client, node): (OnUpgrade, OnUpgrade)) {
+async fn run_tunnel(nodes: Arc<NodePool>, host: String, client: OnUpgrade, node: OnUpgrade) {
     let Ok((client, node)) = tokio::try_join!(client, node) else {
         return;
     };

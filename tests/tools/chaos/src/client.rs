@@ -50,8 +50,14 @@ const OPERATION_WEIGHTS: &[(u64, ClientOperation)] = &[
 /// index `initial_index`.
 pub fn run(round: &Arc<Round>, id: u64, initial_index: u64) {
     let transport = HttpTransport::new(round.clone(), id);
-    let ids = (round.id_base(), round.plan.clients);
-    let mut client = WorkloadClient::new(transport, round.seed, id, ids, initial_index);
+    let mut client = WorkloadClient::new(
+        transport,
+        round.seed,
+        id,
+        round.id_base(),
+        round.plan.clients,
+        initial_index,
+    );
     let mut rng = SeededRng::new(round.seed, &format!("client {id}"));
     while round.is_injecting_faults() {
         let operation = pin!(client.run(rng.weighted(OPERATION_WEIGHTS)));

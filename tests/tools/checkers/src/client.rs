@@ -79,7 +79,7 @@ pub struct WorkloadClient<T> {
 impl<T: Transport> WorkloadClient<T> {
     /// Creates one of `client_count` clients, whose IDs are numbered from `id_base` plus one. The initial rows of
     /// `id_base` must exist at the log index `initial_index`.
-    pub fn new(transport: T, seed: u64, id: u64, (id_base, client_count): (IdBase, u64), initial_index: u64) -> Self {
+    pub fn new(transport: T, seed: u64, id: u64, id_base: IdBase, client_count: u64, initial_index: u64) -> Self {
         Self {
             transport,
             rng: SeededRng::new(seed, &format!("workload of client {id}")),

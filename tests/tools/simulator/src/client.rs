@@ -56,10 +56,16 @@ impl SimClient {
     /// Creates the client with the given `id`.
     pub fn new(world: Arc<World>, id: u64) -> SimClient {
         let seed = world.plan.seed;
-        let ids = (IdBase::default(), world.plan.clients);
         let transport = SimTransport::new(world.clone(), id);
         SimClient {
-            workload: WorkloadClient::new(transport, seed, id, ids, world.schema_index()),
+            workload: WorkloadClient::new(
+                transport,
+                seed,
+                id,
+                IdBase::default(),
+                world.plan.clients,
+                world.schema_index(),
+            ),
             world,
             rng: SeededRng::new(seed, &format!("client {id}")),
             queue_rng: SeededRng::new(seed, &format!("client {id} queues")),

@@ -123,7 +123,8 @@ async fn run_clone_process(world: &Arc<World>, machine: &Machine, cloned: Cloned
         MachineFiles::default(),
         dir.clone(),
         process.clone(),
-        (world.trace.clone(), poison),
+        world.trace.clone(),
+        poison,
     );
     sqlite::disk::install_faults(dir.clone(), Arc::new(files));
     world.network.listen(CLONE_MACHINE, process.clone(), None);
@@ -181,8 +182,8 @@ async fn open_clone_node(
     let node = opened
         .map_err(|_| "startup timed out".to_owned())?
         .map_err(|error| format_error_chain(&error))?;
-    let front = Frontend::new(&node, &config, (transport, secret), rng.next_u64())
-        .map_err(|error| format_error_chain(&error))?;
+    let front =
+        Frontend::new(&node, &config, transport, secret, rng.next_u64()).map_err(|error| format_error_chain(&error))?;
     Ok((node, front))
 }
 

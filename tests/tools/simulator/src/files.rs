@@ -199,7 +199,8 @@ impl ProcessFiles {
         files: MachineFiles,
         dir: PathBuf,
         process: Arc<SimProcess>,
-        (trace, poison): (Trace, PoisonTrigger),
+        trace: Trace,
+        poison: PoisonTrigger,
     ) -> ProcessFiles {
         ProcessFiles {
             files,

@@ -56,7 +56,8 @@ impl Frontend {
     pub fn new(
         node: &Node,
         config: &Config,
-        (transport, secret): (ProcessTransport, SecretFile),
+        transport: ProcessTransport,
+        secret: SecretFile,
         boot_id: u64,
     ) -> Result<Frontend, cluster::Error> {
         let service = Service::new(service_options(config));

@@ -436,8 +436,13 @@ impl Machine {
             machine: self.id,
             crash_guard: guard.clone(),
         };
-        let shared = (world.trace.clone(), poison);
-        let files = ProcessFiles::new(self.files.clone(), dir.clone(), process.clone(), shared);
+        let files = ProcessFiles::new(
+            self.files.clone(),
+            dir.clone(),
+            process.clone(),
+            world.trace.clone(),
+            poison,
+        );
         let files = Arc::new(files);
         sqlite::disk::install_faults(dir.clone(), files.clone());
         world.network.listen(self.id, process.clone(), None);
@@ -459,7 +464,7 @@ impl Machine {
             Err(error) => return (process, Err(format_error_chain(&error))),
         };
         if let Some(newer_files) = newer_files {
-            release::check_downgrade_rejected(world, &process, newer_files, (&config, &environment)).await;
+            release::check_downgrade_rejected(world, &process, newer_files, &config, &environment).await;
         }
         let opened = tokio::select! {
             biased;
@@ -469,7 +474,7 @@ impl Machine {
         self.files.prune_deleted_files(&dir);
         let boot_id = SeededRng::new(world.plan.seed, &process.name).next_u64();
         let running = opened.and_then(|node| {
-            let front = Frontend::new(&node, &config, (transport, secret), boot_id)
+            let front = Frontend::new(&node, &config, transport, secret, boot_id)
                 .map_err(|error| format_error_chain(&error))?;
             Ok(RunningNode {
                 process: process.clone(),
@@ -513,14 +518,13 @@ impl Machine {
             log_corruption,
             ..
         } = &mut *state;
-        let files = (&*log, dir.as_path(), self.dir.as_path());
         // A corruption error would hide the expected version error, so test a rejected downgrade only if the log and
         // the WAL are intact.
-        let newer_files =
-            match installed.apply_pending_change(world, files, *log_corruption == LogCorruption::None, machine_rng) {
-                Ok(newer_files) => newer_files,
-                Err(message) => return Err((process, format!("simulator: {message}"))),
-            };
+        let may_reject = *log_corruption == LogCorruption::None;
+        let newer_files = match installed.apply_pending_change(world, log, &dir, &self.dir, may_reject, machine_rng) {
+            Ok(newer_files) => newer_files,
+            Err(message) => return Err((process, format!("simulator: {message}"))),
+        };
         process.set_release(installed.release);
         if world.is_fault_phase() && crash.is_some() && state.rng.one_in(world.plan.startup_crash_one_in) {
             let crash = *state.rng.pick(&[CrashKind::Kill, CrashKind::PowerLoss]);

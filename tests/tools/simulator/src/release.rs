@@ -70,7 +70,9 @@ impl InstalledRelease {
     pub fn apply_pending_change(
         &mut self,
         world: &World,
-        (log, dir, machine): (&MemDisk, &Path, &Path),
+        log: &MemDisk,
+        dir: &Path,
+        machine: &Path,
         may_reject: bool,
         rng: &mut SeededRng,
     ) -> io::Result<Option<NewerFiles>> {
@@ -222,7 +224,8 @@ pub async fn check_downgrade_rejected(
     world: &World,
     process: &SimProcess,
     newer_files: NewerFiles,
-    (config, environment): (&Config, &Environment),
+    config: &Config,
+    environment: &Environment,
 ) {
     let opened = tokio::select! {
         biased;

@@ -29,21 +29,37 @@ fn api_with_users(file: &str) -> ApiState {
     )
 }
 
-fn check_request(
-    api: &ApiState,
-    (method, permission): (&Method, Permission),
-    headers: &[(&str, &str)],
-) -> Result<(), CrossSiteError> {
-    let mut request = Request::builder().method(method).uri("/db/execute");
+/// The properties of a route that the cross-site check depends on.
+#[derive(Clone, Copy, Debug)]
+struct Route {
+    method: &'static Method,
+    permission: Permission,
+}
+
+fn check_request(api: &ApiState, route: Route, headers: &[(&str, &str)]) -> Result<(), CrossSiteError> {
+    let mut request = Request::builder().method(route.method).uri("/db/execute");
     for (name, value) in headers {
         request = request.header(*name, *value);
     }
-    check_cross_site(api, &request.body(()).unwrap().into_parts().0, permission)
+    check_cross_site(api, &request.body(()).unwrap().into_parts().0, route.permission)
 }
 
-const READ_ROUTE: (&Method, Permission) = (&Method::GET, Permission::Query);
-const WRITE_ROUTE: (&Method, Permission) = (&Method::POST, Permission::Execute);
-const STATUS_ROUTE: (&Method, Permission) = (&Method::GET, Permission::Status);
+const READ_ROUTE: Route = Route {
+    method: &Method::GET,
+    permission: Permission::Query,
+};
+const WRITE_ROUTE: Route = Route {
+    method: &Method::POST,
+    permission: Permission::Execute,
+};
+const CONSOLE_ROUTE: Route = Route {
+    method: &Method::GET,
+    permission: Permission::Ui,
+};
+const STATUS_ROUTE: Route = Route {
+    method: &Method::GET,
+    permission: Permission::Status,
+};
 
 #[test]
 fn cross_origin_request_cannot_write_or_use_a_password() {
@@ -53,7 +69,10 @@ fn cross_origin_request_cannot_write_or_use_a_password() {
     for (route, origin, more, expected) in [
         (WRITE_ROUTE, ATTACKER_ORIGIN, None, cross_origin(ATTACKER_ORIGIN)),
         (
-            (&Method::DELETE, Permission::Remove),
+            Route {
+                method: &Method::DELETE,
+                permission: Permission::Remove,
+            },
             ATTACKER_ORIGIN,
             None,
             cross_origin(ATTACKER_ORIGIN),
@@ -126,7 +145,7 @@ fn cross_site_image_request_cannot_run_a_query() {
         check_request(&api, STATUS_ROUTE, &[&with_page[..], &[BASIC_AUTH_HEADER]].concat()),
         Ok(())
     );
-    assert_eq!(check_request(&api, (&Method::GET, Permission::Ui), &image), Ok(()));
+    assert_eq!(check_request(&api, CONSOLE_ROUTE, &image), Ok(()));
     for site in ["same-origin", "same-site", "none"] {
         assert_eq!(
             check_request(&api, READ_ROUTE, &[image[0], ("sec-fetch-site", site)]),

@@ -92,7 +92,7 @@ fn make_client(script: &[AttemptResult]) -> WorkloadClient<ScriptedTransport> {
         script: script.iter().cloned().collect(),
         ..ScriptedTransport::default()
     };
-    WorkloadClient::new(transport, 1, 1, (IdBase::default(), 1), 0)
+    WorkloadClient::new(transport, 1, 1, IdBase::default(), 1, 0)
 }
 
 fn complete<R>(future: impl Future<Output = R>) -> R {
