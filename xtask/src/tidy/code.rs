@@ -74,12 +74,12 @@ fn block_comment_length(rest: &[char]) -> usize {
     while at < rest.len() {
         match &rest[at..] {
             ['/', '*', ..] => {
-                depth = depth + 1;
-                at = at + 2;
+                depth += 1;
+                at += 2;
             }
             ['*', '/', ..] => {
-                depth = depth - 1;
-                at = at + 2;
+                depth -= 1;
+                at += 2;
             }
             _ => at += 1,
         }

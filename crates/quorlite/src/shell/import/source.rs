@@ -529,7 +529,7 @@ fn uses_quoting(file: &mut impl BufRead) -> io::Result<bool> {
                 tabs += 1;
             } else if byte == b'\n' {
                 is_uniform &= tabs > 0 && (lines == 0 || tabs == tabs_before);
-                lines = lines + 1;
+                lines += 1;
                 tabs_before = tabs;
                 tabs = 0;
             }
