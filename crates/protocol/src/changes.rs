@@ -148,7 +148,11 @@ impl ChangeGroup {
         let mut group = Self::default();
         // A protobuf key is `tag << 3 | wire type`. Peek at the tag without consuming the key, so that the first table
         // remains in `encoded`.
-        while (encoded.chunk().first()).is_some_and(|key| u32::from(key >> 3) < TABLES_TAG) {
+        while encoded
+            .chunk()
+            .first()
+            .is_some_and(|key| u32::from(key >> 3) < TABLES_TAG)
+        {
             let (tag, wire_type) = encoding::decode_key(encoded)?;
             group.merge_field(tag, wire_type, encoded, DecodeContext::default())?;
         }

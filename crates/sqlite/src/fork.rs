@@ -524,7 +524,10 @@ impl Fork {
 
     /// Returns whether all entries that the fork includes have been published.
     pub fn is_published(&self) -> bool {
-        (self.snapshot.pending.as_ref()).is_none_or(|it| it.last_commit().is_published())
+        self.snapshot
+            .pending
+            .as_ref()
+            .is_none_or(|it| it.last_commit().is_published())
     }
 
     /// Returns the snapshot's [`ReplicaState::content_id`](crate::ReplicaState::content_id).
@@ -593,7 +596,10 @@ impl Fork {
         let outcome = self.run.execute_sql(connection.engine(), &self.limits, &timed);
         // The commit could not replay such a failure with the same result on every replica, so the transaction ends.
         let outcome = outcome.or_else(|error| {
-            (connection.engine().attribute_to_statement(error)).map(ForkStatementResult::ending_transaction)
+            connection
+                .engine()
+                .attribute_to_statement(error)
+                .map(ForkStatementResult::ending_transaction)
         });
         let outcome = self.classify_outcome(outcome);
         // A result that can differ between nodes may depend on the first page, e.g. that of `PRAGMA page_count`.
@@ -664,7 +670,7 @@ impl Fork {
             return Err(ForkError::LimitExceeded(message));
         }
         let take_flag =
-            |connection: &ForkConnection| (connection.context.has_seen_corruption).swap(false, Ordering::Relaxed);
+            |connection: &ForkConnection| connection.context.has_seen_corruption.swap(false, Ordering::Relaxed);
         if self.connection.as_ref().is_some_and(take_flag) {
             self.readers.report_corruption();
         }

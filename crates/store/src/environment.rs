@@ -141,9 +141,9 @@ impl Runner {
     pub async fn run_blocking<R: Send + 'static>(self, work: impl FnOnce() -> R + Send + 'static) -> Result<R, Error> {
         match self {
             Self::Inline => Ok(work()),
-            Self::Threads => {
-                (tokio::task::spawn_blocking(work).await).map_err(|error| Error::Stopped(error.to_string()))
-            }
+            Self::Threads => tokio::task::spawn_blocking(work)
+                .await
+                .map_err(|error| Error::Stopped(error.to_string())),
         }
     }
 
@@ -155,7 +155,9 @@ impl Runner {
     ) -> Result<R, Error> {
         match self {
             Self::Inline => Ok(work()),
-            Self::Threads => (spawn_low_priority(work).await).map_err(|error| Error::Stopped(error.to_string())),
+            Self::Threads => spawn_low_priority(work)
+                .await
+                .map_err(|error| Error::Stopped(error.to_string())),
         }
     }
 

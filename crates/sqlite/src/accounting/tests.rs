@@ -70,7 +70,10 @@ impl TestDatabase {
             ..WriteRequest::default()
         };
         self.writer.begin().unwrap();
-        match (self.writer).run(&request, SavepointPolicy::Always, RetryState::default()) {
+        match self
+            .writer
+            .run(&request, SavepointPolicy::Always, RetryState::default())
+        {
             Ok(AttemptOutcome::Done(executed)) => Some(format!("{:?}", executed.reply.outcomes[0].kind)),
             Ok(_) => Some("rolled back".to_owned()),
             Err(Error::OutOfMemory(_)) => None,

@@ -428,7 +428,11 @@ impl Head {
         shared.region(0).restart(&header);
         let code = shared.change_lock(range, ffi::SQLITE_SHM_UNLOCK);
         state.published = header;
-        (state.private.iter().skip(RETAINED_REGIONS)).for_each(PrivateRegion::release_memory);
+        state
+            .private
+            .iter()
+            .skip(RETAINED_REGIONS)
+            .for_each(PrivateRegion::release_memory);
         code
     }
 }

@@ -35,7 +35,7 @@ impl Call<'_> {
         compute: impl FnOnce() -> Result<T, String>,
     ) -> Result<Arc<T>, String> {
         // SAFETY: the context is valid during the call, and only this method stores auxiliary data in it.
-        let stored = unsafe { (ffi::sqlite3_get_auxdata(self.context, 0).cast::<CachedValue>()).as_ref() };
+        let stored = unsafe { ffi::sqlite3_get_auxdata(self.context, 0).cast::<CachedValue>().as_ref() };
         if let Some(value) = stored.and_then(|stored| Arc::clone(stored).downcast().ok()) {
             return Ok(value);
         }

@@ -349,8 +349,9 @@ impl ReadAuthorizer {
                 // SQLite ignores `PRAGMA foreign_keys` inside a transaction, and every read runs in a transaction, so
                 // apply the setting through the C API instead.
                 if let Some(is_on) = state.foreign_keys {
-                    let set =
-                        (cached_connection.connection()).set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on);
+                    let set = cached_connection
+                        .connection()
+                        .set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on);
                     set.map_err(|error| PrepareError::Statement(to_sql_error(error)))?;
                 }
                 Ok(AuthorizedStatement {

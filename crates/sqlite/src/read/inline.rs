@@ -169,7 +169,8 @@ impl Reader {
             CostProfile::Long
         };
         let inspect = || has_only_bounded_steps(self.connection(), ready.text, |_, _, _| true);
-        (self.statement_profiles).record_run(ready.text, profile_from_steps, || self.authorizer.bypass(inspect));
+        self.statement_profiles
+            .record_run(ready.text, profile_from_steps, || self.authorizer.bypass(inspect));
     }
 }
 

@@ -261,7 +261,8 @@ impl Reader {
     /// Describes the first statement of `sql` against the current schema. Fails if SQLite cannot prepare it.
     pub fn describe(&self, sql: &str) -> Result<StatementDescription, SqlError> {
         let memory_scope = MemoryScope::for_read();
-        let described = (self.begin_read())
+        let described = self
+            .begin_read()
             .and_then(|_transaction| authorizer::describe(&self.cached_connection, &self.authorizer, sql));
         let described = described.map_err(|error| {
             accounting::take_memory_error().map_or(error, |message| SqlError::with_code(ffi::SQLITE_NOMEM, message))
@@ -373,9 +374,12 @@ impl Reader {
                 // SQLite ignores `PRAGMA foreign_keys` inside a transaction, and every read runs in a transaction, so
                 // apply the setting through the C API instead.
                 Setting::ForeignKeys => {
-                    (self.connection()).set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on)?;
+                    self.connection()
+                        .set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on)?;
                 }
-                _ => (self.connection()).execute_batch(&format!("PRAGMA {}={is_on}", setting.name()))?,
+                _ => self
+                    .connection()
+                    .execute_batch(&format!("PRAGMA {}={is_on}", setting.name()))?,
             }
         }
         Ok(())
@@ -393,7 +397,9 @@ impl Reader {
         let started = self.monitor.now();
         let run = match self.monitor.check_at(started) {
             Some(reason) => Err(StopReason::Interrupted(reason)),
-            None => (self.run_sql(statement, options, sink)).and_then(|()| stop_if_denied_memory()),
+            None => self
+                .run_sql(statement, options, sink)
+                .and_then(|()| stop_if_denied_memory()),
         };
         if accounting::was_denied_memory() {
             // What the connection has cached may be incomplete, e.g. a statement's column names.
@@ -444,7 +450,9 @@ impl Reader {
         };
         // Lower the limits only now, so that they do not apply to loading the schema.
         let inline_limits = (INLINE_VALUE_BYTES_MAX, INLINE_VALUE_BYTES_MAX);
-        let _length_guard = (self.monitor.is_inline())
+        let _length_guard = self
+            .monitor
+            .is_inline()
             .then(|| LengthLimitGuard::set(self.connection(), inline_limits))
             .transpose()
             .map_err(|_| StopReason::Interrupted(InterruptReason::StepQuantum))?;
@@ -483,7 +491,7 @@ impl Reader {
     /// SQLite itself notices a schema change only when it runs a statement. That is too late for PRAGMAs, EXPLAIN and
     /// column descriptions, whose results are computed during preparation, and for the authorizer.
     fn begin_read(&self) -> Result<Option<ReadTransaction<'_>>, SqlError> {
-        let transaction = (self.connection().is_autocommit()).then(|| ReadTransaction::begin(self));
+        let transaction = self.connection().is_autocommit().then(|| ReadTransaction::begin(self));
         let transaction = transaction.transpose()?;
         let version = self.authorizer.bypass(|| self.cached_connection.schema_version())?;
         if self.schema_version.get() != Some(version) {

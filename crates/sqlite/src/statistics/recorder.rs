@@ -101,7 +101,9 @@ impl StatementRecorder {
 
     /// Like [`Self::restart_attempt`], but keeps the last sample, because later attempts skip its statement.
     pub(crate) fn restart_attempt_without_last_statement(&mut self) {
-        let last = (self.last).map(|(position, sample)| (Arc::clone(&self.pending[position].0), sample.into()));
+        let last = self
+            .last
+            .map(|(position, sample)| (Arc::clone(&self.pending[position].0), sample.into()));
         self.restart_attempt();
         self.pending.extend(last);
         self.kept_count = self.pending.len();

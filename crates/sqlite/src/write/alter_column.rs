@@ -85,7 +85,10 @@ impl AlterColumn<'_> {
     fn try_run(&self, engine: &Engine<'_>) -> Result<(), AlterError> {
         let table = Table::find(engine, self)?;
         let old = table.read_structure()?;
-        let position = (old.columns.iter()).position(|column| column.name.eq_ignore_ascii_case(&self.column));
+        let position = old
+            .columns
+            .iter()
+            .position(|column| column.name.eq_ignore_ascii_case(&self.column));
         let position = position.ok_or_else(|| SqlError::new(format!("no such column: \"{}\"", self.column)))?;
         if self.renames_column() {
             return Err(SqlError::new(RENAME_UNSUPPORTED_MESSAGE).into());
@@ -171,7 +174,11 @@ impl<'e, 'c> Table<'e, 'c> {
         if temp_tables.keys().any(|table| table.eq_ignore_ascii_case(name)) {
             return Err(SqlError::new(TEMP_TABLE_MESSAGE).into());
         }
-        if let Some(schema) = (change.schema.as_ref()).filter(|schema| !schema.eq_ignore_ascii_case("main")) {
+        if let Some(schema) = change
+            .schema
+            .as_ref()
+            .filter(|schema| !schema.eq_ignore_ascii_case("main"))
+        {
             return Err(SqlError::new(format!("no such table: {schema}.{name}")).into());
         }
         let mut found = None;
@@ -197,7 +204,8 @@ impl<'e, 'c> Table<'e, 'c> {
     }
 
     fn read_structure(&self) -> Result<TableStructure, SqlError> {
-        (self.engine).without_authorizer(|connection| TableStructure::read(connection, &self.name))
+        self.engine
+            .without_authorizer(|connection| TableStructure::read(connection, &self.name))
     }
 
     /// Returns the structure that the table would have with the definition `sql`. Hides the table, creates an empty one
@@ -271,7 +279,10 @@ impl<'e, 'c> Table<'e, 'c> {
             Affinity::Real => format!("iif({integer}, CAST({column} AS REAL), {column})"),
             _ => column.to_owned(),
         };
-        let has_stored_expression = (new.columns.iter()).any(|column| column.storage == Storage::GeneratedStored);
+        let has_stored_expression = new
+            .columns
+            .iter()
+            .any(|column| column.storage == Storage::GeneratedStored);
         let predicate = match to {
             // A stored expression may compare the column, and so depend on its affinity and collation in every row.
             _ if has_stored_expression => "1".to_owned(),
@@ -301,10 +312,14 @@ impl<'e, 'c> Table<'e, 'c> {
     /// constraints. `OR ABORT` overrides conflict clauses, which could delete or skip rows.
     fn update_rows(&self, assignment: &str, predicate: &str) -> Result<(), AlterError> {
         let enable_triggers = |is_on| {
-            let set = (self.engine.connection()).set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, is_on);
+            let set = self
+                .engine
+                .connection()
+                .set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, is_on);
             set.map(drop).map_err(Error::sqlite("configure the writer"))
         };
-        (self.engine).apply_settings(EnabledSettings::default().with(Setting::IgnoreCheckConstraints, true))?;
+        self.engine
+            .apply_settings(EnabledSettings::default().with(Setting::IgnoreCheckConstraints, true))?;
         enable_triggers(false)?;
         let sql = format!(
             "UPDATE OR ABORT {} SET {assignment} WHERE {predicate}",
@@ -319,7 +334,9 @@ impl<'e, 'c> Table<'e, 'c> {
     /// evaluates the user's expressions.
     fn for_each_row(&self, sql: &str, on_row: impl FnMut(&[CellRef<'_>])) -> Result<(), SqlError> {
         self.engine.begin_statement();
-        let result = (self.engine).without_authorizer(|connection| connection.for_each_row(sql, &[], on_row));
+        let result = self
+            .engine
+            .without_authorizer(|connection| connection.for_each_row(sql, &[], on_row));
         self.engine.end_statement();
         result
     }

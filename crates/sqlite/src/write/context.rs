@@ -286,8 +286,10 @@ impl WriterContext {
 
     /// Returns whether `name` is reserved, so that the current entry may not use it for a table, view or index.
     pub(crate) fn is_reserved_name(&self, name: &str) -> bool {
-        let is_internal_pragma =
-            (INTERNAL_PRAGMA_TABLES.iter().chain(&MODULE_PRAGMA_TABLES)).any(|table| name.eq_ignore_ascii_case(table));
+        let is_internal_pragma = INTERNAL_PRAGMA_TABLES
+            .iter()
+            .chain(&MODULE_PRAGMA_TABLES)
+            .any(|table| name.eq_ignore_ascii_case(table));
         is_internal_pragma || protected_tables::needs_privilege(name) && !self.is_privileged.load(Relaxed)
     }
 

@@ -372,7 +372,9 @@ impl<'a> Engine<'a> {
     /// Applies the `wanted` settings to the connection.
     pub(crate) fn apply_settings(&self, wanted: EnabledSettings) -> Result<(), Error> {
         let current = self.context.settings();
-        (self.context.has_enforced_foreign_keys).fetch_or(wanted.has(Setting::ForeignKeys), Relaxed);
+        self.context
+            .has_enforced_foreign_keys
+            .fetch_or(wanted.has(Setting::ForeignKeys), Relaxed);
         if current == wanted {
             return Ok(());
         }
@@ -380,7 +382,9 @@ impl<'a> Engine<'a> {
         // running it. A compilation error would then be reported as a runtime error here, but as a prepare error on a
         // replica that has not cached the statement (invariant D3).
         self.cached_connection.clear_cache();
-        (self.context.has_replaced_like).fetch_or(wanted.has(Setting::CaseSensitiveLike), Relaxed);
+        self.context
+            .has_replaced_like
+            .fetch_or(wanted.has(Setting::CaseSensitiveLike), Relaxed);
         for setting in Setting::ALL {
             let on = wanted.has(setting);
             if current.has(setting) != on {

@@ -563,7 +563,9 @@ impl<'a> EntryExecutor<'a> {
             random_position: failure.random_position.into(),
             settings: EnabledSettings(failure.settings as u8),
         };
-        (retry_state.rolled_back_units).insert(failure.position as usize, unit_result);
+        retry_state
+            .rolled_back_units
+            .insert(failure.position as usize, unit_result);
     }
 
     /// Restores a unit's result and execution state from an earlier attempt.

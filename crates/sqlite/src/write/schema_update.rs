@@ -215,7 +215,9 @@ impl Engine<'_> {
         self.context.callbacks.row_changes.invalidate_columns();
         self.run_internal_operation("read the schema", |cached_connection| {
             // With `auto_vacuum`, SQLite moves the root page of another table into the freed page.
-            (self.context.protected_tables.lock())
+            self.context
+                .protected_tables
+                .lock()
                 .reload_root_pages(cached_connection, protected_tables::is_protected)?;
             cached_connection.for_each_row(SELECT_LAST_ROWID, &[], |row| {
                 if let [CellRef::Integer(rowid)] = row {

@@ -105,7 +105,9 @@ impl<'a> EntryExecutor<'a> {
             Program::Sqlite(statement) => Some(statement),
             Program::Empty | Program::AlterColumn(_) => None,
         };
-        let is_full_scan = (statement.as_mut()).is_some_and(|statement| statement.take_full_scan_flag());
+        let is_full_scan = statement
+            .as_mut()
+            .is_some_and(|statement| statement.take_full_scan_flag());
         let Some(started_at) = started_at else { return };
         let sample = Sample {
             elapsed: started_at.elapsed(),
@@ -173,7 +175,8 @@ impl<'a> EntryExecutor<'a> {
         let length_guard = length_guard.transpose()?;
         let mut outcome = match program {
             Program::Empty => Ok(StatementOutput::empty()),
-            Program::AlterColumn(change) => (change.run(&engine)?)
+            Program::AlterColumn(change) => change
+                .run(&engine)?
                 .map(|()| StatementOutput::empty())
                 .map_err(StatementFailure::from),
             Program::Sqlite(statement) if flags.has(StatementFlags::DROP_TABLE) => {
@@ -192,7 +195,9 @@ impl<'a> EntryExecutor<'a> {
                 // names here. Returning early is safe, because the caller's [`StatementScope`] reloads the schema when
                 // it rolls back.
                 if flags.has(StatementFlags::ALTER_TABLE)
-                    && (change.new_tables(&tables)).any(|(name, _)| engine.context.is_reserved_name(name))
+                    && change
+                        .new_tables(&tables)
+                        .any(|(name, _)| engine.context.is_reserved_name(name))
                 {
                     return Ok(Err(SqlError::new(RESERVED_NAME_MESSAGE).into()));
                 }

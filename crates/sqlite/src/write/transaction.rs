@@ -374,7 +374,9 @@ impl DatabaseWriter {
         engine.apply_settings(self.settings().with(Setting::ForeignKeys, transaction.foreign_keys))?;
         engine.context.allows_savepoints.store(true, Relaxed);
         let replay = || run.replay(engine, self.limits(), transaction, is_unchanged);
-        let is_committed = (engine.cached_connection).with_memory_limit(self.limits().entry_memory_max, replay);
+        let is_committed = engine
+            .cached_connection
+            .with_memory_limit(self.limits().entry_memory_max, replay);
         engine.context.allows_savepoints.store(false, Relaxed);
         // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
         // connection.

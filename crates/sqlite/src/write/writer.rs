@@ -438,7 +438,9 @@ impl DatabaseWriter {
         };
         engine.apply_settings(self.settings)?;
         let run = || ScriptRun::new(engine, &mut self.state, &self.limits, seed).run(text);
-        let outcome = (self.cached_connection).with_memory_limit(self.limits.entry_memory_max, run);
+        let outcome = self
+            .cached_connection
+            .with_memory_limit(self.limits.entry_memory_max, run);
         self.restore_settings()?;
         outcome
     }
@@ -728,7 +730,8 @@ impl DatabaseWriter {
             return self.engine().apply_settings(self.settings);
         }
         let is_enforced = self.context.settings().has(Setting::ForeignKeys);
-        (self.engine()).apply_settings(self.settings.with(Setting::ForeignKeys, is_enforced))
+        self.engine()
+            .apply_settings(self.settings.with(Setting::ForeignKeys, is_enforced))
     }
 
     /// Returns the settings that each entry starts with.

@@ -116,7 +116,10 @@ impl Applier {
             self.discard_pending_commits()?;
         }
         // The first entry of a term is always blank.
-        if (self.last_executed()).is_some_and(|last| last.index + 1 == base.index && last.term < base.term) {
+        if self
+            .last_executed()
+            .is_some_and(|last| last.index + 1 == base.index && last.term < base.term)
+        {
             let blank = Entry {
                 position: base,
                 body: EntryBody::Blank,

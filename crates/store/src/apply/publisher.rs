@@ -152,7 +152,11 @@ impl Publisher {
     /// Returns the total size of the pending entries and their replies, in bytes.
     pub(super) fn pending_bytes(&self) -> usize {
         let state = self.state.lock();
-        (state.pending.iter().map(|(_, it)| it.command_bytes + it.reply_bytes)).sum()
+        state
+            .pending
+            .iter()
+            .map(|(_, it)| it.command_bytes + it.reply_bytes)
+            .sum()
     }
 
     /// Returns whether a pending commit contains an entry that satisfies `predicate`.
@@ -169,10 +173,14 @@ impl Publication {
         let index = state.applied.map_or(0, |at| at.index);
         if let Some(node_state) = node_state {
             if state.clock_us < self.previous_clock_us {
-                (node_state.clocks).warn_time_went_backward(index, self.previous_clock_us, state.clock_us);
+                node_state
+                    .clocks
+                    .warn_time_went_backward(index, self.previous_clock_us, state.clock_us);
             }
             *node_state.known_keys.lock() = self.known_keys;
-            (node_state.enforces_foreign_keys).store(self.commit.enforces_foreign_keys(), Ordering::Relaxed);
+            node_state
+                .enforces_foreign_keys
+                .store(self.commit.enforces_foreign_keys(), Ordering::Relaxed);
             if self.has_changed_schema {
                 node_state.schema_changed_index.store(index, Ordering::Relaxed);
             }

@@ -478,7 +478,9 @@ impl State {
     }
 
     fn is_running(&self, job: &RangeJob) -> bool {
-        (self.running.as_ref()).is_some_and(|running| Arc::ptr_eq(&running.progress, &job.progress))
+        self.running
+            .as_ref()
+            .is_some_and(|running| Arc::ptr_eq(&running.progress, &job.progress))
     }
 
     fn status(&self, now_us: i64) -> VerificationStatus {

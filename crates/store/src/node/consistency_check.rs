@@ -303,7 +303,9 @@ impl HealthMonitor {
             .filter(|(_, report)| report.quarantine.is_none())
             .map(|(id, report)| Participant {
                 id: *id,
-                is_voter: (members.iter()).any(|member| member.peer.id == *id && member.is_active_voter()),
+                is_voter: members
+                    .iter()
+                    .any(|member| member.peer.id == *id && member.is_active_voter()),
                 opened_at_index: report.opened_at_index,
                 report: &report.pass,
             })

@@ -54,7 +54,10 @@ impl EventObserver {
             false => inner.raft_node.last_leader_contact().term,
         };
         let members = metrics.membership_config.membership();
-        let is_known = (self.leader.as_ref()).is_some_and(|known| (known.id, known.term) == (id, term));
+        let is_known = self
+            .leader
+            .as_ref()
+            .is_some_and(|known| (known.id, known.term) == (id, term));
         let Some(name) = members
             .get_node(&id)
             .filter(|_| !is_known)
@@ -94,7 +97,9 @@ impl EventObserver {
         self.membership = *config.log_id();
         let previous = std::mem::replace(&mut self.members, membership::members(config.membership()));
         // A node that starts or joins replays old changes. Its first membership is a change only in a new cluster.
-        let replayed_index = (inner.committed_at_start).max(inner.raft_node.last_leader_contact().first_committed);
+        let replayed_index = inner
+            .committed_at_start
+            .max(inner.raft_node.last_leader_contact().first_committed);
         let is_replayed = self.membership.is_none_or(|id| id.index <= replayed_index);
         if is_replayed || previous.is_empty() && replayed_index > 0 {
             return;
@@ -162,7 +167,9 @@ impl EventObserver {
         }
         let previous = std::mem::replace(&mut self.stalls, inner.stalls.lock().clone());
         let contains = |stalls: &[Stall], stall: &Stall| {
-            (stalls.iter()).any(|other| other.node == stall.node && other.cause == stall.cause)
+            stalls
+                .iter()
+                .any(|other| other.node == stall.node && other.cause == stall.cause)
         };
         for Stall { node, cause, .. } in self.stalls.iter().filter(|stall| !contains(&previous, stall)) {
             let summary = format!("{node}: {}", cause.description());

@@ -817,7 +817,9 @@ impl TransactionState {
     /// Runs a single short statement on this thread. Returns `None` if [`Self::run_all`] must run `statements` instead.
     fn run_inline(&mut self, statements: &mut Vec<TransactionStatement>) -> Option<Result<StatementResult, String>> {
         let [only] = &statements[..] else { return None };
-        let executed = (self.fork).run_inline(only.statement.as_ref()?, only.kind(), only.clock_us, only.seed)?;
+        let executed = self
+            .fork
+            .run_inline(only.statement.as_ref()?, only.kind(), only.clock_us, only.seed)?;
         Some(self.record_statement(statements.pop()?, executed))
     }
 

@@ -50,7 +50,9 @@ async fn begin_immediate(node: &Node) -> InteractiveTransaction {
 }
 
 async fn run(transaction: &mut InteractiveTransaction, sql: &str) -> Result<Vec<StatementResult>, Error> {
-    (transaction.run(vec![Statement::new(sql)], RequestKind::Request, TIMEOUT)).await
+    transaction
+        .run(vec![Statement::new(sql)], RequestKind::Request, TIMEOUT)
+        .await
 }
 
 /// Starts a write, and returns once it is in the leader's log.

@@ -103,7 +103,9 @@ async fn corruption_fails_a_statement_in_a_transaction_and_in_a_dry_run() {
     ];
     let request = leader.stamp(statements.clone(), RequestKind::Execute, false);
     let reply = leader.dry_run(request, TIMEOUT, TIMEOUT).await.unwrap();
-    let codes: Vec<_> = (reply.outcomes.iter())
+    let codes: Vec<_> = reply
+        .outcomes
+        .iter()
         .map(|outcome| outcome.error().map(|error| error.code))
         .collect();
     assert_eq!(codes, [Some(SQLITE_CORRUPT_INDEX), None]);

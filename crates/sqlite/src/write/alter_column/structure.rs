@@ -169,7 +169,9 @@ fn read_columns(connection: &CachedConnection, table: &str) -> Result<Vec<Column
         }
     })?;
     for column in &mut columns {
-        let metadata = (connection.connection()).column_metadata(Some("main"), table, column.name.as_str());
+        let metadata = connection
+            .connection()
+            .column_metadata(Some("main"), table, column.name.as_str());
         let (declared_type, collation, _, _, is_autoincrement) = metadata.map_err(to_sql_error)?;
         let to_uppercase = |name: std::ffi::CString| name.to_string_lossy().to_ascii_uppercase();
         column.declared_type = declared_type.map(to_uppercase);

@@ -209,7 +209,9 @@ impl RangeScan {
             let _ = done.send((snapshot, result));
         });
         started.map_err(Error::io("could not spawn verification thread".to_owned()))?;
-        (scanned.await).map_err(|_| Error::Stopped("the verification thread has panicked".to_owned()))
+        scanned
+            .await
+            .map_err(|_| Error::Stopped("the verification thread has panicked".to_owned()))
     }
 
     /// Saves the number of attempts before the scan starts, because the scan may crash the process.
@@ -311,7 +313,9 @@ impl RangeScan {
 
     fn record_hash(&self, kind: HashKind, hash: u64) {
         let index = self.job.index;
-        (self.health.state_hashes).record_in_epoch(self.epoch, StateHash { kind, index, hash });
+        self.health
+            .state_hashes
+            .record_in_epoch(self.epoch, StateHash { kind, index, hash });
     }
 }
 

@@ -90,7 +90,10 @@ impl BatchBuilder {
             return Ok(batch);
         }
         if let Err(error) = self.fill_with_retries(applier, &mut batch) {
-            (self.queue.state.lock()).requeue(batch.items.iter().map(|item| item.ticket));
+            self.queue
+                .state
+                .lock()
+                .requeue(batch.items.iter().map(|item| item.ticket));
             applier.discard_statistics();
             // Ignore a rollback failure, because the original error is more informative.
             let _ = applier.discard_pending_commits();

@@ -167,7 +167,9 @@ async fn propose(inner: &Arc<Inner>, items: &[BatchItem], base: Position) -> boo
         let results = inner.raft_node.propose_batch(proposals.clone());
         let Ok(results) = timeout(inner.config.apply_timeout, results).await else {
             let mut state = inner.proposal_queue.state.lock();
-            (items.iter()).for_each(|item| state.complete(item.ticket, Err(Error::EnqueueTimeout)));
+            items
+                .iter()
+                .for_each(|item| state.complete(item.ticket, Err(Error::EnqueueTimeout)));
             return false;
         };
         let mut results = results.peekable();
@@ -180,7 +182,11 @@ async fn propose(inner: &Arc<Inner>, items: &[BatchItem], base: Position) -> boo
             }
         }
     }
-    (inner.proposal_queue.state.lock()).requeue(items.iter().map(|item| item.ticket));
+    inner
+        .proposal_queue
+        .state
+        .lock()
+        .requeue(items.iter().map(|item| item.ticket));
     false
 }
 
@@ -285,7 +291,9 @@ async fn acknowledge_if_slow(
         && let Some(inner) = node.upgrade()
     {
         let mut state = inner.proposal_queue.state.lock();
-        (requests.iter()).for_each(|(ticket, _)| state.complete(*ticket, Ok(WriteReply::default())));
+        requests
+            .iter()
+            .for_each(|(ticket, _)| state.complete(*ticket, Ok(WriteReply::default())));
     }
 }
 

@@ -27,7 +27,9 @@ impl Node {
         execution_time_max: Duration,
     ) -> Result<WriteReply, Error> {
         let counters = SessionCounters::default();
-        let mut transaction = (self.begin_transaction(TransactionMode::Concurrent, counters, timeout)).await?;
+        let mut transaction = self
+            .begin_transaction(TransactionMode::Concurrent, counters, timeout)
+            .await?;
         let fork = transaction.open_fork(counters, Instant::now() + timeout).await?.fork;
         let executed = transaction.run_in_fork(fork.handle(), execution_time_max, move || {
             fork.dry_run(&request).map_err(|error| match error {

@@ -245,8 +245,14 @@ impl CopyRequirement {
 impl TransferState {
     /// Returns each index after which the log is retained, with the claim that pays for it.
     fn retentions(&self) -> impl Iterator<Item = (u64, &DiskClaim)> {
-        let copies = (self.copies.iter()).map(|entry| (entry.retained_after, &entry.copy.header.claim));
-        let followers = (self.catching_up.values()).map(|follower| (follower.retained_after, &follower.claim));
+        let copies = self
+            .copies
+            .iter()
+            .map(|entry| (entry.retained_after, &entry.copy.header.claim));
+        let followers = self
+            .catching_up
+            .values()
+            .map(|follower| (follower.retained_after, &follower.claim));
         copies.chain(followers)
     }
 

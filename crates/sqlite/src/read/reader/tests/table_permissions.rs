@@ -88,8 +88,9 @@ fn generate_queries(table: &str) -> Vec<Statement> {
 
 /// Returns the options of a user who may read `pet`, `toy`, `json_each` and all views.
 fn restricted_options() -> QueryOptions {
-    let views =
-        (forbidden_tables().chain(["toy"])).flat_map(|table| [format!("over_{table}"), format!("joined_{table}")]);
+    let views = forbidden_tables()
+        .chain(["toy"])
+        .flat_map(|table| [format!("over_{table}"), format!("joined_{table}")]);
     let tables: Arc<[String]> = views.chain(["pet", "toy", "json_each"].map(String::from)).collect();
     QueryOptions {
         tables: Some(tables),
@@ -107,8 +108,9 @@ fn forbidden_content_never_changes_a_result() {
     {
         let mut readers = databases.each_ref().map(Fixture::open_reader);
         for query in generate_queries(table) {
-            let [first, second] =
-                (readers.each_mut()).map(|reader| run_query(reader, std::slice::from_ref(&query), &options));
+            let [first, second] = readers
+                .each_mut()
+                .map(|reader| run_query(reader, std::slice::from_ref(&query), &options));
             assert_eq!(first, second, "{}", query.sql);
         }
     }
@@ -195,7 +197,9 @@ fn forbidden_table_cannot_be_read_indirectly() {
             "SELECT pet.v FROM pet JOIN # ON 1",
         ] {
             let query = [Statement::new(template.replace('#', table))];
-            let [first, second] = (databases.each_ref()).map(|db| run_query(&mut db.open_reader(), &query, &options));
+            let [first, second] = databases
+                .each_ref()
+                .map(|db| run_query(&mut db.open_reader(), &query, &options));
             assert_eq!(first, second, "{}", query[0].sql);
             assert!(first.iter().any(|line| line.starts_with('!')), "{first:?}");
         }

@@ -140,7 +140,9 @@ impl Workload {
 fn begin_and_execute(writer: &mut DatabaseWriter, sql: &str) {
     writer.begin().unwrap();
     let sql = format!("PRAGMA cache_size=10; {sql}");
-    (writer.without_authorizer(|connection| connection.execute_batch(&sql))).unwrap();
+    writer
+        .without_authorizer(|connection| connection.execute_batch(&sql))
+        .unwrap();
 }
 
 fn read_content(connection: &Connection) -> String {
@@ -150,7 +152,9 @@ fn read_content(connection: &Connection) -> String {
 /// Opens a connection that uses SQLite's own VFS.
 fn open_plain(path: &Path) -> Connection {
     let connection = Connection::open(path).unwrap();
-    (connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)).unwrap();
+    connection
+        .set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)
+        .unwrap();
     connection.execute_batch("PRAGMA cache_size=5").unwrap();
     connection
 }
@@ -158,13 +162,17 @@ fn open_plain(path: &Path) -> Connection {
 /// Asserts that `connection` sees an intact database with the content of a published version, and returns that version.
 fn verify(connection: &Connection, history: &Mutex<History>) -> usize {
     connection.execute_batch("BEGIN").unwrap();
-    let version: u32 = (connection.query_row("SELECT version FROM meta", [], |row| row.get(0))).unwrap();
+    let version: u32 = connection
+        .query_row("SELECT version FROM meta", [], |row| row.get(0))
+        .unwrap();
     let expected = history.lock().contents.get(version as usize).cloned();
     assert!(
         Some(read_content(connection)) == expected,
         "version {version} was not published"
     );
-    let integrity: String = (connection.query_row("PRAGMA integrity_check(1)", [], |row| row.get(0))).unwrap();
+    let integrity: String = connection
+        .query_row("PRAGMA integrity_check(1)", [], |row| row.get(0))
+        .unwrap();
     assert_eq!(integrity, "ok");
     connection.execute_batch("COMMIT").unwrap();
     version as usize

@@ -682,7 +682,9 @@ fn unreported_corruption_is_detected_before_the_commit() {
     let mut writer = DatabaseWriter::open(&path, &options).unwrap();
     writer.begin().unwrap();
     writer.check_writable().unwrap();
-    (writer.without_authorizer(|connection| connection.execute_batch("SELECT * FROM t"))).unwrap_err();
+    writer
+        .without_authorizer(|connection| connection.execute_batch("SELECT * FROM t"))
+        .unwrap_err();
     assert!(matches!(writer.check_writable(), Err(Error::CorruptDatabase { .. })));
     assert!(writer.take_corruption_flag());
     writer.rollback().unwrap();
