@@ -59,10 +59,8 @@ pub fn release_free_memory() {
 }
 
 fn watch_memory() {
-    let (release_bytes, pressure_bytes) = (
-        limit() / 100 * RELEASE_THRESHOLD_PERCENT,
-        limit() / 100 * PRESSURE_THRESHOLD_PERCENT,
-    );
+    let release_bytes = limit() / 100 * RELEASE_THRESHOLD_PERCENT;
+    let pressure_bytes = limit() / 100 * PRESSURE_THRESHOLD_PERCENT;
     let mut last_warning: Option<Instant> = None;
     let mut last_release = (Instant::now(), 0);
     loop {

@@ -229,7 +229,8 @@ impl Reservation {
             self.resize(bytes);
             return Ok(());
         }
-        let (pool, more) = (self.pool, bytes - self.bytes);
+        let pool = self.pool;
+        let more = bytes - self.bytes;
         let fill_max = match pool.cancel_above.load(Relaxed) {
             // Always grant memory for a very small result. The statement has already been executed, so denying the
             // reservation would only hide the outcome from the client.

@@ -235,7 +235,8 @@ pub(crate) fn decode(bytes: &[u8], seed: ChecksumSeed, offset: u32) -> DecodedFr
         return DecodedFrame::Invalid;
     }
     let payload = &bytes[FRAME_HEADER_BYTES..FRAME_HEADER_BYTES + length];
-    let (kind, flags) = (bytes[8], bytes[9]);
+    let kind = bytes[8];
+    let flags = bytes[9];
     let stored_position = (flags & HAS_POSITION != 0).then(|| position_at(bytes, 24));
     let body = match kind {
         1 => HeadFrame::decode(payload).map(FrameBody::Head),

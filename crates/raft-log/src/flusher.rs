@@ -297,7 +297,9 @@ impl Flusher {
     fn encode_batch(&mut self, batch: &mut Batch) {
         let Some(active) = &self.active else { return };
         let buffer = &mut self.buffer;
-        let (seed, start, flushed) = (active.segment.seed, active.offset, active.stream_offset());
+        let seed = active.segment.seed;
+        let start = active.offset;
+        let flushed = active.stream_offset();
         for item in &batch.items {
             let offset = frame_offset(start + buffer.len() as u64);
             batch.offsets.push(offset);

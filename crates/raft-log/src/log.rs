@@ -561,7 +561,8 @@ impl LogState {
         if let Some(purged) = self.accepted.purged.filter(|purged| purged.index == index) {
             return Some(purged);
         }
-        let (first, last) = (self.first_index()?, self.accepted.last?);
+        let first = self.first_index()?;
+        let last = self.accepted.last?;
         if !(first..=last.index).contains(&index) {
             return None;
         }

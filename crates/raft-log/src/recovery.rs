@@ -104,10 +104,8 @@ pub(crate) fn recover(disk: &dyn LogDisk, options: &LogOptions) -> Result<Recove
     let generation = names.last().map_or(1, |name| name.generation() + 1);
     let recovered = replay.into_recovered(spare_segments, generation);
     let log_metadata = &recovered.index.log_metadata;
-    let (purged, last) = (
-        log_metadata.purged.map_or(0, |at| at.index),
-        log_metadata.last.map_or(0, |at| at.index),
-    );
+    let purged = log_metadata.purged.map_or(0, |at| at.index);
+    let last = log_metadata.last.map_or(0, |at| at.index);
     info!(purged, last, segments = recovered.segments.len(), "opened Raft log");
     Ok(recovered)
 }

@@ -151,7 +151,8 @@ impl<'q> Pragma<'q> {
     pub fn parse(sql: &'q str) -> Option<Self> {
         let mut words = tokenize(sql);
         words.accept_keyword("PRAGMA").then_some(())?;
-        let (mut name, mut is_exact) = (words.next()?, true);
+        let mut name = words.next()?;
+        let mut is_exact = true;
         if words.accept_keyword(".") {
             is_exact = unquoted(name).eq_ignore_ascii_case("main");
             name = words.next()?;
@@ -239,7 +240,8 @@ pub fn classify(statement: &str) -> StatementKind {
 
 /// Skips the common table expressions after WITH, and returns the keyword that starts the statement itself.
 fn find_verb_after_ctes<'q>(words: &mut Tokens<'q>) -> Option<&'q str> {
-    let (mut depth, mut previous) = (0_usize, "");
+    let mut depth = 0_usize;
+    let mut previous = "";
     for word in words {
         match word {
             "(" => depth += 1,

@@ -103,7 +103,8 @@ fn quoted_length(text: &[u8], quote: u8) -> usize {
 /// Returns the length of the named parameter at the start of `text`. As in Tcl, a name can contain `::` and can end
 /// with any text in parentheses, e.g. `$a::b(;)`.
 fn named_parameter_length(text: &[u8]) -> usize {
-    let (mut end, mut has_name) = (1, false);
+    let mut end = 1;
+    let mut has_name = false;
     loop {
         match &text[end..] {
             [byte, ..] if is_word_byte(*byte) => (end, has_name) = (end + 1, true),
@@ -237,7 +238,8 @@ pub fn unquoted(word: &str) -> &str {
 ///
 /// Returns `None` if a parameter number is outside the range that SQLite allows.
 pub fn parameter_names(statement: &str) -> Option<Vec<&str>> {
-    let (mut names, mut seen) = (Vec::new(), HashSet::new());
+    let mut names = Vec::new();
+    let mut seen = HashSet::new();
     for token in lex(statement).filter(|token| token.kind == TokenKind::Parameter) {
         match token.text.strip_prefix('?') {
             Some("") => names.push(""),

@@ -120,7 +120,8 @@ pub fn inspect_dir(data_dir: &Path) -> Result<DirectoryReport, Error> {
     let what = || format!("list {}", db_dir.display());
     for entry in fs::read_dir(db_dir).map_err(Error::io(what()))? {
         let entry = entry.map_err(Error::io(what()))?;
-        let (name, path) = (entry.file_name(), entry.path());
+        let name = entry.file_name();
+        let path = entry.path();
         let name = name.to_string_lossy();
         if let Some(id) = staging::parse_load_id(&name) {
             let bytes = entry.metadata().map_err(Error::io(what()))?.len();

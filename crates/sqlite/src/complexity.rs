@@ -312,7 +312,8 @@ impl<'v> ViewStackEstimator<'v> {
         // Insert a placeholder, which ends the recursion if views refer to each other in a cycle. SQLite rejects
         // circular views anyway.
         self.estimates.insert(name, 0);
-        let (definitions, mut referenced_views) = (self.definitions, BTreeSet::new());
+        let definitions = self.definitions;
+        let mut referenced_views = BTreeSet::new();
         let own = estimate_cost(definitions.get(name)?, |token| {
             let token = sql_syntax::unquoted(token).to_ascii_lowercase();
             referenced_views.extend(definitions.get_key_value(&token).map(|(view, _)| view.as_str()));

@@ -306,7 +306,8 @@ impl Table {
     /// the key, or empty for all rows.
     fn select_sql(&self, filter: &str) -> String {
         let columns: Vec<String> = self.columns.iter().map(|column| quote_identifier(column)).collect();
-        let (columns, name) = (columns.join(", "), quote_identifier(&self.name));
+        let columns = columns.join(", ");
+        let name = quote_identifier(&self.name);
         match &self.key {
             RowOrderKey::Rowid(rowid) => {
                 format!("SELECT {rowid}, {columns} FROM main.{name} NOT INDEXED {filter} ORDER BY {rowid}")
@@ -315,7 +316,8 @@ impl Table {
             RowOrderKey::Shadowed => format!("SELECT {columns} FROM main.{name} NOT INDEXED"),
             RowOrderKey::Primary(key) => {
                 let terms = key.iter().map(|column| {
-                    let (name, collation) = (quote_identifier(&column.name), quote_identifier(&column.collation));
+                    let name = quote_identifier(&column.name);
+                    let collation = quote_identifier(&column.collation);
                     let direction = if column.is_descending { "DESC" } else { "ASC" };
                     format!("{name} COLLATE {collation} {direction}")
                 });

@@ -440,7 +440,8 @@ fn take_snapshot(
             })
             .map(|()| number)
     };
-    let (mut applied, mut content_id) = (0, 0);
+    let mut applied = 0;
+    let mut content_id = 0;
     reader
         .for_each_row(SELECT_APPLIED_STATE, &[], |row| {
             if let [index, CellRef::Integer(effect), CellRef::Integer(clock_us)] = row {
@@ -455,7 +456,8 @@ fn take_snapshot(
         })
         .map_err(convert_error)?;
     let page_count = number(SELECT_PAGE_COUNT).map_err(convert_error)?;
-    let (mut page_bytes, mut schema_version) = (0, [0; 4]);
+    let mut page_bytes = 0;
+    let mut schema_version = [0; 4];
     reader
         .for_each_row(SELECT_PAGE, &[CellRef::Integer(1)], |row| {
             if let [CellRef::Blob(page)] = row {

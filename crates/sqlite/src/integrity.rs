@@ -132,7 +132,8 @@ fn list_ignored_message_suffixes(connection: &Connection) -> rusqlite::Result<Ve
         let mut statement = connection.prepare(SELECT_INDEXES_WITH_COLLATION)?;
         let mut rows = statement.query([collation])?;
         while let Some(row) = rows.next()? {
-            let (index, table): (String, String) = (row.get(0)?, row.get(1)?);
+            let index: String = row.get(0)?;
+            let table: String = row.get(1)?;
             suffixes.push(format!(" index {index}"));
             suffixes.push(format!("row not in PRIMARY KEY order for {table}"));
         }

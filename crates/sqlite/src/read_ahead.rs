@@ -128,7 +128,8 @@ impl Scan {
             return;
         }
         let page = (offset / length) as usize;
-        let (slot, shift) = (page / 4, page % 4 * 2);
+        let slot = page / 4;
+        let shift = page % 4 * 2;
         if self.page_counts.len() <= slot {
             self.page_counts.resize(slot + 1, 0);
         }

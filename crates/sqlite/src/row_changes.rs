@@ -352,7 +352,8 @@ struct SpoolPartReader<'s> {
 
 impl Read for SpoolPartReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let (spool, Range { start, end }) = (self.spool, self.bytes.clone());
+        let spool = self.spool;
+        let Range { start, end } = self.bytes.clone();
         let count = match &spool.file {
             Some(file) if start < spool.file_len => {
                 let count = buffer.len().min((end.min(spool.file_len) - start) as usize);

@@ -180,7 +180,8 @@ pub(crate) fn read_floor(path: &Path) -> Result<Option<WalFloor>, Error> {
     if read_u64_le(&bytes, 32) != xxh3_64(&bytes[..32]) {
         return Err(corrupt_file_error(path, 0, "checksum mismatch".to_owned()));
     }
-    let (version, frames) = (read_u64_le(&bytes, 8), u32::try_from(read_u64_le(&bytes, 24)));
+    let version = read_u64_le(&bytes, 8);
+    let frames = u32::try_from(read_u64_le(&bytes, 24));
     let (true, FLOOR_VERSION, Ok(frames)) = (bytes[..8] == FLOOR_MAGIC, version, frames) else {
         return Err(Error::UnrecognizedFile {
             path: path.to_owned(),
@@ -308,7 +309,8 @@ impl WalFrameReader {
         if !try_read_exact(&mut file, &mut header)? {
             return Ok(None);
         }
-        let (magic, page_bytes) = (read_u32_be(&header, 0), read_u32_be(&header, 8));
+        let magic = read_u32_be(&header, 0);
+        let page_bytes = read_u32_be(&header, 8);
         let mut checksum = WalChecksum {
             is_big_endian: magic & 1 == 1,
             halves: (0, 0),
@@ -397,7 +399,8 @@ impl WalChecksum {
     fn add(&mut self, bytes: &[u8]) {
         let (mut first, mut second) = self.halves;
         for pair in bytes.chunks_exact(8) {
-            let (left, right) = (read_u32_be(pair, 0), read_u32_be(pair, 4));
+            let left = read_u32_be(pair, 0);
+            let right = read_u32_be(pair, 4);
             let (left, right) = match self.is_big_endian {
                 true => (left, right),
                 false => (left.swap_bytes(), right.swap_bytes()),

@@ -460,7 +460,8 @@ impl Applier {
         entries: &[Entry],
         replies: &mut Vec<WriteReply>,
     ) -> Result<usize, Error> {
-        let (replies_start, mut bytes) = (replies.len(), 0);
+        let replies_start = replies.len();
+        let mut bytes = 0;
         self.record_in_crash_guard(entries);
         self.begin_transaction()?;
         for (earlier_count, entry) in entries.iter().enumerate() {

@@ -230,10 +230,8 @@ impl FlagSettings {
     /// [`crate::node::extensions`] does the same for the extension flags.
     pub(crate) fn warn_if_ignored(&self, cluster_settings: &ClusterSettings) {
         if cluster_settings.foreign_keys != self.settings.foreign_keys {
-            let (cluster, value) = (
-                cluster_settings.foreign_keys,
-                if self.settings.foreign_keys { "on" } else { "off" },
-            );
+            let cluster = cluster_settings.foreign_keys;
+            let value = if self.settings.foreign_keys { "on" } else { "off" };
             warn!(
                 cluster,
                 flag = self.settings.foreign_keys,

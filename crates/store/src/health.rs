@@ -785,7 +785,8 @@ impl DatabaseOrigin {
     /// Records that the database in `dir` came from `source` and includes all entries through `index`. Must be called
     /// before the database becomes current. `root` is the root of the source's own database, if that is unconfirmed.
     pub(crate) fn record(dir: &Path, source: NodeId, root: Option<NodeId>, index: u64) -> Result<(), Error> {
-        let (source, root) = (source.0, root.map_or(0, |root| root.0));
+        let source = source.0;
+        let root = root.map_or(0, |root| root.0);
         Ok(ORIGIN_FORMAT.write(&dir.join(ORIGIN_FILE), &OriginRecord { source, index, root })?)
     }
 

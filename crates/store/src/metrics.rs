@@ -131,7 +131,8 @@ impl StoreMetrics {
     /// Returns the counters that `/metrics` exports.
     #[rustfmt::skip]
     pub fn counters(&self) -> Vec<MetricFamily<'_, AtomicU64>> {
-        let (counter, levels) = (MetricFamily::new, READ_LEVELS.map(level_name).into_iter());
+        let counter = MetricFamily::new;
+        let levels = READ_LEVELS.map(level_name).into_iter();
         vec![
             counter(&self.applied_entries, "quorlite_applied_entries_total",
                 "Total number of applied log entries."),

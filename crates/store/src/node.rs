@@ -231,7 +231,8 @@ impl Node {
 
     /// Proposes a command without an execution timeout, and waits until it is applied on this node.
     pub(crate) fn propose(&self, command: Command, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
-        let (command, deadline) = (Arc::new(command), Instant::now() + timeout);
+        let command = Arc::new(command);
+        let deadline = Instant::now() + timeout;
         Box::pin(async move {
             self.submit(command, WriteOptions::default(), deadline, WriteAccess::default())
                 .await
@@ -533,7 +534,8 @@ impl Node {
     ///
     /// See [`Self::transfer_leadership`].
     pub fn hand_over_leadership(&self) -> BoxFuture<'_, Result<(), Error>> {
-        let (raft_node, timeout) = (&self.inner.raft_node, self.progress_timeout());
+        let raft_node = &self.inner.raft_node;
+        let timeout = self.progress_timeout();
         Box::pin(raft_node.transfer_leadership(None, TransferOrigin::Automatic("this node is shutting down"), timeout))
     }
 

@@ -387,10 +387,8 @@ impl RaftNode {
     ///
     /// Returns `InvalidData`. The request must then not be passed to openraft.
     pub(crate) fn check_term(&self, vote: Option<&VoteMessage>) -> io::Result<()> {
-        let (peer_term, local_term) = (
-            vote.map_or(0, |vote| vote.term),
-            self.with_metrics(|metrics| metrics.current_term),
-        );
+        let peer_term = vote.map_or(0, |vote| vote.term);
+        let local_term = self.with_metrics(|metrics| metrics.current_term);
         if local_term == 0 || peer_term <= local_term.saturating_add(TERMS_AHEAD_MAX) {
             return Ok(());
         }
@@ -618,6 +616,7 @@ fn convert_initialize_error(error: RaftError<TypeConfig, InitializeError<TypeCon
 
 /// Returns the leader named in a `ForwardToLeader` error.
 pub(crate) fn forwarded_leader(forward: &ForwardToLeader<TypeConfig>) -> Option<Peer> {
-    let (id, record) = (forward.leader_id?, forward.leader_node.as_ref()?);
+    let id = forward.leader_id?;
+    let record = forward.leader_node.as_ref()?;
     Some(membership::peer(id, record))
 }

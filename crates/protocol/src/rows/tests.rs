@@ -52,7 +52,8 @@ fn encoded_events_round_trip() {
         is_timed: true,
         ..RowEncoder::default()
     };
-    let (mut expected, mut actual) = (RecordingSink::default(), RecordingSink::default());
+    let mut expected = RecordingSink::default();
+    let mut actual = RecordingSink::default();
     emit_sample_results(&mut encoder);
     emit_sample_results(&mut expected);
     assert_eq!(

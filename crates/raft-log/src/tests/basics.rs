@@ -41,7 +41,8 @@ fn records_are_readable_immediately_and_durable_on_completion() {
 fn queued_operations_share_one_fsync() {
     let mut rig = TestLog::new();
     rig.append_and_flush(0, 1, 10);
-    let (completions, before) = (Completions::default(), rig.log.status().flushes);
+    let completions = Completions::default();
+    let before = rig.log.status().flushes;
     for index in 1..100 {
         rig.log
             .append(vec![make_record(1, index, 30)], completions.callback(index))

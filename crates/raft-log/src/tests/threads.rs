@@ -93,7 +93,8 @@ fn readers_never_see_a_recycled_segment() {
         for _ in 0..2 {
             scope.spawn(|| {
                 // Read at least once after the last append, in case this thread starts late.
-                let (mut seen, mut newest) = (0, 0);
+                let mut seen = 0;
+                let mut newest = 0;
                 while newest < 3000 {
                     newest = last.load(Ordering::Relaxed);
                     let from = newest.saturating_sub(150);

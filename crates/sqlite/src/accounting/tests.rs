@@ -181,7 +181,8 @@ fn own_functions_survive_allocation_failures() {
     }
     // SQLite takes small values from a preallocated buffer, so these must be long. A parameter is not NUL-terminated,
     // so reading it as text makes a copy.
-    let (text, blob) = ("?1", "zeroblob(2000)");
+    let text = "?1";
+    let blob = "zeroblob(2000)";
     let parameter = Parameter {
         value: Some(Value::Text(format!("{:>2000}", "2000"))),
         ..Parameter::default()

@@ -17,7 +17,8 @@ fn nest_sql(open: &str, middle: &str, close: &str, times: usize) -> String {
 /// Returns nearly the largest statement that `check_statement_size` accepts, using a binary search over the size
 /// argument of `build`.
 fn find_longest_accepted_statement(build: impl Fn(usize) -> String) -> String {
-    let (mut accepted, mut rejected) = (1, 500);
+    let mut accepted = 1;
+    let mut rejected = 500;
     while rejected - accepted > 5 {
         let between = usize::midpoint(accepted, rejected);
         match check_statement_size(&build(between)) {

@@ -99,7 +99,8 @@ impl ContentSnapshot {
             if start.is_none() {
                 self.add_schema_to_hasher(&mut row_hasher)?;
             }
-            let (mut finished_tables, mut next) = (Vec::new(), None);
+            let mut finished_tables = Vec::new();
+            let mut next = None;
             for (name, has_pages, has_rowid) in self.list_tables_from(start.map_or("", |start| &start.table))? {
                 if has_pages {
                     let table = self.describe_table(name.clone(), has_rowid)?;
@@ -297,7 +298,8 @@ impl Table {
 impl KeyColumn {
     /// Returns an expression that compares the column with the parameter `number`.
     fn compare(&self, operator: &str, number: usize) -> String {
-        let (name, collation) = (quote_identifier(&self.name), quote_identifier(&self.collation));
+        let name = quote_identifier(&self.name);
+        let collation = quote_identifier(&self.collation);
         format!("{name} {operator} ?{number} COLLATE {collation}")
     }
 }

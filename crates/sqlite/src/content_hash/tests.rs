@@ -67,7 +67,8 @@ impl Fixture {
 
     /// Verifies the database as a single range.
     fn verify(&self) -> VerificationResult {
-        let (snapshot, progress) = (self.pin_snapshot(&QueryCancelToken::new()), Arc::default());
+        let snapshot = self.pin_snapshot(&QueryCancelToken::new());
+        let progress = Arc::default();
         let range = snapshot.hash_range(None, u64::MAX, &progress).unwrap();
         VerificationResult {
             content_hash: range.hash,
@@ -283,10 +284,8 @@ fn hashing_reports_progress_and_can_be_canceled() {
          WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT 50000) INSERT INTO t SELECT i FROM n",
     );
     fixture.execute_sql("PRAGMA wal_checkpoint(TRUNCATE)");
-    let (snapshot, progress) = (
-        fixture.pin_snapshot(&QueryCancelToken::new()),
-        Arc::<ScanProgress>::default(),
-    );
+    let snapshot = fixture.pin_snapshot(&QueryCancelToken::new());
+    let progress = Arc::<ScanProgress>::default();
     let used_bytes = snapshot.used_bytes().unwrap();
     snapshot.hash(&progress).unwrap();
     assert!(

@@ -42,7 +42,8 @@ pub(crate) const MEMORY_LIMIT_OPERATION: &str = "allocate memory";
 impl LocalFailure {
     /// Converts this failure into an [`Error`]. `what` is the verb phrase that completes "could not ...".
     fn into_error(self, what: &str) -> Error {
-        let (what, message) = (what.to_owned(), self.to_string());
+        let what = what.to_owned();
+        let message = self.to_string();
         match self.is_resource_exhausted {
             true if self.operation == MEMORY_LIMIT_OPERATION => Error::OutOfMemory(self.message),
             true => Error::ResourceExhausted { what, message },

@@ -79,7 +79,8 @@ fn functions_return_documented_results() {
 
 #[test]
 fn uuid_is_determined_by_the_seed() {
-    let (one, other) = (open_connection(), open_connection());
+    let one = open_connection();
+    let other = open_connection();
     let uuid = query_as_text(&one, "SELECT uuid()");
     assert_eq!(uuid, query_as_text(&other, "SELECT uuid()"));
     assert_ne!(uuid, query_as_text(&one, "SELECT uuid()"));
@@ -94,7 +95,8 @@ fn vector_distance_is_bit_exact() {
     let mut random = ChaCha8Rng::seed_from_u64(7);
     for _ in 0..200 {
         let mut vector = || -> Vec<f32> { (0..48).map(|_| random.next_u32() as f32 / u32::MAX as f32).collect() };
-        let (one, other) = (vector(), vector());
+        let one = vector();
+        let other = vector();
         let blob = |vector: &[f32]| vector.iter().flat_map(|part| part.to_le_bytes()).collect::<Vec<u8>>();
         let distance: f64 = connection
             .query_row("SELECT vec_distance_l2(?, ?)", (blob(&one), blob(&other)), |row| {

@@ -50,7 +50,8 @@ impl CheckpointProgress {
 ///
 /// Returns SQLite's result code.
 pub(crate) fn checkpoint_passive(connection: &Connection) -> Result<Option<CheckpointProgress>, i32> {
-    let (mut log, mut done) = (-1, -1);
+    let mut log = -1;
+    let mut done = -1;
     // SAFETY: the handle is alive and both out pointers are valid.
     let code = unsafe {
         ffi::sqlite3_wal_checkpoint_v2(
@@ -158,7 +159,8 @@ pub(crate) fn has_temp_database(connection: &Connection) -> bool {
 
 /// Returns whether a deferred foreign key violation would make the commit fail.
 pub(crate) fn has_deferred_violations(connection: &Connection) -> bool {
-    let (mut current, mut highest) = (0, 0);
+    let mut current = 0;
+    let mut highest = 0;
     // SAFETY: the handle is alive and both out pointers are valid.
     unsafe {
         let op = ffi::SQLITE_DBSTATUS_DEFERRED_FKS;
@@ -232,7 +234,8 @@ pub(crate) fn with_page_progress<T>(
 }
 
 fn read_counter(connection: &Connection, status_counter: c_int, reset_flag: c_int) -> usize {
-    let (mut current, mut highest) = (0, 0);
+    let mut current = 0;
+    let mut highest = 0;
     // SAFETY: the handle is alive and both out pointers are valid.
     unsafe {
         ffi::sqlite3_db_status(
@@ -589,10 +592,8 @@ pub(crate) fn pages_in_wal(connection: &Connection, frames: Range<u32>) -> Optio
     let mut pages = Vec::with_capacity(frames.len());
     let mut words = u64::from(frames.start) + INDEX_PREAMBLE_WORDS..u64::from(frames.end) + INDEX_PREAMBLE_WORDS;
     while !words.is_empty() {
-        let (region, first) = (
-            words.start / INDEX_FRAMES_PER_REGION,
-            words.start % INDEX_FRAMES_PER_REGION,
-        );
+        let region = words.start / INDEX_FRAMES_PER_REGION;
+        let first = words.start % INDEX_FRAMES_PER_REGION;
         let count = (words.end - words.start).min(INDEX_FRAMES_PER_REGION - first);
         let mut index = ptr::null_mut();
         // SAFETY: the file is open, and the out pointer is valid for the call. A region stays mapped until the

@@ -358,7 +358,8 @@ unsafe extern "C" fn read(file: *mut sqlite3_file, buffer: *mut c_void, length: 
     // SAFETY: `file` is open, `buffer` has `length` writable bytes.
     unsafe {
         read_ahead::before_read(file.addr(), offset as u64, length as u64, |offset, chunk| {
-            let (buffer, length) = (chunk.as_mut_ptr().cast(), chunk.len() as c_int);
+            let buffer = chunk.as_mut_ptr().cast();
+            let length = chunk.len() as c_int;
             call!(
                 file,
                 xRead,

@@ -60,7 +60,8 @@ impl ForkSnapshot {
         let mut filled = 0;
         while filled < buffer.len() && offset + (filled as u64) < self.bytes() {
             let at = offset + filled as u64;
-            let (number, page_offset) = (at / self.page_bytes as u64 + 1, (at % self.page_bytes as u64) as usize);
+            let number = at / self.page_bytes as u64 + 1;
+            let page_offset = (at % self.page_bytes as u64) as usize;
             let length = (self.page_bytes - page_offset).min(buffer.len() - filled);
             let read = self.read_page(reader, number as u32, page_offset, &mut buffer[filled..][..length]);
             // Check after the read, because the frames of a discarded commit are overwritten or truncated.

@@ -393,7 +393,8 @@ unsafe extern "C" fn instr(call: Call, _: c_int, values: *mut Value) {
     // SAFETY: this callback is registered as a two-argument function, so `values` has two elements. Any `ArgumentCopy`
     // outlives the slices that are borrowed from it.
     unsafe {
-        let (value, pattern) = (*values, *values.add(1));
+        let value = *values;
+        let pattern = *values.add(1);
         let types = (ffi::sqlite3_value_type(value), ffi::sqlite3_value_type(pattern));
         if types.0 == ffi::SQLITE_NULL || types.1 == ffi::SQLITE_NULL {
             return;
@@ -403,7 +404,8 @@ unsafe extern "C" fn instr(call: Call, _: c_int, values: *mut Value) {
         }
         let at = match (types.0 == ffi::SQLITE_BLOB, types.1 == ffi::SQLITE_BLOB) {
             (true, true) => {
-                let (value, pattern) = (value_blob(value), value_blob(pattern));
+                let value = value_blob(value);
+                let pattern = value_blob(pattern);
                 byte_position(value, pattern)
             }
             (is_blob, other_is_blob) => {
@@ -500,7 +502,8 @@ fn replaced_length(value: &[u8], pattern: &[u8], replacement: &[u8]) -> usize {
 
 /// Writes `value` to `out` with every `pattern` replaced. The length of `out` must be [`replaced_length`].
 fn replace_bytes(value: &[u8], pattern: &[u8], replacement: &[u8], out: &mut [u8]) {
-    let (mut from, mut to) = (0, 0);
+    let mut from = 0;
+    let mut to = 0;
     let mut put = |bytes: &[u8]| {
         out[to..to + bytes.len()].copy_from_slice(bytes);
         to += bytes.len();

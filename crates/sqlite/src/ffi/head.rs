@@ -290,7 +290,8 @@ impl Head {
     }
 
     fn write_checksum(&self, header: &IndexHeader) -> Result<(), Error> {
-        let (offset, checksum) = (self.checksum_offset(header.frames()), header.frame_checksum());
+        let offset = self.checksum_offset(header.frames());
+        let checksum = header.frame_checksum();
         let written = disk::with_faults(
             self.injector.as_deref(),
             |faults| faults.on_write(&self.wal_path, offset, &checksum),
@@ -313,7 +314,8 @@ impl Head {
     /// SQLite reported an error after it had committed. Returns whether there was such a commit.
     pub(crate) fn discard_unrecorded(&self) -> bool {
         let state = self.state.lock();
-        let (index, recorded) = (state.private[0].get(), state.last_recorded());
+        let index = state.private[0].get();
+        let recorded = state.last_recorded();
         let has_unrecorded = index.header() != recorded;
         if has_unrecorded {
             index.set_header(&recorded);
@@ -335,7 +337,8 @@ impl Head {
         }
         // The lock prevents a commit from being published before the snapshot is taken.
         begin_read()?;
-        let (mut frames, mut first) = (BTreeMap::new(), published_frames + 1);
+        let mut frames = BTreeMap::new();
+        let mut first = published_frames + 1;
         for (position, commit) in state.pending.iter().enumerate() {
             frames.extend((first..=commit.header.frames()).map(|frame| (state.page_in(frame), (frame, position))));
             first = commit.header.frames() + 1;
@@ -511,8 +514,10 @@ impl SharedIndex {
     /// Maps the regions up to `number`, extending the file if necessary, and returns region `number`.
     fn map(&mut self, number: usize) -> Result<&IndexRegion, c_int> {
         while self.regions.len() <= number {
-            let (file, mut region) = (self.file.as_ptr(), ptr::null_mut());
-            let (next, bytes) = (self.regions.len() as c_int, size_of::<IndexRegion>() as c_int);
+            let file = self.file.as_ptr();
+            let mut region = ptr::null_mut();
+            let next = self.regions.len() as c_int;
+            let bytes = size_of::<IndexRegion>() as c_int;
             // SAFETY: the file stays open as long as the anchor, and `region` is writable.
             let code = unsafe {
                 let map = (*(*file).pMethods).xShmMap.ok_or(ffi::SQLITE_IOERR_SHMMAP)?;
@@ -551,7 +556,8 @@ unsafe impl Send for PrivateRegion {}
 
 impl PrivateRegion {
     fn allocate() -> io::Result<Self> {
-        let (access, flags) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANON);
+        let access = libc::PROT_READ | libc::PROT_WRITE;
+        let flags = libc::MAP_PRIVATE | libc::MAP_ANON;
         // SAFETY: a new anonymous mapping affects no existing memory.
         let mapped = unsafe { libc::mmap(ptr::null_mut(), size_of::<IndexRegion>(), access, flags, -1, 0) };
         let region = NonNull::new(mapped.cast()).filter(|_| mapped != libc::MAP_FAILED);

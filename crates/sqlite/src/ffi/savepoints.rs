@@ -66,7 +66,8 @@ unsafe extern "C" fn connect(
     unsafe {
         let code = ffi::sqlite3_declare_vtab(db, c"CREATE TABLE x(unused)".as_ptr());
         if code == ffi::SQLITE_OK {
-            let (base, context) = (MaybeUninit::zeroed().assume_init(), data.cast_const().cast());
+            let base = MaybeUninit::zeroed().assume_init();
+            let context = data.cast_const().cast();
             *table = Box::into_raw(Box::new(SavepointTable { base, context })).cast();
         }
         code

@@ -63,7 +63,8 @@ pub(crate) fn register(
     let data = ptr::from_ref(function).cast_mut().cast();
     // SAFETY: the handle is alive, and `data` is static and is only read.
     let code = unsafe {
-        let (db, name) = (connection.handle(), name.as_ptr());
+        let db = connection.handle();
+        let name = name.as_ptr();
         ffi::sqlite3_create_function_v2(db, name, argument_count, flags, data, Some(call), None, None, None)
     };
     match code {

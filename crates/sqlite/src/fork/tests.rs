@@ -147,7 +147,8 @@ impl TestDatabase {
 impl TestClient {
     fn try_run(&mut self, sql: &str) -> Result<ForkStatementResult, ForkError> {
         self.clock_us += 1_234_000;
-        let (clock_us, seed) = (self.clock_us, self.clock_us as u64);
+        let clock_us = self.clock_us;
+        let seed = self.clock_us as u64;
         let statement = Statement::new(sql);
         let result = self.fork.run(&statement, RequestKind::Request, clock_us, seed)?;
         self.entry.clock_us = clock_us;
@@ -251,7 +252,8 @@ fn commit_conflicts_and_changes_nothing_if_a_read_row_was_modified() {
     let mut database = TestDatabase::new();
     database.apply_write("CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER)");
     database.apply_write("INSERT INTO account VALUES(1, 100), (2, 0)");
-    let (mut same, mut other) = (database.begin_transaction(), database.begin_transaction());
+    let mut same = database.begin_transaction();
+    let mut other = database.begin_transaction();
     for (client, row) in [(&mut same, 1), (&mut other, 2)] {
         client.run(&format!("SELECT balance FROM account WHERE id={row}"));
         client.run("CREATE TABLE t(a)");
@@ -359,7 +361,8 @@ fn node_local_and_transaction_control_statements_are_rejected() {
 fn aborted_fork_rejects_further_statements() {
     let mut database = TestDatabase::new();
     database.apply_write("CREATE TABLE t(a)");
-    let (mut client, mut running) = (database.begin_transaction(), database.begin_transaction());
+    let mut client = database.begin_transaction();
+    let mut running = database.begin_transaction();
     client.run("INSERT INTO t VALUES(1)");
     client.fork.handle().abort();
     for sql in ["SELECT * FROM t", "INSERT INTO t VALUES(2)"] {
@@ -411,7 +414,8 @@ fn pool_closes_unused_connections_but_keeps_a_spare() {
 fn transaction_spills_to_disk_and_open_forks_are_limited() {
     let mut database = TestDatabase::with_fork_limit(2);
     database.apply_write("CREATE TABLE t(a)");
-    let (mut client, other) = (database.begin_transaction(), database.begin_transaction());
+    let mut client = database.begin_transaction();
+    let other = database.begin_transaction();
     assert!(
         database.pool.open(&ForkOptions::default()).is_err(),
         "two forks are already open"

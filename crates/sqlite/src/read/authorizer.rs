@@ -263,7 +263,8 @@ pub(crate) fn describe(
 pub(crate) fn describe_prepared(statement: &mut CachedStatement<'_>) -> StatementDescription {
     let is_explain = statement.is_explain();
     let mut execution = statement.begin();
-    let (parameter_indexes, columns) = (1..=execution.parameter_count(), execution.columns());
+    let parameter_indexes = 1..=execution.parameter_count();
+    let columns = execution.columns();
     StatementDescription {
         parameters: parameter_indexes.map(|index| execution.parameter_name(index)).collect(),
         names: columns.names.clone(),

@@ -472,7 +472,8 @@ impl Reader {
         mut ready: ReadyStatement<'_, '_>,
         run: impl FnOnce(&mut ReadyStatement<'_, '_>, &mut u64) -> Result<(), StopReason>,
     ) -> Result<(), StopReason> {
-        let (started_at, mut rows) = (Instant::now(), 0);
+        let started_at = Instant::now();
+        let mut rows = 0;
         let result = run(&mut ready, &mut rows);
         let sample = Sample {
             elapsed: started_at.elapsed(),
@@ -733,7 +734,8 @@ fn out_of_resources_message(error: &SqlError) -> Option<String> {
 /// `None` for an ordinary SQL error. `SQLITE_CORRUPT_VTAB` counts as an ordinary error, because an invalid command to a
 /// virtual table can cause it.
 pub(crate) fn node_failure(error: &SqlError) -> Option<Error> {
-    let (what, message) = ("read the database".to_owned(), error.message.clone());
+    let what = "read the database".to_owned();
+    let message = error.message.clone();
     match error.primary_code() {
         ffi::SQLITE_CORRUPT if error.code == ffi::SQLITE_CORRUPT_VTAB => None,
         ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB => Some(Error::CorruptDatabase { what, message }),

@@ -10,7 +10,9 @@ const PAGES: u64 = 25_600;
 
 /// Reads `pages` in order. Returns how many of them had not been read ahead, and how many pages were read ahead.
 fn count_misses_and_loaded_pages(pages: impl Iterator<Item = u64>) -> (u64, u64) {
-    let (mut cached, mut misses, mut loaded) = (BTreeSet::new(), 0, 0);
+    let mut cached = BTreeSet::new();
+    let mut misses = 0;
+    let mut loaded = 0;
     for page in pages {
         before_read(1, page * PAGE_BYTES, PAGE_BYTES, |offset, buffer| {
             let count = buffer.len() as u64 / PAGE_BYTES;

@@ -128,7 +128,8 @@ impl Table {
             self.evict();
         }
         self.text_bytes += sql.len();
-        let (sql, counters) = (sql.to_owned(), *counters);
+        let sql = sql.to_owned();
+        let counters = *counters;
         self.statements.insert(id, StatementSummary { id, sql, counters });
     }
 

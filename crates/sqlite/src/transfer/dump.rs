@@ -262,7 +262,8 @@ impl Dump {
                 && let Some(kind) = TableKind::classify(name, sql)
                 && self.is_requested(name)
             {
-                let (name, sql) = (lossy_string(name), sql.to_vec());
+                let name = lossy_string(name);
+                let sql = sql.to_vec();
                 tables.push(Table { name, sql, kind });
             }
             Ok(())
@@ -304,7 +305,8 @@ impl Dump {
             false => None,
         };
         columns.extend(rowid.map(str::to_owned));
-        let (columns, name) = (columns.join(","), quote_identifier(&table.name));
+        let columns = columns.join(",");
+        let name = quote_identifier(&table.name);
         let select = format!("SELECT {columns} FROM main.{name}{not_indexed}");
         let insert = match rowid {
             Some(_) => format!("INSERT INTO {name}({columns}) VALUES("),
@@ -322,7 +324,8 @@ impl Dump {
 
     /// Returns a name for the rowid of `table`, unless the rowid is an INTEGER PRIMARY KEY or cannot be named.
     fn find_implicit_rowid(&self, table: &Table) -> Result<Option<&'static str>, DumpError> {
-        let (mut is_implicit, mut columns) = (false, Vec::new());
+        let mut is_implicit = false;
+        let mut columns = Vec::new();
         self.for_each_row(SELECT_HAS_IMPLICIT_ROWID, Some(&table.name), |_| {
             is_implicit = true;
             Ok(())

@@ -264,7 +264,8 @@ fn verify_database(
     if found != position {
         let text =
             |at: Option<Position>| at.map_or_else(|| "no entries".to_owned(), |at| format!("entries through {at}"));
-        let (found, sent) = (text(found), text(position));
+        let found = text(found);
+        let sent = text(position);
         return Err(Error::Transfer(format!(
             "the received database contains {found}, but the sender reported {sent}"
         )));

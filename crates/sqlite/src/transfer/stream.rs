@@ -237,7 +237,8 @@ impl DatabaseStream {
             "vacuum() must be called before any data is read from the snapshot stream"
         );
         let scratch = ScratchDir::new(dir)?;
-        let (original, vacuumed) = (scratch.file_path("whole.sqlite"), scratch.file_path("compact.sqlite"));
+        let original = scratch.file_path("whole.sqlite");
+        let vacuumed = scratch.file_path("compact.sqlite");
         let what = "copy the database for VACUUM";
         // `copy` is declared before the connection that reads the file, so that it is dropped after the connection.
         let mut copy = TemporaryFile::new(File::create_new(&original).map_err(Error::io(what))?);

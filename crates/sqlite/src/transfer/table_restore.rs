@@ -344,7 +344,8 @@ impl<'c> Comparison<'c> {
             let columns = columns.map(|name| ["column".to_owned(), name, String::new()]);
             Ok(self.list_definitions(table)?.into_iter().chain(columns).collect())
         };
-        let (old, new) = (list_objects(current)?, list_objects(past)?);
+        let old = list_objects(current)?;
+        let new = list_objects(past)?;
         let is_same = |a: &[String; 3], b: &[String; 3]| a[0] == b[0] && a[1].eq_ignore_ascii_case(&b[1]);
         let mut changes = Vec::new();
         for object @ [kind, name, sql] in &old {
@@ -406,7 +407,8 @@ impl<'c> Comparison<'c> {
                 }
                 let rows = self.count_orphans(table, &key, parent)?;
                 if rows > 0 {
-                    let (table, parent) = (table.name.clone(), key.parent);
+                    let table = table.name.clone();
+                    let parent = key.parent;
                     plan.violations.push(ForeignKeyViolations { table, parent, rows });
                 }
             }
@@ -463,7 +465,8 @@ impl<'c> Comparison<'c> {
             // affinity (because `+` removes the child's).
             let terms = targets.iter().zip(&key.columns);
             let terms = terms.map(|(to, from)| format!("p.{}=+c.{}", quote_identifier(to), quote_identifier(from)));
-            let (parent, condition) = (parent.qualified_name(), terms.collect::<Vec<_>>().join(" AND "));
+            let parent = parent.qualified_name();
+            let condition = terms.collect::<Vec<_>>().join(" AND ");
             rows += &format!(" AND NOT EXISTS (SELECT 1 FROM {parent} AS p WHERE {condition})");
         }
         self.count_rows(&rows)

@@ -105,7 +105,8 @@ impl AlterColumn<'_> {
         }
 
         let column = quote_identifier(&self.column);
-        let (old_column, new_column) = (&old.columns[position], &new.columns[position]);
+        let old_column = &old.columns[position];
+        let new_column = &new.columns[position];
         let affinities = (old.affinity(position), new.affinity(position));
         let affinity_changed = affinities.0 != affinities.1;
         if affinity_changed || old_column.default != new_column.default {
@@ -273,7 +274,9 @@ impl<'e, 'c> Table<'e, 'c> {
         (from, to): (Affinity, Affinity),
     ) -> Result<(), AlterError> {
         let has_type = |name: &str| format!("typeof({column})='{name}'");
-        let (text, real, integer) = (has_type("text"), has_type("real"), has_type("integer"));
+        let text = has_type("text");
+        let real = has_type("real");
+        let integer = has_type("integer");
         // A REAL column stores whole numbers below 2^47 as integers.
         let value = match from {
             Affinity::Real => format!("iif({integer}, CAST({column} AS REAL), {column})"),

@@ -73,7 +73,8 @@ impl Engine<'_> {
         info: StatementProperties,
         sql: &str,
     ) -> Result<Option<SchemaChange>, Error> {
-        let (row_changes, flags) = (&self.context.callbacks.row_changes, info.flags);
+        let row_changes = &self.context.callbacks.row_changes;
+        let flags = info.flags;
         // Clients of the change feed are not privileged, so omit the schema changes that needed a privilege.
         let is_captured =
             row_changes.is_enabled() && !flags.has_any(StatementFlags::NEEDS_PRIVILEGE.union(StatementFlags::TEMP));

@@ -286,7 +286,8 @@ impl<'a> Engine<'a> {
             let is_corrupt = error::is_corruption_code(error.code)
                 || is_duplicate_key
                 || self.without_authorizer(system_tables::has_corrupt_definition);
-            let (code, message) = (error.code, error.message);
+            let code = error.code;
+            let message = error.message;
             if is_corrupt {
                 self.context.has_seen_corruption.store(true, Relaxed);
                 return Error::CorruptDatabase { what, message };

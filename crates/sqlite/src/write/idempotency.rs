@@ -137,7 +137,8 @@ impl DatabaseWriter {
 
     /// Stores an encoded reply.
     pub fn store_reply(&self, stored_reply: StoredReply, reply: &[u8]) -> Result<(), Error> {
-        let (index, cumulative_bytes) = (stored_reply.index as i64, stored_reply.cumulative_bytes as i64);
+        let index = stored_reply.index as i64;
+        let cumulative_bytes = stored_reply.cumulative_bytes as i64;
         let values = [
             CellRef::Integer(index),
             CellRef::Integer(cumulative_bytes),
@@ -226,7 +227,8 @@ impl DatabaseWriter {
         let mut found = None;
         self.query_internal(sql, &[], |row| {
             if let [CellRef::Integer(index), CellRef::Integer(cumulative_bytes)] = *row {
-                let (index, cumulative_bytes) = (index as u64, cumulative_bytes as u64);
+                let index = index as u64;
+                let cumulative_bytes = cumulative_bytes as u64;
                 found = Some(StoredReply {
                     index,
                     cumulative_bytes,

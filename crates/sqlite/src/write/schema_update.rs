@@ -151,8 +151,8 @@ impl Engine<'_> {
 
     /// Returns whether `definition` may change which virtual, shadow or protected tables a statement can reach.
     fn affects_authorization(&self, definition: &Definition<'_>) -> bool {
-        let (virtual_tables, protected_tables) =
-            (self.context.virtual_tables.lock(), self.context.protected_tables.lock());
+        let virtual_tables = self.context.virtual_tables.lock();
+        let protected_tables = self.context.protected_tables.lock();
         let affects_hidden_reads = match protected_tables.schema_may_hide_tables() {
             // A virtual table may read a view, whose program can change with any new object.
             true => !virtual_tables.definitions.is_empty(),

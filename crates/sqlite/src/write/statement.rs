@@ -152,7 +152,8 @@ impl<'a> EntryExecutor<'a> {
         sql: &str,
         bindings: &mut Bindings<'a>,
     ) -> Result<StatementOutcome, Error> {
-        let (engine, flags) = (self.engine, info.flags);
+        let engine = self.engine;
+        let flags = info.flags;
         self.flags = self.flags.union(flags);
         self.track_node_local_result(info);
         if flags.has(StatementFlags::SCHEMA) && engine.schema_uses_like()? {

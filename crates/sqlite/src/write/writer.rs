@@ -402,7 +402,8 @@ impl DatabaseWriter {
         if let Some(session) = &request.session {
             wanted = wanted.overridden_by(session);
             if let Some(error) = engine.check_settings(wanted, StatementFlags::default())? {
-                let (reply, effect) = (error.into(), self.state.effect);
+                let reply = error.into();
+                let effect = self.state.effect;
                 return Ok(AttemptOutcome::Done(ExecutedEntry {
                     has_node_local_rows: false,
                     reply,

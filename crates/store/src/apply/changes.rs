@@ -295,7 +295,8 @@ impl ChangeLog {
 
     /// Saves the delivered index to a file, so that it survives a restart.
     pub fn save_delivered_index(&self) -> io::Result<()> {
-        let (path, next) = (self.0.dir.join(DELIVERED_FILE), self.0.dir.join("delivered.new"));
+        let path = self.0.dir.join(DELIVERED_FILE);
+        let next = self.0.dir.join("delivered.new");
         fs::create_dir_all(&self.0.dir)?;
         fs::write(&next, format!("{}\n", self.delivered()))?;
         fs::rename(next, path)
@@ -754,7 +755,8 @@ fn collect_changes(writer: &DatabaseWriter, changes: Option<&mut ChangeWriter>, 
         writer.take_changes(next, |_| Ok(())).ok();
         return;
     };
-    let (before, applied) = (last_committed(writer), writer.state().applied.map_or(0, |at| at.index));
+    let before = last_committed(writer);
+    let applied = writer.state().applied.map_or(0, |at| at.index);
     let entry = if applied == before.0 { next } else { applied };
     if let Err(error) = writer.take_changes(entry, |group| changes.append_group(before, entry, group)) {
         changes.discard_changes(&error);

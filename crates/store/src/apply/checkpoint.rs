@@ -269,7 +269,8 @@ impl Checkpoints {
 
     /// Handles transactions that are open while the WAL is oversized.
     fn pause_or_abort_transactions(&mut self) {
-        let (frames, backfilled) = (self.last_frames, self.backfilled);
+        let frames = self.last_frames;
+        let backfilled = self.backfilled;
         let retry_growth = self.threshold_frames.saturating_mul(PAUSE_RETRY_WAL_FACTOR);
         // If no frame could be copied since the previous pause, a long transaction, read or backup still has the same
         // snapshot open, and another pause would not help.

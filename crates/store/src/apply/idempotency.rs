@@ -340,7 +340,8 @@ const KEY_REUSED_MESSAGE: &str = "this idempotency key was already used with a d
 
 /// Reads the range of stored client keys from the database.
 fn read_known_keys(writer: &DatabaseWriter) -> Result<KnownKeys, Error> {
-    let (first, last) = (writer.first_key()?, writer.last_key()?);
+    let first = writer.first_key()?;
+    let last = writer.last_key()?;
     let known = first.zip(last).map(|(first, last)| KnownKeys::new(&first, &last));
     Ok(known.unwrap_or_default())
 }

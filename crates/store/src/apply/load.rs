@@ -301,7 +301,8 @@ impl Applier {
         // Close the staging file now, because it is about to become the database. With POSIX locks, closing the file
         // later would release the locks of every connection to that database.
         loads.staging.close(load.load_id);
-        let (path, generations) = (loads.staging.path(load.load_id), Arc::clone(&loads.generations));
+        let path = loads.staging.path(load.load_id);
+        let generations = Arc::clone(&loads.generations);
         if !path.is_file() {
             return Err(missing_file_error(entry, &path));
         }

@@ -203,7 +203,8 @@ impl Applier {
     /// original, so that the commit matches the log.
     pub(crate) fn mark_last_entry_if_failed(&mut self) -> Option<Arc<Command>> {
         let executed = self.executed_ahead.as_mut()?;
-        let (entry, reply) = (executed.entries.last_mut()?, executed.replies.last()?);
+        let entry = executed.entries.last_mut()?;
+        let reply = executed.replies.last()?;
         let EntryBody::Command(command) = &mut entry.body else {
             return None;
         };

@@ -100,7 +100,8 @@ impl Publisher {
     /// Publishes the pending commits whose entries are a prefix of `committed`, which must directly follow the last
     /// published entry. Returns the replies to those entries. Can block on the disk.
     pub(crate) fn publish_committed(&self, committed: &[Entry]) -> (Vec<WriteReply>, Remainder) {
-        let (mut state, mut replies) = (self.state.lock(), Vec::new());
+        let mut state = self.state.lock();
+        let mut replies = Vec::new();
         while replies.len() < committed.len() {
             let rest = &committed[replies.len()..];
             let Some((publication, executed)) = state.pending.front().filter(|_| state.failure.is_none()) else {

@@ -154,7 +154,8 @@ impl Applier {
     /// after the commit.
     pub(super) fn record_effect_hash(&mut self) {
         let state = self.database().writer.state();
-        let (index, hash) = (state.applied.map_or(0, |at| at.index), state.effect);
+        let index = state.applied.map_or(0, |at| at.index);
+        let hash = state.effect;
         if index > 0 && index.is_multiple_of(self.hash_interval) {
             let kind = HashKind::Effect;
             self.pending_hashes.push(StateHash { kind, index, hash });

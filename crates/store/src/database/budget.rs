@@ -121,7 +121,8 @@ impl DiskBudget {
     fn register(self: &Arc<Self>, cancel: Option<QueryCancelToken>) -> DiskClaim {
         let mut state = self.state.lock();
         state.last_id += 1;
-        let (id, budget) = (state.last_id, self.clone());
+        let id = state.last_id;
+        let budget = self.clone();
         state.claims.insert(
             id,
             Usage {

@@ -351,7 +351,8 @@ impl CrashHistory {
         } else if self.process_id != previous.process_id {
             (self.crashes, self.process_id) = (self.crashes + 1, previous.process_id);
         }
-        let (index, crashes) = (self.index, self.crashes);
+        let index = self.index;
+        let crashes = self.crashes;
         warn!(index, crashes, "previous process crashed while applying this entry");
         if crashes < CRASHES_MAX {
             return None;

@@ -42,7 +42,8 @@ fn reports_of_the_same_event_are_merged_but_repetitions_are_not() {
         report("c", 900, EventKind::Election, "term 2"),
     ]);
     let lines = merged.iter().map(|reported| {
-        let (event, nodes) = (&reported.event, reported.nodes.join(","));
+        let event = &reported.event;
+        let nodes = reported.nodes.join(",");
         format!("{} {} {nodes}", event.time_us / 1_000_000, event.summary)
     });
     let expected = ["1 term 2 a,c", "10 stall a,b", "20 stall a", "500 stall b"];

@@ -499,7 +499,8 @@ impl State {
         let is_active = running.is_some() || self.active_at.is_some_and(|at| at.elapsed() < IDLE_TIME_MAX);
         if running_bytes.is_some() || pass.wants_range() && is_active {
             let done_bytes = running_bytes.or(pass.ranges.last().map(|link| link.read_bytes));
-            let (total_bytes, elapsed) = (pass.database_bytes * READS_PER_PAGE, since(pass.started_at_us));
+            let total_bytes = pass.database_bytes * READS_PER_PAGE;
+            let elapsed = since(pass.started_at_us);
             status.running = Some(ProgressEstimate::new(done_bytes.unwrap_or(0), total_bytes, elapsed));
         } else if pass.error.is_empty() {
             status.error = Some("the verification was interrupted".to_owned());

@@ -105,7 +105,8 @@ impl Node {
     /// was recovered.
     pub fn build_initial_backup(&self, scratch: PathBuf) -> BoxFuture<'_, Result<Option<Vec<u8>>, Error>> {
         Box::pin(async move {
-            let (log, runner) = (self.inner.log.clone(), self.inner.environment.runner);
+            let log = self.inner.log.clone();
+            let runner = self.inner.environment.runner;
             let current = self.fetch_revision().await?;
             let build = move || -> Result<Option<Vec<u8>>, Error> {
                 let Some(first_entry) = read_entries(&log, 0..1, 0)?.pop() else {
@@ -415,8 +416,10 @@ impl MonotonicRange {
     /// later than the current time, `now_us`, must have been written while a clock was ahead. Such a range is returned
     /// only if no other range matches.
     pub fn all_containing(time_us: i64, clock_regressions: &[ClockRegression], now_us: i64) -> Vec<Self> {
-        let (mut first, mut since_us) = (0, i64::MIN);
-        let (mut plausible, mut implausible) = (Vec::new(), Vec::new());
+        let mut first = 0;
+        let mut since_us = i64::MIN;
+        let mut plausible = Vec::new();
+        let mut implausible = Vec::new();
         for regression in clock_regressions {
             let range = Self {
                 first,
@@ -530,7 +533,8 @@ impl ArchiveReplay {
     /// Returns [`Error::Archive`] if entries are missing before the segment, or if the result diverges from the
     /// cluster.
     pub fn apply(&mut self, segment: &ArchiveSegment, target: RecoveryTarget) -> Result<ReplayStop, Error> {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         let first = self.index() + 1;
         let remaining = segment.entries.iter().skip_while(|entry| entry.index < first);
         for (next, archived) in (first..).zip(remaining) {

@@ -286,7 +286,8 @@ impl HealthMonitor {
         members: &[ClusterMember],
         reports: &BTreeMap<NodeId, HealthReport>,
     ) {
-        let (health, now_us) = (&inner.health, inner.environment.clock.now_us());
+        let health = &inner.health;
+        let now_us = inner.environment.clock.now_us();
         health.verifier.set_generation(inner.databases.current().number());
         health.verifier.observe(now_us);
         self.schedule.record_run(health.last_verification(), now_us);
@@ -319,10 +320,8 @@ impl HealthMonitor {
             },
             PassAction::Idle | PassAction::Wait => return,
         };
-        let (node, command) = (
-            Node { inner: inner.clone() },
-            Command::new(Some(CommandAction::Verify(entry))),
-        );
+        let node = Node { inner: inner.clone() };
+        let command = Command::new(Some(CommandAction::Verify(entry)));
         match node.propose(command, inner.config.progress_timeout()).await {
             Ok(reply) => self.coordinator.record_entry(reply.index),
             Err(error) => warn!(%error, "could not propose the next range of a verification; will retry"),
@@ -478,7 +477,8 @@ fn format_tie_alarm(
     let groups: Vec<String> = groups.values().map(|nodes| format_node_names(members, nodes)).collect();
     let name = |node: &NodeId| format_node_names(members, &BTreeSet::from([*node]));
     let copies = copies.iter().map(|(copy, source)| {
-        let (copy, source) = (name(copy), name(source));
+        let copy = name(copy);
+        let source = name(source);
         format!("; {copy} received its database from {source}, so they count as one vote")
     });
     format!(
@@ -578,10 +578,8 @@ fn confirmed_nodes(quorum_view: &QuorumView, points: &BTreeMap<HashPoint, NodesB
     let majority = |point| points.get(&point).and_then(|hashes| quorum_view.majority(hashes));
     let verified = points.keys().filter(|(kind, _)| *kind == HashKind::Content);
     let per_verification = verified.filter_map(|(_, index)| {
-        let (content, internal_state) = (
-            majority((HashKind::Content, *index))?,
-            majority((HashKind::InternalState, *index))?,
-        );
+        let content = majority((HashKind::Content, *index))?;
+        let internal_state = majority((HashKind::InternalState, *index))?;
         Some(content.intersection(internal_state).map(|node| (*node, *index)))
     });
     per_verification.flatten().collect()
@@ -608,7 +606,8 @@ fn exclude_corrupt_nodes(
             continue;
         };
         let mut reporters = |hash| hashes.remove(&hash).unwrap_or_default();
-        let (intact, failed) = (reporters(INTACT), reporters(CORRUPT));
+        let intact = reporters(INTACT);
+        let failed = reporters(CORRUPT);
         remove_hashes_of_nodes(points, (HashKind::Range, point.1), &failed);
         if intact.is_disjoint(voters) {
             // No voter passed the check. A read replica has no vote, so if a read replica passed while other nodes

@@ -38,7 +38,8 @@ pub(crate) async fn enable_if_agreed(
     reports: &BTreeMap<NodeId, HealthReport>,
 ) {
     let extensions = inner.databases.extensions();
-    let (enabled, local) = (extensions.enabled(), extensions.available());
+    let enabled = extensions.enabled();
+    let local = extensions.available();
     let lists: Vec<MemberExtensions<'_>> = members
         .iter()
         .map(|member| {

@@ -80,7 +80,8 @@ struct Voter {
 /// Chooses the voter that should replace a leader with `problem` and `priority`. Health outranks priority.
 fn choose_successor(problem: Option<Problem>, priority: i64, voters: &[Voter]) -> Option<&Voter> {
     let is_better = |voter: &&Voter| {
-        let (fitness, is_ready) = (voter.fitness, voter.fitness.is_healthy && voter.has_committed_entries);
+        let fitness = voter.fitness;
+        let is_ready = voter.fitness.is_healthy && voter.has_committed_entries;
         match problem {
             // Such a leader cannot serve any write, so even a voter with a lesser problem is an improvement.
             Some(Problem::Quarantined) => true,
@@ -137,7 +138,8 @@ impl LeadershipRule {
 
     /// Publishes this node's fitness, and sets how eagerly it runs for election. Called several times per second.
     pub(super) fn assess(&mut self, inner: &Inner, metrics: &RaftMetrics, condition: LocalCondition) {
-        let (raft_node, now) = (&inner.raft_node, Instant::now());
+        let raft_node = &inner.raft_node;
+        let now = Instant::now();
         let health = &raft_node.health;
         let problem = find_problem(inner, condition);
         if problem != self.problem.map(|(problem, _)| problem) {
@@ -174,7 +176,8 @@ impl LeadershipRule {
         inner: &Arc<Inner>,
         metrics: &RaftMetrics,
     ) -> Option<impl Future<Output = ()> + use<>> {
-        let (raft_node, now) = (&inner.raft_node, Instant::now());
+        let raft_node = &inner.raft_node;
+        let now = Instant::now();
         if !raft_node.is_active_leader()
             || raft_node.is_transferring_leadership(metrics.current_term)
             || now < self.retry_at
@@ -224,7 +227,8 @@ fn find_problem(inner: &Inner, condition: LocalCondition) -> Option<Problem> {
 }
 
 fn observe_voters(inner: &Inner, metrics: &RaftMetrics) -> Vec<Voter> {
-    let (raft_node, health) = (&inner.raft_node, &inner.health);
+    let raft_node = &inner.raft_node;
+    let health = &inner.health;
     let committed = metrics.cluster_committed.as_ref().map(|entry| entry.index);
     let observe = |peer: Peer| Voter {
         fitness: health.peer_fitness(peer.id).unwrap_or_default(),
@@ -240,7 +244,8 @@ fn observe_voters(inner: &Inner, metrics: &RaftMetrics) -> Vec<Voter> {
 
 /// Returns how long this node should leave an election to the other voters.
 fn election_delay(inner: &Inner, metrics: &RaftMetrics, is_healthy: bool) -> Duration {
-    let (raft_node, health) = (&inner.raft_node, &inner.health);
+    let raft_node = &inner.raft_node;
+    let health = &inner.health;
     // An election is needed only if the leader has failed, so the leader does not count as a candidate.
     let leader = raft_node.last_leader_contact().leader;
     let others = metrics.membership_config.membership().voter_ids();
@@ -271,7 +276,8 @@ async fn give_way(inner: Arc<Inner>, successor: Peer, problem: Option<Problem>) 
                 info!(%to, "giving up leadership to a voter with a higher priority");
             }
         }
-        let (raft_node, timeout) = (&inner.raft_node, inner.config.progress_timeout());
+        let raft_node = &inner.raft_node;
+        let timeout = inner.config.progress_timeout();
         raft_node
             .transfer_leadership(Some(to), TransferOrigin::Automatic(reason), timeout)
             .await
@@ -286,7 +292,8 @@ async fn give_way(inner: Arc<Inner>, successor: Peer, problem: Option<Problem>) 
 /// Checks that `successor` can fsync a new entry, and is still healthy. On an idle cluster, a disk that hangs is
 /// otherwise indistinguishable from a healthy one.
 async fn check_before_takeover(inner: &Arc<Inner>, successor: &Peer) -> Result<(), Error> {
-    let (raft_node, node) = (&inner.raft_node, Node { inner: inner.clone() });
+    let raft_node = &inner.raft_node;
+    let node = Node { inner: inner.clone() };
     let term = raft_node.with_metrics(|metrics| metrics.current_term);
     let index = node
         .propose(Command::new(None), inner.config.progress_timeout())

@@ -84,7 +84,8 @@ impl Node {
                 return Err(self.inner.disk_space.full_error());
             }
             self.inner.check_not_paused()?;
-            let (started, proposals_before) = (Instant::now(), self.inner.proposal_queue.submitted_count());
+            let started = Instant::now();
+            let proposals_before = self.inner.proposal_queue.submitted_count();
             let reply = self
                 .propose(Command::new(Some(CommandAction::Chunk(chunk))), timeout)
                 .await?;
@@ -135,8 +136,9 @@ impl Node {
         if !self.is_fully_staged(request).await? {
             return Ok(None);
         }
-        let (databases, load, progress_callback) =
-            (self.inner.databases.clone(), request.load_id, guard.progress_callback());
+        let databases = self.inner.databases.clone();
+        let load = request.load_id;
+        let progress_callback = guard.progress_callback();
         let checked = self.inner.environment.runner.run_low_priority(move || {
             let path = staging::staging_path(&databases.generations_dir(), load);
             let _use = LoadFileGuard::acquire(&path);
@@ -349,7 +351,8 @@ impl LoadCheckGuard<'_> {
     /// Returns a progress callback for the validation. The callback logs progress periodically, and returns whether the
     /// validation should continue.
     fn progress_callback(&self) -> impl FnMut() -> bool + Send + 'static {
-        let (is_needed, LoadCheck { bytes, started }) = (Arc::clone(&self.is_needed), self.check);
+        let is_needed = Arc::clone(&self.is_needed);
+        let LoadCheck { bytes, started } = self.check;
         let mut logged = started;
         move || {
             if logged.elapsed() >= VALIDATION_LOG_INTERVAL {
@@ -400,10 +403,8 @@ pub(crate) fn resume_loads(
     let flushed = state.purged.map_or(0, |at| at.index);
     let is_in_log = position.is_none_or(|at| log.position_at(at.index).is_some_and(|stored| stored.term == at.term));
     let may_have_lost_chunks = !is_in_log && applier.has_chunks_after(flushed)?;
-    let (mut next, last) = (
-        state.purged.map_or(0, |at| at.index) + 1,
-        state.last.map_or(0, |at| at.index),
-    );
+    let mut next = state.purged.map_or(0, |at| at.index) + 1;
+    let last = state.last.map_or(0, |at| at.index);
     let mut pending_loads = Vec::new();
     while next <= last {
         let records = log.read(next..last + 1, LOG_SCAN_BYTES)?;

@@ -68,9 +68,12 @@ pub(crate) async fn run(inner: Weak<Inner>) {
     let Some(mut applied) = inner.upgrade().map(|inner| inner.state.applied.subscribe()) else {
         return;
     };
-    let (mut observed, mut event_observer) = (ObservedCluster::default(), EventObserver::default());
-    let (mut snapshot_checked, mut forks_trimmed) = (Instant::now(), Instant::now());
-    let (mut stalls, mut leadership) = (StallMonitor::new(), LeadershipRule::new());
+    let mut observed = ObservedCluster::default();
+    let mut event_observer = EventObserver::default();
+    let mut snapshot_checked = Instant::now();
+    let mut forks_trimmed = Instant::now();
+    let mut stalls = StallMonitor::new();
+    let mut leadership = LeadershipRule::new();
     let [
         mut snapshots,
         mut membership_changes,
@@ -201,7 +204,8 @@ fn update_leader_since(before: Option<(u64, Instant)>, term: Option<u64>) -> Opt
 
 /// Logs leader changes and updates the election metrics.
 fn log_leader_change(inner: &Inner, observed: &mut ObservedCluster) {
-    let (raft_node, counters) = (&inner.raft_node, &inner.state.metrics);
+    let raft_node = &inner.raft_node;
+    let counters = &inner.state.metrics;
     let metrics = raft_node.metrics();
     let term = metrics.current_term.max(raft_node.last_leader_contact().term);
     let leader = raft_node.find_leader(&metrics);
@@ -212,10 +216,8 @@ fn log_leader_change(inner: &Inner, observed: &mut ObservedCluster) {
         }
         return;
     };
-    let (is_new, is_own) = (
-        observed.leader.replace((id, term)) != Some((id, term)),
-        id == metrics.id,
-    );
+    let is_new = observed.leader.replace((id, term)) != Some((id, term));
+    let is_own = id == metrics.id;
     if is_new {
         counters.leader_changes.fetch_add(1, Ordering::Relaxed);
         counters.elections_won.fetch_add(is_own.into(), Ordering::Relaxed);
@@ -235,7 +237,8 @@ fn log_leader_change(inner: &Inner, observed: &mut ObservedCluster) {
 /// timeout.
 fn member_to_reap(inner: &Inner, observed: &ObservedCluster) -> Option<String> {
     let leader_for = observed.leader_since?.1.elapsed();
-    let (links, timeouts) = (&inner.raft_node.links, inner.config.reap_timeouts);
+    let links = &inner.raft_node.links;
+    let timeouts = inner.config.reap_timeouts;
     let find_member = |metrics: &RaftMetrics| membership::find_member_to_reap(metrics, links, timeouts, leader_for);
     inner.raft_node.with_metrics(find_member)
 }
@@ -278,7 +281,8 @@ pub(super) async fn wait_for_transaction_pause(inner: &Arc<Inner>) {
         // because the error of a checkpoint must not be lost if this request is canceled (invariant D5).
         let inner = inner.clone();
         tokio::spawn(async move {
-            let (databases, quarantine) = (&inner.databases, &inner.health.quarantine);
+            let databases = &inner.databases;
+            let quarantine = &inner.health.quarantine;
             while databases.transaction_pause().is_active() && !quarantine.is_active() {
                 if !databases.forks().has_open_snapshots() {
                     finish_checkpoints(&inner).await;
@@ -520,7 +524,8 @@ struct ScheduledStatement {
 }
 
 fn load_scheduled_statements(inner: &Inner) -> Vec<ScheduledStatement> {
-    let (now, now_us) = (Instant::now(), inner.environment.clock.now_us());
+    let now = Instant::now();
+    let now_us = inner.environment.clock.now_us();
     let config = &inner.config;
     let job = |statement, file, interval, last| ScheduledStatement {
         statement,

@@ -110,10 +110,8 @@ impl EventObserver {
             record(format!("{} was removed from the cluster", removed.peer.name));
         }
         for member in &self.members {
-            let (name, old) = (
-                &member.peer.name,
-                previous.iter().find(|old| old.peer.id == member.peer.id),
-            );
+            let name = &member.peer.name;
+            let old = previous.iter().find(|old| old.peer.id == member.peer.id);
             let role = if member.voter { "voter" } else { "read replica" };
             match old {
                 None => record(format!("{} joined the cluster as a {role}", member.peer)),

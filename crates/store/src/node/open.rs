@@ -71,7 +71,8 @@ impl Node {
         let identity = open_identity(&config, &environment)?;
         let databases = Arc::new(Databases::open(&config, environment.runner)?);
         let health = Arc::new(ReplicaHealth::open(&config, &databases.current())?);
-        let (clock, crash_guard) = (environment.clock.clone(), environment.crash_guard.clone());
+        let clock = environment.clock.clone();
+        let crash_guard = environment.crash_guard.clone();
         let state = Arc::new(NodeState::new(clock, crash_guard));
         let (log, flush_thread) = open_log(&config, &environment, identity.salt, &state)?;
         let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &health);
@@ -372,7 +373,8 @@ async fn recover_cluster(
     if context.0.recovery.is_none() {
         return Ok(identity);
     }
-    let (before, quarantine) = (identity.id(), health.quarantine.reason());
+    let before = identity.id();
+    let quarantine = health.quarantine.reason();
     let recovered = new_membership::force_new_membership(identity, log, applied, context.0, quarantine).await?;
     // Recovery assigns a new identity to every node, so a changed identity shows that a recovery took place.
     let is_recovered = recovered.id() != before;

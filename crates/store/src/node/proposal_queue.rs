@@ -408,7 +408,8 @@ impl Node {
         lock_guard: Option<WriteLockGuard>,
         timeout: Duration,
     ) -> Completion {
-        let (command, deadline) = (Arc::new(command), Instant::now() + timeout);
+        let command = Arc::new(command);
+        let deadline = Instant::now() + timeout;
         if let Err(error) = self.inner.check_not_paused() {
             // A restore can itself fill the disk, so report the restore if there is one.
             return (Err(self.check_not_restoring().err().unwrap_or(error)), command);

@@ -25,7 +25,8 @@ const SLOW_FOLLOWER_BYTES_MIN: u64 = 256 * 1024 * 1024;
 
 /// Releases the disk space that is no longer needed or that exceeds the budget. Called several times per second.
 pub(super) fn review(inner: &Inner, metrics: &RaftMetrics) {
-    let (databases, log) = (&inner.databases, inner.log.status());
+    let databases = &inner.databases;
+    let log = inner.log.status();
     let outgoing = &inner.raft_node.outgoing;
     outgoing.record_log_usage(|entries| estimate_bytes(&log, entries));
     databases.budget.enforce();

@@ -76,7 +76,8 @@ impl StallMonitor {
 
     /// Updates and publishes the list of stalls. Called several times per second.
     pub(super) fn observe(&mut self, inner: &Inner, metrics: &RaftMetrics) -> LocalCondition {
-        let (log, progress_timeout) = (inner.log.status(), inner.config.progress_timeout());
+        let log = inner.log.status();
+        let progress_timeout = inner.config.progress_timeout();
         self.fsync
             .observe(log.is_flushing.then_some(log.flushes), Instant::now());
         if !log.is_flushing {
@@ -112,7 +113,8 @@ impl StallMonitor {
     }
 
     fn observe_followers(&mut self, inner: &Inner, metrics: &RaftMetrics) {
-        let (previous, now) = (std::mem::take(&mut self.followers), Instant::now());
+        let previous = std::mem::take(&mut self.followers);
+        let now = Instant::now();
         if !inner.raft_node.is_elected(metrics) {
             return;
         }
@@ -136,7 +138,8 @@ impl StallMonitor {
     }
 
     fn find_stalls(&self, inner: &Inner, metrics: &RaftMetrics, own: LocalCondition) -> Vec<(String, StallCause)> {
-        let (raft_node, members) = (&inner.raft_node, metrics.membership_config.membership());
+        let raft_node = &inner.raft_node;
+        let members = metrics.membership_config.membership();
         let mut stalls = Vec::new();
         let mut add = |name: &str, cause, is_present: bool| stalls.extend(is_present.then(|| (name.to_owned(), cause)));
         add(&inner.peer.name, StallCause::SlowFsync, own.is_fsync_slow);
@@ -152,7 +155,8 @@ impl StallMonitor {
             return stalls;
         }
         let is_voter = |id| members.get_joint_config().iter().any(|voters| voters.contains(&id));
-        let (is_elected, has_leader) = (raft_node.is_elected(metrics), raft_node.find_leader(metrics).is_some());
+        let is_elected = raft_node.is_elected(metrics);
+        let has_leader = raft_node.find_leader(metrics).is_some();
         for (id, record) in members.nodes().filter(|(id, _)| **id != metrics.id) {
             // A read replica needs a route only to the leader, and a follower needs none to the read replicas.
             let is_needed = is_elected || is_voter(*id) && (is_voter(metrics.id) || !has_leader);

@@ -843,7 +843,8 @@ impl TransactionState {
         statements: Vec<TransactionStatement>,
         sent_count: usize,
     ) -> Result<Option<Vec<StatementResult>>, String> {
-        let (mut results, mut memory) = (Vec::new(), Reservation::new(Share::Results));
+        let mut results = Vec::new();
+        let mut memory = Reservation::new(Share::Results);
         for (position, statement) in statements.into_iter().enumerate() {
             let digest = statement.digest.clone();
             let result = self.run_statement(statement)?;
@@ -865,7 +866,9 @@ impl TransactionState {
             let message = format!("transaction aborted: {ROLLED_BACK_REASON}");
             return Ok(StatementResult::new(OutcomeKind::Error(SqlError::new(message))));
         }
-        let (kind, clock_us, seed) = (statement.kind(), statement.clock_us, statement.seed);
+        let kind = statement.kind();
+        let clock_us = statement.clock_us;
+        let seed = statement.seed;
         let sql = statement.statement.get_or_insert_default();
         let executed = self.fork.run(sql, kind, clock_us, seed);
         self.record_statement(statement, executed)

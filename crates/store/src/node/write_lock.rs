@@ -146,7 +146,8 @@ impl WriteLock {
             .wait_revoking_expired(self.queue.clone().lock_owned(), deadline)
             .await?;
         let closed_gate = timeout_at(deadline, self.gate.clone().write_owned()).await.ok()?;
-        let (mut state, now) = (self.state.lock(), Instant::now());
+        let mut state = self.state.lock();
+        let now = Instant::now();
         state.grants += 1;
         state.holder = Some(Holder {
             grant_id: state.grants,

@@ -143,7 +143,8 @@ impl RaftNode {
             return;
         }
         self.ended_term.fetch_max(term, Ordering::Relaxed);
-        let (mut contact, now) = (self.leader_contact.lock(), Instant::now());
+        let mut contact = self.leader_contact.lock();
+        let now = Instant::now();
         if term >= contact.term {
             (contact.at, contact.leader, contact.term) = (Some(now), leader, term);
             contact.request_at = Some(now);

@@ -156,7 +156,8 @@ async fn handle_request(
         }
         ControlRequestKind::StateHashes(_) => {
             let state = &raft_node.state;
-            let (applied, clock_us) = (*state.applied.borrow(), state.clocks.now_us());
+            let applied = *state.applied.borrow();
+            let clock_us = state.clocks.now_us();
             let report = HealthReport {
                 extensions: Some(raft_node.databases.extensions().available()),
                 applied,
@@ -184,7 +185,8 @@ async fn accept_append(raft_node: &RaftNode, message: AppendMessage) -> io::Resu
     let acknowledged = message.acknowledged;
     let request = AppendRequest::try_from(message)?;
     raft_node.check_log_consistency(&request, acknowledged).await?;
-    let (leader, committed) = (request.vote.leader_id, request.leader_commit.map_or(0, |id| id.index));
+    let leader = request.vote.leader_id;
+    let committed = request.leader_commit.map_or(0, |id| id.index);
     raft_node.record_leader_contact(leader.voted_for, leader.term, committed);
     Ok(request)
 }
@@ -195,10 +197,8 @@ async fn handle_transfer(raft_node: &RaftNode, message: TransferRequest) -> io::
     raft_node.check_term(message.from.as_ref())?;
     {
         // A delayed announcement must not replace a later transfer, which this node may be announcing itself.
-        let (mut known, term) = (
-            raft_node.state.last_leadership_transfer.lock(),
-            message.from.map_or(0, |from| from.term),
-        );
+        let mut known = raft_node.state.last_leadership_transfer.lock();
+        let term = message.from.map_or(0, |from| from.term);
         if term >= known.term {
             (known.term, known.is_manual, known.reason) = (term, message.is_manual, message.reason.clone());
         }
@@ -345,7 +345,8 @@ pub(crate) async fn is_running_elsewhere(dialer: &PeerDialer, peer: Peer) -> boo
 /// does not respond.
 pub(crate) async fn wait_for_peer_to_apply(raft_node: &RaftNode, peer: &Peer, index: u64) -> bool {
     let link = raft_node.links.link_to(peer);
-    let (mut applied, mut progress_at) = (0, Instant::now());
+    let mut applied = 0;
+    let mut progress_at = Instant::now();
     while progress_at.elapsed() < raft_node.timeouts.durable_step(link.status.latency()) {
         match fetch_health_report(&link).await {
             Ok(response) if !response.quarantine.is_empty() => return false,

@@ -115,7 +115,8 @@ impl<'a> ElectionTimer<'a> {
 
     /// Returns how long to sleep, or zero if a campaign is due.
     fn time_until_next_step(&mut self) -> Duration {
-        let (node, now) = (self.node, Instant::now());
+        let node = self.node;
+        let now = Instant::now();
         let contact = node.last_leader_contact();
         if contact.at > Some(self.campaigned_at) {
             self.elections = 0;
@@ -160,7 +161,8 @@ impl<'a> ElectionTimer<'a> {
 
     /// Holds a pre-vote, and starts an election if a quorum grants it. Does not wait for the result of the election.
     async fn campaign(&mut self) -> Result<(), RaftStopped> {
-        let (node, started_at) = (self.node, Instant::now());
+        let node = self.node;
+        let started_at = Instant::now();
         node.campaign.lock().is_pre_voting = true;
         let voter_term = node.hold_pre_vote().await;
         let is_postponed = {
@@ -251,13 +253,15 @@ impl RaftNode {
             transfer: false,
         });
         let ask = |peer: Peer| {
-            let (link, request) = (self.links.link_to(&peer), request.clone());
+            let link = self.links.link_to(&peer);
+            let request = request.clone();
             async move { (peer.id.0, link.call(request).await) }
         };
         let mut responses: FuturesUnordered<_> = self.other_voters().into_iter().map(ask).collect();
         // Do not wait long for an unreachable voter, because a voter that has denied the pre-vote may soon grant it.
         let deadline = Instant::now() + self.timeouts.lease(2 * self.voter_latency());
-        let (mut granted, mut term) = (BTreeSet::from([self.id.0]), metrics.current_term);
+        let mut granted = BTreeSet::from([self.id.0]);
+        let mut term = metrics.current_term;
         while !membership::is_quorum(&metrics, |id| granted.contains(&id)) {
             match timeout_at(deadline, responses.next()).await.ok()?? {
                 (voter, Ok(ControlResponseKind::Vote(response))) if response.granted => {

@@ -132,7 +132,8 @@ impl LeaderTimer<'_> {
 
     /// Publishes when the contact with a quorum expires, and returns whether it has expired.
     fn has_lost_quorum(&mut self, metrics: &RaftMetrics) -> bool {
-        let (now, timeouts) = (Instant::now(), &self.node.timeouts);
+        let now = Instant::now();
+        let timeouts = &self.node.timeouts;
         let was_paused = now > self.ticked_at + timeouts.heartbeat_interval + timeouts.election;
         self.ticked_at = now;
         if was_paused {

@@ -179,7 +179,9 @@ impl PeerLink {
         if !is_needed || task.as_ref().is_some_and(|task| !task.0.is_finished()) {
             return;
         }
-        let (dialer, peer, status) = (self.dialer.clone(), self.peer.clone(), self.status.clone());
+        let dialer = self.dialer.clone();
+        let peer = self.peer.clone();
+        let status = self.status.clone();
         *task = Some(AbortOnDrop(tokio::spawn(async move {
             if let Ok(duplex) = dialer.dial(&peer, Channel::Append).await {
                 status.keep_spare_stream(duplex);
@@ -277,7 +279,8 @@ impl LinkStatus {
 
     /// Records that the peer has just accepted this node as the leader of `term`.
     pub(crate) fn record_acknowledgment(&self, term: u64) {
-        let (mut state, now) = (self.state.lock(), Instant::now());
+        let mut state = self.state.lock();
+        let now = Instant::now();
         state.responded_at = Some(now);
         state.acknowledgment = state.acknowledgment.max(Some((term, now)));
     }

@@ -308,8 +308,10 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
             self.metrics.queue.observe(age);
         }
         let index = |entry: Option<&RaftEntry>| entry.map_or(0, |entry| entry.log_id.index);
-        let (first, last) = (index(entries.first()), index(entries.last()));
-        let (metrics, progress) = (self.metrics.clone(), self.progress.clone());
+        let first = index(entries.first());
+        let last = index(entries.last());
+        let metrics = self.metrics.clone();
+        let progress = self.progress.clone();
         let done = Box::new(move |result: Result<(), raft_log::Error>| {
             metrics.record_flush(first, last, appended);
             callback.io_completed(result.map_err(io::Error::other));

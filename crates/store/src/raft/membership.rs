@@ -254,7 +254,8 @@ impl RaftNode {
             // Even if the learner's log matches the leader's, wait until the learner has also applied that log. The log
             // may contain a `/boot` entry whose database file the learner never received. The learner then does not
             // have the data until it has resynced.
-            let (last, membership) = (metrics.last_log_index, metrics.membership_config.membership());
+            let last = metrics.last_log_index;
+            let membership = metrics.membership_config.membership();
             let Some(candidate) = membership.get_node(&id).map(|record| peer(id, record)) else {
                 return;
             };

@@ -113,7 +113,8 @@ impl RaftPeerClient {
     /// Sends `request` without its entries on the control connection. Attaches the index that the peer has already
     /// acknowledged, so that the peer can detect lost entries after a restart.
     pub(super) async fn send_without_entries(&self, request: &AppendRequest) -> io::Result<AppendResponse> {
-        let (term, confirmations) = (request.vote.leader_id.term, &self.dialer.confirmations);
+        let term = request.vote.leader_id.term;
+        let confirmations = &self.dialer.confirmations;
         let round = confirmations.current_round();
         let message = AppendMessage {
             acknowledged: self.dialer.acknowledged.acked_index(self.link.peer.id.0, term),
@@ -300,7 +301,8 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         // A voter's log is no longer than the candidate's. If both end in the same term, they come from the same leader,
         // so the voter's log is a prefix of the candidate's. It was fsynced before the vote, and from now on only this
         // node or a later leader can change it.
-        let (own_end, peer_end) = (rpc.last_log_id, response.last_log_id);
+        let own_end = rpc.last_log_id;
+        let peer_end = response.last_log_id;
         if let (Some(own_end), Some(peer_end)) = (own_end.as_ref().map(position), peer_end.as_ref().map(position))
             && response.vote_granted
             && own_end.term == peer_end.term

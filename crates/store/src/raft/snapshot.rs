@@ -94,7 +94,8 @@ pub(crate) async fn serve(raft_node: &Arc<RaftNode>, from: NodeId, mut duplex: D
     };
     // A new node has no membership of its own yet.
     let source = find_peer(codec::decode_stored_membership(&header.membership)?.membership(), from);
-    let (jobs, tx) = (&raft_node.databases.jobs, duplex.tx.clone());
+    let jobs = &raft_node.databases.jobs;
+    let tx = duplex.tx.clone();
     let job = jobs.begin(JobKind::ReceiveDatabase, Some(&source.name));
     let installing = receive_and_install(raft_node, &mut duplex, header, &job);
     let installed = incoming::report_progress(&tx, &job, installing).await;
@@ -234,7 +235,8 @@ pub(crate) async fn resync(raft_node: &Arc<RaftNode>, leader: &Peer) -> io::Resu
         BulkFrameKind::Rejected(reason) => return Err(io::Error::other(reason)),
         _ => return Err(messages::invalid_data("snapshot transfer does not start with a header")),
     };
-    let (position, tx) = (required_position(&header)?, duplex.tx.clone());
+    let position = required_position(&header)?;
+    let tx = duplex.tx.clone();
     let job = raft_node
         .databases
         .jobs

@@ -120,7 +120,8 @@ impl StateMachine {
         let committed = Instant::now();
         let mut remainder = Remainder::Unexecuted;
         if self.executor.publisher.last_pending_index().is_some() {
-            let (publisher, state) = (self.executor.publisher.clone(), self.state.clone());
+            let publisher = self.executor.publisher.clone();
+            let state = self.state.clone();
             let mut taken = std::mem::take(batch);
             // Publishing writes to the WAL. A stalled disk must not block the threads that send heartbeats.
             let published = self.entry_source.runner.run_blocking(move || {
@@ -179,7 +180,8 @@ impl StateMachine {
             return Ok(());
         }
         batch.push(entry, responder);
-        let (verify, changes_settings) = (as_verify_entry(entry), is_settings_change(entry));
+        let verify = as_verify_entry(entry);
+        let changes_settings = is_settings_change(entry);
         if verify.is_some() || changes_settings || batch.is_full() {
             self.flush_batch(batch).await?;
         }
@@ -194,7 +196,8 @@ impl StateMachine {
 
     /// Starts verifying the range that `entry` names. `index` is its index, and must be the last applied one.
     async fn start_verification(&self, entry: &VerifyEntry, index: u64) -> io::Result<()> {
-        let (health, clocks) = (&self.health, &self.state.clocks);
+        let health = &self.health;
+        let clocks = &self.state.clocks;
         let stored = decode_membership(self.executor.run(|applier| applier.applied().membership).await?)?;
         // A new node skips the passes from before it joined. It would miss ranges, which all nodes would have to repeat.
         match stored.membership().get_node(&self.entry_source.id.0) {

@@ -71,7 +71,8 @@ impl RaftNode {
         let stopped = || Error::Stopped("consensus has stopped".to_owned());
         loop {
             let metrics = self.leader_metrics()?;
-            let (term, successor) = (metrics.current_term, self.choose_successor(&metrics, target)?);
+            let term = metrics.current_term;
+            let successor = self.choose_successor(&metrics, target)?;
             info!(to = describe_member(&metrics, successor), "transferring leadership");
             self.record_transfer_origin(term, origin);
             *self.pending_transfer.lock() = Some(PendingTransfer {
@@ -116,7 +117,8 @@ impl RaftNode {
         }
         let health = &self.health;
         let rank = |id: &u64| {
-            let (fitness, matched) = (health.peer_fitness(NodeId(*id)), match_index(metrics, *id));
+            let fitness = health.peer_fitness(NodeId(*id));
+            let matched = match_index(metrics, *id);
             (
                 self.links.is_reachable(*id),
                 !health.has_blocked_entry(NodeId(*id)),
@@ -132,7 +134,8 @@ impl RaftNode {
 
     /// Returns the identity of the member `name`, if that member can take over leadership.
     fn check_successor(&self, metrics: &RaftMetrics, name: &str) -> Result<u64, Error> {
-        let (membership, health) = (metrics.membership_config.membership(), &self.health);
+        let membership = metrics.membership_config.membership();
+        let health = &self.health;
         let found = membership.nodes().find(|(_, record)| record.name == name);
         let id = *found.ok_or(Error::UnknownNode)?.0;
         if id == self.id().0 {

@@ -326,7 +326,8 @@ fn segment_finding(segment: &CheckedSegment) -> CheckFinding {
 }
 
 fn wrong_salt_finding(segment: &CheckedSegment, salt: u64) -> CheckFinding {
-    let (writer, own) = (NodeId(segment.salt), NodeId(salt));
+    let writer = NodeId(segment.salt);
+    let own = NodeId(salt);
     let text = format!("written by node {writer}, but this is node {own}");
     corrupt_finding(CheckedComponent::Log, text, RESTORE_LOG_HINT).with_offset(Path::new(&segment.file), 0)
 }
@@ -624,7 +625,8 @@ fn check_consistency(
 
 /// Describes where the log ends relative to the database.
 fn describe_log_end(applied: Option<Position>, log: &CheckedLog) -> String {
-    let (applied, last) = (applied.map_or(0, |at| at.index), log.last.map_or(0, |at| at.index));
+    let applied = applied.map_or(0, |at| at.index);
+    let last = log.last.map_or(0, |at| at.index);
     if last >= applied {
         format!(
             "the log is {} entries ahead of the database and ends at entry {last}",

@@ -165,7 +165,8 @@ fn find_last_kept_entry(
 /// Returns the terms for the new membership entry and for the vote that precedes it, given the `term` of the last log
 /// entry.
 fn recovery_terms(term: u64) -> (u64, u64) {
-    let (recoveries, rest) = (term >> RECOVERIES_SHIFT, term & ((1 << RECOVERIES_SHIFT) - 1));
+    let recoveries = term >> RECOVERIES_SHIFT;
+    let rest = term & ((1 << RECOVERIES_SHIFT) - 1);
     let base = (recoveries + 1) << RECOVERIES_SHIFT;
     (base | rest, base | (recoveries + 1) << ELECTION_TERM_BITS)
 }

@@ -19,7 +19,8 @@ use crate::verification::{form_cluster, wait_for_pass};
 const SEGMENT_BYTES: usize = 20_000;
 
 fn take_base_backup(node: &Node) -> Result<(u64, Vec<u8>), sqlite::Error> {
-    let (mut bytes, cancel) = (Vec::new(), QueryCancelToken::new());
+    let mut bytes = Vec::new();
+    let cancel = QueryCancelToken::new();
     let snapshot = node.begin_backup(&backup::BackupKind::Archive, &cancel)?;
     let index = snapshot.revision.index;
     snapshot.write(&mut |chunk| {
@@ -214,7 +215,8 @@ async fn replay_is_checked_against_verified_content_hashes() {
 async fn replay_is_checked_against_each_range_of_a_pass() {
     let (cluster, node) = form_cluster(&["a"]).await;
     let (base_index, bytes) = take_base_backup(&node).expect("a copy");
-    let (mut passes, mut segments) = (Vec::new(), Vec::<ArchiveSegment>::new());
+    let mut passes = Vec::new();
+    let mut segments = Vec::<ArchiveSegment>::new();
     for _ in 0..2 {
         let index = node.verify(TIMEOUT).await.expect("verification started").index;
         wait_for_pass(&cluster, index).await;

@@ -40,7 +40,8 @@ async fn add_replica(cluster: &Cluster, leader: &Node) -> (Node, TempDir) {
 
 /// Cuts off the leader, and returns the time until another node has acknowledged a write.
 async fn measure_failover(cluster: &Cluster) -> Duration {
-    let (old, started) = (cluster.leader().await, Instant::now());
+    let old = cluster.leader().await;
+    let started = Instant::now();
     partition(cluster, &[&old]);
     let is_successor = |node: &&Node| node.is_active_leader() && node.peer() != old.peer();
     let new = wait_for("a new leader", || cluster.nodes.iter().find(is_successor)).await;
@@ -80,7 +81,8 @@ async fn failover_takes_a_second_plus_six_commits() {
 #[tokio::test(start_paused = true)]
 async fn leader_is_kept_when_the_network_and_the_disks_suddenly_become_slow() {
     let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let term = leader.status().term;
     set_latencies(&cluster, 300, 500);
@@ -163,7 +165,8 @@ async fn leader_without_quorum_stops_keeping_a_replica_fresh() {
 #[tokio::test(start_paused = true)]
 async fn two_voters_recover_if_the_old_leader_has_the_only_complete_log() {
     let cluster = Cluster::form_inline(&["a", "b"]).await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     partition(&cluster, &[&leader]);
     let writer = leader.clone();
@@ -208,7 +211,8 @@ async fn late_acknowledgments_do_not_confirm_a_read_on_a_deposed_leader() {
 #[tokio::test(start_paused = true)]
 async fn transfer_to_a_lagging_voter_does_not_block_writes() {
     let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
-    let (leader, lagging) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let lagging = cluster.follower().await;
     let name = lagging.peer().name.clone();
     let hung_until = Instant::now() + 60 * SECOND;
     cluster.network.conditions.lock().hung_disks = [(name.clone(), hung_until)].into();

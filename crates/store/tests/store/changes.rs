@@ -15,7 +15,8 @@ use crate::support::{Cluster, TIMEOUT, config, execute_ok, installed_snapshots, 
 /// Returns the indexes of the row changes that `node` retains beyond the log index `after`, and the ranges of any gaps.
 fn read_retained_changes(node: &Node, after: u64) -> (Vec<u64>, Vec<(u64, u64)>) {
     let mut reader = node.changes().read_after(after);
-    let (mut indexes, mut gaps) = (Vec::new(), Vec::new());
+    let mut indexes = Vec::new();
+    let mut gaps = Vec::new();
     while let Some(retained) = reader.read_next(&WithoutValues).expect("readable") {
         match retained {
             ChangeItem::Group(group) => indexes.push(group.index),

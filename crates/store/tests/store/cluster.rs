@@ -30,7 +30,8 @@ async fn writes_reach_every_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn follower_rejects_writes_but_serves_linearizable_reads() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
-    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
     execute_ok(
         &leader,
         &["CREATE TABLE t(id INTEGER PRIMARY KEY)", "INSERT INTO t VALUES(1)"],
@@ -175,7 +176,8 @@ async fn follower_behind_purged_log_receives_snapshot() {
         .position(|n| n.peer() != leader.peer())
         .expect("a follower");
     let node = cluster.nodes.remove(lost);
-    let (name, address) = (node.peer().name.clone(), node.peer().address.clone());
+    let name = node.peer().name.clone();
+    let address = node.peer().address.clone();
     cluster.network.unregister(&address);
     node.shutdown().await;
     drop(node);

@@ -78,7 +78,8 @@ pub async fn relay_frames(
         wait(CONNECT_TIMEOUT).await;
         return Err(io::ErrorKind::TimedOut.into());
     }
-    let ((tx, outgoing), (incoming, rx)) = (mpsc::channel(QUEUED_FRAMES_MAX), mpsc::channel(QUEUED_FRAMES_MAX));
+    let (tx, outgoing) = mpsc::channel(QUEUED_FRAMES_MAX);
+    let (incoming, rx) = mpsc::channel(QUEUED_FRAMES_MAX);
     let [from, to] = names.clone();
     tokio::spawn(forward(conditions.clone(), names, outgoing, direct.tx));
     tokio::spawn(forward(conditions, [to, from], direct.rx, incoming));
@@ -93,7 +94,9 @@ async fn forward(
     to: mpsc::Sender<Bytes>,
 ) {
     let (send_later, mut in_flight) = mpsc::channel(QUEUED_FRAMES_MAX);
-    let (conditions, names, to) = (&conditions, &names, &to);
+    let conditions = &conditions;
+    let names = &names;
+    let to = &to;
     let send = async move {
         let mut is_blocked = false;
         while let Some(frame) = from.recv().await {

@@ -90,7 +90,8 @@ async fn single_node_can_change_address_unless_original_is_running() {
         (members.len() == 1 && members[0].peer == *moved.peer()).then_some(())
     })
     .await;
-    let (dir, network) = (tempfile::tempdir().expect("a directory"), &cluster.network);
+    let dir = tempfile::tempdir().expect("a directory");
+    let network = &cluster.network;
     let joiner = open(config(dir.path(), "b", true), network).await.expect("a new node");
     moved.add_member(joiner.peer().clone(), true).await.expect("added");
     let index = execute_ok(&moved, &["INSERT INTO t VALUES(1)"]).await.index;

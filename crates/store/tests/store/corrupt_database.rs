@@ -189,7 +189,8 @@ fn run_sql_outside_node(dir: &Path, sql: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn single_node_starts_after_another_program_opened_its_database() {
     let cluster = Cluster::form_with(&["a"], configure_frequent_checkpoints).await;
-    let (node, dir) = (cluster.leader().await, cluster.dirs[0].path());
+    let node = cluster.leader().await;
+    let dir = cluster.dirs[0].path();
     execute_ok(&node, &["CREATE TABLE t(id)"]).await;
     let (_, count) = insert_until_checkpoint(&node, dir).await;
     node.take_snapshot(Some(0)).await.unwrap();
@@ -262,7 +263,8 @@ async fn node_resyncs_after_losing_its_wal() {
 #[tokio::test(flavor = "multi_thread")]
 async fn database_without_its_wal_can_be_booted_on_a_new_node() {
     let cluster = Cluster::form_with(&["a"], configure_frequent_checkpoints).await;
-    let (node, dir) = (cluster.leader().await, cluster.dirs[0].path());
+    let node = cluster.leader().await;
+    let dir = cluster.dirs[0].path();
     execute_ok(&node, &["CREATE TABLE t(id)"]).await;
     insert_until_checkpoint(&node, dir).await;
     // After the Raft log is purged, the only copy of this row is in SQLite's WAL.

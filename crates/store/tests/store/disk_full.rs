@@ -94,7 +94,8 @@ async fn recovery_discards_a_committed_entry_that_cannot_be_applied() {
     let last = execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await.index;
     assert_eq!(wait_until_apply_pauses(&survivor).await, index);
     wait_for("the last entry", || (survivor.status().flushed >= last).then_some(())).await;
-    let (old_cluster_id, mut config) = (survivor.cluster_id(), cluster.stop(&survivor).await);
+    let old_cluster_id = survivor.cluster_id();
+    let mut config = cluster.stop(&survivor).await;
     drop(survivor);
 
     for not_unapplied in [0, index - 1, last + 1000] {

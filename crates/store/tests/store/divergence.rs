@@ -331,7 +331,8 @@ async fn follower_resyncs_if_an_entry_never_finishes_on_its_database() {
     let last = execute_ok(&leader, &[recursion]).await.index;
     // Node c gives up on the entry only after ten times the duration of the slowest batch on another node. That can
     // take long on a busy machine, so use a generous deadline.
-    let (node_c, deadline) = (node_named(&cluster, "c"), tokio::time::Instant::now() + 3 * TIMEOUT);
+    let node_c = node_named(&cluster, "c");
+    let deadline = tokio::time::Instant::now() + 3 * TIMEOUT;
     let mut poll = tokio::time::interval(POLL_INTERVAL);
     while node_c.applied() < last {
         assert!(poll.tick().await < deadline, "{:?}", node_c.status());

@@ -28,10 +28,8 @@ async fn leader_name(cluster: &Cluster) -> String {
 
 /// Starts a write whose log entry does not fit in one packet.
 fn start_large_write(node: &Node) {
-    let (node, insert) = (
-        node.clone(),
-        format!("INSERT INTO t(v) VALUES('{}')", "x".repeat(5_000)),
-    );
+    let node = node.clone();
+    let insert = format!("INSERT INTO t(v) VALUES('{}')", "x".repeat(5_000));
     tokio::spawn(async move { execute(&node, &[&insert]).await });
 }
 
@@ -72,7 +70,8 @@ async fn leader_with_hung_disk_gives_way_even_while_openraft_waits_for_it() {
 #[tokio::test(start_paused = true)]
 async fn leader_stays_if_all_disks_hang() {
     let cluster = form_cluster(|_| {}).await;
-    let (leader, term) = (&cluster.nodes[0], cluster.nodes[0].status().term);
+    let leader = &cluster.nodes[0];
+    let term = cluster.nodes[0].status().term;
     hang_disks(&cluster, &["a", "b", "c"], 60 * SECOND);
     execute_ok(leader, &["INSERT INTO t VALUES(1, 0)"]).await;
     assert_eq!(stalls(leader).len(), 3);

@@ -55,7 +55,8 @@ async fn backup_buffer_is_reused_only_after_its_chunk_is_dropped() {
     )
     .await;
     let kind = backup::BackupKind::File(JournalMode::Wal);
-    let (mut retained, mut addresses) = (Vec::new(), BTreeSet::new());
+    let mut retained = Vec::new();
+    let mut addresses = BTreeSet::new();
     let mut retain = |chunk: BackupChunk<'_>| {
         let BackupChunk::Large(bytes) = chunk else {
             panic!("a SQLite file is streamed in large chunks")
@@ -515,7 +516,8 @@ async fn concurrently_finished_load_is_applied_once() {
         let id = leader.generate_random_id();
         append_chunks(&leader, &split_into_chunks(id, &file)).await;
         let finish_tasks = (0..4).map(|_| {
-            let (node, file) = (leader.clone(), file.clone());
+            let node = leader.clone();
+            let file = file.clone();
             tokio::spawn(async move { finish_load(&node, id, &file, LoadFormat::File).await.error })
         });
         let mut errors = Vec::new();
@@ -535,10 +537,8 @@ async fn node_that_lost_staged_chunks_and_log_resyncs() {
     let leader = cluster.leader().await;
     let is_follower = |node: &Node| !node.is_elected();
     let position = cluster.nodes.iter().position(is_follower).expect("a follower");
-    let (log, flushed) = (
-        cluster.dirs[position].path().join("log"),
-        tempfile::tempdir().expect("a directory"),
-    );
+    let log = cluster.dirs[position].path().join("log");
+    let flushed = tempfile::tempdir().expect("a directory");
     run_while_node_is_stopped(&mut cluster, position, || copy_files(&log, flushed.path())).await;
 
     let file = make_database_file(1).await;

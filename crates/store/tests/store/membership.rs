@@ -169,7 +169,8 @@ async fn wiped_node_rejoins_with_same_name_and_new_id() {
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_bootstraps_form_one_cluster() {
     let network = Arc::new(TestNetwork::default());
-    let (mut nodes, mut dirs) = (Vec::new(), Vec::new());
+    let mut nodes = Vec::new();
+    let mut dirs = Vec::new();
     for name in ["a", "b", "c"] {
         let dir = tempfile::tempdir().expect("a temporary directory");
         nodes.push(
@@ -209,7 +210,8 @@ async fn concurrently_joining_nodes_all_become_voters() {
         cluster.dirs.push(dir);
     }
     let joins = cluster.nodes[1..].iter().map(|node| {
-        let (leader, peer) = (leader.clone(), node.peer().clone());
+        let leader = leader.clone();
+        let peer = node.peer().clone();
         tokio::spawn(async move {
             // Retry, since another membership change may be in progress.
             while leader.add_member(peer.clone(), true).await.is_err() {
@@ -240,7 +242,8 @@ async fn membership_of_stopped_node_is_read_from_its_log() {
     let first = cluster.leader().await;
     execute_ok(&first, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let config = cluster.stop(&first).await;
-    let (db, old) = (config.dir.join("db"), config.dir.join("old"));
+    let db = config.dir.join("db");
+    let old = config.dir.join("old");
     copy_dir(&db, &old);
     let restarted = reopen(config.clone(), &cluster.network).await;
     wait_for("leadership", || restarted.is_active_leader().then_some(())).await;

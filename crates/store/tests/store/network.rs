@@ -121,7 +121,8 @@ async fn shutdown_closes_peer_streams() {
     let node = cluster.nodes.remove(lost);
     // The node stays registered on the network, so only the node itself can close its streams.
     node.shutdown().await;
-    let (name, dir) = (node.peer().name.clone(), cluster.dirs[lost].path().to_owned());
+    let name = node.peer().name.clone();
+    let dir = cluster.dirs[lost].path().to_owned();
     drop(node);
     let restarted = reopen(config(&dir, &name, true), &cluster.network).await;
     let index = execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index;

@@ -188,7 +188,8 @@ async fn random_transactions_match_plain_sqlite() {
     plain.connection.execute_batch(&SCHEMA.join(";")).unwrap();
     let mut random = ChaCha8Rng::seed_from_u64(7);
     let mut random_below = |below: usize| random.next_u32() as usize % below;
-    let (mut committed, mut index) = (0, 0);
+    let mut committed = 0;
+    let mut index = 0;
     let mut poll = tokio::time::interval(POLL_INTERVAL);
     let deadline = tokio::time::Instant::now() + TIMEOUT;
     for number in 0..TRANSACTION_COUNT {

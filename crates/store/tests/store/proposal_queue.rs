@@ -152,7 +152,8 @@ async fn running_write_yields_to_a_membership_change_and_runs_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn vacuum_can_be_canceled_while_it_waits() {
     let (_cluster, leader) = form_cluster_with_table(&["a"]).await;
-    let ((_blocker, blocker_id), before) = (start_endless_write(&leader).await, leader.applied());
+    let (_blocker, blocker_id) = start_endless_write(&leader).await;
+    let before = leader.applied();
     let vacuum = queue_write(&leader, "VACUUM", WriteOptions::default()).await;
     let listed = leader.active_writes().into_iter().find(|write| write.sql == "VACUUM");
     assert!(leader.cancel_write(listed.expect("a listed write").id) && leader.cancel_write(blocker_id));

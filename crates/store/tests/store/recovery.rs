@@ -77,7 +77,8 @@ async fn recovery_to_single_node_is_idempotent() {
     wait_until_ready(&node).await;
     assert_eq!(read_ids(&node).await, [1, 2, 3]);
     execute_ok(&node, &["INSERT INTO t VALUES(4)"]).await;
-    let (id, members) = (node.peer().id, node.members());
+    let id = node.peer().id;
+    let members = node.members();
     assert_eq!(members.len(), 1);
     node.shutdown().await;
     drop(node);

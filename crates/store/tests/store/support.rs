@@ -220,7 +220,8 @@ impl Cluster {
     /// Like [`Self::form_with`], but `runner` determines where the nodes do their blocking work.
     pub async fn form_with_runner(runner: Runner, names: &[&str], change: impl Fn(&mut Config)) -> Self {
         let network = Arc::new(TestNetwork::default());
-        let (mut nodes, mut dirs) = (Vec::new(), Vec::new());
+        let mut nodes = Vec::new();
+        let mut dirs = Vec::new();
         for name in names {
             let dir = tempfile::tempdir().expect("a temporary directory");
             let mut config = config(dir.path(), name, true);

@@ -86,10 +86,8 @@ async fn a_follower_runs_transactions_that_the_leader_commits() {
         .await;
     assert!(matches!(rejected, Err(Error::NotLeader { .. })));
     let mut outcomes = Vec::new();
-    let (mut one, mut other) = (
-        begin_transaction(follower, TransactionMode::Concurrent).await,
-        begin_transaction(follower, TransactionMode::Concurrent).await,
-    );
+    let mut one = begin_transaction(follower, TransactionMode::Concurrent).await;
+    let mut other = begin_transaction(follower, TransactionMode::Concurrent).await;
     for transaction in [&mut one, &mut other] {
         run_ok(transaction, "SELECT n FROM stock").await;
         run_ok(transaction, "UPDATE stock SET n = 4").await;

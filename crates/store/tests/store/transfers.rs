@@ -221,9 +221,11 @@ async fn transfer_that_exceeds_the_budget_raises_an_alarm_and_starts_again() {
 
 /// Takes a backup whose client executes `writes` after the first chunk.
 async fn back_up_during_writes(node: &Node, kind: BackupKind, writes: usize) -> Result<Vec<u8>, sqlite::Error> {
-    let (node, runtime) = (node.clone(), tokio::runtime::Handle::current());
+    let node = node.clone();
+    let runtime = tokio::runtime::Handle::current();
     let backup = tokio::task::spawn_blocking(move || {
-        let (mut bytes, cancel) = (Vec::new(), QueryCancelToken::new());
+        let mut bytes = Vec::new();
+        let cancel = QueryCancelToken::new();
         let result = node.backup(&kind, &cancel, &mut |chunk| {
             if bytes.is_empty() {
                 assert_eq!(node.status().jobs.len(), 1);

@@ -9,7 +9,8 @@ use crate::read_ahead::ScanProgress;
 
 /// Hashes all ranges, each in a new snapshot. Calls `between` after each range.
 fn hash_ranges(fixture: &Fixture, bytes_max: u64, mut between: impl FnMut(&HashedRange)) -> Vec<HashedRange> {
-    let (mut ranges, mut start) = (Vec::new(), None);
+    let mut ranges = Vec::new();
+    let mut start = None;
     loop {
         let snapshot = fixture.pin_snapshot(&QueryCancelToken::new());
         let range = snapshot.hash_range(start.as_ref(), bytes_max, &Arc::default()).unwrap();
@@ -62,10 +63,8 @@ fn range_reads_only_its_own_pages() {
              LIMIT 8000) INSERT INTO t SELECT i/4000, i, zeroblob(500) FROM n"
         ));
         for range in hash_ranges(&fixture, 200_000, |_| ()) {
-            let (snapshot, progress) = (
-                fixture.pin_snapshot(&QueryCancelToken::new()),
-                Arc::<ScanProgress>::default(),
-            );
+            let snapshot = fixture.pin_snapshot(&QueryCancelToken::new());
+            let progress = Arc::<ScanProgress>::default();
             snapshot.hash_range(range.next.as_ref(), 200_000, &progress).unwrap();
             assert!(progress.reads() < 100, "{key}: {}", progress.reads());
         }

@@ -9,7 +9,8 @@ use crate::disk::temporary::{FileRemover, REMOVAL_CHUNK_BYTES, TemporaryFile};
 #[test]
 fn incremental_removal_does_not_truncate_hard_links() {
     let dir = tempfile::tempdir().unwrap();
-    let (dir_path, kept) = (dir.path().join("7"), dir.path().join("kept"));
+    let dir_path = dir.path().join("7");
+    let kept = dir.path().join("kept");
     fs::create_dir(&dir_path).unwrap();
     fs::write(
         dir_path.join("db.sqlite"),
@@ -31,7 +32,8 @@ fn incremental_removal_does_not_truncate_hard_links() {
 #[test]
 fn removal_is_immediate_if_scratch_name_is_taken() {
     let dir = tempfile::tempdir().unwrap();
-    let (dir_path, gone) = (dir.path().join("7"), dir.path().join("scratch-deleting-7"));
+    let dir_path = dir.path().join("7");
+    let gone = dir.path().join("scratch-deleting-7");
     for dir_path in [&dir_path, &gone] {
         fs::create_dir(dir_path).unwrap();
         fs::write(dir_path.join("db.sqlite"), "old").unwrap();

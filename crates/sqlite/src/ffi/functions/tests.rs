@@ -17,7 +17,8 @@ const VALUE_LENGTH_MAX: i32 = 40;
 /// Returns two connections: one with Quorlite's function overrides, and one with only SQLite's built-in functions.
 fn open_overridden_and_plain_connections() -> (Connection, Connection) {
     let open = || Connection::open_in_memory().unwrap();
-    let (overridden, built_in) = (open(), open());
+    let overridden = open();
+    let built_in = open();
     functions::install_functions(&overridden, &Arc::new(CallbackState::new())).unwrap();
     (overridden, built_in)
 }
@@ -86,7 +87,8 @@ fn assert_matches_sqlite(name: &str, arguments: &[(&'static str, Value)]) {
         columns.join(",")
     );
     let values: Vec<Value> = arguments.iter().map(|(_, value)| value.clone()).collect();
-    let (overridden, built_in) = (query(&overridden, &sql, &values), query(&built_in, &sql, &values));
+    let overridden = query(&overridden, &sql, &values);
+    let built_in = query(&built_in, &sql, &values);
     assert_eq!(overridden, built_in, "{name} of {arguments:?}");
 }
 

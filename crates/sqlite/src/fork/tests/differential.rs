@@ -286,7 +286,8 @@ fn compare_concurrent_pairs(seed: u64) -> (usize, usize) {
         plain.connection().execute_batch(sql).unwrap();
     }
     let statements = [STATEMENT_TEMPLATES, EXTRA_STATEMENT_TEMPLATES].concat();
-    let (mut committed, mut conflicts) = (0, 0);
+    let mut committed = 0;
+    let mut conflicts = 0;
     for _ in 0..TRANSACTIONS_PER_SEED {
         let pair = [database.begin_transaction(), database.begin_transaction()];
         let mut is_first = true;

@@ -46,7 +46,8 @@ fn only_statements_without_loops_run_inline() {
 fn schema_change_ends_inline_execution() {
     let mut database = TestDatabase::new();
     database.apply_write("CREATE TABLE t(id INTEGER PRIMARY KEY, n)");
-    let (insert, options) = ("INSERT INTO t(n) VALUES(1)", ForkOptions::default());
+    let insert = "INSERT INTO t(n) VALUES(1)";
+    let options = ForkOptions::default();
     assert!(becomes_short(&database, insert, 1000));
     assert!(database.pool.open_inline(&options).is_some());
     assert!(becomes_short(&database, insert, 1000));
@@ -62,7 +63,8 @@ fn statement_that_encounters_a_large_value_has_no_effect_inline() {
     let sql = "UPDATE t SET n = n + 1 WHERE id = 1";
     assert!(becomes_short(&database, sql, 1000));
     database.apply_write("UPDATE t SET body = zeroblob(100000)");
-    let (mut fork, update) = (database.begin_transaction().fork, Statement::new(sql));
+    let mut fork = database.begin_transaction().fork;
+    let update = Statement::new(sql);
     assert!(fork.run_inline(&update, RequestKind::Request, CLOCK_US, 1).is_none());
     let mut changed_rows = |statement: &Statement| {
         let output = fork.run(statement, RequestKind::Request, CLOCK_US, 1).unwrap();
@@ -88,7 +90,8 @@ fn long_error_message_is_not_lost_inline() {
         assert!(becomes_short(&database, sql, 1000), "{sql}");
         // The path is within the length limit for inline statements, but an error message that quotes it is not.
         database.apply_write("UPDATE t SET n = 9, path = hex(zeroblob(4090))");
-        let (mut client, statement) = (database.begin_transaction(), Statement::new(sql));
+        let mut client = database.begin_transaction();
+        let statement = Statement::new(sql);
         let inline = client.fork.run_inline(&statement, RequestKind::Request, CLOCK_US, 1);
         assert!(inline.is_none(), "{sql}");
         assert!(client.run(sql).contains(message), "{sql}");

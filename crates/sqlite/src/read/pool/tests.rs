@@ -205,7 +205,8 @@ fn inline_queries_ignore_connection_limit_and_see_new_generation() {
         options,
         Arc::new(move || now),
     );
-    let (mut one, mut two) = (readers.check_out(NO_WAIT).unwrap(), readers.check_out(NO_WAIT).unwrap());
+    let mut one = readers.check_out(NO_WAIT).unwrap();
+    let mut two = readers.check_out(NO_WAIT).unwrap();
     assert_eq!(
         query_integer_inline(&readers, SQL),
         None,
@@ -332,8 +333,10 @@ fn wal_restarts_despite_continuous_inline_queries() {
     for _ in 0..2 {
         query_integer(&mut readers.check_out(NO_WAIT).unwrap(), &query[0].sql);
     }
-    let (is_finished, inline_count) = (AtomicBool::new(false), AtomicU64::new(0));
-    let (mut frames, mut restarts) = (0, 0);
+    let is_finished = AtomicBool::new(false);
+    let inline_count = AtomicU64::new(0);
+    let mut frames = 0;
+    let mut restarts = 0;
     std::thread::scope(|scope| {
         for _ in 0..3 {
             scope.spawn(|| {

@@ -41,7 +41,8 @@ fn file_is_in_use_while_any_guard_exists() {
     let path = staging.path(1);
     let is_used = || with_exclusive_access(&path, |is_used| is_used);
     assert!(!is_used());
-    let (one, other) = (LoadFileGuard::acquire(&path), LoadFileGuard::acquire(&path));
+    let one = LoadFileGuard::acquire(&path);
+    let other = LoadFileGuard::acquire(&path);
     drop(one);
     assert!(is_used());
     drop(other);

@@ -62,7 +62,8 @@ impl Fixture {
     }
 
     fn pin_stream(&self, journal: JournalMode) -> DatabaseStream {
-        let (start, millis) = (Instant::now(), Arc::clone(&self.millis));
+        let start = Instant::now();
+        let millis = Arc::clone(&self.millis);
         let clock = Arc::new(move || start + Duration::from_millis(millis.load(Ordering::Relaxed)));
         self.pin_with_clock(clock, journal)
     }
@@ -369,7 +370,9 @@ fn interrupted_check_reports_progress_and_keeps_the_database() {
     let bytes = read_all(&mut database, 1 << 20);
     let mut receiver = fixture.open_receiver(1);
     receiver.write(&bytes).unwrap();
-    let (sent, options, mut reported) = (stream_summary(&database, &bytes), DatabaseOptions::default(), (0, 0));
+    let sent = stream_summary(&database, &bytes);
+    let options = DatabaseOptions::default();
+    let mut reported = (0, 0);
     let interrupted = receiver.finish(sent, &options, &mut |done, total| {
         reported = (done, total);
         false

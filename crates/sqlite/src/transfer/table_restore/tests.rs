@@ -91,7 +91,8 @@ impl Fixture {
             foreign_keys: true,
             ..DatabaseOptions::default()
         };
-        let (past, current) = (self.past.generations.current(), self.current.generations.current());
+        let past = self.past.generations.current();
+        let current = self.current.generations.current();
         let clock = Arc::new(Instant::now);
         let restore = TableRestore::prepare(
             current,

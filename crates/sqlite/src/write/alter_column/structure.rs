@@ -115,7 +115,8 @@ impl TableStructure {
         if self.columns.len() != new.columns.len() {
             return Some("remove a column");
         }
-        let (old_column, new_column) = (&self.columns[position], &new.columns[position]);
+        let old_column = &self.columns[position];
+        let new_column = &new.columns[position];
         let has_key_index = |table: &Self| table.automatic_indexes.values().any(|index| index.is_primary_key);
         let is_key = old_column.key_position != 0;
         if old_column.storage != Storage::Ordinary || new_column.storage != Storage::Ordinary {

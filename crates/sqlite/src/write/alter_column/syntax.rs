@@ -25,7 +25,8 @@ impl<'q> AlterColumn<'q> {
         if !(words.accept_keyword("ALTER") && words.accept_keyword("TABLE")) {
             return None;
         }
-        let (mut schema, mut table) = (None, words.next()?);
+        let mut schema = None;
+        let mut table = words.next()?;
         if words.accept(".") {
             (schema, table) = (Some(table), words.next()?);
         }

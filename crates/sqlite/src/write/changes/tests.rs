@@ -31,7 +31,8 @@ impl Fixture {
             is_privileged: true,
             ..WriteRequest::default()
         };
-        let (mut policy, mut state) = (SavepointPolicy::AsNeeded, RetryState::default());
+        let mut policy = SavepointPolicy::AsNeeded;
+        let mut state = RetryState::default();
         loop {
             self.writer.begin().unwrap();
             match self.writer.run(&write, policy, std::mem::take(&mut state)).unwrap() {
@@ -44,7 +45,8 @@ impl Fixture {
         }
         let mut groups = Vec::new();
         let taken = self.writer.take_changes(7, |mut group| {
-            let (length, mut bytes) = (group.limit(), Vec::new());
+            let length = group.limit();
+            let mut bytes = Vec::new();
             assert_eq!(std::io::Read::read_to_end(&mut group, &mut bytes)? as u64, length);
             groups.push(ChangeGroup::decode(bytes.as_slice())?);
             Ok(())
@@ -78,7 +80,8 @@ fn format_changes(group: &ChangeGroup) -> Vec<String> {
                 .collect();
             format!("({})", cells.join(" "))
         };
-        let (before, after) = (row(&change.before), row(&change.after));
+        let before = row(&change.before);
+        let after = row(&change.after);
         match change.kind() {
             ChangeKind::Insert => format!("+{} {} {after}", table.name, change.new_row_id),
             ChangeKind::Delete => format!("-{} {} {before}", table.name, change.old_row_id),

@@ -130,7 +130,9 @@ impl ChangeReader {
         selection: &impl ChangeSelection,
         encode: impl FnOnce(ChangeItem) -> Result<T, Exhausted>,
     ) -> io::Result<Option<T>> {
-        let (position, cursor, mut memory) = (self.position, self.cursor, Reservation::new(Share::Results));
+        let position = self.position;
+        let cursor = self.cursor;
+        let mut memory = Reservation::new(Share::Results);
         let Some(item) = self.read_item(selection, &mut memory)? else {
             return Ok(None);
         };
@@ -192,7 +194,8 @@ impl ChangeReader {
             ),
         };
         frames.extend_to(segment.bytes);
-        let (start, mut index) = (frames.offset(), 0);
+        let start = frames.offset();
+        let mut index = 0;
         let decoded = frames.read(|bytes| {
             let mut group = ChangeGroup::decode_header(bytes)?;
             index = group.index;

@@ -305,7 +305,8 @@ fn replay_change(copy: &rusqlite::Connection, group: &ChangeGroup, change: &Chan
         );
     }
     if change.kind() != ChangeKind::Delete {
-        let (names, mut after) = (table.columns.join(","), values(&change.after));
+        let names = table.columns.join(",");
+        let mut after = values(&change.after);
         let placeholders = vec!["?"; after.len()].join(",");
         let sql = match change.new_row_id {
             0 => format!("INSERT INTO {}({names}) VALUES({placeholders})", table.name),
@@ -320,7 +321,8 @@ fn replay_change(copy: &rusqlite::Connection, group: &ChangeGroup, change: &Chan
 
 #[test]
 fn imported_segment_may_overlap_the_local_segment() {
-    let (mut sender, mut receiver) = (CaptureFixture::new(), CaptureFixture::new());
+    let mut sender = CaptureFixture::new();
+    let mut receiver = CaptureFixture::new();
     let entries = [
         make_insert_entry(3, 1),
         make_write_entry(4, make_execute_request(&["DELETE FROM t WHERE 0"])),

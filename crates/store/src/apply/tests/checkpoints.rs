@@ -71,7 +71,8 @@ fn oversized_wal_shrinks_without_another_write_after_its_reader_finishes() {
         fixture.execute("CREATE TABLE t(a)");
         let reader = pin_snapshot(&fixture);
         fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
-        let (content, next_index) = (fixture.content_hash(), fixture.next_index());
+        let content = fixture.content_hash();
+        let next_index = fixture.next_index();
         let effect = fixture.applier().applied().effect;
         assert!(wal_frames_after_maintenance(&mut fixture) > 480);
 
@@ -172,7 +173,8 @@ async fn short_transaction_is_aborted_only_if_disk_space_is_low() {
 async fn old_transaction_is_aborted_only_if_the_wal_keeps_growing() {
     let mut fixture = Fixture::new();
     // A minute passes whenever the clock is read, so every fork is old.
-    let (started_at, minutes) = (Instant::now(), AtomicU64::new(0));
+    let started_at = Instant::now();
+    let minutes = AtomicU64::new(0);
     let clock = move || started_at + Duration::from_secs(60 * minutes.fetch_add(1, Ordering::Relaxed));
     let forks = create_table_and_forks(&mut fixture, Arc::new(clock));
 
@@ -229,10 +231,8 @@ fn pinned_wal_is_synced_as_it_grows() {
         }
 
         let frames = counters.written.load(Ordering::Relaxed) / FRAME_BYTES;
-        let (unsynced_max, syncs) = (
-            counters.unsynced_max.load(Ordering::Relaxed),
-            counters.syncs.load(Ordering::Relaxed),
-        );
+        let unsynced_max = counters.unsynced_max.load(Ordering::Relaxed);
+        let syncs = counters.syncs.load(Ordering::Relaxed);
         assert!(
             unsynced_max < u64::from(2 * THRESHOLD_FRAMES) * FRAME_BYTES,
             "{unsynced_max} bytes were unsynced, with {frames} frames written"

@@ -227,7 +227,8 @@ fn batch_is_retried_after_disk_full() {
         for after in [0, 1, 10, 100, 300, 1000, 3000] {
             let mut faulty = FaultyFixture::new();
             faulty.apply(&[make_create_table_entry()]).unwrap();
-            let (mut remaining, mut replies) = (&entries[..], Vec::new());
+            let mut remaining = &entries[..];
+            let mut replies = Vec::new();
             faulty
                 .disk
                 .inject_failure_after(after, (operation, suffix, FaultAction::Full));
@@ -254,7 +255,8 @@ fn batch_is_retried_after_disk_full() {
                     "{operation} {after}"
                 );
             }
-            let (one, other) = (faulty.fixture(), healthy.fixture());
+            let one = faulty.fixture();
+            let other = healthy.fixture();
             assert_eq!(one.applier().applied().effect, other.applier().applied().effect);
             assert_eq!(one.content_hash(), other.content_hash(), "{operation} after {after}");
         }

@@ -64,7 +64,8 @@ fn build_database_file() -> Bytes {
         JournalMode::Rollback,
     )
     .unwrap();
-    let (mut file, mut chunk) = (Vec::new(), vec![0; 1 << 16]);
+    let mut file = Vec::new();
+    let mut chunk = vec![0; 1 << 16];
     loop {
         match pinned.read_chunk(&mut chunk).unwrap() {
             0 => return file.into(),

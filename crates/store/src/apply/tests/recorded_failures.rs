@@ -54,7 +54,8 @@ fn make_corrupt_and_intact_replica() -> (Fixture, Fixture) {
     let replace = |from: &str, to: &str| {
         format!("UPDATE sqlite_schema SET sql = replace(sql, '{from}', '{to}'); PRAGMA writable_schema=RESET;")
     };
-    let (hide, restore) = (replace("<>", "= /* x */"), replace("= /* x */", "<>"));
+    let hide = replace("<>", "= /* x */");
+    let restore = replace("= /* x */", "<>");
     let sql = format!("PRAGMA writable_schema=ON; {hide} REINDEX open_job; PRAGMA writable_schema=ON; {restore}");
     connection.execute_batch(&sql).unwrap();
     drop(connection);
@@ -116,7 +117,8 @@ fn size_of_node_local_rows_does_not_change_the_effect_of_a_write() {
         });
         let mut seen = Vec::new();
         for size in (1000..2000).step_by(100) {
-            let (select, list) = (format!("SELECT zeroblob({size})"), "PRAGMA database_list");
+            let select = format!("SELECT zeroblob({size})");
+            let list = "PRAGMA database_list";
             let insert = "INSERT INTO t VALUES(1) RETURNING a";
             for statements in [[&select, list, insert], [list, &select, insert]] {
                 let write = WriteRequest {

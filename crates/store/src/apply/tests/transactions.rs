@@ -38,7 +38,9 @@ impl Client {
     }
 
     fn run(mut self, sql: &str) -> Self {
-        let (statement, kind, seed) = (Statement::new(sql), RequestKind::Request, 7);
+        let statement = Statement::new(sql);
+        let kind = RequestKind::Request;
+        let seed = 7;
         let result = self.fork.run(&statement, kind, CLOCK_US, seed).unwrap();
         self.transaction.requires_unchanged_base |= result.requires_unchanged;
         self.transaction.statements.push(TransactionStatement {
@@ -119,7 +121,8 @@ fn resent_transaction_commits_once() {
 #[test]
 fn transaction_conflicts_if_data_it_read_has_changed() {
     let mut fixture = fixture_with_accounts();
-    let (first, second) = (begin_withdrawal(&fixture, "a"), begin_withdrawal(&fixture, "b"));
+    let first = begin_withdrawal(&fixture, "a");
+    let second = begin_withdrawal(&fixture, "b");
     let replies = fixture
         .applier()
         .apply(&[first.make_commit_entry(3), second.make_commit_entry(4)])
@@ -154,7 +157,8 @@ fn transaction_with_node_local_result_conflicts_after_any_write() {
     let mut fixture = fixture_with_accounts();
     let explained =
         |fixture: &Fixture, name| begin_withdrawal(fixture, name).run("EXPLAIN SELECT balance FROM account");
-    let (first, second) = (explained(&fixture, "a"), explained(&fixture, "b"));
+    let first = explained(&fixture, "a");
+    let second = explained(&fixture, "b");
     let write = make_write_entry(4, make_execute_request(&["INSERT INTO account VALUES(3, 0)"]));
     let replies = fixture
         .applier()

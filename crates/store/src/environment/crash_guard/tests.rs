@@ -160,7 +160,8 @@ fn make_request(sql: &str, key: &str) -> RequestFingerprint {
 
 #[test]
 fn request_is_rejected_for_ten_minutes_after_crashing_any_two_nodes() {
-    let (fixture, peer) = (Fixture::new(), Fixture::new());
+    let fixture = Fixture::new();
+    let peer = Fixture::new();
     // Advance the peer's random sequence, so that its process IDs differ from this node's.
     peer.environment.random.next();
     for (node, key) in [(&fixture, "first"), (&peer, "second")] {

@@ -91,7 +91,8 @@ pub(crate) async fn start_range(
         .cancel_tokens
         .each_ref()
         .map(|cancel| claim_wal(databases, cancel));
-    let (databases, [idle_cancel, cancel]) = (databases.clone(), scan.job.cancel_tokens.clone());
+    let databases = databases.clone();
+    let [idle_cancel, cancel] = scan.job.cancel_tokens.clone();
     let pinned = runner.run_blocking(move || {
         let idle = uses_idle_priority.then(|| pin_snapshot(&databases, &idle_cancel));
         Ok((
@@ -200,7 +201,8 @@ impl RangeScan {
         snapshot: ContentSnapshot,
         priority: BackgroundWork,
     ) -> Result<ScannedSnapshot, Error> {
-        let (job, (done, scanned)) = (self.job.clone(), oneshot::channel());
+        let job = self.job.clone();
+        let (done, scanned) = oneshot::channel();
         let thread = thread::Builder::new().name("verify".to_owned()).stack_size(STACK_BYTES);
         let started = thread.spawn(move || {
             lower_thread_priority(priority);
@@ -222,14 +224,16 @@ impl RangeScan {
     }
 
     fn finish(&self, result: Result<RangeResult, sqlite::Error>) {
-        let (index, verifier) = (self.job.index, &self.health.verifier);
+        let index = self.job.index;
+        let verifier = &self.health.verifier;
         if !verifier.is_running(&self.job) {
             return debug!(index, "verification of a range was canceled");
         }
         match result {
             Ok(result) => self.record_result(&result),
             Err(error) => {
-                let (is_corruption, error) = (error.is_corruption(), error_chain(&error));
+                let is_corruption = error.is_corruption();
+                let error = error_chain(&error);
                 if is_corruption {
                     warn!(index, error, "verification found corrupt database pages");
                     self.health.corruption.record(error.clone());
@@ -341,8 +345,10 @@ struct HashRequest {
 impl HashRequests {
     /// Hashes the whole database in one snapshot. Dropping the future cancels the scan.
     pub(crate) async fn hash(&self, databases: &Arc<Databases>, runner: Runner) -> Result<SnapshotHash, Error> {
-        let (databases, cancel) = (databases.clone(), QueryCancelToken::new());
-        let (token, _claim) = (cancel.clone(), claim_wal(&databases, &cancel));
+        let databases = databases.clone();
+        let cancel = QueryCancelToken::new();
+        let token = cancel.clone();
+        let _claim = claim_wal(&databases, &cancel);
         let (snapshot, database_bytes) = runner.run_blocking(move || pin_snapshot(&databases, &token)).await??;
         let request = Arc::new(HashRequest {
             progress: Arc::default(),

@@ -32,7 +32,8 @@ impl CorruptionMonitor {
     /// Requests a verification if one is needed. Returns whether it is urgent, so that it must not wait because an
     /// unrelated verification was requested recently.
     pub(super) fn request_verification(&mut self, inner: &Inner) -> bool {
-        let (health, state) = (&inner.health, &inner.state);
+        let health = &inner.health;
+        let state = &inner.state;
         let is_known = health.corruption.problem().is_some();
         let changed_index = state.schema_changed_index.load(Ordering::Relaxed);
         let change = Some((health.state_hashes.epoch(), changed_index));

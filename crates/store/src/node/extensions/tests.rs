@@ -21,7 +21,8 @@ fn library_extension(hashes: &[(&str, &str)]) -> ExtensionId {
 
 #[test]
 fn extensions_available_on_all_nodes_are_enabled() {
-    let (none, vec) = (Vec::new(), vec![built_in_extension("vec")]);
+    let none = Vec::new();
+    let vec = vec![built_in_extension("vec")];
     let available = |available: [Option<&Vec<ExtensionId>>; 3]| {
         let names = ["a", "b", "c"];
         names
@@ -49,10 +50,8 @@ fn extensions_available_on_all_nodes_are_enabled() {
 
 #[test]
 fn library_hashes_are_compared_per_platform() {
-    let (x86, arm) = (
-        vec![library_extension(&[("x86", "1")])],
-        vec![library_extension(&[("arm", "2")])],
-    );
+    let x86 = vec![library_extension(&[("x86", "1")])];
+    let arm = vec![library_extension(&[("arm", "2")])];
     let both = vec![library_extension(&[("arm", "2"), ("x86", "1")])];
     let other = vec![library_extension(&[("x86", "3")])];
     let available = [("a", Some(x86.clone())), ("b", Some(arm))];

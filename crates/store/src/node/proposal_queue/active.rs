@@ -120,7 +120,9 @@ impl Node {
         write: ActiveWrite,
         work: impl Future<Output = T>,
     ) -> Result<T, Error> {
-        let (queue, id, (cancel, canceled)) = (&*self.inner.proposal_queue, write.id, oneshot::channel());
+        let queue = &*self.inner.proposal_queue;
+        let id = write.id;
+        let (cancel, canceled) = oneshot::channel();
         let unqueued = UnqueuedWrite {
             write,
             listed_at: Instant::now(),

@@ -143,7 +143,8 @@ impl BatchBuilder {
         batch: &mut Batch,
         count_max: usize,
     ) -> Result<Option<BatchAbort>, sqlite::Error> {
-        let (started_at, interrupt) = (Instant::now(), applier.interrupt_handle());
+        let started_at = Instant::now();
+        let interrupt = applier.interrupt_handle();
         let mut bytes = batch.items.iter().map(|item| command_size(&item.command)).sum();
         (batch.allows_pipelining, batch.is_full) = (true, true);
         while batch.items.len() < count_max {
@@ -315,7 +316,8 @@ impl BatchBuilder {
     /// the database, and then writes that copy to the WAL. Unlike other writes, it cannot be executed before it is
     /// proposed, so a full disk would be detected too late.
     fn check_space_for_vacuum(&self, applier: &Applier) -> Result<(), Error> {
-        let (needed, available) = (2 * applier.used_bytes()?, self.disk_space.headroom_bytes());
+        let needed = 2 * applier.used_bytes()?;
+        let available = self.disk_space.headroom_bytes();
         if needed <= available {
             return Ok(());
         }

@@ -61,7 +61,8 @@ pub(in crate::node) async fn run(inner: Weak<Inner>) {
     let Some((queue, mut closing)) = inner.upgrade().map(parts) else {
         return;
     };
-    let (mut pipeline_end, mut last_batch_term) = (None, 0);
+    let mut pipeline_end = None;
+    let mut last_batch_term = 0;
     loop {
         tokio::select! {
             biased;

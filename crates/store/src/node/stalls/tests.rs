@@ -6,7 +6,8 @@ const TICK: Duration = Duration::from_millis(100);
 
 /// Observes back-to-back fsyncs that take the given numbers of milliseconds, and returns whether the disk is then slow.
 fn is_slow_after(fsyncs_ms: &[u64]) -> bool {
-    let (mut monitor, mut now) = (FsyncMonitor::default(), Instant::now());
+    let mut monitor = FsyncMonitor::default();
+    let mut now = Instant::now();
     for (number, duration_ms) in (0..).zip(fsyncs_ms) {
         for _ in 0..duration_ms / 100 {
             monitor.observe(Some(number), now);

@@ -39,7 +39,8 @@ async fn write_times_out_while_the_holder_is_active() {
 async fn waiter_that_arrives_during_a_request_notices_the_idle_timeout() {
     let lock = WriteLock::new(TransactionLimits::default());
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
-    let (running, started) = (guard.begin_request(Duration::ZERO), Instant::now());
+    let running = guard.begin_request(Duration::ZERO);
+    let started = Instant::now();
     let (permit, ()) = tokio::join!(lock.acquire_permit(deadline_in(60)), async {
         tokio::time::sleep(Duration::from_secs(2)).await;
         drop(running);
@@ -64,7 +65,8 @@ async fn waiting_write_precedes_the_transactions_in_the_queue() {
 #[tokio::test(start_paused = true)]
 async fn abandoned_begins_lose_the_lock_quickly() {
     let lock = WriteLock::new(TransactionLimits::default());
-    let (started, mut abandoned) = (Instant::now(), Vec::new());
+    let started = Instant::now();
+    let mut abandoned = Vec::new();
     for _ in 0..9 {
         abandoned.push(lock.acquire(deadline_in(60)).await.unwrap());
     }
@@ -75,7 +77,8 @@ async fn abandoned_begins_lose_the_lock_quickly() {
 async fn holder_can_extend_its_lock_time_limit() {
     let lock = WriteLock::new(TransactionLimits::default());
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
-    let (_running, started) = (guard.begin_request(Duration::from_secs(100)), Instant::now());
+    let _running = guard.begin_request(Duration::from_secs(100));
+    let started = Instant::now();
     assert!(lock.acquire_permit(deadline_in(200)).await.is_some());
     assert_eq!(started.elapsed(), Duration::from_secs(100));
 }

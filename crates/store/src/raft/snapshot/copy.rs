@@ -57,7 +57,8 @@ enum PageSource {
 
 /// Opens a snapshot of the current database as the copy `id`. This call blocks.
 pub(super) fn pin(databases: &Databases, id: u64) -> Result<(CopyHeader, CopyPages), sqlite::Error> {
-    let (generation, cancel) = (databases.current(), QueryCancelToken::new());
+    let generation = databases.current();
+    let cancel = QueryCancelToken::new();
     let claim = databases.budget.claim(cancel.clone());
     claim.pin_wal(&generation);
     let limits = SnapshotLimits {

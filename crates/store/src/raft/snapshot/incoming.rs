@@ -221,7 +221,8 @@ struct ReceivedFiles {
 impl ReceivedFiles {
     async fn open(raft_node: &RaftNode, header: &SnapshotHeader, job: &Job) -> io::Result<Self> {
         let lock = PartialGuard(raft_node.incoming.partial.clone().lock_owned().await);
-        let (copy_id, bytes) = (header.copy_id, header.bytes);
+        let copy_id = header.copy_id;
+        let bytes = header.bytes;
         let loads = LoadFiles::with_guards(&raft_node.databases.generations_dir());
         let pending = raft_node.databases.begin_generation().map_err(io::Error::other)?;
         let opened = run_phase(raft_node.runner, job.clone(), JobPhase::Resuming, move |progress| {
@@ -290,7 +291,8 @@ impl Download {
         job: &Job,
     ) -> Result<Self, ReceiveError> {
         let mut files = ReceivedFiles::open(raft_node, header, job).await?;
-        let (bytes, offset) = (header.bytes, files.database.bytes());
+        let bytes = header.bytes;
+        let offset = files.database.bytes();
         info!(
             bytes,
             offset,
@@ -312,7 +314,8 @@ impl Download {
             job.set_progress(JobPhase::Copying, files.database.bytes(), bytes);
             let frame = recv_message(&mut duplex.rx).await.map_err(ReceiveError::Interrupted)?;
             if let BulkFrameKind::End(hash) = frame {
-                let (digest, job) = (StreamDigest { bytes, hash }, job.clone());
+                let digest = StreamDigest { bytes, hash };
+                let job = job.clone();
                 let root = Some(NodeId(header.root)).filter(|root| root.0 != 0);
                 return Ok(Self {
                     files,

@@ -119,7 +119,8 @@ impl DatabaseSender<'_> {
         start: oneshot::Receiver<StartRequest>,
     ) -> io::Result<()> {
         let copy = &lease.copy;
-        let (bytes, index) = (copy.header.bytes, copy.header.position.index);
+        let bytes = copy.header.bytes;
+        let index = copy.header.position.index;
         let header = SnapshotHeader {
             vote,
             last: Some(copy.header.position),

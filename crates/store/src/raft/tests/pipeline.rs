@@ -103,7 +103,8 @@ async fn stream_fails_when_the_follower_is_behind_the_retained_log() {
 
 /// Receives frames until the sender stalls. Returns the number of frames and their total size.
 async fn drain_frames(rx: &mut mpsc::Receiver<Bytes>) -> (usize, usize) {
-    let (mut frames, mut bytes) = (0, 0);
+    let mut frames = 0;
+    let mut bytes = 0;
     // Each yield lets the send task run, because it is the only other task on this runtime.
     for _ in 0..10_000 {
         tokio::task::yield_now().await;

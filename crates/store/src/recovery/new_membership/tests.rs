@@ -39,7 +39,8 @@ fn recovery_terms_preserve_order_and_precede_the_next_election() {
 
 #[test]
 fn cluster_id_depends_on_the_old_id_and_the_member_set() {
-    let (ab, ba) = (make_members(&["a", "b"]), make_members(&["b", "a"]));
+    let ab = make_members(&["a", "b"]);
+    let ba = make_members(&["b", "a"]);
     assert_eq!(derive_cluster_id(7, &ab), derive_cluster_id(7, &ba));
     assert_ne!(derive_cluster_id(7, &ab), derive_cluster_id(8, &ab));
     assert_ne!(derive_cluster_id(7, &ab), derive_cluster_id(7, &make_members(&["a"])));

@@ -50,7 +50,8 @@ impl Fixture {
     }
 
     fn clock(&self) -> MonotonicClock {
-        let (start, millis) = (Instant::now(), Arc::clone(&self.millis));
+        let start = Instant::now();
+        let millis = Arc::clone(&self.millis);
         Arc::new(move || start + Duration::from_millis(millis.load(Ordering::Relaxed)))
     }
 
@@ -450,7 +451,8 @@ fn deadline_interrupts_running_statement() {
     let fixture = Fixture::new();
     let connection = open::open_reader(&fixture.dir.path().join("db.sqlite"), &DatabaseOptions::default()).unwrap();
     // Each clock read advances the time by one millisecond.
-    let (start, clock_reads) = (Instant::now(), AtomicU64::new(0));
+    let start = Instant::now();
+    let clock_reads = AtomicU64::new(0);
     let clock: MonotonicClock =
         Arc::new(move || start + Duration::from_millis(clock_reads.fetch_add(1, Ordering::Relaxed)));
     let mut reader = Reader::new(connection, clock, Duration::from_secs(60)).unwrap();

@@ -129,7 +129,8 @@ fn no_query_misses_a_commit() {
     const COMMITS_PER_CHECKPOINT: i64 = 50;
 
     let fixture = create_counter_fixture();
-    let (acknowledged, is_finished) = (AtomicI64::new(0), AtomicBool::new(false));
+    let acknowledged = AtomicI64::new(0);
+    let is_finished = AtomicBool::new(false);
     let mut readers = [
         open_warmed_up_reader(&fixture),
         open_warmed_up_reader(&fixture),

@@ -56,7 +56,8 @@ fn spawn_endless_query<'s>(
 #[test]
 fn concurrency_limit_is_enforced() {
     let scheduler = new_scheduler_without_stall_timeout(2);
-    let (running, peak) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let running = AtomicUsize::new(0);
+    let peak = AtomicUsize::new(0);
     thread::scope(|scope| {
         for _ in 0..6 {
             scope.spawn(|| {
@@ -110,7 +111,8 @@ fn new_queries_run_first_but_resumed_queries_get_every_fourth_slot() {
     thread::scope(|scope| {
         let permit = scheduler.acquire();
         let spawn_waiting = |name: &'static str, queue: Queue| {
-            let (scheduler, order) = (&scheduler, &order);
+            let scheduler = &scheduler;
+            let order = &order;
             scope.spawn(move || {
                 scheduler.wait_for_slot(queue);
                 order.lock().push(name);

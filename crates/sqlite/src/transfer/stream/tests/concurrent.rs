@@ -65,7 +65,8 @@ impl CheckedStream {
         let StreamSource::Pinned(pages) = &stream.source else {
             panic!("the stream should be pinned")
         };
-        let (mut expected, mut page) = (Vec::new(), Vec::new());
+        let mut expected = Vec::new();
+        let mut page = Vec::new();
         for number in 1..=stream.page_count() {
             read_page(pages.snapshot_guard.cached_connection(), number, &mut page).unwrap();
             expected.extend_from_slice(&page);

@@ -206,7 +206,8 @@ fn assert_corrupt_at(opened: Result<u64, Error>, offset: usize) {
 fn failed_directory_sync_permanently_fails_checkpoints() {
     let fixture = create_populated_database();
     let prefix = fixture.dir.path().to_owned();
-    let (fail_point, pages) = (FailPoint::DirSync, AtomicU64::new(0));
+    let fail_point = FailPoint::DirSync;
+    let pages = AtomicU64::new(0);
     disk::install_faults(prefix.clone(), Arc::new(CheckpointFault { fail_point, pages }));
     let mut checkpointer = Checkpointer::open(&fixture.path(), &DatabaseOptions::default()).unwrap();
     for _ in 0..2 {

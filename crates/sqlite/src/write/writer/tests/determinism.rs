@@ -55,7 +55,11 @@ fn computed_polygons_contain_only_the_canonical_nan() {
         "SELECT hex(geopoly_xform(x'010000030100C0FF00000000000000000000000000000000000080BF', 1, 0, 0, 1, 0, 0)) AS shape",
         "SELECT geopoly_xform('none', 1, 0, 0, 1, 0, 0) IS NULL AS is_null",
     ]);
-    let (nan, infinity, zero, one, minus_one) = ("0000C07F", "0000807F", "00000000", "0000803F", "000080BF");
+    let nan = "0000C07F";
+    let infinity = "0000807F";
+    let zero = "00000000";
+    let one = "0000803F";
+    let minus_one = "000080BF";
     assert_eq!(
         results[0],
         format!("[shape: 01000003{nan}{zero}{infinity}{zero}{nan}{one}]")

@@ -41,7 +41,8 @@ impl Random {
     fn transaction(&mut self, version: usize) -> String {
         let mut sql = format!("UPDATE meta SET version={version}, token={};", self.below(1 << 30));
         for _ in 0..=self.below(3) {
-            let (k, x) = (self.below(150), self.below(1 << 30));
+            let k = self.below(150);
+            let x = self.below(1 << 30);
             let length = if self.below(5) == 0 { self.below(9000) } else { 60 };
             sql += &match self.below(100) {
                 0..55 => format!("REPLACE INTO t VALUES({k}, {x}, printf('%0*d', {length}, {x}));"),
@@ -198,7 +199,8 @@ impl WalVersions {
     fn tear(&self, random: &mut Random) -> Vec<u8> {
         let versions = self.versions.lock();
         let mut image = vec![0; versions.last().unwrap().len()];
-        let (mut version, run_length) = (random.below(versions.len()), 2 << random.below(11));
+        let mut version = random.below(versions.len());
+        let run_length = 2 << random.below(11);
         for (i, sector) in image.chunks_mut(SECTOR_BYTES).enumerate() {
             if random.below(run_length) == 0 {
                 version = random.below(versions.len());
@@ -235,7 +237,8 @@ fn check_recovery(page_bytes: usize, seed: u64, steps: usize) {
     disk::install_faults(dir.path(), wal.clone());
     let mut workload = Workload::new(&path, page_bytes, seed);
     workload.writer.make_durable().unwrap();
-    let (mut durable, mut restarts) = (0, 0);
+    let mut durable = 0;
+    let mut restarts = 0;
     for step in 0..steps {
         let frames_before = workload.writer.head.frames();
         match workload.random.below(100) {
@@ -264,7 +267,8 @@ fn check_recovery(page_bytes: usize, seed: u64, steps: usize) {
                 "seed {seed}, step {step}: an fsync lost commits"
             );
         }
-        let (database, current) = (fs::read(&path).unwrap(), fs::read(&wal.path).unwrap());
+        let database = fs::read(&path).unwrap();
+        let current = fs::read(&wal.path).unwrap();
         let after_kill = recover(&database, &current, &workload.history);
         assert_eq!(after_kill, published, "seed {seed}, step {step}");
         wal.versions.lock().push(current);
@@ -292,7 +296,9 @@ fn concurrent_readers_and_checkpoints_see_only_published_commits() {
     let path = dir.path().join("db.sqlite");
     // With small pages, the WAL outgrows the first region of its index.
     let mut workload = Workload::new(&path, 512, 4);
-    let (history, is_done, may_checkpoint) = (workload.history.clone(), AtomicBool::new(false), AtomicBool::new(false));
+    let history = workload.history.clone();
+    let is_done = AtomicBool::new(false);
+    let may_checkpoint = AtomicBool::new(false);
     let repeat = |work: &mut dyn FnMut()| {
         while !is_done.load(Ordering::Relaxed) {
             work();

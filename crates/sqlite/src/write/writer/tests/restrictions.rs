@@ -248,7 +248,8 @@ fn schema_exceeding_node_memory_is_a_retryable_failure() {
     });
     // Each index includes every primary key column, for a total of 13 MB.
     let columns: Vec<String> = (0..1000).map(|number| format!("c{number}")).collect();
-    let (unique, key) = (columns.join(" UNIQUE,"), columns.join(","));
+    let unique = columns.join(" UNIQUE,");
+    let key = columns.join(",");
     let table = |name: &str| format!("CREATE TABLE {name}({unique} UNIQUE, PRIMARY KEY({key})) WITHOUT ROWID");
     assert!(!db.execute(&table("first")).starts_with('!'));
     let second = make_write_request(RequestKind::Execute, false, &[&table("second")]);
@@ -455,7 +456,8 @@ fn deeply_nested_views_are_rejected() {
     db.execute("CREATE TABLE t(a)");
     db.execute("CREATE VIEW z0 AS SELECT a FROM t");
     let view = |number: u32| {
-        let (open, close) = ("SELECT max(a) a FROM (".repeat(80), ")".repeat(80));
+        let open = "SELECT max(a) a FROM (".repeat(80);
+        let close = ")".repeat(80);
         format!("CREATE VIEW z{number} AS {open}SELECT a FROM z{}{close}", number - 1)
     };
     let rejected = (1..=60)

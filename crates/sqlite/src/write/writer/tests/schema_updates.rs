@@ -90,7 +90,8 @@ fn make_definitions(number: usize) -> [String; 4] {
 fn connection_is_like_a_new_one_after_each_statement() {
     let mut differences = Vec::new();
     for statements in SCENARIOS {
-        let (mut running, mut restarted) = (Fixture::new(), Fixture::new());
+        let mut running = Fixture::new();
+        let mut restarted = Fixture::new();
         for sql in *statements {
             let result = running.execute(sql);
             assert_eq!(result, restarted.execute(sql));

@@ -30,7 +30,8 @@ impl PageValidator {
     /// floor.
     fn validate_page(&self, offset: u64, page: &[u8]) -> Result<(), String> {
         let read = |name: &str| std::fs::read(self.dir.join(name)).map_err(|error| format!("{name}: {error}"));
-        let (wal, floor) = (read("db.sqlite-wal")?, read("db.sqlite-floor")?);
+        let wal = read("db.sqlite-wal")?;
+        let floor = read("db.sqlite-floor")?;
         if wal[16..24] != floor[16..24] {
             return Err("the WAL floor predates the last WAL restart".to_owned());
         }

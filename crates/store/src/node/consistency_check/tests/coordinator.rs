@@ -62,7 +62,8 @@ fn pass_continues_from_the_slowest_node() {
 
 #[test]
 fn leader_waits_only_for_nodes_that_make_progress() {
-    let (mut coordinator, mut now) = (PassCoordinator::default(), Instant::now());
+    let mut coordinator = PassCoordinator::default();
+    let mut now = Instant::now();
     for (entry_index, reads, expected) in [
         (20, None, "Wait"),
         (20, None, "after 30"),

@@ -239,7 +239,8 @@ const COPY_CASES: &str = "
 
 /// Runs one line of [`COPY_CASES`], and returns the line with the actual results.
 fn run_copy_case(line: &str) -> String {
-    let (contents, copies) = (line[..6].trim(), &line[6..15]);
+    let contents = line[..6].trim();
+    let copies = &line[6..15];
     let copies = copies.split(',').filter_map(|copy| {
         let (copy, source) = copy.trim().split_once('<')?;
         Some((NodeId(copy.parse().ok()?), NodeId(source.parse().ok()?)))

@@ -4,7 +4,8 @@ use super::{Instant, PROGRESS_TIMEOUT, ReceiverProgress, StallDetector, io};
 
 #[test]
 fn only_unchanged_progress_times_out() {
-    let (mut detector, start) = (StallDetector::default(), Instant::now());
+    let mut detector = StallDetector::default();
+    let start = Instant::now();
     let mut observe = |steps: u64, timeouts: u32| {
         let progress = ReceiverProgress {
             steps,
