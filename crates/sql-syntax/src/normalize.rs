@@ -109,7 +109,8 @@ impl<'q> Iterator for Lexemes<'q> {
             let length_from = |start: usize| start + scan_token(&bytes[start..]).map_or(0, |(_, length)| length);
             let (kind, mut length) = match (token_kind, bytes) {
                 (TokenKind::Space | TokenKind::Comment { .. }, _) => {
-                    (self.0, has_space_before) = (&self.0[length..], true);
+                    self.0 = &self.0[length..];
+                    has_space_before = true;
                     continue;
                 }
                 (_, [b'x' | b'X', b'\'', ..] | [b'.', b'0'..=b'9', ..]) => (LexemeKind::Value, length_from(1)),
@@ -288,7 +289,8 @@ impl<'q> Normalizer<'q> {
         } else {
             return;
         };
-        (self.level.clause, self.level.last_row) = (clause, None);
+        self.level.clause = clause;
+        self.level.last_row = None;
     }
 
     /// Consumes the rest of a list in parentheses if it contains only values. Returns whether it did.

@@ -107,7 +107,10 @@ fn named_parameter_length(text: &[u8]) -> usize {
     let mut has_name = false;
     loop {
         match &text[end..] {
-            [byte, ..] if is_word_byte(*byte) => (end, has_name) = (end + 1, true),
+            [byte, ..] if is_word_byte(*byte) => {
+                end = end + 1;
+                has_name = true;
+            }
             [b':', b':', ..] => end += 2,
             [b'(', rest @ ..] if has_name => {
                 let is_end = |byte: &u8| *byte == b')' || *byte == 0x0b || byte.is_ascii_whitespace();

@@ -80,7 +80,8 @@ impl ParenthesisGroup {
     fn end_part(&mut self) {
         let part = self.tokens.min(EXPRESSION_TOKENS_MAX) * TOKEN_STACK_BYTES + self.inner_stack_bytes;
         self.deepest_part_bytes = self.deepest_part_bytes.max(part);
-        (self.tokens, self.inner_stack_bytes) = (0, 0);
+        self.tokens = 0;
+        self.inner_stack_bytes = 0;
     }
 
     fn stack_bytes(mut self) -> u64 {
@@ -255,7 +256,8 @@ impl SchemaCost {
                 tokens += sql_syntax::tokenize(&text?).count();
             }
         }
-        (self.bytes, self.tokens) = (bytes, tokens);
+        self.bytes = bytes;
+        self.tokens = tokens;
         Ok(())
     }
 }

@@ -156,11 +156,13 @@ unsafe fn capture_row(
     unsafe {
         if change.kind != ChangeKind::Insert {
             before = row_cells(db, ffi::sqlite3_preupdate_old);
-            (change.old_row_id, change.before) = (old_row_id, &before);
+            change.old_row_id = old_row_id;
+            change.before = &before;
         }
         if change.kind != ChangeKind::Delete {
             after = row_cells(db, ffi::sqlite3_preupdate_new);
-            (change.new_row_id, change.after) = (new_row_id, &after);
+            change.new_row_id = new_row_id;
+            change.after = &after;
         }
     }
     row_changes.add_row(table, change);

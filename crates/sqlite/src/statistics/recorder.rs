@@ -89,7 +89,8 @@ impl StatementRecorder {
             let counters = &mut self.pending[*position].1;
             counters.errors += 1;
             counters.rows = counters.rows.saturating_sub(sample.rows);
-            (sample.is_error, sample.rows) = (true, 0);
+            sample.is_error = true;
+            sample.rows = 0;
         }
     }
 

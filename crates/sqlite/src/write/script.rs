@@ -209,11 +209,13 @@ impl<'a> ScriptRun<'a> {
             SavepointPolicy::AsNeeded,
             self.limits,
         );
-        (executor.flags, executor.is_in_transaction) = (self.flags, self.is_in_transaction);
+        executor.flags = self.flags;
+        executor.is_in_transaction = self.is_in_transaction;
         executor.reload_point = ReloadPoint::EndOfDump;
         let unit = executor.run_unit(&request.statements[0], true)?;
         executor.store_counters();
-        (self.flags, self.is_in_transaction) = (executor.flags, executor.is_in_transaction);
+        self.flags = executor.flags;
+        self.is_in_transaction = executor.is_in_transaction;
         let effect = executor.effect_hash.finish();
         let outcome = match unit {
             UnitOutcome::RolledBack(unit_result) => Some(unit_result.outcome),

@@ -177,7 +177,8 @@ impl TransactionRun {
             ..WriteRequest::default()
         };
         let mut executor = EntryExecutor::new(engine, &mut self.state, &request, SavepointPolicy::Always, limits);
-        (executor.flags, executor.is_in_transaction) = (self.flags, true);
+        executor.flags = self.flags;
+        executor.is_in_transaction = true;
         executor.is_measured = self.is_measured;
         let mut summary = ExecutionSummary {
             is_read_only: self.is_read_only || statement.kind == RequestKind::Query,

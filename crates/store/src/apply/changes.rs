@@ -615,7 +615,9 @@ impl ChangeWriter {
     /// Removes everything that the current transaction has appended.
     fn rollback(&mut self) {
         self.buffer.clear();
-        (self.groups, self.last_group_index, self.has_lost_changes) = (0, 0, false);
+        self.groups = 0;
+        self.last_group_index = 0;
+        self.has_lost_changes = false;
         let (_, committed) = self.committed;
         if let Some(file) = &self.file
             && self.written > committed
@@ -713,7 +715,8 @@ impl ChangeWriter {
         file.write_all_at(&segment.encode_header(last.as_ref()), 0)?;
         self.sync(&File::open(dir)?, File::sync_all)?;
         self.file = Some(file);
-        (self.written, self.committed) = (segment.bytes, (applied, segment.bytes));
+        self.written = segment.bytes;
+        self.committed = (applied, segment.bytes);
         self.is_rotation_due = false;
         {
             let mut segments = self.log.0.segments.lock();

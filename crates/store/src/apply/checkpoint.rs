@@ -226,7 +226,8 @@ impl Checkpoints {
         let growth_frames_max = self.threshold_frames.saturating_mul(TRANSACTION_ABORT_WAL_FACTOR);
         if frames < self.last_frames {
             self.reset();
-            (self.last_frames, self.largest_write_frames) = (0, 0);
+            self.last_frames = 0;
+            self.largest_write_frames = 0;
         }
         self.largest_write_frames = self.largest_write_frames.max(frames - self.last_frames);
         if frames - self.last_frames > self.wal_file_frames_max() {

@@ -123,7 +123,8 @@ impl IdempotencyKeys {
     pub(super) fn reload(&mut self, writer: &DatabaseWriter) -> Result<(), Error> {
         self.on_rollback(writer.committed().applied.map_or(0, |at| at.index));
         let loaded = Self::load(writer)?;
-        (self.known, self.windows) = (loaded.known, loaded.windows);
+        self.known = loaded.known;
+        self.windows = loaded.windows;
         Ok(())
     }
 

@@ -393,7 +393,8 @@ impl Applier {
         // Remove unpublished row changes first. After a crash, the new database's applied index would make them look
         // committed. The old database may be corrupt, so it is rolled back only if it remains in use.
         if !self.publisher.take_pending().is_empty() {
-            (self.needs_rollback, self.needs_discard) = (true, true);
+            self.needs_rollback = true;
+            self.needs_discard = true;
         }
         self.discard_pending_changes();
         self.changes.as_ref().map_or(Ok(()), ChangeWriter::check_sync_failure)?;
@@ -423,7 +424,8 @@ impl Applier {
     fn close_database(&mut self) -> Result<Checkpoints, Error> {
         // Closing the connection rolls back its transaction, and discards its pending commits.
         self.pending_hashes.clear();
-        (self.executed_ahead, self.needs_discard) = (None, false);
+        self.executed_ahead = None;
+        self.needs_discard = false;
         match self.open.take() {
             Some(open) => open.checkpoints.join_and_reset(),
             None => Ok(Checkpoints::new(DEFAULT_THRESHOLD_FRAMES)),

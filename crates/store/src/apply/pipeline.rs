@@ -290,7 +290,8 @@ impl Applier {
         let pending = self.publisher.take_pending();
         fault!(KeepPendingCommits, self.publish_without_entries(&pending)?);
         if !pending.is_empty() {
-            (self.needs_rollback, self.needs_discard) = (true, true);
+            self.needs_rollback = true;
+            self.needs_discard = true;
             if let Some(node_state) = &self.node_state {
                 node_state.metrics.mispredicted_batches.fetch_add(1, Ordering::Relaxed);
             }

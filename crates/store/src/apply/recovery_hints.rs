@@ -141,7 +141,8 @@ impl Applier {
         self.begin_transaction()?;
         let state = self.database_mut().writer.state_mut();
         state.applied = Some(at);
-        (state.membership, state.membership_at) = (membership.0, Some(membership.1));
+        state.membership = membership.0;
+        state.membership_at = Some(membership.1);
         self.commit()?;
         self.make_durable().map(drop)
     }

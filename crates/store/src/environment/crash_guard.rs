@@ -347,9 +347,12 @@ impl CrashHistory {
     /// its number of crashes if the entry must be blocked.
     fn count_entry_crash(&mut self, previous: &ApplyingRecord) -> Option<(u64, u32)> {
         if self.index != previous.last {
-            (self.index, self.crashes, self.process_id) = (previous.last, 1, previous.process_id);
+            self.index = previous.last;
+            self.crashes = 1;
+            self.process_id = previous.process_id;
         } else if self.process_id != previous.process_id {
-            (self.crashes, self.process_id) = (self.crashes + 1, previous.process_id);
+            self.crashes = self.crashes + 1;
+            self.process_id = previous.process_id;
         }
         let index = self.index;
         let crashes = self.crashes;

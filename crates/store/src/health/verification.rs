@@ -326,7 +326,8 @@ impl Verifier {
         }
         let pass_index = if entry.pass_index == 0 { index } else { entry.pass_index };
         if entry.previous_index == 0 && known.is_none_or(|pass| pass.index < pass_index) {
-            (state.is_starved, state.logged_at) = (false, None);
+            state.is_starved = false;
+            state.logged_at = None;
             state.record.pass = Some(Pass {
                 index: pass_index,
                 started_at_us: now_us,
@@ -368,7 +369,9 @@ impl Verifier {
         };
         let pass = state.record.pass.as_mut()?;
         pass.ranges.push(link);
-        (pass.next, pass.attempts, pass.error) = (result.next.clone(), 0, String::new());
+        pass.next = result.next.clone();
+        pass.attempts = 0;
+        pass.error = String::new();
         if result.next.is_none() {
             state.record.verified_at_us = Some(now_us);
             state.record.last = Some(CompletedPass {
@@ -466,7 +469,9 @@ impl Verifier {
 impl State {
     fn reset(&mut self, generation: u64) {
         self.cancel_range();
-        (self.record.generation, self.record.pass, self.record.last) = (generation, None, None);
+        self.record.generation = generation;
+        self.record.pass = None;
+        self.record.last = None;
         self.record.corrupt_pass_index = 0;
     }
 

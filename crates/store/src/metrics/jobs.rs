@@ -190,7 +190,9 @@ impl Job {
         if state.phase != phase {
             state.phase_start = (Instant::now(), done_bytes);
         }
-        (state.phase, state.done_bytes, state.total_bytes) = (phase, done_bytes, total_bytes);
+        state.phase = phase;
+        state.done_bytes = done_bytes;
+        state.total_bytes = total_bytes;
         state.steps += 1;
     }
 

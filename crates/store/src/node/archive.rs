@@ -433,7 +433,8 @@ impl MonotonicRange {
                 };
                 found.push(range);
             }
-            (first, since_us) = (regression.index, regression.after_us);
+            first = regression.index;
+            since_us = regression.after_us;
         }
         if time_us >= since_us {
             plausible.push(Self { first, end: u64::MAX });

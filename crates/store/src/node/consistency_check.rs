@@ -768,7 +768,8 @@ impl PersistentSchedule {
     /// `now_us` is the current wall-clock time.
     pub(crate) fn record_run(&mut self, last: Option<Instant>, now_us: i64) {
         if let Some(last) = last.filter(|last| *last > self.last) {
-            (self.last, self.elapsed) = (last, Duration::ZERO);
+            self.last = last;
+            self.elapsed = Duration::ZERO;
             self.save_last_run(now_us);
         }
     }

@@ -146,7 +146,9 @@ impl RaftNode {
         let mut contact = self.leader_contact.lock();
         let now = Instant::now();
         if term >= contact.term {
-            (contact.at, contact.leader, contact.term) = (Some(now), leader, term);
+            contact.at = Some(now);
+            contact.leader = leader;
+            contact.term = term;
             contact.request_at = Some(now);
         }
         if contact.first_committed == 0 {

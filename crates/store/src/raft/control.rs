@@ -200,7 +200,9 @@ async fn handle_transfer(raft_node: &RaftNode, message: TransferRequest) -> io::
         let mut known = raft_node.state.last_leadership_transfer.lock();
         let term = message.from.map_or(0, |from| from.term);
         if term >= known.term {
-            (known.term, known.is_manual, known.reason) = (term, message.is_manual, message.reason.clone());
+            known.term = term;
+            known.is_manual = message.is_manual;
+            known.reason = message.reason.clone();
         }
     }
     if raft_node.health.is_quarantined() {
@@ -351,7 +353,10 @@ pub(crate) async fn wait_for_peer_to_apply(raft_node: &RaftNode, peer: &Peer, in
         match fetch_health_report(&link).await {
             Ok(response) if !response.quarantine.is_empty() => return false,
             Ok(response) if response.applied >= index => return true,
-            Ok(response) if response.applied > applied => (applied, progress_at) = (response.applied, Instant::now()),
+            Ok(response) if response.applied > applied => {
+                applied = response.applied;
+                progress_at = Instant::now();
+            }
             Ok(_) => {}
             Err(_) => return false,
         }

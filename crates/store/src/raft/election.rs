@@ -171,7 +171,8 @@ impl<'a> ElectionTimer<'a> {
             campaign.postponed_at.take_if(|at| *at < started_at);
             campaign.postponed_at.is_some()
         };
-        (self.campaigned_at, self.random) = (Instant::now(), node.random.next());
+        self.campaigned_at = Instant::now();
+        self.random = node.random.next();
         let is_superseded = is_postponed || node.has_live_leader() || node.is_election_running();
         let Some(voter_term) = voter_term.filter(|_| !is_superseded) else {
             return Ok(());

@@ -166,7 +166,8 @@ impl LeaderTimer<'_> {
         };
         let match_index = membership::match_index(metrics, transfer.successor);
         if match_index > transfer.match_index {
-            (transfer.match_index, transfer.progress_at) = (match_index, Instant::now());
+            transfer.match_index = match_index;
+            transfer.progress_at = Instant::now();
         }
         let link = self.node.links.find(transfer.successor);
         let delivered_at = link.and_then(|link| link.status.delivered_at());

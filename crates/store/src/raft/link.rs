@@ -470,7 +470,9 @@ impl<'a> Connection<'a> {
         let response: ControlResponse = messages::decode_frame(frame)?;
         let request = self.pending.remove(&response.sequence);
         let request = request.ok_or_else(|| messages::invalid_data("unsolicited control response"))?;
-        (self.quiet_since, self.probed_at, self.silent_connections) = (Instant::now(), None, 0);
+        self.quiet_since = Instant::now();
+        self.probed_at = None;
+        self.silent_connections = 0;
         self.status.record_response(request.timed_from.map(|at| at.elapsed()));
         if let (Some(term), Some(ControlResponseKind::Keepalive(peer_term))) = (request.leader_term, &response.kind)
             && *peer_term <= term

@@ -105,7 +105,8 @@ async fn leader_is_kept_when_the_network_and_the_disks_suddenly_become_slow() {
 #[tokio::test(start_paused = true)]
 async fn higher_election_timeout_is_enough_beyond_the_supported_range() {
     let cluster = Cluster::form_with_runner(Runner::Inline, &["a", "b", "c"], |config| {
-        (config.election_timeout, config.heartbeat_interval) = (8 * SECOND, 2 * SECOND);
+        config.election_timeout = 8 * SECOND;
+        config.heartbeat_interval = 2 * SECOND;
     });
     let cluster = cluster.await;
     execute_ok(&cluster.leader().await, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;

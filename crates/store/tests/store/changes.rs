@@ -134,7 +134,8 @@ async fn size_limit_deletes_changes_without_cdc_or_if_it_is_explicit() {
     for has_cdc in [false, true] {
         let (cluster, created) = write_changes(|config| {
             config.changes_bytes_max = 16_000;
-            (config.delivers_changes, config.discards_undelivered_changes) = (has_cdc, has_cdc);
+            config.delivers_changes = has_cdc;
+            config.discards_undelivered_changes = has_cdc;
         })
         .await;
         let (indexes, gaps) = read_retained_changes(&cluster.nodes[0], created);

@@ -248,7 +248,9 @@ async fn membership_of_stopped_node_is_read_from_its_log() {
     let restarted = reopen(config.clone(), &cluster.network).await;
     wait_for("leadership", || restarted.is_active_leader().then_some(())).await;
     let mut joiner = restarted.peer().clone();
-    (joiner.id, joiner.name, joiner.address) = (NodeId(7), "b".to_owned(), "b:4002".to_owned());
+    joiner.id = NodeId(7);
+    joiner.name = "b".to_owned();
+    joiner.address = "b:4002".to_owned();
     restarted.add_member(joiner, false).await.expect("a learner");
     restarted.shutdown().await;
     // Simulate a power failure after which the database is older than the log.

@@ -81,7 +81,8 @@ impl TableStructure {
                 ..,
             ] = row
             {
-                (structure.is_without_rowid, structure.is_strict) = (*without_rowid != 0, *strict != 0);
+                structure.is_without_rowid = *without_rowid != 0;
+                structure.is_strict = *strict != 0;
             }
         })?;
         Ok(structure)

@@ -28,7 +28,8 @@ impl<'q> AlterColumn<'q> {
         let mut schema = None;
         let mut table = words.next()?;
         if words.accept(".") {
-            (schema, table) = (Some(table), words.next()?);
+            schema = Some(table);
+            table = words.next()?;
         }
         if !words.accept_keyword("ALTER") {
             return None;

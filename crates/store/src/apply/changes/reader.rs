@@ -108,7 +108,9 @@ impl ChangeReader {
         let Some(last) = last.filter(|_| self.backlog_bytes() > bytes_max) else {
             return false;
         };
-        (self.position, self.cursor, self.frames) = (last.through, Some((last, last.bytes)), None);
+        self.position = last.through;
+        self.cursor = Some((last, last.bytes));
+        self.frames = None;
         true
     }
 
@@ -138,7 +140,9 @@ impl ChangeReader {
         };
         let (ChangeItem::Gap { to: index, .. } | ChangeItem::Group(ChangeGroup { index, .. })) = item;
         encode(item).map(Some).map_err(|_| {
-            (self.position, self.cursor, self.frames) = (position, cursor, None);
+            self.position = position;
+            self.cursor = cursor;
+            self.frames = None;
             out_of_memory_error(index)
         })
     }
@@ -217,7 +221,8 @@ impl ChangeReader {
             }
         };
         self.bytes_read += frames.offset() - start;
-        (self.cursor, self.frames) = (Some((segment, frames.offset())), Some(frames));
+        self.cursor = Some((segment, frames.offset()));
+        self.frames = Some(frames);
         if group.index > segment.through {
             // The remaining entries of this segment have no changes.
             self.position = segment.through;

@@ -146,7 +146,8 @@ impl BatchBuilder {
         let started_at = Instant::now();
         let interrupt = applier.interrupt_handle();
         let mut bytes = batch.items.iter().map(|item| command_size(&item.command)).sum();
-        (batch.allows_pipelining, batch.is_full) = (true, true);
+        batch.allows_pipelining = true;
+        batch.is_full = true;
         while batch.items.len() < count_max {
             let Some(mut item) = self.start_next_request(applier, batch, &interrupt, &mut bytes) else {
                 break;

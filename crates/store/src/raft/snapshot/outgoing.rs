@@ -216,7 +216,8 @@ impl OutgoingTransfers {
         state.catching_up.retain(|id, follower| {
             let matched = membership::match_index(metrics, id.0).unwrap_or(0);
             if matched > follower.retained_after {
-                (follower.retained_after, follower.advanced_at) = (matched, Instant::now());
+                follower.retained_after = matched;
+                follower.advanced_at = Instant::now();
             }
             let has_caught_up = matched >= follower.retained_after.max(purge_requested);
             let is_absent = !is_member(id) || follower.advanced_at.elapsed() >= ABSENCE_TIMEOUT;
