@@ -115,9 +115,10 @@ impl OutputBuffer {
 
     /// Fails if the buffer is larger than 64 KiB and cannot reserve any more memory from its [`Share`].
     pub fn check_can_grow(&mut self) -> Result<(), Exhausted> {
-        match self.bytes.len() > SMALL_RESERVATION_BYTES_MAX {
-            true => self.reservation.try_grow(1),
-            false => Ok(()),
+        if self.bytes.len() > SMALL_RESERVATION_BYTES_MAX {
+            self.reservation.try_grow(1)
+        } else {
+            Ok(())
         }
     }
 

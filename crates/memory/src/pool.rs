@@ -258,9 +258,10 @@ impl Reservation {
     /// Fails if this reservation has been canceled because the process is near its memory limit. Work that can run for
     /// a long time without growing its reservation calls this periodically.
     pub fn check_canceled(&self) -> Result<(), Exhausted> {
-        match self.bytes > self.pool.cancel_above.load(Relaxed) {
-            true => Err(self.exhausted_error(self.bytes)),
-            false => Ok(()),
+        if self.bytes > self.pool.cancel_above.load(Relaxed) {
+            Err(self.exhausted_error(self.bytes))
+        } else {
+            Ok(())
         }
     }
 

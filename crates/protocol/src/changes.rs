@@ -232,9 +232,10 @@ fn decode_change(
 /// Reads a length prefix and returns the field that follows it.
 fn take_length_delimited<B: Buf>(encoded: &mut B) -> Result<Take<&mut B>, ChangeDecodeError> {
     let length = prost::decode_length_delimiter(&mut *encoded)?;
-    match length <= encoded.remaining() {
-        true => Ok(encoded.take(length)),
-        false => Err(ChangeDecodeError::Corrupt),
+    if length <= encoded.remaining() {
+        Ok(encoded.take(length))
+    } else {
+        Err(ChangeDecodeError::Corrupt)
     }
 }
 

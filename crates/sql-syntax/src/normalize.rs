@@ -314,9 +314,10 @@ impl<'q> Normalizer<'q> {
     fn open_parenthesis(&mut self) {
         let follows_target = self.level.clause == Clause::Target && !self.previous.is_keyword(&["AS", "MATERIALIZED"]);
         let inner = Level {
-            clause: match follows_target || self.previous.is_keyword(&["USING"]) {
-                true => Clause::Columns,
-                false => Clause::Expressions,
+            clause: if follows_target || self.previous.is_keyword(&["USING"]) {
+                Clause::Columns
+            } else {
+                Clause::Expressions
             },
             start: self.out.len(),
             last_row: None,

@@ -232,16 +232,18 @@ impl SchemaCost {
 
     /// Like [`find_too_deep_view`], but reads the schema only if necessary.
     pub(crate) fn find_too_deep_view(&self, connection: &Connection) -> rusqlite::Result<Option<String>> {
-        match self.view_stack_bytes <= NESTING_STACK_BYTES_MAX {
-            true => Ok(None),
-            false => find_too_deep_view(connection),
+        if self.view_stack_bytes <= NESTING_STACK_BYTES_MAX {
+            Ok(None)
+        } else {
+            find_too_deep_view(connection)
         }
     }
 
     fn check_bounds(&self) -> Result<(), &'static str> {
-        match self.bytes <= SCHEMA_BYTES_MAX && self.tokens <= SCHEMA_TOKENS_MAX {
-            true => Ok(()),
-            false => Err(SCHEMA_TOO_LARGE_MESSAGE),
+        if self.bytes <= SCHEMA_BYTES_MAX && self.tokens <= SCHEMA_TOKENS_MAX {
+            Ok(())
+        } else {
+            Err(SCHEMA_TOO_LARGE_MESSAGE)
         }
     }
 

@@ -657,9 +657,10 @@ impl Fork {
         if self.snapshot.is_discarded() {
             return Err(ForkError::Discarded);
         }
-        match self.snapshot.is_aborted() {
-            true => Err(ForkError::Aborted),
-            false => Ok(()),
+        if self.snapshot.is_aborted() {
+            Err(ForkError::Aborted)
+        } else {
+            Ok(())
         }
     }
 

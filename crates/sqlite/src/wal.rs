@@ -401,9 +401,10 @@ impl WalChecksum {
         for pair in bytes.chunks_exact(8) {
             let left = read_u32_be(pair, 0);
             let right = read_u32_be(pair, 4);
-            let (left, right) = match self.is_big_endian {
-                true => (left, right),
-                false => (left.swap_bytes(), right.swap_bytes()),
+            let (left, right) = if self.is_big_endian {
+                (left, right)
+            } else {
+                (left.swap_bytes(), right.swap_bytes())
             };
             first = first.wrapping_add(left).wrapping_add(second);
             second = second.wrapping_add(right).wrapping_add(first);

@@ -703,9 +703,10 @@ impl Applier {
 
     /// Initializes the cluster settings, unless an earlier entry has done so.
     fn apply_settings(&mut self, settings: &ClusterSettings) -> Result<WriteReply, Error> {
-        match self.database().writer.state().settings.is_empty() {
-            true => self.store_settings(settings),
-            false => Ok(WriteReply::default()),
+        if self.database().writer.state().settings.is_empty() {
+            self.store_settings(settings)
+        } else {
+            Ok(WriteReply::default())
         }
     }
 

@@ -29,9 +29,10 @@ pub struct Peer {
 impl fmt::Display for Peer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The name defaults to the address, so avoid printing it twice.
-        match self.name == self.address {
-            true => f.write_str(&self.address),
-            false => write!(f, "{} at {}", self.name, self.address),
+        if self.name == self.address {
+            f.write_str(&self.address)
+        } else {
+            write!(f, "{} at {}", self.name, self.address)
         }
     }
 }

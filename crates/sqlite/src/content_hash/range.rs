@@ -211,12 +211,13 @@ impl ContentSnapshot {
         let key = table.list_search_key();
         let values: Vec<CellRef<'_>> = after_key.iter().map(|value| decode_key_value(value)).collect();
         // The length differs at the start of a table, or if the table was recreated since the previous range.
-        let filters = match !key.is_empty() && values.len() == key.len() {
-            true => (1..=key.len())
+        let filters = if !key.is_empty() && values.len() == key.len() {
+            (1..=key.len())
                 .rev()
                 .map(|length| (make_after_filter(&key[..length]), length))
-                .collect(),
-            false => vec![(String::new(), 0)],
+                .collect()
+        } else {
+            vec![(String::new(), 0)]
         };
         for (filter, length) in filters {
             let (Some(mut statement), _) = self

@@ -303,9 +303,10 @@ unsafe extern "C" fn read_database(
 /// Zeroes `buffer` after the first `filled` bytes, as SQLite requires for a short read, and returns the result code.
 fn finish_read(buffer: &mut [u8], filled: usize) -> c_int {
     buffer[filled..].fill(0);
-    match filled == buffer.len() {
-        true => ffi::SQLITE_OK,
-        false => ffi::SQLITE_IOERR_SHORT_READ,
+    if filled == buffer.len() {
+        ffi::SQLITE_OK
+    } else {
+        ffi::SQLITE_IOERR_SHORT_READ
     }
 }
 

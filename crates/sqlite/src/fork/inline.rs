@@ -105,9 +105,10 @@ impl ForkConnection {
         if !self.cached_connection.has_cached_user_statement(sql) {
             return;
         }
-        let measured = match elapsed <= INLINE_TIME_LIMIT {
-            true => CostProfile::Short,
-            false => CostProfile::Long,
+        let measured = if elapsed <= INLINE_TIME_LIMIT {
+            CostProfile::Short
+        } else {
+            CostProfile::Long
         };
         let is_not_loop = |address, opcode: &str, target| match opcode {
             "Goto" => target > address || target == PROGRAM_BODY_ADDRESS,

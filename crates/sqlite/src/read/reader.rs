@@ -241,9 +241,10 @@ impl Reader {
 
     /// Adds the statements of a query that has ended to the statement statistics.
     pub(super) fn finish_recording(&mut self, options: &QueryOptions) {
-        match options.is_internal {
-            true => self.recorder.get_mut().discard(),
-            false => self.recorder.get_mut().publish(),
+        if options.is_internal {
+            self.recorder.get_mut().discard()
+        } else {
+            self.recorder.get_mut().publish()
         }
     }
 
@@ -456,9 +457,10 @@ impl Reader {
             .then(|| LengthLimitGuard::set(self.connection(), inline_limits))
             .transpose()
             .map_err(|_| StopReason::Interrupted(InterruptReason::StepQuantum))?;
-        let last = match tail.is_empty() || options.first_only {
-            true => first,
-            false => self.run_all_but_last(first, tail, &mut bindings)?,
+        let last = if tail.is_empty() || options.first_only {
+            first
+        } else {
+            self.run_all_but_last(first, tail, &mut bindings)?
         };
         self.measure(last, |ready, row_count| {
             self.stream_rows(ready, row_count, &mut bindings, options, sink)
@@ -704,9 +706,10 @@ fn write_in_query_error() -> SqlError {
 
 /// Fails the query if it was denied memory, because SQLite may then have computed a wrong result without an error.
 fn stop_if_denied_memory() -> Result<(), StopReason> {
-    match accounting::was_denied_memory() {
-        true => Err(SqlError::with_code(ffi::SQLITE_NOMEM, "out of memory").into()),
-        false => Ok(()),
+    if accounting::was_denied_memory() {
+        Err(SqlError::with_code(ffi::SQLITE_NOMEM, "out of memory").into())
+    } else {
+        Ok(())
     }
 }
 

@@ -65,9 +65,10 @@ impl ColumnNames {
     /// Returns the columns of `sql`, which this thread has just prepared. They are needed only if `sql` contains double
     /// quotes.
     pub(crate) fn end_prepare(sql: &str) -> Self {
-        match sql.contains('"') {
-            true => PREPARED_COLUMNS.with_borrow(|columns| Self(columns.as_slice().into())),
-            false => Self::default(),
+        if sql.contains('"') {
+            PREPARED_COLUMNS.with_borrow(|columns| Self(columns.as_slice().into()))
+        } else {
+            Self::default()
         }
     }
 }

@@ -300,9 +300,10 @@ impl Dump {
         })?;
         // NOT INDEXED makes SQLite scan the table in key order, rather than use a covering index.
         let not_indexed = if has_rowid { " NOT INDEXED" } else { "" };
-        let rowid = match self.keeps_rowids && has_rowid {
-            true => self.find_implicit_rowid(table)?,
-            false => None,
+        let rowid = if self.keeps_rowids && has_rowid {
+            self.find_implicit_rowid(table)?
+        } else {
+            None
         };
         columns.extend(rowid.map(str::to_owned));
         let columns = columns.join(",");

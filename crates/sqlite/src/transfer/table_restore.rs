@@ -454,9 +454,10 @@ impl<'c> Comparison<'c> {
         let Some(parent) = parent else {
             return self.count_rows(&rows);
         };
-        let mut targets = match key.parent_columns.is_empty() {
-            true => self.list_names(SELECT_PRIMARY_KEY, parent)?,
-            false => key.parent_columns.clone(),
+        let mut targets = if key.parent_columns.is_empty() {
+            self.list_names(SELECT_PRIMARY_KEY, parent)?
+        } else {
+            key.parent_columns.clone()
         };
         let existing = self.list_names(SELECT_COLUMNS, parent)?;
         targets.retain(|target| contains_name(&existing, target));

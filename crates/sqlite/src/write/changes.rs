@@ -45,9 +45,10 @@ impl SchemaChange {
     pub(super) fn read_tables(&self, engine: &Engine<'_>) -> Result<TableDefinitions, Error> {
         let only_creates =
             self.flags.has(StatementFlags::CREATES_OBJECT) && !self.flags.has(StatementFlags::ALTER_TABLE);
-        match only_creates && !self.is_create_table_as {
-            true => Ok(TableDefinitions::new()),
-            false => engine.read_table_definitions(self.flags),
+        if only_creates && !self.is_create_table_as {
+            Ok(TableDefinitions::new())
+        } else {
+            engine.read_table_definitions(self.flags)
         }
     }
 

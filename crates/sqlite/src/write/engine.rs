@@ -210,9 +210,10 @@ impl<'a> Engine<'a> {
 
     /// Returns the definition of each table by name. Reads the TEMP schema if `flags` has [`StatementFlags::TEMP`].
     pub(crate) fn read_table_definitions(&self, flags: StatementFlags) -> Result<TableDefinitions, Error> {
-        let sql = match flags.has(StatementFlags::TEMP) {
-            true => "SELECT name, sql FROM sqlite_temp_schema WHERE type='table'",
-            false => "SELECT name, sql FROM sqlite_schema WHERE type='table'",
+        let sql = if flags.has(StatementFlags::TEMP) {
+            "SELECT name, sql FROM sqlite_temp_schema WHERE type='table'"
+        } else {
+            "SELECT name, sql FROM sqlite_schema WHERE type='table'"
         };
         let mut tables = TableDefinitions::new();
         self.run_internal_operation("read the schema", |cached_connection| {
@@ -541,9 +542,10 @@ impl<'a> Engine<'a> {
             if let Err(message) = cost.check_size(connection).map_err(to_sql_error)? {
                 return Ok(Some(SqlError::new(message)));
             }
-            let view = match flags.has(StatementFlags::CREATE_VIEW) {
-                true => cost.find_too_deep_view(connection).map_err(to_sql_error)?,
-                false => None,
+            let view = if flags.has(StatementFlags::CREATE_VIEW) {
+                cost.find_too_deep_view(connection).map_err(to_sql_error)?
+            } else {
+                None
             };
             let message = |view| format!("view {view} is nested too deeply: reduce the number of nested views");
             Ok(view.map(message).map(SqlError::new))
@@ -555,15 +557,13 @@ impl<'a> Engine<'a> {
         if !flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS)) {
             return Ok(());
         }
-        self.run_internal_operation(
-            "check the schema",
-            |cached_connection| match accounting::check_schema_memory(crate::ffi::connection::schema_bytes(
-                cached_connection.connection(),
-            )) {
-                true => Ok(()),
-                false => Err(SqlError::with_code(ffi::SQLITE_NOMEM, "out of memory")),
-            },
-        )
+        self.run_internal_operation("check the schema", |cached_connection| {
+            if accounting::check_schema_memory(crate::ffi::connection::schema_bytes(cached_connection.connection())) {
+                Ok(())
+            } else {
+                Err(SqlError::with_code(ffi::SQLITE_NOMEM, "out of memory"))
+            }
+        })
     }
 
     /// Resets SQLite's own `changes()` counter to zero. Called before a statement that uses the SQL function

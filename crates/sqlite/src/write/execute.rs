@@ -802,9 +802,10 @@ impl<'a> EntryExecutor<'a> {
         self.engine.begin_statement();
         let mut rows = collects_rows.then(CollectedRows::default);
         let mut unlimited = u64::MAX;
-        let bytes_left = match self.is_exempt_from_reply_limit {
-            true => &mut unlimited,
-            false => &mut self.reply_bytes_left,
+        let bytes_left = if self.is_exempt_from_reply_limit {
+            &mut unlimited
+        } else {
+            &mut self.reply_bytes_left
         };
         let step_result = loop {
             match execution.step() {

@@ -68,9 +68,10 @@ impl Engine<'_> {
             // DROP also deletes the object's statistics.
             flags.has(StatementFlags::DROPS_OBJECT) && is_dump && self.forget_dropped_definitions()?
         };
-        match is_up_to_date {
-            true => Ok(()),
-            false => self.reload_after_statement(info),
+        if is_up_to_date {
+            Ok(())
+        } else {
+            self.reload_after_statement(info)
         }
     }
 

@@ -241,9 +241,10 @@ impl<'a> EntryExecutor<'a> {
         if flags.has(StatementFlags::ROLLBACK_TO) {
             self.engine.reload_schema_after_rollback(self.flags)?;
         }
-        match flags.is_transaction_control() {
-            true => self.emulate_transaction_control(flags),
-            false => Ok(None),
+        if flags.is_transaction_control() {
+            self.emulate_transaction_control(flags)
+        } else {
+            Ok(None)
         }
     }
 }

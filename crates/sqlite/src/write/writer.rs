@@ -277,13 +277,13 @@ impl DatabaseWriter {
     ///
     /// Fails if changes were lost during capture or if `on_group` fails. The entry's effect on the database is kept.
     pub fn take_changes(&self, index: u64, on_group: impl FnMut(EncodedGroup<'_>) -> io::Result<()>) -> io::Result<()> {
-        match self.context.callbacks.row_changes.is_enabled() {
-            true => self
-                .context
+        if self.context.callbacks.row_changes.is_enabled() {
+            self.context
                 .callbacks
                 .row_changes
-                .drain_groups(index, self.state.clock_us, on_group),
-            false => Ok(()),
+                .drain_groups(index, self.state.clock_us, on_group)
+        } else {
+            Ok(())
         }
     }
 
@@ -565,9 +565,10 @@ impl DatabaseWriter {
         self.context.callbacks.row_changes.clear();
         // A failure may have interrupted a direct change of `sqlite_schema`.
         self.engine().set_schema_writable(false)?;
-        match self.engine().is_rolled_back() {
-            true => Ok(()),
-            false => self.engine().run_internal("ROLLBACK"),
+        if self.engine().is_rolled_back() {
+            Ok(())
+        } else {
+            self.engine().run_internal("ROLLBACK")
         }
     }
 

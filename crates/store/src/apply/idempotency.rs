@@ -169,9 +169,10 @@ impl IdempotencyKeys {
                 if self.replies.len() == FORWARD_REPLIES_MAX {
                     self.replies.pop_front();
                 }
-                let cached = match reply.encoded_len() <= STORED_REPLY_BYTES_MAX {
-                    true => reply.clone(),
-                    false => reply.without_results(RESULTS_TOO_LARGE_REASON),
+                let cached = if reply.encoded_len() <= STORED_REPLY_BYTES_MAX {
+                    reply.clone()
+                } else {
+                    reply.without_results(RESULTS_TOO_LARGE_REASON)
                 };
                 self.replies.push_back((*key, cached));
                 Ok(())

@@ -192,9 +192,10 @@ impl Applier {
         }
         executed.entries.push(entry);
         executed.replies.push(reply);
-        Ok(match is_last || executed.reply_bytes >= REPLIES_BYTES_MAX {
-            true => BatchStep::EndsTransaction,
-            false => BatchStep::Executed,
+        Ok(if is_last || executed.reply_bytes >= REPLIES_BYTES_MAX {
+            BatchStep::EndsTransaction
+        } else {
+            BatchStep::Executed
         })
     }
 

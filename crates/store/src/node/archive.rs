@@ -691,12 +691,13 @@ impl ArchiveReplay {
         let (hash, boot) = written.await??;
         node.boot(boot, BOOT_TIMEOUT).await?;
         let actual = node.content_hash().await?.hash;
-        match actual == hash {
-            true => Ok(hash),
-            false => Err(Error::Archive(format!(
+        if actual == hash {
+            Ok(hash)
+        } else {
+            Err(Error::Archive(format!(
                 "restored database does not match the log archive: content hash is {actual:016x}, expected \
                  {hash:016x}"
-            ))),
+            )))
         }
     }
 

@@ -167,9 +167,12 @@ impl HealthMonitor {
         reports: &BTreeMap<NodeId, HealthReport>,
     ) {
         let health = &inner.health;
-        let version_of = |id: NodeId| match id == inner.peer.id {
-            true => Some(inner.config.sqlite_version.as_str()),
-            false => reports.get(&id).map(|report| report.sqlite_version.as_str()),
+        let version_of = |id: NodeId| {
+            if id == inner.peer.id {
+                Some(inner.config.sqlite_version.as_str())
+            } else {
+                reports.get(&id).map(|report| report.sqlite_version.as_str())
+            }
         };
         let versions: Vec<_> = members
             .iter()

@@ -43,11 +43,12 @@ pub(crate) async fn enable_if_agreed(
     let lists: Vec<MemberExtensions<'_>> = members
         .iter()
         .map(|member| {
-            let list = match member.peer.id == inner.peer.id {
-                true => Some(local.clone()),
-                false => reports
+            let list = if member.peer.id == inner.peer.id {
+                Some(local.clone())
+            } else {
+                reports
                     .get(&member.peer.id)
-                    .and_then(|report| report.extensions.clone()),
+                    .and_then(|report| report.extensions.clone())
             };
             (member.peer.name.as_str(), list)
         })

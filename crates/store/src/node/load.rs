@@ -70,9 +70,10 @@ impl Node {
 
     /// Fails with [`Error::Restoring`] if a restore from backup is pending.
     pub fn check_not_restoring(&self) -> Result<(), Error> {
-        match self.inner.is_restoring.load(Ordering::Acquire) {
-            true => Err(Error::Restoring),
-            false => Ok(()),
+        if self.inner.is_restoring.load(Ordering::Acquire) {
+            Err(Error::Restoring)
+        } else {
+            Ok(())
         }
     }
 

@@ -49,9 +49,10 @@ impl EventObserver {
         let Some(id) = inner.raft_node.find_leader(metrics) else {
             return;
         };
-        let term = match id == metrics.id {
-            true => metrics.current_term,
-            false => inner.raft_node.last_leader_contact().term,
+        let term = if id == metrics.id {
+            metrics.current_term
+        } else {
+            inner.raft_node.last_leader_contact().term
         };
         let members = metrics.membership_config.membership();
         let is_known = self

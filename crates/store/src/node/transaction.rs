@@ -302,9 +302,12 @@ pub fn replay_time_max(entry: &entry::TransactionCommit) -> Duration {
 
 /// Converts the result of a COMMIT or abort entry to its outcome.
 fn to_commit_outcome(reply: Result<WriteReply, Error>) -> Result<CommitOutcome, Error> {
-    let reply = reply.map_err(|error| match error.is_discarded_write() {
-        true => Error::TransactionAborted(error.to_string()),
-        false => error,
+    let reply = reply.map_err(|error| {
+        if error.is_discarded_write() {
+            Error::TransactionAborted(error.to_string())
+        } else {
+            error
+        }
     })?;
     CommitOutcome::from_reply(&reply)
 }
@@ -582,9 +585,10 @@ impl InteractiveTransaction {
                 self.node.confirm_read(request).await?;
                 // The holder of the write lock is not paused. The transactions that the pause waits for may need the
                 // lock, and the holder's own snapshot is released before the next write is executed.
-                match options.starts_at_head {
-                    true => inner.raft_node.wait_applied(log_end, remaining()).await?,
-                    false => wait_for_transaction_pause(inner).await,
+                if options.starts_at_head {
+                    inner.raft_node.wait_applied(log_end, remaining()).await?
+                } else {
+                    wait_for_transaction_pause(inner).await
                 }
                 self.node.open_fork(options).await?
             }
@@ -784,9 +788,10 @@ impl InteractiveTransaction {
             .await;
         let raft_node = &self.node.inner.raft_node;
         let term = raft_node.with_metrics(|metrics| raft_node.is_elected(metrics).then_some(metrics.current_term));
-        match confirmed.is_ok() && term == unconfirmed_term {
-            true => Ok(()),
-            false => Err(self.end_with_reason(UNCONFIRMED_REASON)),
+        if confirmed.is_ok() && term == unconfirmed_term {
+            Ok(())
+        } else {
+            Err(self.end_with_reason(UNCONFIRMED_REASON))
         }
     }
 

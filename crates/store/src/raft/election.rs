@@ -61,9 +61,10 @@ pub(super) struct CampaignState {
 pub(crate) async fn run_timer(node: Arc<RaftNode>) {
     let mut changes = node.raft().server_metrics();
     loop {
-        let result = match node.with_metrics(membership::is_openraft_leader) {
-            true => heartbeats::lead(&node, &mut changes).await,
-            false => ElectionTimer::new(&node).run(&mut changes).await,
+        let result = if node.with_metrics(membership::is_openraft_leader) {
+            heartbeats::lead(&node, &mut changes).await
+        } else {
+            ElectionTimer::new(&node).run(&mut changes).await
         };
         if result.is_err() {
             return;
@@ -100,9 +101,10 @@ impl<'a> ElectionTimer<'a> {
     /// Returns once this node is the leader.
     async fn run(&mut self, changes: &mut ServerMetricsWatcher) -> Result<(), RaftStopped> {
         while !self.node.with_metrics(membership::is_openraft_leader) {
-            let delay = match self.node.with_metrics(may_run_for_election) {
-                true => self.time_until_next_step(),
-                false => Duration::MAX,
+            let delay = if self.node.with_metrics(may_run_for_election) {
+                self.time_until_next_step()
+            } else {
+                Duration::MAX
             };
             if delay.is_zero() {
                 self.campaign().await?;

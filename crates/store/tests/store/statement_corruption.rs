@@ -183,9 +183,10 @@ struct FailingDisk;
 
 impl FileFaults for FailingDisk {
     fn on_write(&self, path: &Path, offset: u64, _data: &[u8]) -> FaultAction {
-        match path.to_string_lossy().ends_with("-wal") && offset > 2_000_000 {
-            true => FaultAction::Fail,
-            false => FaultAction::Proceed,
+        if path.to_string_lossy().ends_with("-wal") && offset > 2_000_000 {
+            FaultAction::Fail
+        } else {
+            FaultAction::Proceed
         }
     }
 }

@@ -260,9 +260,10 @@ async fn lock_holder_that_commits_no_write_confirms_leadership_at_its_end() {
         cluster.stop_a_follower(&leader).await;
         // The first statement needs no quorum.
         run_ok(&mut transaction, "SELECT n FROM stock").await;
-        let ended = match is_commit {
-            true => transaction.commit(make_commit_key("read"), TIMEOUT).await.map(drop),
-            false => transaction.rollback(TIMEOUT).await,
+        let ended = if is_commit {
+            transaction.commit(make_commit_key("read"), TIMEOUT).await.map(drop)
+        } else {
+            transaction.rollback(TIMEOUT).await
         };
         assert!(matches!(ended, Err(Error::TransactionAborted(_))), "{ended:?}");
     }

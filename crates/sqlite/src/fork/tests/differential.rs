@@ -113,9 +113,10 @@ fn run_on_plain_sqlite(plain: &CachedConnection, sql: &str) -> String {
         }
         drop(execution);
         let connection = plain.connection();
-        Ok(match has_rows {
-            true => format!("[{}]", rows.join(";")),
-            false => format!("{}/{}", connection.last_insert_rowid(), connection.changes()),
+        Ok(if has_rows {
+            format!("[{}]", rows.join(";"))
+        } else {
+            format!("{}/{}", connection.last_insert_rowid(), connection.changes())
         })
     };
     run().unwrap_or_else(|error| format!("!{} {}", error.code, error.message))

@@ -340,9 +340,10 @@ impl BatchBuilder {
             request.deadline += running.started_at.elapsed();
         }
         if is_interrupted {
-            return Some(match running.is_preemptible {
-                true => BatchAbort::Preempted,
-                false => BatchAbort::Failed(Error::WriteTimeout),
+            return Some(if running.is_preemptible {
+                BatchAbort::Preempted
+            } else {
+                BatchAbort::Failed(Error::WriteTimeout)
             });
         }
         state.requests.get_mut(&running.ticket)?.phase = Phase::Executed { index: position.index };

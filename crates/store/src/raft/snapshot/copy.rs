@@ -148,11 +148,12 @@ impl SharedCopy {
     /// Returns the hash of the whole copy. Fails unless all of it has been read.
     pub(super) async fn hash(&self) -> io::Result<u64> {
         let digest = self.pages.lock().await.digest();
-        match digest.bytes == self.header.bytes {
-            true => Ok(digest.hash),
-            false => Err(io::Error::other(
+        if digest.bytes == self.header.bytes {
+            Ok(digest.hash)
+        } else {
+            Err(io::Error::other(
                 "the receiver claims to have bytes that were never sent",
-            )),
+            ))
         }
     }
 

@@ -263,11 +263,10 @@ impl ReceivedFiles {
         self.database
             .finish(sent, databases.options(), progress)
             .map_err(|error| {
-                match error.is_corruption()
-                    || matches!(error, sqlite::Error::Transfer(_) | sqlite::Error::Sqlite { .. })
-                {
-                    true => ReceiveError::Invalid(error),
-                    false => ReceiveError::Failed(io::Error::other(error)),
+                if error.is_corruption() || matches!(error, sqlite::Error::Transfer(_) | sqlite::Error::Sqlite { .. }) {
+                    ReceiveError::Invalid(error)
+                } else {
+                    ReceiveError::Failed(io::Error::other(error))
                 }
             })
     }

@@ -149,9 +149,12 @@ impl DatabaseSender<'_> {
             let chunk = copy.read(offset, (chunk_bytes - offset % chunk_bytes) as usize).await?;
             let bytes = chunk.len() as u64;
             // Encode the frame in the background too, because encoding copies the chunk.
-            let frame = run_transfer_step(self.runner, move || match compresses {
-                true => encode_bulk_frame(compress_chunk(&chunk)),
-                false => encode_bulk_frame(BulkFrameKind::Chunk(chunk)),
+            let frame = run_transfer_step(self.runner, move || {
+                if compresses {
+                    encode_bulk_frame(compress_chunk(&chunk))
+                } else {
+                    encode_bulk_frame(BulkFrameKind::Chunk(chunk))
+                }
             });
             send_frame(tx, frame.await.map_err(io::Error::other)?).await?;
             self.state
