@@ -210,7 +210,10 @@ impl Flusher {
 
     /// Writes the buffer to the active segment and fsyncs the segment. This one fsync makes the whole batch durable.
     fn write_and_sync(&mut self) -> Result<(), Error> {
-        let Some(active) = self.active.as_mut().filter(|_| !self.buffer.is_empty()) else {
+        if self.buffer.is_empty() {
+            return Ok(());
+        }
+        let Some(active) = self.active.as_mut() else {
             return Ok(());
         };
         let segment = &active.segment;

@@ -152,7 +152,9 @@ impl Log {
     /// [`LogStatus::is_flushing`]. Does nothing if no vote has been saved, or if the log has stopped.
     pub fn probe_disk(&self) {
         let mut state = self.shared.lock_state();
-        if let Some(vote) = state.accepted.vote.clone().filter(|_| state.stop_reason.is_none()) {
+        if state.stop_reason.is_none()
+            && let Some(vote) = state.accepted.vote.clone()
+        {
             state.enqueue(LogOperation::Vote(vote), None);
         }
         drop(state);
@@ -439,7 +441,9 @@ impl LogState {
             }
             last = Some(record.position);
         }
-        if let Some(first) = records.first().filter(|_| self.first_index().is_none()) {
+        if let Some(first) = records.first()
+            && self.first_index().is_none()
+        {
             self.first_index = first.position.index;
         }
         self.accepted.last = last;

@@ -244,7 +244,10 @@ impl LogReplay {
 
     /// Returns an error if a missing segment contained records that were not purged.
     fn check_no_records_missing(&self) -> Result<(), Error> {
-        let Some(oldest) = self.segments.front().filter(|_| self.has_gap) else {
+        if !self.has_gap {
+            return Ok(());
+        }
+        let Some(oldest) = self.segments.front() else {
             return Ok(());
         };
         let Some((from, through)) = self.index.missing_range() else {

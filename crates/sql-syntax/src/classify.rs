@@ -181,9 +181,10 @@ impl<'q> Pragma<'q> {
     /// Returns what [`classify`] returns for this statement.
     pub fn kind(&self) -> StatementKind {
         if self.name == "db_timeout" {
-            let milliseconds = self.value.map(str::parse).transpose().ok().filter(|_| self.is_exact);
-            let timeout = milliseconds.map(TimeoutPragma::Statement);
-            return timeout.map_or(StatementKind::Other, StatementKind::Timeout);
+            return match self.value.map(str::parse).transpose() {
+                Ok(milliseconds) if self.is_exact => StatementKind::Timeout(TimeoutPragma::Statement(milliseconds)),
+                _ => StatementKind::Other,
+            };
         }
         if self.name == "busy_timeout" && self.is_exact {
             return StatementKind::Timeout(TimeoutPragma::Busy(self.value.map(parse_busy_timeout)));
@@ -193,7 +194,12 @@ impl<'q> Pragma<'q> {
             .iter()
             .any(|suffix| self.name.ends_with(suffix));
         let is_maintenance = ["optimize", "incremental_vacuum"].contains(&self.name.as_str());
-        match (Setting::from_name(&self.name).filter(|_| self.is_exact), self.value) {
+        let setting = if self.is_exact {
+            Setting::from_name(&self.name)
+        } else {
+            None
+        };
+        match (setting, self.value) {
             (Some(setting), Some(value)) => StatementKind::Set(setting, parse_bool(value)),
             (Some(setting), None) => StatementKind::Get(setting),
             (None, value) if is_report || value.is_none() && !is_maintenance => StatementKind::Query,

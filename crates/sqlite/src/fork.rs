@@ -583,7 +583,10 @@ impl Fork {
         seed: u64,
     ) -> Result<ForkStatementResult, ForkError> {
         self.check_snapshot()?;
-        let Some(connection) = self.connection.as_ref().filter(|_| !self.has_ended) else {
+        if self.has_ended {
+            return Err(ForkError::Ended);
+        }
+        let Some(connection) = self.connection.as_ref() else {
             return Err(ForkError::Ended);
         };
         let memory_scope = MemoryScope::for_read();
@@ -626,10 +629,10 @@ impl Fork {
     pub fn describe(&self, text: &str) -> Option<Result<StatementDescription, SqlError>> {
         let verb =
             sql_syntax::tokenize(text).find(|word| !sql_syntax::is_one_of(word, &["EXPLAIN", "QUERY", "PLAN"]))?;
-        let connection = self
-            .connection
-            .as_ref()
-            .filter(|_| !verb.eq_ignore_ascii_case("PRAGMA"))?;
+        if verb.eq_ignore_ascii_case("PRAGMA") {
+            return None;
+        }
+        let connection = self.connection.as_ref()?;
         let memory_scope = MemoryScope::for_read();
         let described = match connection.engine().prepare(text) {
             Ok((statement, ..)) => Ok(statement.map_or_else(StatementDescription::default, |mut statement| {

@@ -294,7 +294,9 @@ fn list_generations(db_dir: &Path) -> Result<Vec<u64>, Error> {
     for entry in fs::read_dir(db_dir).map_err(Error::io(what()))? {
         let entry = entry.map_err(Error::io(what()))?;
         let number = entry.file_name().to_str().and_then(|name| name.parse().ok());
-        if let Some(number) = number.filter(|_| entry.path().is_dir()) {
+        if let Some(number) = number
+            && entry.path().is_dir()
+        {
             numbers.push(number);
         }
     }

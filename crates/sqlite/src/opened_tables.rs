@@ -215,8 +215,9 @@ impl TableNames {
                 // P1 is the cursor, P2 is the root page, and P3 is 0 for the main database.
                 (b"OpenRead" | b"ReopenIdx", _) => {
                     schema_cursors.extend((p2 == SCHEMA_ROOT_PAGE).then_some(p1));
-                    let name = self.by_root_page.get(&p2).filter(|_| p3 == 0);
-                    opened.names.extend(name.cloned());
+                    if p3 == 0 {
+                        opened.names.extend(self.by_root_page.get(&p2).cloned());
+                    }
                 }
                 (b"Column", _) if p2 == ROOT_PAGE_COLUMN && schema_cursors.contains(&p1) => {
                     opened.reads_root_pages = true;

@@ -211,12 +211,12 @@ impl CollectedRows {
     pub(crate) fn append(&mut self, execution: &mut Execution<'_>, bytes_left: &mut u64) -> Result<(), SqlError> {
         let cells = execution.row()?;
         let cost: u64 = cells.iter().map(cell_memory_bytes).sum();
-        let Some(left) = bytes_left
-            .checked_sub(cost)
-            .filter(|_| accounting::try_charge_result_memory(cost))
-        else {
+        let Some(left) = bytes_left.checked_sub(cost) else {
             return Err(reply_too_large_error());
         };
+        if !accounting::try_charge_result_memory(cost) {
+            return Err(reply_too_large_error());
+        }
         *bytes_left = left;
         self.rows.push(Row {
             cells: cells.iter().map(to_owned_cell).collect(),

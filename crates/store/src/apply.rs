@@ -387,13 +387,17 @@ impl Applier {
     fn apply_entries(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
         let mut rest = batch;
         let mut bytes = 0;
-        while let Some(first) = rest.first().filter(|_| bytes < REPLIES_BYTES_MAX) {
+        while let Some(first) = rest.first()
+            && bytes < REPLIES_BYTES_MAX
+        {
             let missing_extension = self.options.extensions.check_none_missing().err();
             // While this node is missing an extension that the cluster has enabled, entries that access user data have
             // to wait, but other entries (such as a settings change that disables the extension) can proceed. Entries
             // are therefore checked one at a time.
             let count_max = if missing_extension.is_some() { 1 } else { rest.len() };
-            if let Some(missing_extension) = missing_extension.filter(|_| first.runs_client_sql()) {
+            if let Some(missing_extension) = missing_extension
+                && first.runs_client_sql()
+            {
                 return Err(missing_extension);
             }
             // After a crash, the crash guard limits the batch size and blocks any entry that keeps crashing the
@@ -428,14 +432,19 @@ impl Applier {
     pub fn advance_checkpoint(&mut self) -> Result<(), Error> {
         self.changes.as_ref().map_or(Ok(()), ChangeWriter::check_sync_failure)?;
         let is_between_transactions = !self.needs_rollback && self.executed_ahead.is_none();
-        let Some(open) = self.open.as_mut().filter(|_| is_between_transactions) else {
+        if !is_between_transactions {
+            return Ok(());
+        }
+        let Some(open) = self.open.as_mut() else {
             return Ok(());
         };
         // A checkpoint makes the applied entries durable, and durable entries are never reapplied. Their row changes in
         // the change log must therefore be fsynced first.
-        let will_copy = open.checkpoints.will_copy_frames(&open.writer);
-        let changes = self.changes.as_mut().filter(|_| will_copy);
-        changes.map_or(Ok(()), ChangeWriter::flush)?;
+        if open.checkpoints.will_copy_frames(&open.writer)
+            && let Some(changes) = &mut self.changes
+        {
+            changes.flush()?;
+        }
         open.checkpoints
             .advance(&mut open.writer, &self.options, self.checkpoints_in_background)
     }
@@ -618,7 +627,9 @@ impl Applier {
     /// Records in the shared state that `entry` is being applied, and since when. Does nothing if the leader is
     /// executing the entry before Raft has committed it.
     fn publish_applying(&self, entry: &Entry) {
-        if let Some(node_state) = self.node_state.as_ref().filter(|_| self.executed_ahead.is_none()) {
+        if let Some(node_state) = self.node_state.as_ref()
+            && self.executed_ahead.is_none()
+        {
             let mut applying = node_state.applying.lock();
             if applying.is_none_or(|(index, _)| index != entry.position.index) {
                 *applying = Some((entry.position.index, Instant::now()));

@@ -633,11 +633,10 @@ impl Quarantine {
     pub(crate) fn persist(&self, generation: u64) {
         let mut persisted_generation = self.persisted_generation.lock();
         let Some(reason) = self.reason() else { return };
-        let Some(path) = self
-            .path
-            .as_deref()
-            .filter(|_| *persisted_generation != Some(generation))
-        else {
+        if *persisted_generation == Some(generation) {
+            return;
+        }
+        let Some(path) = self.path.as_deref() else {
             return;
         };
         match QUARANTINE_FORMAT.write(path, &QuarantineRecord { generation, reason }) {

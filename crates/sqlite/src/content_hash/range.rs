@@ -156,7 +156,9 @@ impl ContentSnapshot {
         // the row deliberately.
         open::set_pragma(connection, "ignore_check_constraints", "ON")?;
         let mut tables = range.finished_tables.clone();
-        if let Some(tables) = tables.as_mut().filter(|_| range.next.is_none()) {
+        if let Some(tables) = tables.as_mut()
+            && range.next.is_none()
+        {
             let internal = self.query_strings(SELECT_INTERNAL_TABLES, "sqlite_schema");
             tables.extend(internal.map_err(|error| self.snapshot_guard.convert_error(error))?);
         }

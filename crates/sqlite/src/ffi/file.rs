@@ -281,7 +281,7 @@ macro_rules! call {
 impl FileState {
     /// Returns the head if this file is the WAL of the write connection.
     fn head_of_wal(&self) -> Option<&Arc<Head>> {
-        self.head.get().filter(|_| self.is_wal)
+        if self.is_wal { self.head.get() } else { None }
     }
 
     /// Records a failed `operation` on this thread, where [`disk::check_failure`] finds it. Returns `code` unchanged.
@@ -329,7 +329,9 @@ impl FileState {
 
     /// Fsyncs the file's directory, unless an earlier call has already done so.
     fn sync_dir_once(&self) -> io::Result<()> {
-        if let Some(path) = self.path.as_deref().filter(|_| !self.is_dir_synced.get()) {
+        if let Some(path) = self.path.as_deref()
+            && !self.is_dir_synced.get()
+        {
             disk::sync_parent_dir(path, self.injector.as_deref())?;
             self.is_dir_synced.set(true);
         }
@@ -550,7 +552,10 @@ unsafe fn raise_floor_before_checkpoint(file: *mut sqlite3_file) {
     // SAFETY: guaranteed by the caller.
     unsafe {
         let state = state(file);
-        let Some(database) = state.path.as_deref().filter(|_| state.maintains_floor) else {
+        if !state.maintains_floor {
+            return;
+        }
+        let Some(database) = state.path.as_deref() else {
             return;
         };
         let raised = match read_checkpoint_floor(file) {

@@ -54,7 +54,10 @@ impl ForkSnapshot {
     /// Reads from the database file at `offset` into `buffer`, and returns the number of bytes read.
     pub(crate) fn read(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, PageUnavailable> {
         let reader = self.reader.lock();
-        let Some(reader) = reader.as_ref().filter(|_| !self.is_aborted()) else {
+        if self.is_aborted() {
+            return Err(PageUnavailable);
+        }
+        let Some(reader) = reader.as_ref() else {
             return Err(PageUnavailable);
         };
         let mut filled = 0;
@@ -129,7 +132,9 @@ impl ForkSnapshot {
         // Keep the lock while interrupting. Otherwise this fork could be dropped in the meantime, and the interrupt
         // could hit the next fork that uses the same connection.
         let reader = self.reader.lock();
-        if let Some(reader) = reader.as_ref().filter(|_| !self.is_aborted()) {
+        if let Some(reader) = reader.as_ref()
+            && !self.is_aborted()
+        {
             self.is_aborted.store(true, Ordering::Release);
             if let Err(error) = reader.run_control_statement(ControlStatement::Commit) {
                 tracing::warn!(%error, "could not release the snapshot of an aborted transaction");

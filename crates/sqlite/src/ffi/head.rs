@@ -273,11 +273,10 @@ impl Head {
             // Write the checksum first, because a checkpoint fsyncs the WAL and relies on all frames in the shared index.
             // Release the lock meanwhile, so that a stalled disk does not block the threads that open forks.
             MutexGuard::unlocked(&mut state, || self.write_checksum(&commit.header))?;
-            let shared = state
-                .shared
-                .as_ref()
-                .filter(|_| is_next(&state))
-                .ok_or_else(order_error)?;
+            if !is_next(&state) {
+                return Err(order_error());
+            }
+            let shared = state.shared.as_ref().ok_or_else(order_error)?;
             for frame in state.published.frames() + 1..=commit.header.frames() {
                 shared.region(region_number(frame)).append(frame, state.page_in(frame));
             }
@@ -420,7 +419,10 @@ impl Head {
             return ffi::SQLITE_OK;
         }
         let mut state = self.state.lock();
-        let Some(shared) = state.shared.as_ref().filter(|_| state.pending.is_empty()) else {
+        if !state.pending.is_empty() {
+            return ffi::SQLITE_BUSY;
+        }
+        let Some(shared) = state.shared.as_ref() else {
             return ffi::SQLITE_BUSY;
         };
         if flags & ffi::SQLITE_SHM_LOCK != 0 {
@@ -560,7 +562,10 @@ impl PrivateRegion {
         let flags = libc::MAP_PRIVATE | libc::MAP_ANON;
         // SAFETY: a new anonymous mapping affects no existing memory.
         let mapped = unsafe { libc::mmap(ptr::null_mut(), size_of::<IndexRegion>(), access, flags, -1, 0) };
-        let region = NonNull::new(mapped.cast()).filter(|_| mapped != libc::MAP_FAILED);
+        if mapped == libc::MAP_FAILED {
+            return Err(io::Error::last_os_error());
+        }
+        let region = NonNull::new(mapped.cast());
         region.map(Self).ok_or_else(io::Error::last_os_error)
     }
 

@@ -300,7 +300,8 @@ unsafe extern "C" fn delete(_: *mut ffi::sqlite3_vfs, name: *const c_char, sync_
         // SQLite is built without directory fsyncs (see the `ffi::file` module), so sync the directory here if the file
         // was deleted and SQLite requested a sync.
         let is_durable = code != ffi::SQLITE_OK || sync_dir & 1 == 0;
-        if let Some(deleted) = path.as_deref().filter(|_| !is_durable)
+        if !is_durable
+            && let Some(deleted) = path.as_deref()
             && let Err(error) = disk::sync_parent_dir(deleted, injector.as_deref())
         {
             record_delete_failure(path, error.to_string());

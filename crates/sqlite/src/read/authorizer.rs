@@ -327,7 +327,7 @@ impl ReadAuthorizer {
         }
         let prepared = cached_connection.prepare(sql).and_then(|(mut statement, tail)| {
             let has_select = self.state.lock().has_select;
-            if let Some(statement) = statement.as_mut().filter(|_| has_select) {
+            if has_select && let Some(statement) = statement.as_mut() {
                 self.authorize_opened_tables(statement, &sql[..sql.len() - tail.len()])?;
             }
             Ok((statement, tail))
@@ -460,9 +460,11 @@ impl AuthorizerState {
                 pragma_value,
             } => {
                 self.has_pragma = true;
-                self.foreign_keys = pragma_value
-                    .filter(|_| pragma_name.eq_ignore_ascii_case("foreign_keys"))
-                    .map(sql_syntax::parse_bool);
+                self.foreign_keys = if pragma_name.eq_ignore_ascii_case("foreign_keys") {
+                    pragma_value.map(sql_syntax::parse_bool)
+                } else {
+                    None
+                };
                 return self.authorize_pragma(pragma_name, pragma_value.is_some());
             }
             AuthAction::Transaction { .. } | AuthAction::Savepoint { .. } => {

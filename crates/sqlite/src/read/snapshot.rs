@@ -106,7 +106,7 @@ impl SnapshotGuard {
         // BEGIN does not take a snapshot, but this first read does. `state` therefore describes exactly the content of
         // the snapshot.
         let state = system_tables::read_state(&connection)?;
-        let unchanged = before.filter(|_| before == connection::wal_state(&connection));
+        let unchanged = before.filter(|before| Some(before) == connection::wal_state(&connection).as_ref());
         Ok(Self {
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
             monitor,

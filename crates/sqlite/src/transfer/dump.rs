@@ -337,7 +337,7 @@ impl Dump {
             }
             Ok(())
         })?;
-        Ok(find_rowid_name(&columns).filter(|_| is_implicit))
+        Ok(if is_implicit { find_rowid_name(&columns) } else { None })
     }
 
     /// Calls [`SnapshotGuard::for_each_row`] with [`DumpError`] as the error type.

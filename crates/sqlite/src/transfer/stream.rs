@@ -376,11 +376,10 @@ impl PageReader {
     /// `bytes_max`.
     fn direct_read_bytes(&self, offset: u64, bytes_max: usize) -> usize {
         let page_size = self.page_size as u64;
-        let Some(indirect_pages) = self
-            .indirect_pages
-            .as_ref()
-            .filter(|_| offset.is_multiple_of(page_size))
-        else {
+        if !offset.is_multiple_of(page_size) {
+            return 0;
+        }
+        let Some(indirect_pages) = self.indirect_pages.as_ref() else {
             return 0;
         };
         let number = offset / page_size + 1;

@@ -190,8 +190,10 @@ impl<'e, 'c> Table<'e, 'c> {
                 }
             })
         })?;
-        let found = found.filter(|_| !protected_tables::is_protected(name));
-        let (name, sql) = found.ok_or_else(|| SqlError::new(format!("no such table: {name}")))?;
+        let (name, sql) = match found {
+            Some(table) if !protected_tables::is_protected(name) => table,
+            _ => return Err(SqlError::new(format!("no such table: {name}")).into()),
+        };
         let context = engine.context;
         if name.starts_with("sqlite_") || context.is_virtual_table(&name) || context.is_shadow_table(&name) {
             return Err(SqlError::new(format!("table {name} may not be altered")).into());

@@ -76,9 +76,9 @@ impl<'a> Engine<'a> {
         }
         self.context.begin_prepare();
         let prepared = self.cached_connection.prepare(sql).and_then(|(mut statement, tail)| {
-            if let Some(statement) = statement.as_mut().filter(|_| {
-                self.context.has_flags(StatementFlags::SELECT) || self.context.has_flags(StatementFlags::VIRTUAL)
-            }) {
+            if let Some(statement) = statement.as_mut()
+                && (self.context.has_flags(StatementFlags::SELECT) || self.context.has_flags(StatementFlags::VIRTUAL))
+            {
                 self.authorize_opened_tables(statement, &sql[..sql.len() - tail.len()])?;
             }
             Ok((statement, tail))

@@ -271,7 +271,10 @@ impl<'a> ScriptRun<'a> {
     fn read_schema_row(&self, values: &str) -> Result<(Vec<u8>, Vec<u8>), SqlError> {
         let invalid_row = || SqlError::new(INVALID_SCHEMA_ROW_MESSAGE);
         let (statement, _, tail) = self.engine.prepare(values)?;
-        let mut statement = statement.filter(|_| tail.trim().is_empty()).ok_or_else(invalid_row)?;
+        let mut statement = statement.ok_or_else(invalid_row)?;
+        if !tail.trim().is_empty() {
+            return Err(invalid_row());
+        }
         statement.exclude_from_cache();
         if !statement.is_readonly() {
             return Err(invalid_row());

@@ -474,11 +474,10 @@ impl TransactionRun {
         is_unchanged: bool,
     ) -> Result<bool, Error> {
         for statement in &transaction.statements {
-            let Some(text) = statement
-                .statement
-                .as_ref()
-                .filter(|_| !is_unchanged || !statement.can_skip)
-            else {
+            if is_unchanged && statement.can_skip {
+                continue;
+            }
+            let Some(text) = statement.statement.as_ref() else {
                 continue;
             };
             let timed = TimedStatement {

@@ -813,8 +813,10 @@ impl Applier {
     /// Returns whether the next transaction would start a new segment, which it cannot do while a commit is pending.
     pub(super) fn needs_new_change_segment(&self) -> bool {
         let writer = &self.database().writer;
-        let changes = self.changes.as_ref().filter(|_| writer.captures_changes());
-        changes.is_some_and(|changes| changes.needs_new_segment(last_committed(writer).0))
+        let Some(changes) = &self.changes else {
+            return false;
+        };
+        writer.captures_changes() && changes.needs_new_segment(last_committed(writer).0)
     }
 
     /// Commits the SQLite transaction, whose last entry is `through`, without publishing it. Its row changes are written
@@ -826,13 +828,15 @@ impl Applier {
         let mut changes = self.changes.take();
         let committed = self.database_mut().writer.commit_pending(|writer| {
             collect_changes(writer, changes.as_mut(), through);
-            if let Some(changes) = changes.as_mut().filter(|_| writer.captures_changes()) {
+            if let Some(changes) = changes.as_mut()
+                && writer.captures_changes()
+            {
                 changes.finish_batch(last_committed(writer), through);
             }
         });
         self.changes = changes;
         let captures_changes = self.database().writer.captures_changes();
-        let changes = self.changes.as_mut().filter(|_| captures_changes);
+        let changes = if captures_changes { self.changes.as_mut() } else { None };
         Ok(committed?.map(|commit| (commit, changes.and_then(|changes| changes.commit(through)))))
     }
 

@@ -104,7 +104,10 @@ impl Publisher {
         let mut replies = Vec::new();
         while replies.len() < committed.len() {
             let rest = &committed[replies.len()..];
-            let Some((publication, executed)) = state.pending.front().filter(|_| state.failure.is_none()) else {
+            if state.failure.is_some() {
+                return (replies, Remainder::Unexecuted);
+            }
+            let Some((publication, executed)) = state.pending.front() else {
                 return (replies, Remainder::Unexecuted);
             };
             if !executed.entries.iter().zip(rest).all(is_same_entry) {

@@ -286,9 +286,14 @@ impl DiskClaim {
     /// Adds `bytes` to this claim's spill files, unless they do not fit. Returns whether they were added.
     pub(super) fn try_add_spill(&self, bytes: u64) -> bool {
         let mut state = self.0.budget.state.lock();
-        let fits = self.0.budget.measure(&mut state).fits_spill(bytes);
-        let usage = state.claims.get_mut(&self.0.id).filter(|_| fits);
-        usage.map(|usage| usage.spill_bytes += bytes).is_some()
+        if !self.0.budget.measure(&mut state).fits_spill(bytes) {
+            return false;
+        }
+        let Some(usage) = state.claims.get_mut(&self.0.id) else {
+            return false;
+        };
+        usage.spill_bytes += bytes;
+        true
     }
 
     pub(super) fn remove_spill(&self, bytes: u64) {

@@ -161,7 +161,7 @@ impl RequestFingerprint {
         for statement in command.statements() {
             content = xxh3_64_with_seed(&statement.encode_to_vec(), content);
         }
-        let key = command.key().filter(|_| content != 0);
+        let key = if content == 0 { None } else { command.key() };
         Self {
             content,
             keyed: key.map_or(0, |key| xxh3_64_with_seed(&key.encode_to_vec(), content)),
@@ -314,7 +314,10 @@ impl State {
     }
 
     fn write(&mut self, bytes: &[u8], offset: u64) {
-        let Some(file) = self.file.as_ref().filter(|_| !self.is_exiting) else {
+        if self.is_exiting {
+            return;
+        }
+        let Some(file) = self.file.as_ref() else {
             return;
         };
         if let Err(error) = file.write_at(bytes, offset) {

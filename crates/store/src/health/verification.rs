@@ -357,7 +357,10 @@ impl Verifier {
     /// if this node takes no part in the pass.
     fn extend_chain(&self, job: &RangeJob, result: &RangeResult, now_us: i64) -> Option<ChainLink> {
         let state = &mut *self.state.lock();
-        let previous = job.previous.filter(|_| state.is_running(job))?;
+        if !state.is_running(job) {
+            return None;
+        }
+        let previous = job.previous?;
         let link = ChainLink {
             index: job.index,
             hash: xxh3_64_with_seed(&result.hash.to_le_bytes(), previous.hash),
@@ -386,7 +389,7 @@ impl Verifier {
     fn update_pass(&self, job: &RangeJob, update: impl FnOnce(&mut Pass)) {
         let mut state = self.state.lock();
         let is_in_pass = state.is_running(job) && job.previous.is_some();
-        if let Some(pass) = state.record.pass.as_mut().filter(|_| is_in_pass) {
+        if is_in_pass && let Some(pass) = state.record.pass.as_mut() {
             update(pass);
         }
     }

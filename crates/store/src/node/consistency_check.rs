@@ -216,7 +216,9 @@ impl HealthMonitor {
         let result = compare_hashes(&QuorumView::new(voters, &copies).merge_groups(&roots), &state_hashes);
         self.raise_quarantine_alarms(inner, members, reports);
         self.raise_alarms(inner, members, &result);
-        if let Some(point) = result.tie.filter(|_| self.tie.is_none()) {
+        if let Some(point) = result.tie
+            && self.tie.is_none()
+        {
             health.raise_alarm(format_tie_alarm(members, point, &state_hashes, &copies));
         }
         self.tie = result.tie;
@@ -389,7 +391,10 @@ fn quarantine_if_too_slow(inner: &Inner, members: &[ClusterMember], reports: &BT
     let applying = *inner.state.applying.lock();
     // An entry that is paused, e.g. until disk space is available, is not treated as too slow. A resync would not help,
     // because it needs even more disk space.
-    let Some((index, since)) = applying.filter(|_| inner.state.apply_wait.reason().is_none()) else {
+    if inner.state.apply_wait.reason().is_some() {
+        return;
+    }
+    let Some((index, since)) = applying else {
         return;
     };
     let voters = members.iter().filter(|member| member.is_active_voter());

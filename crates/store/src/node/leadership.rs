@@ -200,7 +200,10 @@ impl LeadershipRule {
                 self.on_probation_since.is_none() && membership::is_quorum(metrics, can_vote)
             }
         };
-        let successor = choose_successor(problem, inner.config.leader_priority, &voters).filter(|_| may_give_way)?;
+        if !may_give_way {
+            return None;
+        }
+        let successor = choose_successor(problem, inner.config.leader_priority, &voters)?;
         if now > self.retry_at + PROBATION_TIME {
             self.retry_delays = Backoff::new(RETRY_DELAY_MIN, PROBATION_TIME);
         }
@@ -249,7 +252,9 @@ fn election_delay(inner: &Inner, metrics: &RaftMetrics, is_healthy: bool) -> Dur
     // An election is needed only if the leader has failed, so the leader does not count as a candidate.
     let leader = raft_node.last_leader_contact().leader;
     let others = metrics.membership_config.membership().voter_ids();
-    let rivals = others.filter_map(|id| health.peer_fitness(NodeId(id)).filter(|_| id != leader));
+    let rivals = others
+        .filter(|id| *id != leader)
+        .filter_map(|id| health.peer_fitness(NodeId(id)));
     let best_priority = rivals
         .filter(|rival| rival.is_healthy)
         .map(|rival| rival.priority)

@@ -59,11 +59,10 @@ impl EventObserver {
             .leader
             .as_ref()
             .is_some_and(|known| (known.id, known.term) == (id, term));
-        let Some(name) = members
-            .get_node(&id)
-            .filter(|_| !is_known)
-            .map(|record| record.name.clone())
-        else {
+        if is_known {
+            return;
+        }
+        let Some(name) = members.get_node(&id).map(|record| record.name.clone()) else {
             return;
         };
         let summary = format!("{name} was elected leader in term {term}");

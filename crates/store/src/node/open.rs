@@ -301,7 +301,7 @@ fn rewind_last_applied_entry(log: &Log, applier: &mut Applier) -> Result<(), Err
     let state = log.status();
     let is_in_log = state.last.is_some_and(|last| last.index >= applied);
     let before = log.position_at(applied.saturating_sub(1));
-    if let Some(before) = before.filter(|_| is_in_log) {
+    if is_in_log && let Some(before) = before {
         applier.rewind_applied(before)?;
     }
     Ok(())

@@ -565,7 +565,8 @@ impl Inner {
     /// Fails a request that is past its deadline, unless its statements are running or it is being sent over a slow link.
     fn expire_unless_running(&self, ticket: Ticket) {
         let applying = self.state.applying.lock().map(|(index, _)| index);
-        let applying = applying.filter(|_| self.state.apply_wait.reason().is_none());
+        let is_paused = self.state.apply_wait.reason().is_some();
+        let applying = if is_paused { None } else { applying };
         let is_being_sent = self.raft_node.is_delivering_to_voter();
         let mut state = self.proposal_queue.state.lock();
         let expired = state

@@ -571,7 +571,11 @@ impl InteractiveTransaction {
         // Followers may already show any entry in the log. Raft's metrics cannot report the end of the log, because
         // openraft can append and commit an entry between two updates of its metrics.
         let log_end = inner.log.status().last.map_or(0, |last| last.index);
-        let mut unconfirmed_term = self.node.caught_up_leader_term().filter(|_| options.starts_at_head);
+        let mut unconfirmed_term = if options.starts_at_head {
+            self.node.caught_up_leader_term()
+        } else {
+            None
+        };
         let at_head = match unconfirmed_term {
             Some(_) => Some(self.node.open_fork(options).await?).filter(|fork| fork.head_index() >= log_end),
             None => None,

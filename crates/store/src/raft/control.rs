@@ -210,7 +210,9 @@ async fn handle_transfer(raft_node: &RaftNode, message: TransferRequest) -> io::
             "this node is in quarantine and cannot become the leader".to_owned(),
         ));
     }
-    if let Some(from) = message.from.filter(|_| message.is_manual) {
+    if message.is_manual
+        && let Some(from) = message.from
+    {
         raft_node.manually_ended_term.fetch_max(from.term, Ordering::Relaxed);
     }
     let request = TransferLeaderRequest::try_from(message)?;

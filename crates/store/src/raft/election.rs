@@ -176,7 +176,10 @@ impl<'a> ElectionTimer<'a> {
         self.campaigned_at = Instant::now();
         self.random = node.random.next();
         let is_superseded = is_postponed || node.has_live_leader() || node.is_election_running();
-        let Some(voter_term) = voter_term.filter(|_| !is_superseded) else {
+        if is_superseded {
+            return Ok(());
+        }
+        let Some(voter_term) = voter_term else {
             return Ok(());
         };
         if voter_term > node.with_metrics(|metrics| metrics.current_term) {
@@ -214,7 +217,10 @@ impl RaftNode {
     /// Returns when the lease of the last known leader expires, unless this node has since moved to a later term.
     fn lease_end(&self) -> Option<Instant> {
         let contact = self.last_leader_contact();
-        let at = contact.at.filter(|_| contact.term >= self.highest_term())?;
+        let at = contact.at?;
+        if contact.term < self.highest_term() {
+            return None;
+        }
         Some(at + self.timeouts.lease(self.links.latency(contact.leader)))
     }
 

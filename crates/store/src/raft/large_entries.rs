@@ -58,8 +58,10 @@ impl LargeEntryFilter {
 
     async fn filter_large(&self, mut request: AppendRequest, bytes: usize) -> io::Result<AppendRequest> {
         let write_bytes_max = control::fetch_write_memory_limit(&self.client.link).await?;
-        let last = request.entries.last().map(|entry| entry.log_id);
-        let Some(last) = last.filter(|_| bytes * ENTRY_COPIES > write_bytes_max) else {
+        if bytes * ENTRY_COPIES <= write_bytes_max {
+            return Ok(request);
+        }
+        let Some(last) = request.entries.last().map(|entry| entry.log_id) else {
             return Ok(request);
         };
         request.entries = Vec::new();

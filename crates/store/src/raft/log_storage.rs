@@ -285,8 +285,10 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
         // openraft applies all entries through the returned index during its own startup. Return `None` if those
         // entries cannot be applied yet.
-        let is_commit_withheld = self.is_commit_withheld.load(Ordering::Acquire);
-        Ok(self.log.status().committed.filter(|_| !is_commit_withheld).map(log_id))
+        if self.is_commit_withheld.load(Ordering::Acquire) {
+            return Ok(None);
+        }
+        Ok(self.log.status().committed.map(log_id))
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> io::Result<()>

@@ -188,10 +188,12 @@ impl StateMachine {
         if changes_settings {
             self.warn_ignored_flags().await?;
         }
-        match verify.filter(|_| *self.state.applied.borrow() == index) {
-            Some(verify) => self.start_verification(verify, index).await,
-            None => Ok(()),
+        if let Some(verify) = verify
+            && *self.state.applied.borrow() == index
+        {
+            self.start_verification(verify, index).await?;
         }
+        Ok(())
     }
 
     /// Starts verifying the range that `entry` names. `index` is its index, and must be the last applied one.
@@ -388,7 +390,9 @@ impl StateMachine {
         let applied = self.executor.run(|applier| applier.applied()).await?.position;
         let next = applied.map_or(0, |at| at.index + 1);
         let committed = self.entry_source.log.committed();
-        if let Some(last) = committed.filter(|_| !self.health.is_quarantined()) {
+        if let Some(last) = committed
+            && !self.health.is_quarantined()
+        {
             match self.apply_from_log(next, last).await {
                 Err(_) if self.state.apply_wait.reason().is_some() => self.entry_source.log.withhold_commit_index(),
                 caught_up => caught_up?,

@@ -83,7 +83,13 @@ impl RaftNode {
             });
             let requested = self.raft().trigger().transfer_leader(successor).await;
             requested.map_err(|_| stopped())?;
-            let decided = self.wait_for_metrics(|now| self.find_leader(now).filter(|_| now.current_term > term));
+            let decided = self.wait_for_metrics(|now| {
+                if now.current_term > term {
+                    self.find_leader(now)
+                } else {
+                    None
+                }
+            });
             let leader = decided.await.ok_or_else(stopped)?;
             if leader == successor || (target.is_none() && leader != self.id().0) {
                 return Ok(());

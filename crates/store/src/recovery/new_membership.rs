@@ -90,7 +90,9 @@ pub(crate) async fn force_new_membership(
         return Ok(identity);
     }
     ensure_this_node_is_listed(members, config)?;
-    if let Some(reason) = quarantine.filter(|_| members.iter().filter(|member| member.voter).count() == 1) {
+    if let Some(reason) = quarantine
+        && members.iter().filter(|member| member.voter).count() == 1
+    {
         let what = format!(
             "contains a corrupt or diverged database, and there would be no other voter to resync from; recover the \
              cluster from another node (quarantine reason: {reason})"

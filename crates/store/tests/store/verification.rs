@@ -61,7 +61,7 @@ pub async fn wait_for_pass(cluster: &Cluster, pass_index: u64) -> u64 {
     let last = wait_for("the same result on all nodes", || {
         let results = cluster.nodes.iter().map(|node| node.status().health.verification.last);
         results
-            .reduce(|a, b| a.filter(|_| a == b))?
+            .reduce(|a, b| if a == b { a } else { None })?
             .filter(|last| last.index >= pass_index)
     })
     .await;

@@ -105,9 +105,12 @@ impl ChangeReader {
     /// skipped.
     pub fn skip_backlog(&mut self, bytes_max: u64) -> bool {
         let last = self.log.0.segments.lock().back().copied();
-        let Some(last) = last.filter(|_| self.backlog_bytes() > bytes_max) else {
+        let Some(last) = last else {
             return false;
         };
+        if self.backlog_bytes() <= bytes_max {
+            return false;
+        }
         self.position = last.through;
         self.cursor = Some((last, last.bytes));
         self.frames = None;

@@ -57,7 +57,9 @@ pub(super) fn list_segments(dir: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
             .extension()
             .is_some_and(|extension| extension == SEGMENT_FILE_EXTENSION);
         let after = path.file_stem().and_then(|name| name.to_str()?.parse().ok());
-        files.extend(after.filter(|_| is_segment).map(|after| (after, path)));
+        if is_segment && let Some(after) = after {
+            files.push((after, path));
+        }
     }
     files.sort();
     Ok(files)

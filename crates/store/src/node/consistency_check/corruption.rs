@@ -61,9 +61,12 @@ impl CorruptionMonitor {
     /// Raises one alarm when this node's database is corrupt, and every peer that responded has finished the same
     /// verification without passing it.
     pub(super) fn raise_alarm(&mut self, health: &ReplicaHealth, reports: &BTreeMap<NodeId, HealthReport>) {
-        let Some(problem) = health.corruption.problem().filter(|_| !health.is_quarantined()) else {
-            self.is_alarm_raised = false;
-            return;
+        let problem = match health.corruption.problem() {
+            Some(problem) if !health.is_quarantined() => problem,
+            _ => {
+                self.is_alarm_raised = false;
+                return;
+            }
         };
         let last_check = health.state_hashes.last(HashKind::IntegrityCheck);
         let Some(failed) = last_check.filter(|check| check.hash == CORRUPT && !self.is_alarm_raised) else {

@@ -136,7 +136,10 @@ impl Node {
             output = work => Some(output),
         };
         let is_listed = queue.state.lock().unqueued.remove(&id).is_some();
-        output.filter(|_| is_listed).ok_or(Error::WriteCanceled)
+        match output {
+            Some(output) if is_listed => Ok(output),
+            _ => Err(Error::WriteCanceled),
+        }
     }
 }
 

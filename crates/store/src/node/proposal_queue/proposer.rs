@@ -90,7 +90,7 @@ async fn run_batch(inner: &Arc<Inner>, base: Position, pipeline_end: Option<Pipe
             // Let other tasks run. In the simulator, `Executor` runs jobs inline and never yields.
             tokio::task::yield_now().await;
         }
-        return pipeline_end.filter(|_| batch.allows_pipelining);
+        return if batch.allows_pipelining { pipeline_end } else { None };
     };
     let delay = inner.environment.clock.simulated_apply_delay();
     if !delay.is_zero() {

@@ -92,7 +92,7 @@ impl DatabaseSender<'_> {
             // If the stream is closed, the receiver's response may still explain why.
             Some(error) = async {
                 let sent = self.send_frames(&duplex.tx, &lease, vote, start_rx).await;
-                sent.err().filter(|_| !duplex.tx.is_closed())
+                if duplex.tx.is_closed() { None } else { sent.err() }
             } => {
                 lease.reject_copy();
                 return Err(error);
