@@ -133,7 +133,11 @@ pub(crate) fn open_private(path: &Path, options: &DatabaseOptions) -> Result<Con
     apply_common_settings(&connection, options, CACHE_KIB_MAX)?;
     // Use a reader's length limits, but not the other reader limits. In particular, attaching databases must stay
     // allowed, because VACUUM attaches a temporary database.
-    set_length_limits(&connection, (SQLITE_LENGTH_MAX, options.limits.sql_length_max))?;
+    let limits = LengthLimits {
+        value_bytes_max: SQLITE_LENGTH_MAX,
+        sql_bytes_max: options.limits.sql_length_max,
+    };
+    set_length_limits(&connection, limits)?;
     options.extensions.install(&connection)?;
     set_pragma(&connection, "synchronous", "OFF")?;
     Ok(connection)
@@ -156,37 +160,43 @@ fn apply_common_settings(connection: &Connection, options: &DatabaseOptions, cac
     functions::install_math_functions(connection)
 }
 
-/// Sets the maximum size of a value or row, and the maximum length of a SQL string. Both are in bytes.
-pub(crate) fn set_length_limits(
-    connection: &Connection,
-    (value_bytes_max, sql_bytes_max): (i32, i32),
-) -> Result<(), Error> {
+/// The length limits of a connection.
+#[derive(Clone, Copy)]
+pub(crate) struct LengthLimits {
+    /// Maximum size of a value or row.
+    pub value_bytes_max: i32,
+    /// Maximum length of a SQL string.
+    pub sql_bytes_max: i32,
+}
+
+/// Sets the maximum size of a value or row, and the maximum length of a SQL string.
+pub(crate) fn set_length_limits(connection: &Connection, limits: LengthLimits) -> Result<(), Error> {
     set_limits(
         connection,
         [
-            (Limit::SQLITE_LIMIT_LENGTH, value_bytes_max),
-            (Limit::SQLITE_LIMIT_SQL_LENGTH, sql_bytes_max),
+            (Limit::SQLITE_LIMIT_LENGTH, limits.value_bytes_max),
+            (Limit::SQLITE_LIMIT_SQL_LENGTH, limits.sql_bytes_max),
         ],
     )
 }
 
 /// Returns the limits set by [`set_length_limits`].
-pub(crate) fn length_limits(connection: &Connection) -> Result<(i32, i32), Error> {
+pub(crate) fn length_limits(connection: &Connection) -> Result<LengthLimits, Error> {
     let read_limit = |limit| connection.limit(limit).map_err(Error::sqlite("read a limit"));
-    Ok((
-        read_limit(Limit::SQLITE_LIMIT_LENGTH)?,
-        read_limit(Limit::SQLITE_LIMIT_SQL_LENGTH)?,
-    ))
+    Ok(LengthLimits {
+        value_bytes_max: read_limit(Limit::SQLITE_LIMIT_LENGTH)?,
+        sql_bytes_max: read_limit(Limit::SQLITE_LIMIT_SQL_LENGTH)?,
+    })
 }
 
 /// Overrides the limits of [`set_length_limits`] until it is dropped.
 pub(crate) struct LengthLimitGuard<'a> {
     connection: &'a Connection,
-    previous_limits: (i32, i32),
+    previous_limits: LengthLimits,
 }
 
 impl<'a> LengthLimitGuard<'a> {
-    pub(crate) fn set(connection: &'a Connection, limits: (i32, i32)) -> Result<Self, Error> {
+    pub(crate) fn set(connection: &'a Connection, limits: LengthLimits) -> Result<Self, Error> {
         let previous_limits = length_limits(connection)?;
         set_length_limits(connection, limits)?;
         Ok(Self {

@@ -277,7 +277,7 @@ impl<'a> DatabaseRecovery<'a> {
         if !self.log_contains(at) {
             return Err(reject(REJOIN_HINT));
         }
-        self.install_placeholder(purged, (membership, at), cause)
+        self.install_placeholder(purged, membership, at, cause)
     }
 
     /// Returns whether the log contains the entry at `at`, or contained it before a purge.
@@ -294,12 +294,13 @@ impl<'a> DatabaseRecovery<'a> {
     fn install_placeholder(
         &self,
         purged: Position,
-        membership: (Bytes, Position),
+        membership: Bytes,
+        membership_at: Position,
         cause: &sqlite::Error,
     ) -> Result<(), Error> {
         let pending = self.databases.begin_generation()?;
         let mut placeholder = Applier::open(&pending.database(), self.databases.options())?;
-        placeholder.make_placeholder(purged, membership)?;
+        placeholder.make_placeholder(purged, membership, membership_at)?;
         drop(placeholder);
         DatabaseOrigin::record_placeholder(pending.dir())?;
         let (generation, kept_dir) = self.databases.switch_keeping_previous(pending)?;

@@ -31,7 +31,7 @@ use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods};
 
 use crate::disk::{self, FaultAction, FileFaults, LocalFailure};
 use crate::error;
-use crate::ffi::head::Head;
+use crate::ffi::head::{Head, LockRange};
 use crate::read_ahead;
 use crate::wal::{self, WalFloor};
 
@@ -642,7 +642,7 @@ unsafe extern "C" fn shm_lock(file: *mut sqlite3_file, offset: c_int, count: c_i
     // SAFETY: `file` is open.
     unsafe {
         if let Some(head) = state(file).head.get() {
-            return head.lock_private_index((offset, count), flags);
+            return head.lock_private_index(LockRange { offset, count }, flags);
         }
         let code = call!(file, xShmLock, ffi::SQLITE_IOERR_SHMLOCK, offset, count, flags);
         record_if_failed(file, "lock shared memory", code)

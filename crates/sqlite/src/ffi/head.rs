@@ -61,12 +61,17 @@ const DATABASE_SIZE_OFFSET: usize = 4;
 /// The first lock and the number of locks in a call to `xShmLock`.
 ///
 /// Source: <https://sqlite.org/walformat.html#wal_locks>
-type LockRange = (c_int, c_int);
-const WRITE_LOCK: LockRange = (0, 1);
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct LockRange {
+    pub offset: c_int,
+    pub count: c_int,
+}
+
+const WRITE_LOCK: LockRange = LockRange { offset: 0, count: 1 };
 /// The checkpoint lock, which recovery also takes.
 const CHECKPOINT_LOCK_OFFSET: c_int = 1;
 /// Read marks 1 to 4, which SQLite locks together only to restart the WAL.
-const RESTART_LOCK: LockRange = (4, 4);
+const RESTART_LOCK: LockRange = LockRange { offset: 4, count: 4 };
 
 /// How long opening the head waits for another connection to release the write lock.
 const WRITE_LOCK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -411,7 +416,7 @@ impl Head {
 
     /// Implements `xShmLock`. The private index needs no locks, but a restart of the WAL concerns all readers.
     pub(super) fn lock_private_index(&self, range: LockRange, flags: c_int) -> c_int {
-        if range.0 == CHECKPOINT_LOCK_OFFSET {
+        if range.offset == CHECKPOINT_LOCK_OFFSET {
             // A checkpoint on the write connection would copy pending frames.
             return ffi::SQLITE_BUSY;
         }
@@ -502,7 +507,8 @@ impl SharedIndex {
     }
 
     /// Takes or releases exclusive locks. `action` is `SQLITE_SHM_LOCK` or `SQLITE_SHM_UNLOCK`.
-    fn change_lock(&self, (offset, count): LockRange, action: c_int) -> c_int {
+    fn change_lock(&self, range: LockRange, action: c_int) -> c_int {
+        let LockRange { offset, count } = range;
         let file = self.file.as_ptr();
         // SAFETY: the file stays open as long as the anchor, which runs no statements and so holds no locks itself.
         unsafe {

@@ -126,7 +126,7 @@ unsafe extern "C" fn on_preupdate(
             && ffi::sqlite3_preupdate_blobwrite(db) < 0;
         let table = CStr::from_ptr(table).to_bytes();
         if is_captured && is_captured_table(table) {
-            capture_row(db, &context.row_changes, operation, table, (old_row_id, new_row_id));
+            capture_row(db, &context.row_changes, operation, table, old_row_id, new_row_id);
         }
     }
 }
@@ -141,7 +141,8 @@ unsafe fn capture_row(
     row_changes: &RowChanges,
     operation: c_int,
     table: &[u8],
-    (old_row_id, new_row_id): (i64, i64),
+    old_row_id: i64,
+    new_row_id: i64,
 ) {
     let mut change = ChangeRef {
         kind: match operation {

@@ -16,7 +16,7 @@ use rusqlite::ffi;
 use crate::error::Error;
 use crate::fork::{Fork, ForkConnection, ForkError, ForkOptions, ForkPool};
 use crate::limits::INLINE_VALUE_BYTES_MAX;
-use crate::open;
+use crate::open::{self, LengthLimits};
 use crate::read::inline::{INLINE_TIME_LIMIT, has_only_bounded_steps};
 use crate::read::profiles::CostProfile;
 use crate::statistics::recorder::StatementRecorder;
@@ -66,11 +66,11 @@ impl Fork {
             return None;
         }
         let limits = open::length_limits(connection.cached_connection.connection()).ok()?;
-        open::set_length_limits(
-            connection.cached_connection.connection(),
-            (INLINE_VALUE_BYTES_MAX, limits.1),
-        )
-        .ok()?;
+        let inline_limits = LengthLimits {
+            value_bytes_max: INLINE_VALUE_BYTES_MAX,
+            ..limits
+        };
+        open::set_length_limits(connection.cached_connection.connection(), inline_limits).ok()?;
         let before = self.run.clone();
         let outcome = self.execute(statement, kind, clock_us, seed);
         if let Err(error) = open::set_length_limits(self.connection.as_ref()?.cached_connection.connection(), limits) {

@@ -43,7 +43,7 @@ use crate::ffi::connection;
 use crate::ffi::file::WalState;
 use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus, to_sql_error};
 use crate::limits::INLINE_VALUE_BYTES_MAX;
-use crate::open::{LengthLimitGuard, READER_BUSY_TIMEOUT};
+use crate::open::{LengthLimitGuard, LengthLimits, READER_BUSY_TIMEOUT};
 use crate::read::authorizer::{self, DenyReason, PrepareError, ReadAuthorizer, SqlClass};
 use crate::read::monitor::{InterruptReason, QueryCancelToken, QueryLimits, QueryMonitor};
 use crate::read::profiles::StatementProfiles;
@@ -450,7 +450,10 @@ impl Reader {
             return stop_if_sink_closed(sink.columns(&Columns::default()));
         };
         // Lower the limits only now, so that they do not apply to loading the schema.
-        let inline_limits = (INLINE_VALUE_BYTES_MAX, INLINE_VALUE_BYTES_MAX);
+        let inline_limits = LengthLimits {
+            value_bytes_max: INLINE_VALUE_BYTES_MAX,
+            sql_bytes_max: INLINE_VALUE_BYTES_MAX,
+        };
         let _length_guard = self
             .monitor
             .is_inline()

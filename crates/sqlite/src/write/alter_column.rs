@@ -107,8 +107,9 @@ impl AlterColumn<'_> {
         let column = quote_identifier(&self.column);
         let old_column = &old.columns[position];
         let new_column = &new.columns[position];
-        let affinities = (old.affinity(position), new.affinity(position));
-        let affinity_changed = affinities.0 != affinities.1;
+        let old_affinity = old.affinity(position);
+        let new_affinity = new.affinity(position);
+        let affinity_changed = old_affinity != new_affinity;
         if affinity_changed || old_column.default != new_column.default {
             table.store_defaults(&old, &column, &text)?;
         }
@@ -116,7 +117,7 @@ impl AlterColumn<'_> {
         let comparisons_changed = affinity_changed || old_column.collation != new_column.collation;
         if comparisons_changed {
             table.for_each_row(&format!("REINDEX main.{}", table.quoted_name), |_| {})?;
-            table.convert_values(&new, &column, affinities)?;
+            table.convert_values(&new, &column, old_affinity, new_affinity)?;
         }
         if comparisons_changed
             || new.is_strict && old_column.declared_type != new_column.declared_type
@@ -273,7 +274,8 @@ impl<'e, 'c> Table<'e, 'c> {
         &self,
         new: &TableStructure,
         column: &str,
-        (from, to): (Affinity, Affinity),
+        from: Affinity,
+        to: Affinity,
     ) -> Result<(), AlterError> {
         let has_type = |name: &str| format!("typeof({column})='{name}'");
         let text = has_type("text");

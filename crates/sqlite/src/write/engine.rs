@@ -26,7 +26,7 @@ use crate::disk;
 use crate::error::{self, Error};
 use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError, to_sql_error};
 use crate::limits::SQLITE_LENGTH_MAX;
-use crate::open::LengthLimitGuard;
+use crate::open::{LengthLimitGuard, LengthLimits};
 use crate::opened_tables::TableNames;
 use crate::protected_tables;
 use crate::system_tables;
@@ -579,7 +579,11 @@ impl<'a> Engine<'a> {
     /// Raises the length limits for values and SQL to SQLite's maximum until the returned [`LengthLimitGuard`] is
     /// dropped. This is needed because values that were loaded from a file can exceed the normal limits.
     pub(crate) fn allow_long_values(&self) -> Result<LengthLimitGuard<'a>, Error> {
-        LengthLimitGuard::set(self.connection(), (SQLITE_LENGTH_MAX, SQLITE_LENGTH_MAX))
+        let limits = LengthLimits {
+            value_bytes_max: SQLITE_LENGTH_MAX,
+            sql_bytes_max: SQLITE_LENGTH_MAX,
+        };
+        LengthLimitGuard::set(self.connection(), limits)
     }
 
     /// Makes the user statement that is about to run interruptible.

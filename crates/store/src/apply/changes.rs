@@ -514,7 +514,7 @@ impl ChangeWriter {
     ///
     /// If `group` cannot be read or exceeds 4 GiB. Part of the group may have been appended, so the caller must call
     /// [`Self::discard_changes`].
-    fn append_group(&mut self, before: (u64, i64), index: u64, mut group: EncodedGroup<'_>) -> io::Result<()> {
+    fn append_group(&mut self, before: EntryStamp, index: u64, mut group: EncodedGroup<'_>) -> io::Result<()> {
         if self.has_lost_changes {
             return Ok(());
         }
@@ -546,7 +546,7 @@ impl ChangeWriter {
     /// Like [`Self::append_group`], but for a group that contains no row changes. Such a group marks either the end of
     /// a batch or a reset. A reset notifies readers that they must rebuild their copies of the data, e.g. because the
     /// database was replaced.
-    fn append_marker(&mut self, before: (u64, i64), group: &ChangeGroup) {
+    fn append_marker(&mut self, before: EntryStamp, group: &ChangeGroup) {
         let bytes = group.encode_to_vec();
         if let Err(error) = self.append_group(
             before,
@@ -557,11 +557,11 @@ impl ChangeWriter {
         }
     }
 
-    fn append_reset(&mut self, before: (u64, i64), index: u64) {
+    fn append_reset(&mut self, before: EntryStamp, index: u64) {
         info!(index, "resetting the change feed");
         let reset = ChangeGroup {
             index,
-            clock_us: before.1,
+            clock_us: before.clock_us,
             is_reset: true,
             ..ChangeGroup::default()
         };
@@ -571,7 +571,7 @@ impl ChangeWriter {
     /// Writes the buffered frames to the file. Must be called before the SQLite transaction commits. If the
     /// transaction's last entry, `through`, has no group yet, appends an empty group to mark the file as complete up to
     /// that index.
-    fn finish_batch(&mut self, before: (u64, i64), through: u64) {
+    fn finish_batch(&mut self, before: EntryStamp, through: u64) {
         if self.last_group_index != through {
             let groups = self.groups;
             let end = ChangeGroup {
@@ -663,7 +663,7 @@ impl ChangeWriter {
         })
     }
 
-    fn write_buffer(&mut self, before: (u64, i64)) {
+    fn write_buffer(&mut self, before: EntryStamp) {
         while !self.buffer.is_empty() {
             match self.try_write_buffer(before) {
                 Ok(()) => self.buffer.clear(),
@@ -673,16 +673,16 @@ impl ChangeWriter {
         }
     }
 
-    fn try_write_buffer(&mut self, (applied, clock_us): (u64, i64)) -> io::Result<()> {
+    fn try_write_buffer(&mut self, before: EntryStamp) -> io::Result<()> {
         // Start a new segment if there is no open file, e.g. after a write failure. Otherwise, start a new segment only
         // between transactions.
         let has_uncommitted = self.written > self.committed.1;
-        if self.file.is_none() || (!has_uncommitted && self.needs_new_segment(applied)) {
+        if self.file.is_none() || (!has_uncommitted && self.needs_new_segment(before.index)) {
             if self.has_pending_commits {
                 return Err(io::Error::other("an earlier write to the change log has failed"));
             }
             let last = self.log.0.segments.lock().back().copied();
-            self.begin_segment(last, applied, clock_us)?;
+            self.begin_segment(last, before.index, before.clock_us)?;
         }
         let Some(file) = &self.file else { return Ok(()) };
         file.write_all_at(&self.buffer, self.written)?;
@@ -740,10 +740,20 @@ impl ChangeWriter {
     }
 }
 
+/// The index and the timestamp of a log entry.
+#[derive(Clone, Copy)]
+struct EntryStamp {
+    index: u64,
+    clock_us: i64,
+}
+
 /// Returns the index and the timestamp of the last committed entry.
-fn last_committed(writer: &DatabaseWriter) -> (u64, i64) {
+fn last_committed(writer: &DatabaseWriter) -> EntryStamp {
     let committed = writer.committed();
-    (committed.applied.map_or(0, |at| at.index), committed.clock_us)
+    EntryStamp {
+        index: committed.applied.map_or(0, |at| at.index),
+        clock_us: committed.clock_us,
+    }
 }
 
 /// Moves the row changes captured since the last call from the SQLite connection to the change log. Discards them if
@@ -760,7 +770,7 @@ fn collect_changes(writer: &DatabaseWriter, changes: Option<&mut ChangeWriter>, 
     };
     let before = last_committed(writer);
     let applied = writer.state().applied.map_or(0, |at| at.index);
-    let entry = if applied == before.0 { next } else { applied };
+    let entry = if applied == before.index { next } else { applied };
     if let Err(error) = writer.take_changes(entry, |group| changes.append_group(before, entry, group)) {
         changes.discard_changes(&error);
     }
@@ -788,8 +798,8 @@ impl Applier {
             return;
         };
         if open.writer.captures_changes() {
-            let (applied, clock_us) = last_committed(&open.writer);
-            if let Err(error) = changes.resume(applied, clock_us) {
+            let last = last_committed(&open.writer);
+            if let Err(error) = changes.resume(last.index, last.clock_us) {
                 warn!(%error, "could not resume writing the change log");
             }
         }
@@ -816,7 +826,7 @@ impl Applier {
         let Some(changes) = &self.changes else {
             return false;
         };
-        writer.captures_changes() && changes.needs_new_segment(last_committed(writer).0)
+        writer.captures_changes() && changes.needs_new_segment(last_committed(writer).index)
     }
 
     /// Commits the SQLite transaction, whose last entry is `through`, without publishing it. Its row changes are written
@@ -890,8 +900,10 @@ impl Applier {
         if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
             && open.writer.captures_changes()
         {
-            let before = self.applied_before_reopen.position.map_or(0, |at| at.index);
-            let before = (before, open.writer.committed().clock_us);
+            let before = EntryStamp {
+                index: self.applied_before_reopen.position.map_or(0, |at| at.index),
+                clock_us: open.writer.committed().clock_us,
+            };
             changes.append_reset(before, index);
             changes.finish_batch(before, index);
             changes.commit(index).iter().for_each(PendingChanges::publish);

@@ -110,7 +110,8 @@ impl Publisher {
             let Some((publication, executed)) = state.pending.front() else {
                 return (replies, Remainder::Unexecuted);
             };
-            if !executed.entries.iter().zip(rest).all(is_same_entry) {
+            let mut pairs = executed.entries.iter().zip(rest);
+            if !pairs.all(|(executed, committed)| is_same_entry(executed, committed)) {
                 return (replies, Remainder::Unexecuted);
             }
             if executed.entries.len() > rest.len() {
@@ -197,7 +198,7 @@ impl Publication {
     }
 }
 
-fn is_same_entry((executed, committed): (&Entry, &Entry)) -> bool {
+fn is_same_entry(executed: &Entry, committed: &Entry) -> bool {
     let has_same_body = match (&executed.body, &committed.body) {
         (EntryBody::Command(one), EntryBody::Command(other)) => Arc::ptr_eq(one, other) || one == other,
         (EntryBody::Blank, EntryBody::Blank) => true,

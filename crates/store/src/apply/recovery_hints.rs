@@ -137,12 +137,17 @@ impl Applier {
 
     /// Turns this empty database into a placeholder for a lost database that had applied all entries up to `at`. The
     /// placeholder has the position and the membership, but none of the content.
-    pub(crate) fn make_placeholder(&mut self, at: Position, membership: (Bytes, Position)) -> Result<(), Error> {
+    pub(crate) fn make_placeholder(
+        &mut self,
+        at: Position,
+        membership: Bytes,
+        membership_at: Position,
+    ) -> Result<(), Error> {
         self.begin_transaction()?;
         let state = self.database_mut().writer.state_mut();
         state.applied = Some(at);
-        state.membership = membership.0;
-        state.membership_at = Some(membership.1);
+        state.membership = membership;
+        state.membership_at = Some(membership_at);
         self.commit()?;
         self.make_durable().map(drop)
     }

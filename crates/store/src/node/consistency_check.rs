@@ -710,9 +710,10 @@ impl QuorumView {
     fn can_still_reach_majority(
         &self,
         reports: &BTreeMap<NodeId, Vec<StateHash>>,
-        (kind, index): HashPoint,
+        point: HashPoint,
         hashes: &NodesByHash,
     ) -> bool {
+        let (kind, index) = point;
         let has_reached = |state_hash: &StateHash| state_hash.kind == kind && state_hash.index >= index;
         let is_behind = |node: &&NodeId| {
             reports

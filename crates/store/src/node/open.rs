@@ -84,12 +84,12 @@ impl Node {
         if let Some(settings) = &applied.settings {
             flags.warn_if_ignored(settings);
         }
-        let identity = claim_identity_unless_recovering(identity, &log, &applied, (&config, &environment)).await?;
+        let identity = claim_identity_unless_recovering(identity, &log, &applied, &config, &environment).await?;
 
         let changes = open_change_log(&mut applier, &config, &state);
-        let executor = start_executor(applier, (&config, &environment), &state)?;
+        let executor = start_executor(applier, &config, &environment, &state)?;
         recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
-        let identity = recover_cluster(identity, &log, &applied, (&config, &environment), &state, &health).await?;
+        let identity = recover_cluster(identity, &log, &applied, &config, &environment, &state, &health).await?;
         let committed_at_start = log.status().committed.map_or(0, |at| at.index);
         let raft_node = start_raft(RaftParts {
             config: &config,
@@ -313,11 +313,12 @@ async fn claim_identity_unless_recovering(
     identity: NodeIdentity,
     log: &Log,
     applied: &LastApplied,
-    context: (&Config, &Environment),
+    config: &Config,
+    environment: &Environment,
 ) -> Result<NodeIdentity, Error> {
-    match context.0.recovery {
+    match config.recovery {
         Some(_) => Ok(identity),
-        None => claim_identity(identity, log, applied, context).await,
+        None => claim_identity(identity, log, applied, config, environment).await,
     }
 }
 
@@ -326,7 +327,8 @@ async fn claim_identity(
     identity: NodeIdentity,
     log: &Log,
     applied: &LastApplied,
-    (config, environment): (&Config, &Environment),
+    config: &Config,
+    environment: &Environment,
 ) -> Result<NodeIdentity, Error> {
     let membership =
         log_storage::last_membership(log, applied).map_err(Error::io("could not read the latest membership"))?;
@@ -342,7 +344,8 @@ async fn claim_identity(
 /// Starts the apply thread.
 fn start_executor(
     mut applier: Applier,
-    (config, environment): (&Config, &Environment),
+    config: &Config,
+    environment: &Environment,
     state: &Arc<NodeState>,
 ) -> Result<Executor, Error> {
     applier.set_node_state(state.clone());
@@ -366,16 +369,17 @@ async fn recover_cluster(
     identity: NodeIdentity,
     log: &Log,
     applied: &LastApplied,
-    context: (&Config, &Environment),
+    config: &Config,
+    environment: &Environment,
     state: &NodeState,
     health: &ReplicaHealth,
 ) -> Result<NodeIdentity, Error> {
-    if context.0.recovery.is_none() {
+    if config.recovery.is_none() {
         return Ok(identity);
     }
     let before = identity.id();
     let quarantine = health.quarantine.reason();
-    let recovered = new_membership::force_new_membership(identity, log, applied, context.0, quarantine).await?;
+    let recovered = new_membership::force_new_membership(identity, log, applied, config, quarantine).await?;
     // Recovery assigns a new identity to every node, so a changed identity shows that a recovery took place.
     let is_recovered = recovered.id() != before;
     if is_recovered {
@@ -383,7 +387,7 @@ async fn recover_cluster(
         state.crash_guard.unblock_entry();
     }
     state.metrics.recoveries.store(is_recovered.into(), Ordering::Relaxed);
-    claim_identity(recovered, log, applied, context).await
+    claim_identity(recovered, log, applied, config, environment).await
 }
 
 /// The components needed to start Raft.
@@ -461,7 +465,8 @@ fn build_state_machine(parts: &RaftParts<'_>, log: LogStorage, outgoing: Arc<Out
     StateMachine::new(
         parts.executor.clone(),
         parts.databases.clone(),
-        (parts.state.clone(), parts.health.clone()),
+        parts.state.clone(),
+        parts.health.clone(),
         outgoing,
         parts.flags.clone(),
         source,

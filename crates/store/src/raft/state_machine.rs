@@ -91,7 +91,8 @@ impl StateMachine {
     pub(crate) fn new(
         executor: Executor,
         databases: Arc<Databases>,
-        (state, health): (Arc<NodeState>, Arc<ReplicaHealth>),
+        state: Arc<NodeState>,
+        health: Arc<ReplicaHealth>,
         outgoing: Arc<OutgoingTransfers>,
         flags: FlagSettings,
         entry_source: EntrySource,

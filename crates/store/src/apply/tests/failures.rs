@@ -35,12 +35,12 @@ struct SimulatedDisk {
 
 impl SimulatedDisk {
     fn inject_failure(&self, operation: &'static str, suffix: &'static str, action: FaultAction) {
-        self.inject_failure_after(0, (operation, suffix, action));
+        self.inject_failure_after(0, operation, suffix, action);
     }
 
-    fn inject_failure_after(&self, count: u32, what: (&'static str, &'static str, FaultAction)) {
+    fn inject_failure_after(&self, count: u32, operation: &'static str, suffix: &'static str, action: FaultAction) {
         self.successes_left.store(count, Relaxed);
-        *self.failure.lock() = Some(what);
+        *self.failure.lock() = Some((operation, suffix, action));
     }
 
     fn clear_failure(&self) {
@@ -231,7 +231,7 @@ fn batch_is_retried_after_disk_full() {
             let mut replies = Vec::new();
             faulty
                 .disk
-                .inject_failure_after(after, (operation, suffix, FaultAction::Full));
+                .inject_failure_after(after, operation, suffix, FaultAction::Full);
             // Attempt the batch three times. An attempt may apply some of the entries, and may fail only with a
             // retryable error. The applied index must always match the replies returned so far.
             for _ in 0..3 {
@@ -273,7 +273,7 @@ fn rollback_after_disk_full_frees_wal_space() {
     let before = fs::metadata(&wal).unwrap().len();
     faulty
         .disk
-        .inject_failure_after(2000, ("write", "-wal", FaultAction::Full));
+        .inject_failure_after(2000, "write", "-wal", FaultAction::Full);
     let error = faulty.apply(&[make_insert_entry(3, 20_000_000)]).unwrap_err();
     assert!(error.is_retryable(), "{error}");
     assert_eq!(fs::metadata(&wal).unwrap().len(), before);

@@ -272,10 +272,10 @@ async fn deliver_results(node: Weak<Inner>, requests: Vec<(Ticket, Position)>, m
         AckBeforeMajority,
         acknowledge_if_slow(&node, &requests, &mut results).await
     );
-    for request in requests {
+    for (ticket, executed_at) in requests {
         let result = results.next().await;
         let Some(inner) = node.upgrade() else { return };
-        inner.deliver_result(request, result);
+        inner.deliver_result(ticket, executed_at, result);
     }
 }
 
@@ -349,7 +349,8 @@ impl Inner {
     /// Completes the request that was executed at `executed_at`, or requeues it if its entry had no effect.
     fn deliver_result(
         &self,
-        (ticket, executed_at): (Ticket, Position),
+        ticket: Ticket,
+        executed_at: Position,
         result: Option<Result<(Position, WriteReply), Error>>,
     ) {
         let result = match result {

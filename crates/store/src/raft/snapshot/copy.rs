@@ -132,7 +132,7 @@ pub(super) struct SharedCopy {
 }
 
 impl SharedCopy {
-    pub(super) fn new((header, pages): (CopyHeader, CopyPages), runner: Runner) -> Self {
+    pub(super) fn new(header: CopyHeader, pages: CopyPages, runner: Runner) -> Self {
         let pages = Arc::new(Mutex::new(pages));
         Self { header, pages, runner }
     }

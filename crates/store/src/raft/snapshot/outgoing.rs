@@ -146,7 +146,8 @@ impl OutgoingTransfers {
         }
         let databases = databases.clone();
         let pinned = runner.run_blocking(move || copy::pin(&databases, new_id)).await;
-        let copy = SharedCopy::new(pinned.map_err(io::Error::other)?.map_err(io::Error::other)?, runner);
+        let (header, pages) = pinned.map_err(io::Error::other)?.map_err(io::Error::other)?;
+        let copy = SharedCopy::new(header, pages, runner);
         if copy.header.position.index < request.requirement.index_min() {
             return Err(io::Error::other(
                 "could not send database: its applied index is behind the snapshot that was requested",

@@ -127,8 +127,15 @@ impl Fixture {
             runner: Runner::Threads,
         };
         let flags = FlagSettings::new(&config);
-        let shared = (state.clone(), health.clone());
-        let state_machine = StateMachine::new(executor, databases.clone(), shared, Arc::default(), flags, entry_source);
+        let state_machine = StateMachine::new(
+            executor,
+            databases.clone(),
+            state.clone(),
+            health.clone(),
+            Arc::default(),
+            flags,
+            entry_source,
+        );
         Self {
             log,
             state_machine,
