@@ -221,8 +221,7 @@ impl Uploader {
     /// then, its database may be older than the stored backup.
     fn find_leader_term(&self) -> Option<u64> {
         let status = self.service.is_active_leader().then(|| self.service.status().ok())??;
-        let (_, applied_term) = status.applied;
-        (applied_term == status.term).then_some(status.term)
+        (status.applied.term == status.term).then_some(status.term)
     }
 
     /// Updates the schedule and the shared status. Returns false if this node cannot do so yet, e.g. because it has not

@@ -80,12 +80,12 @@ impl MetricsHistory {
 impl MetricsSample {
     fn collect(service: &Service) -> Result<Self, Error> {
         let (status, metrics) = (service.status()?, service.store_metrics()?);
-        let lag = |matched: &u64| status.last_log.0.saturating_sub(*matched);
+        let lag = |matched: &u64| status.last_log.index.saturating_sub(*matched);
         let [execute, ..] = &service.metrics().durations;
         Ok(Self {
             raft_is_leader: status.role == Role::Leader,
             raft_committed_index: status.committed,
-            raft_applied_index: status.applied.0,
+            raft_applied_index: status.applied.index,
             applied_entries_total: metrics.applied_entries.load(Ordering::Relaxed),
             reads_total: metrics.reads.iter().map(|reads| reads.load(Ordering::Relaxed)).sum(),
             log_bytes: status.log_bytes,

@@ -316,7 +316,7 @@ async fn wait_for_read_consistency(service: &Service, caller: &Caller, read: &Sq
         ..SqlRequest::default()
     };
     service.confirm_local_read(caller, &confirmation).await?;
-    Ok(service.status()?.applied.0)
+    Ok(service.status()?.applied.index)
 }
 
 /// Spawns a task that reruns a query whenever its tables change, until it has no subscribers.
@@ -337,7 +337,7 @@ fn start_live_query(
         })?;
     // Make the fallible calls before creating the `LiveQuery`. An early return after that would drop it and deadlock,
     // because its `Drop` takes the `by_query_key` lock, which the caller holds.
-    let reader = service.change_log()?.read_after(service.status()?.applied.0);
+    let reader = service.change_log()?.read_after(service.status()?.applied.index);
     let (version_sender, versions) = watch::channel(Arc::new(ResultVersion {
         number: 0,
         result: Ok(ResultSet::default()),
@@ -416,7 +416,7 @@ impl LiveQueryRunner {
     }
 
     fn applied_index(&self) -> u64 {
-        self.service.status().map_or(0, |status| status.applied.0)
+        self.service.status().map_or(0, |status| status.applied.index)
     }
 
     /// Reads the changes since the last call, and returns whether any of them could affect the result.

@@ -283,7 +283,7 @@ impl Service {
             leader: leader.map(Into::into),
             initialized: self.backend()?.node.is_initialized(),
             quarantine: status.health.quarantine.unwrap_or_default(),
-            applied_index: status.applied.0,
+            applied_index: status.applied.index,
             members: status.members.iter().map(|member| member.peer.id.0).collect(),
             cluster: status.cluster_id,
             stalls: status.stalls.iter().map(Into::into).collect(),

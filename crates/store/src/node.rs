@@ -39,8 +39,8 @@ use std::time::Duration;
 use net::{BoxFuture, Channel, Duplex};
 use parking_lot::Mutex;
 use protocol::entry::{ClusterSettings, Command, CommandAction, SettingsChange, VerifyEntry};
-use protocol::fault;
 use protocol::request::{IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, Statement, WriteReply, WriteRequest};
+use protocol::{Position, fault};
 use sqlite::ReaderPool;
 use sqlite::statistics::StatementStatistics;
 use tokio::sync::{OnceCell, watch};
@@ -106,8 +106,8 @@ pub(crate) struct Inner {
     pub is_restoring: AtomicBool,
     /// Whether the node has become ready at least once; see [`Node::is_ready`].
     pub has_been_ready: AtomicBool,
-    /// Index and term of the last applied entry at startup. Reported as the latest snapshot until a newer one is taken.
-    pub snapshot_at_start: (u64, u64),
+    /// Position of the last applied entry at startup. Reported as the latest snapshot until a newer one is taken.
+    pub snapshot_at_start: Position,
     /// The highest index known to be committed at startup.
     pub committed_at_start: u64,
     pub disk_space: Arc<DiskSpace>,

@@ -71,8 +71,8 @@ pub(crate) struct NodeState {
     pub apply_wait: ApplyWait,
     /// Why the node stopped applying entries. Set at most once.
     pub stopped: watch::Sender<Option<String>>,
-    /// The `(term, index)` of the last snapshot taken or installed.
-    pub last_snapshot: watch::Sender<(u64, u64)>,
+    /// The position of the last snapshot taken or installed.
+    pub last_snapshot: watch::Sender<Position>,
     /// See [`NodeState::retain_from`].
     retain_from: AtomicU64,
     pub last_leadership_transfer: Mutex<LeadershipTransfer>,
@@ -115,7 +115,7 @@ impl NodeState {
             received_index: AtomicU64::new(0),
             apply_wait: ApplyWait::default(),
             stopped: watch::Sender::new(None),
-            last_snapshot: watch::Sender::new((0, 0)),
+            last_snapshot: watch::Sender::new(Position::default()),
             retain_from: AtomicU64::new(0),
             last_leadership_transfer: Mutex::default(),
             known_keys: Mutex::default(),
@@ -155,9 +155,9 @@ impl NodeState {
         self.last_snapshot.send_if_modified(|last| {
             // Keep only the highest index, because a local snapshot can be reported after a newer snapshot from the
             // leader was installed.
-            let newer = last.1 < at.index;
+            let newer = last.index < at.index;
             if newer {
-                *last = (at.term, at.index);
+                *last = at;
             }
             newer
         });

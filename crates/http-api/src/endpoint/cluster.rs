@@ -364,7 +364,7 @@ async fn wait_for_store(service: &Service, restore_index: u64, timeout: Duration
         if let Some(reason) = status.apply_wait_reason {
             return Err(format!("[+]store is waiting: {reason}"));
         }
-        if status.ready && status.applied.0 >= restore_index {
+        if status.ready && status.applied.index >= restore_index {
             return Ok(());
         }
         // While the leader has a restore from backup pending, every database is empty and about to be replaced.
@@ -402,7 +402,7 @@ async fn describe_leader(service: &Service, timeout: Duration) -> Result<NodeDes
 /// reports.
 async fn wait_until_applied(service: &Service, index: u64, timeout: Duration) -> Result<(), String> {
     let deadline = tokio::time::Instant::now() + timeout;
-    while service.status().map_err(|error| format!("[+]{error}"))?.applied.0 < index {
+    while service.status().map_err(|error| format!("[+]{error}"))?.applied.index < index {
         if tokio::time::Instant::now() >= deadline {
             return Err(format!("[+]sync timeout waiting for index {index}"));
         }

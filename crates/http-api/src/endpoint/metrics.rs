@@ -295,12 +295,12 @@ fn write_raft_metrics(page: &mut MetricsPage, status: &NodeStatus) {
         ("quorlite_ready", Gauge, "1 if this node has applied all entries committed before its startup and can serve requests.", status.ready.into()),
         ("quorlite_raft_term", Gauge, "Current Raft term.", status.term),
         ("quorlite_raft_members", Gauge, "Number of cluster members.", status.members.len() as u64),
-        ("quorlite_raft_last_log_index", Gauge, "Index of the last log entry.", status.last_log.0),
+        ("quorlite_raft_last_log_index", Gauge, "Index of the last log entry.", status.last_log.index),
         ("quorlite_raft_flushed_index", Gauge, "Index of the last entry synced to disk.", status.flushed),
         ("quorlite_raft_committed_index", Gauge, "Index of the last known committed entry.", status.committed),
-        ("quorlite_raft_applied_index", Gauge, "Index of the last applied entry.", status.applied.0),
+        ("quorlite_raft_applied_index", Gauge, "Index of the last applied entry.", status.applied.index),
         ("quorlite_blocked_entry_index", Gauge, "Index of the entry that is blocked because applying it crashed this node, or 0 if none.", status.blocked_entry.unwrap_or(0)),
-        ("quorlite_raft_snapshot_index", Gauge, "Index of the last snapshot.", status.snapshot.0),
+        ("quorlite_raft_snapshot_index", Gauge, "Index of the last snapshot.", status.snapshot.index),
         ("quorlite_raft_purged_index", Gauge, "Index of the last Raft log entry that was deleted by log compaction.", status.purged),
         ("quorlite_log_bytes", Gauge, "Size of the Raft log on disk in bytes.", status.log_bytes),
         ("quorlite_log_flushes_total", Counter, "Total number of log fsyncs.", status.log_flushes),
@@ -319,7 +319,7 @@ fn write_raft_metrics(page: &mut MetricsPage, status: &NodeStatus) {
         "Number of log entries by which each follower lags behind the leader, or NaN if unknown; reported by the leader.",
     );
     for (follower, matched) in &status.matched {
-        let lag = matched.map_or(f64::NAN, |matched| status.last_log.0.saturating_sub(matched) as f64);
+        let lag = matched.map_or(f64::NAN, |matched| status.last_log.index.saturating_sub(matched) as f64);
         page.write_sample(name, &[("follower", follower)], lag);
     }
     let name = "quorlite_raft_round_trip_seconds";

@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use common::duration;
 use memory::{ProcessMemory, Share};
+use protocol::Position;
 use protocol::request::Statement;
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use serde_json::{Map, Value, json};
@@ -532,9 +533,9 @@ fn store_section(state: &ApiState) -> Result<Value, Error> {
         "jobs": status.jobs.iter().map(describe_job).collect::<Value>(),
         "disk_budget": {"used": status.disk_budget.used_bytes, "limit": status.disk_budget.limit_bytes},
         "load_check": load_check_section(&status),
-        "fsm_index": status.applied.0,
-        "fsm_term": status.applied.1,
-        "db_applied_index": status.applied.0,
+        "fsm_index": status.applied.index,
+        "fsm_term": status.applied.term,
+        "db_applied_index": status.applied.index,
         "apply_timeout": duration::format_duration(config.apply_timeout),
         "heartbeat_timeout": duration::format_duration(config.election_timeout),
         "election_timeout": duration::format_duration(config.election_timeout),
@@ -644,18 +645,18 @@ fn raft_section(state: &ApiState, status: &NodeStatus) -> Value {
         },
         "voter": status.voter,
         "term": status.term,
-        "last_log_index": status.last_log.0,
-        "last_log_term": status.last_log.1,
+        "last_log_index": status.last_log.index,
+        "last_log_term": status.last_log.term,
         "flushed_index": status.flushed,
         "commit_index": status.committed,
-        "applied_index": status.applied.0,
+        "applied_index": status.applied.index,
         "applying_index": status.applying.map_or(0, |(index, _)| index),
         "apply_duration": duration::format_duration(status.applying.map_or(Duration::ZERO, |(_, since)| since)),
         "apply_wait_reason": status.apply_wait_reason.as_deref().unwrap_or_default(),
         "blocked_index": status.blocked_entry.unwrap_or(0),
-        "fsm_pending": status.committed.saturating_sub(status.applied.0),
-        "last_snapshot_index": status.snapshot.0,
-        "last_snapshot_term": status.snapshot.1,
+        "fsm_pending": status.committed.saturating_sub(status.applied.index),
+        "last_snapshot_index": status.snapshot.index,
+        "last_snapshot_term": status.snapshot.term,
         "purged_index": status.purged,
         "num_peers": voters.filter(is_other).count(),
         "last_contact": last_contact(status),
@@ -757,7 +758,7 @@ fn format_membership(status: &NodeStatus) -> String {
 /// Describes the Raft snapshots in rqlite's format. There is at most one, because the database file itself serves as
 /// the snapshot. The snapshot's ID has the form `TERM-INDEX`.
 fn snapshot_store_section(dir: &Path, status: &NodeStatus) -> Value {
-    let (index, term) = status.snapshot;
+    let Position { term, index } = status.snapshot;
     let ids: Vec<String> = (index > 0).then(|| format!("{term}-{index}")).into_iter().collect();
     json!({
         "dir": dir.display().to_string(),

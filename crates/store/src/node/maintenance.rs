@@ -315,7 +315,7 @@ async fn finish_checkpoints(inner: &Inner) {
 
 /// Returns whether enough entries have been applied since the last snapshot to take a new one.
 fn is_snapshot_due(inner: &Inner) -> bool {
-    let (_, last) = *inner.state.last_snapshot.borrow();
+    let last = inner.state.last_snapshot.borrow().index;
     let entries = inner.state.applied.borrow().saturating_sub(last);
     let bytes_max = (2 * TRAILING_BYTES_MAX).saturating_add(inner.config.retained_log_bytes);
     // Large entries make the log big long before the entry threshold is reached, so snapshot earlier.
@@ -331,7 +331,7 @@ fn is_snapshot_due(inner: &Inner) -> bool {
 /// See [`crate::node::Node::take_snapshot`].
 pub(crate) async fn snapshot_and_purge_log(inner: &Arc<Inner>, trailing: Option<u64>) -> Result<bool, Error> {
     let applied = *inner.state.applied.borrow();
-    if applied == 0 || inner.state.last_snapshot.borrow().1 >= applied {
+    if applied == 0 || inner.state.last_snapshot.borrow().index >= applied {
         return Ok(false);
     }
     let index = take_snapshot(inner, applied).await?;

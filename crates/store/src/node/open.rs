@@ -113,7 +113,7 @@ impl Node {
             load_checks: LoadChecks::default(),
             is_restoring: AtomicBool::new(false),
             has_been_ready: AtomicBool::new(false),
-            snapshot_at_start: applied.position.map_or((0, 0), |at| (at.index, at.term)),
+            snapshot_at_start: applied.position.unwrap_or_default(),
             committed_at_start,
             peer: local_peer(&config, &identity),
             former_member: identity.former.map(Peer::from),

@@ -3,9 +3,12 @@
 //! [`Node::status`] reads each value from the component that owns it. The counters and histograms in [`crate::metrics`]
 //! do not pass through the report.
 
+use std::cmp;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+
+use protocol::Position;
 
 use crate::health::DatabaseHealth;
 use crate::member::{ClusterMember, Peer, Role};
@@ -33,16 +36,16 @@ pub struct NodeStatus {
     pub ready: bool,
     /// The current term.
     pub term: u64,
-    /// Index and term of the last entry in the log.
-    pub last_log: (u64, u64),
+    /// Position of the last entry in the log.
+    pub last_log: Position,
     /// The last index that is durable on this node.
     pub flushed: u64,
     /// The last committed index.
     pub committed: u64,
-    /// Index and term of the last applied entry.
-    pub applied: (u64, u64),
-    /// Index and term of the last snapshot, i.e. the last applied entry that Raft knows to be durable in the database.
-    pub snapshot: (u64, u64),
+    /// Position of the last applied entry.
+    pub applied: Position,
+    /// Position of the last snapshot, i.e. the last applied entry that Raft knows to be durable in the database.
+    pub snapshot: Position,
     /// The index of the last entry that log compaction has deleted (purged). The log starts after it.
     pub purged: u64,
     /// All members, including learners, sorted by name.
@@ -100,7 +103,6 @@ impl Node {
         let metrics = inner.raft_node.metrics();
         let log = inner.log.status();
         let voter = self.is_voter();
-        let pair = |at: Option<protocol::Position>| at.map_or((0, 0), |at| (at.index, at.term));
         let snapshot = *inner.state.last_snapshot.borrow();
         let applied_term = metrics.last_applied.as_ref().map_or(0, |id| id.leader_id.term);
         let members = membership::members(metrics.membership_config.membership());
@@ -115,11 +117,14 @@ impl Node {
             voter,
             ready: self.is_ready(),
             term: metrics.current_term,
-            last_log: pair(log.last.or(log.purged)),
+            last_log: log.last.or(log.purged).unwrap_or_default(),
             flushed: log.flushed.map_or(0, |at| at.index),
             committed: metrics.cluster_committed.as_ref().map_or(0, |id| id.index),
-            applied: (*inner.state.applied.borrow(), applied_term),
-            snapshot: (snapshot.1, snapshot.0).max(inner.snapshot_at_start),
+            applied: Position {
+                term: applied_term,
+                index: *inner.state.applied.borrow(),
+            },
+            snapshot: cmp::max_by_key(snapshot, inner.snapshot_at_start, |at| at.index),
             purged: log.purged.map_or(0, |at| at.index),
             stalls: inner.stalls.lock().clone(),
             round_trips: members.iter().filter_map(round_trip).collect(),

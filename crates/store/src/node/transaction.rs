@@ -44,7 +44,7 @@ use crate::node::maintenance::wait_for_transaction_pause;
 use crate::node::proposal_queue::{ActiveWrite, Completion, WriteOptions};
 use crate::node::write_lock::{RunningRequest, WriteLockGuard, busy_deadline};
 use crate::node::{Node, ReadRequest};
-use crate::raft::proposal::COMMAND_BYTES_MAX;
+use crate::raft::proposal::{COMMAND_BYTES_MAX, position};
 
 // Reasons why a transaction has ended. Each follows "transaction aborted: " in the error message.
 const REQUEST_CANCELED_REASON: &str = "a request in the transaction was canceled";
@@ -242,15 +242,14 @@ impl Node {
     /// Returns the current term if this node is the leader and has applied an entry from that term. Its database then
     /// contains every acknowledged write, unless a newer leader exists that this node does not know about.
     fn caught_up_leader_term(&self) -> Option<u64> {
-        let (term, index) = self.inner.raft_node.with_metrics(|metrics| {
-            let last = metrics.last_applied.as_ref()?;
-            let term = last.leader_id.term;
-            (self.inner.raft_node.is_elected(metrics) && term == metrics.current_term).then_some((term, last.index))
+        let last_applied = self.inner.raft_node.with_metrics(|metrics| {
+            let last = position(metrics.last_applied.as_ref()?);
+            (self.inner.raft_node.is_elected(metrics) && last.term == metrics.current_term).then_some(last)
         })?;
         // During a quarantine and a resync, the database lags behind what Raft considers applied.
         // It also lags while Raft has committed only part of a pending commit, which is harmless.
         let last_pending = self.inner.executor.publisher.last_pending_index();
-        (self.applied().max(last_pending.unwrap_or(0)) >= index).then_some(term)
+        (self.applied().max(last_pending.unwrap_or(0)) >= last_applied.index).then_some(last_applied.term)
     }
 
     async fn open_fork(&self, options: ForkOptions) -> Result<Fork, Error> {

@@ -136,8 +136,16 @@ fn reencode_append(message: AppendMessage) -> io::Result<AppendMessage> {
         acknowledged: message.acknowledged,
         ..AppendMessage::from(&AppendEntriesRequest::<TypeConfig>::try_from(message.clone())?)
     };
-    let positions =
-        |message: &AppendMessage| -> Vec<(u64, u64)> { message.entries.iter().map(|at| (at.term, at.index)).collect() };
+    let positions = |message: &AppendMessage| -> Vec<Position> {
+        message
+            .entries
+            .iter()
+            .map(|entry| Position {
+                term: entry.term,
+                index: entry.index,
+            })
+            .collect()
+    };
     assert_eq!(
         positions(&reencoded),
         positions(&message),

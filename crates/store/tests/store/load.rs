@@ -455,7 +455,7 @@ async fn new_nodes_receive_the_booted_database() {
     let file = make_database_file(1).await;
     boot_from_file(&node, &file).await;
     let state = node.status();
-    assert!(state.purged > 0 && state.purged >= state.snapshot.0, "{state:?}");
+    assert!(state.purged > 0 && state.purged >= state.snapshot.index, "{state:?}");
     assert_eq!(
         query(&node, "SELECT count(*) FROM u", ReadLevel::Weak)
             .await

@@ -81,10 +81,10 @@ async fn stopped_follower_does_not_delay_snapshots() {
     leader.take_snapshot(Some(0)).await.expect("a snapshot");
     wait_for("a purged log", || (leader.status().purged > 300).then_some(())).await;
     // The follower now needs a snapshot, but is unreachable.
-    let before = leader.status().snapshot.0;
+    let before = leader.status().snapshot.index;
     insert_rows(200).await;
     wait_for("an automatic snapshot", || {
-        (leader.status().snapshot.0 > before).then_some(())
+        (leader.status().snapshot.index > before).then_some(())
     })
     .await;
 }

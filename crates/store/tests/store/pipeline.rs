@@ -58,10 +58,10 @@ async fn run(transaction: &mut InteractiveTransaction, sql: &str) -> Result<Vec<
 /// Starts a write, and returns once it is in the leader's log.
 async fn start_write(leader: &Node, sql: &'static str) -> JoinHandle<Result<WriteReply, Error>> {
     let node = leader.clone();
-    let before = leader.status().last_log.0;
+    let before = leader.status().last_log.index;
     let write = tokio::spawn(async move { execute(&node, &[sql]).await });
     wait_for("an appended entry", || {
-        (leader.status().last_log.0 > before).then_some(())
+        (leader.status().last_log.index > before).then_some(())
     })
     .await;
     write

@@ -103,7 +103,7 @@ fn resumed_transfers(replica: &Node) -> u64 {
 async fn wait_until_released(leader: &Node) {
     let is_released = || {
         let status = leader.status();
-        status.disk_budget.used_bytes == 0 && status.applied.0 - status.purged < 30 && status.jobs.is_empty()
+        status.disk_budget.used_bytes == 0 && status.applied.index - status.purged < 30 && status.jobs.is_empty()
     };
     wait_for("a purged log", || is_released().then_some(())).await;
 }

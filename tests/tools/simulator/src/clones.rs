@@ -216,7 +216,7 @@ async fn join_and_run_while_member(world: &Arc<World>, name: &str, node: &Node, 
 async fn is_member(world: &Arc<World>, node: &Node) -> bool {
     let Some((_, leader)) = world.leader() else { return true };
     let members = leader.node.members();
-    let index = leader.node.status().last_log.0;
+    let index = leader.node.status().last_log.index;
     let is_committed = leader.node.wait_applied(index, Duration::from_secs(1)).await.is_ok();
     !is_committed || members.iter().any(|member| member.peer == *node.peer())
 }

@@ -72,7 +72,7 @@ impl Corruption {
         }
         if self.through_index == u64::MAX {
             // A pass continues after a restart, and may have verified the affected rows before the fault.
-            self.through_index = status.applied.0.max(status.health.verification.pass_index);
+            self.through_index = status.applied.index.max(status.health.verification.pass_index);
         }
         self.generation != active_generation(status)
             || healthy.is_some_and(|healthy| self.matches_healthy_node(status, healthy))

@@ -76,7 +76,7 @@ async fn is_member_after_changes(world: &World, peer: &Peer) -> bool {
         sleep(POLL_INTERVAL).await;
         let Some((_, leader)) = world.leader() else { continue };
         let status = leader.node.status();
-        if !status.is_joint && status.committed == status.last_log.0 {
+        if !status.is_joint && status.committed == status.last_log.index {
             return status.members.iter().any(|member| member.peer.id == peer.id);
         }
     }

@@ -292,7 +292,7 @@ impl World {
         let Some((_, leader)) = self.leader().filter(|_| self.has_all_members()) else {
             return false;
         };
-        let last = leader.node.status().last_log.0;
+        let last = leader.node.status().last_log.index;
         let committed = leader.node.wait_applied(last, MEMBERSHIP_TIMEOUT).await;
         committed.is_ok() && leader.process.is_alive() && self.has_all_members()
     }
@@ -572,13 +572,13 @@ impl World {
                 let status = running.node.status();
                 let members: Vec<String> = status.members.iter().map(|m| machine::peer_label(&m.peer)).collect();
                 format!(
-                    "{} {:?} term {} last {:?} committed {} applied {} purged {} members {members:?}",
+                    "{} {:?} term {} last {} committed {} applied {} purged {} members {members:?}",
                     machine::peer_label(&status.peer),
                     status.role,
                     status.term,
                     status.last_log,
                     status.committed,
-                    status.applied.0,
+                    status.applied.index,
                     status.purged,
                 )
             }

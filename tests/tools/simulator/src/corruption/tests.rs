@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use protocol::Position;
 use store::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use store::health::DatabaseHealth;
 use store::health::verification::VerificationStatus;
@@ -24,7 +25,7 @@ fn make_status(generation: u64, hashes: Option<(u64, u64, u64)>) -> NodeStatus {
         ..DatabaseHealth::default()
     });
     NodeStatus {
-        applied: (100, 1),
+        applied: Position { term: 1, index: 100 },
         database: PathBuf::from(format!("/n1/2/db/{generation}/db.sqlite")),
         health,
         ..NodeStatus::default()
