@@ -129,7 +129,9 @@ impl TableNames {
             let mut rows = statement.raw_query();
             while let Some(row) = rows.next()? {
                 let name = String::from_utf8_lossy(row.get_ref(1)?.as_bytes().unwrap_or_default());
-                if let (true, Ok(root_page)) = (is_selected(&name), row.get(0)) {
+                if is_selected(&name)
+                    && let Ok(root_page) = row.get(0)
+                {
                     self.by_root_page.insert(root_page, name.into_owned());
                 }
             }

@@ -182,13 +182,16 @@ pub(crate) fn read_floor(path: &Path) -> Result<Option<WalFloor>, Error> {
     }
     let version = read_u64_le(&bytes, 8);
     let frames = u32::try_from(read_u64_le(&bytes, 24));
-    let (true, FLOOR_VERSION, Ok(frames)) = (bytes[..8] == FLOOR_MAGIC, version, frames) else {
-        return Err(Error::UnrecognizedFile {
-            path: path.to_owned(),
-            reason: format!(
-                "has version {version}, but this release supports only version {FLOOR_VERSION}; upgrade this node"
-            ),
-        });
+    let frames = match frames {
+        Ok(frames) if bytes[..8] == FLOOR_MAGIC && version == FLOOR_VERSION => frames,
+        _ => {
+            return Err(Error::UnrecognizedFile {
+                path: path.to_owned(),
+                reason: format!(
+                    "has version {version}, but this release supports only version {FLOOR_VERSION}; upgrade this node"
+                ),
+            });
+        }
     };
     Ok(Some(WalFloor {
         salts: read_u64_le(&bytes, 16).to_le_bytes(),

@@ -313,13 +313,15 @@ impl KeyColumn {
 /// The rows after the key `(1, 5)` are those with `a=1 AND b>5`, followed by those with `a>1`. The row value comparison
 /// `(a, b) > (1, 5)` would be wrong if only one of the columns is descending.
 fn make_after_filter(columns: &[KeyColumn]) -> String {
-    let terms = (1..)
-        .zip(columns)
-        .map(|(number, column)| match number == columns.len() {
-            true if column.is_descending => column.compare("<", number),
-            true => column.compare(">", number),
-            false => column.compare("=", number),
-        });
+    let terms = (1..).zip(columns).map(|(number, column)| {
+        if number != columns.len() {
+            column.compare("=", number)
+        } else if column.is_descending {
+            column.compare("<", number)
+        } else {
+            column.compare(">", number)
+        }
+    });
     format!("WHERE {}", terms.collect::<Vec<_>>().join(" AND "))
 }
 

@@ -44,10 +44,12 @@ impl LocalFailure {
     fn into_error(self, what: &str) -> Error {
         let what = what.to_owned();
         let message = self.to_string();
-        match self.is_resource_exhausted {
-            true if self.operation == MEMORY_LIMIT_OPERATION => Error::OutOfMemory(self.message),
-            true => Error::ResourceExhausted { what, message },
-            false => Error::NodeFailure { what, message },
+        if !self.is_resource_exhausted {
+            Error::NodeFailure { what, message }
+        } else if self.operation == MEMORY_LIMIT_OPERATION {
+            Error::OutOfMemory(self.message)
+        } else {
+            Error::ResourceExhausted { what, message }
         }
     }
 }

@@ -469,7 +469,9 @@ impl PrivateWal {
         if !first.is_empty() {
             first.copy_from_slice(&self.memory[offset as usize..][..first.len()]);
         }
-        if let (Some(file), false) = (&self.file, rest.is_empty()) {
+        if let Some(file) = &self.file
+            && !rest.is_empty()
+        {
             file.read_exact_at(rest, offset + in_memory as u64 - WAL_MEMORY_BYTES_MAX)?;
         }
         Ok(length)

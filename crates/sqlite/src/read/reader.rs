@@ -562,7 +562,8 @@ impl Reader {
             // Check the limits between rows too. The sink may have been slow, and the progress handler is triggered by
             // steps rather than by time.
             let is_check_due = *row_count <= ROWS_BETWEEN_CHECKS || row_count.is_multiple_of(ROWS_BETWEEN_CHECKS);
-            if let (true, Ok(StepStatus::Row)) = (is_check_due, &step)
+            if is_check_due
+                && matches!(step, Ok(StepStatus::Row))
                 && let Some(reason) = self.monitor.check()
             {
                 return Err(StopReason::Interrupted(reason));

@@ -154,13 +154,12 @@ impl Engine<'_> {
     fn affects_authorization(&self, definition: &Definition<'_>) -> bool {
         let virtual_tables = self.context.virtual_tables.lock();
         let protected_tables = self.context.protected_tables.lock();
-        let affects_hidden_reads = match protected_tables.schema_may_hide_tables() {
+        let affects_hidden_reads = if protected_tables.schema_may_hide_tables() {
             // A virtual table may read a view, whose program can change with any new object.
-            true => !virtual_tables.definitions.is_empty(),
-            false => {
-                let words = ["using", "natural", "sqlite_master", "sqlite_schema"];
-                matches!(definition.kind, "view" | "trigger") && words.iter().any(|word| definition.sql.contains(word))
-            }
+            !virtual_tables.definitions.is_empty()
+        } else {
+            let words = ["using", "natural", "sqlite_master", "sqlite_schema"];
+            matches!(definition.kind, "view" | "trigger") && words.iter().any(|word| definition.sql.contains(word))
         };
         affects_hidden_reads
             || self.context.schema.lock().has_unconnected_virtual_table

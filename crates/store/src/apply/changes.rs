@@ -335,10 +335,15 @@ impl ChangeLog {
             // next segment.
             let is_old = next.since_us < now_us.saturating_sub(age_us);
             let is_too_large = self.exceeds_size_limit(&segments);
-            let reason = match self.awaits_delivery(first) {
-                false if is_old || is_too_large => "",
-                true if is_too_large && self.0.limits.discards_undelivered => "-changes-bytes-max was reached",
-                _ => return,
+            let reason = if self.awaits_delivery(first) {
+                if !is_too_large || !self.0.limits.discards_undelivered {
+                    return;
+                }
+                "-changes-bytes-max was reached"
+            } else if is_old || is_too_large {
+                ""
+            } else {
+                return;
             };
             self.remove_first_segment(&mut segments, reason);
         }

@@ -77,10 +77,8 @@ pub(crate) async fn enable_if_agreed(
         }),
         ..SettingsChange::default()
     };
-    match (Node { inner: inner.clone() })
-        .change_settings(change, inner.config.progress_timeout())
-        .await
-    {
+    let node = Node { inner: inner.clone() };
+    match node.change_settings(change, inner.config.progress_timeout()).await {
         Ok(_) => info!(
             extensions = format_names(&agreed),
             "enabled the extensions that are available on all nodes"
@@ -92,7 +90,7 @@ pub(crate) async fn enable_if_agreed(
 /// Calls [`enable_if_agreed`] in a single-node cluster, so that the extensions are enabled by the time the node is
 /// ready.
 pub(crate) async fn enable_if_single_node(inner: &Arc<Inner>) {
-    let members = (Node { inner: inner.clone() }).members();
+    let members = Node { inner: inner.clone() }.members();
     if members.iter().all(|member| member.peer.id == inner.peer.id) {
         enable_if_agreed(inner, &members, &BTreeMap::new()).await;
     }

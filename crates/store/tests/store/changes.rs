@@ -108,7 +108,10 @@ async fn write_changes(change: impl Fn(&mut Config)) -> (Cluster, u64) {
 
 #[tokio::test(start_paused = true)]
 async fn default_size_limit_keeps_undelivered_changes_and_reports_a_stall() {
-    let with_cdc = |config: &mut Config| (config.changes_bytes_max, config.delivers_changes) = (16_000, true);
+    let with_cdc = |config: &mut Config| {
+        config.changes_bytes_max = 16_000;
+        config.delivers_changes = true;
+    };
     let (mut cluster, created) = write_changes(with_cdc).await;
     cluster.nodes.remove(0).shutdown().await;
     cluster.network.unregister("a:4002");

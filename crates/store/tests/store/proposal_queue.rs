@@ -28,10 +28,8 @@ async fn form_cluster_with_table(names: &[&str]) -> (Cluster, Node) {
 }
 
 fn spawn_write(node: &Node, sql: &str, options: WriteOptions) -> PendingWrite {
-    let (node, write) = (
-        node.clone(),
-        node.stamp(vec![Statement::new(sql)], RequestKind::Execute, true),
-    );
+    let write = node.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
+    let node = node.clone();
     tokio::spawn(async move { node.write_with_options(write, options, TIMEOUT).await.0 })
 }
 

@@ -302,10 +302,11 @@ impl Download {
         metrics
             .transfers_resumed
             .fetch_add((offset > 0).into(), Ordering::Relaxed);
-        let changes_from = match raft_node.health.is_quarantined() {
+        let changes_from = if raft_node.health.is_quarantined() {
             // A quarantined node's captured row changes may be incorrect too, so request all of the sender's changes.
-            true => 0,
-            false => transfer::last_segment_start(&transfer::changes_dir(&raft_node.databases.generations_dir())),
+            0
+        } else {
+            transfer::last_segment_start(&transfer::changes_dir(&raft_node.databases.generations_dir()))
         };
         let requested = send_message(&duplex.tx, BulkFrameKind::Start(StartRequest { offset, changes_from })).await;
         requested.map_err(ReceiveError::Interrupted)?;
