@@ -229,7 +229,8 @@ impl Reservation {
             self.resize(bytes);
             return Ok(());
         }
-        let (pool, more) = (self.pool, bytes - self.bytes);
+        let pool = self.pool;
+        let more = bytes - self.bytes;
         let fill_max = match pool.cancel_above.load(Relaxed) {
             // Always grant memory for a very small result. The statement has already been executed, so denying the
             // reservation would only hide the outcome from the client.
@@ -257,9 +258,10 @@ impl Reservation {
     /// Fails if this reservation has been canceled because the process is near its memory limit. Work that can run for
     /// a long time without growing its reservation calls this periodically.
     pub fn check_canceled(&self) -> Result<(), Exhausted> {
-        match self.bytes > self.pool.cancel_above.load(Relaxed) {
-            true => Err(self.exhausted_error(self.bytes)),
-            false => Ok(()),
+        if self.bytes > self.pool.cancel_above.load(Relaxed) {
+            Err(self.exhausted_error(self.bytes))
+        } else {
+            Ok(())
         }
     }
 

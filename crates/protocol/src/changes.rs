@@ -148,7 +148,11 @@ impl ChangeGroup {
         let mut group = Self::default();
         // A protobuf key is `tag << 3 | wire type`. Peek at the tag without consuming the key, so that the first table
         // remains in `encoded`.
-        while (encoded.chunk().first()).is_some_and(|key| u32::from(key >> 3) < TABLES_TAG) {
+        while encoded
+            .chunk()
+            .first()
+            .is_some_and(|key| u32::from(key >> 3) < TABLES_TAG)
+        {
             let (tag, wire_type) = encoding::decode_key(encoded)?;
             group.merge_field(tag, wire_type, encoded, DecodeContext::default())?;
         }
@@ -228,9 +232,10 @@ fn decode_change(
 /// Reads a length prefix and returns the field that follows it.
 fn take_length_delimited<B: Buf>(encoded: &mut B) -> Result<Take<&mut B>, ChangeDecodeError> {
     let length = prost::decode_length_delimiter(&mut *encoded)?;
-    match length <= encoded.remaining() {
-        true => Ok(encoded.take(length)),
-        false => Err(ChangeDecodeError::Corrupt),
+    if length <= encoded.remaining() {
+        Ok(encoded.take(length))
+    } else {
+        Err(ChangeDecodeError::Corrupt)
     }
 }
 

@@ -210,7 +210,10 @@ impl Flusher {
 
     /// Writes the buffer to the active segment and fsyncs the segment. This one fsync makes the whole batch durable.
     fn write_and_sync(&mut self) -> Result<(), Error> {
-        let Some(active) = self.active.as_mut().filter(|_| !self.buffer.is_empty()) else {
+        if self.buffer.is_empty() {
+            return Ok(());
+        }
+        let Some(active) = self.active.as_mut() else {
             return Ok(());
         };
         let segment = &active.segment;
@@ -297,7 +300,9 @@ impl Flusher {
     fn encode_batch(&mut self, batch: &mut Batch) {
         let Some(active) = &self.active else { return };
         let buffer = &mut self.buffer;
-        let (seed, start, flushed) = (active.segment.seed, active.offset, active.stream_offset());
+        let seed = active.segment.seed;
+        let start = active.offset;
+        let flushed = active.stream_offset();
         for item in &batch.items {
             let offset = frame_offset(start + buffer.len() as u64);
             batch.offsets.push(offset);

@@ -104,10 +104,8 @@ pub(crate) fn recover(disk: &dyn LogDisk, options: &LogOptions) -> Result<Recove
     let generation = names.last().map_or(1, |name| name.generation() + 1);
     let recovered = replay.into_recovered(spare_segments, generation);
     let log_metadata = &recovered.index.log_metadata;
-    let (purged, last) = (
-        log_metadata.purged.map_or(0, |at| at.index),
-        log_metadata.last.map_or(0, |at| at.index),
-    );
+    let purged = log_metadata.purged.map_or(0, |at| at.index);
+    let last = log_metadata.last.map_or(0, |at| at.index);
     info!(purged, last, segments = recovered.segments.len(), "opened Raft log");
     Ok(recovered)
 }
@@ -246,7 +244,10 @@ impl LogReplay {
 
     /// Returns an error if a missing segment contained records that were not purged.
     fn check_no_records_missing(&self) -> Result<(), Error> {
-        let Some(oldest) = self.segments.front().filter(|_| self.has_gap) else {
+        if !self.has_gap {
+            return Ok(());
+        }
+        let Some(oldest) = self.segments.front() else {
             return Ok(());
         };
         let Some((from, through)) = self.index.missing_range() else {

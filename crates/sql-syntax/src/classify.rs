@@ -151,7 +151,8 @@ impl<'q> Pragma<'q> {
     pub fn parse(sql: &'q str) -> Option<Self> {
         let mut words = tokenize(sql);
         words.accept_keyword("PRAGMA").then_some(())?;
-        let (mut name, mut is_exact) = (words.next()?, true);
+        let mut name = words.next()?;
+        let mut is_exact = true;
         if words.accept_keyword(".") {
             is_exact = unquoted(name).eq_ignore_ascii_case("main");
             name = words.next()?;
@@ -180,9 +181,10 @@ impl<'q> Pragma<'q> {
     /// Returns what [`classify`] returns for this statement.
     pub fn kind(&self) -> StatementKind {
         if self.name == "db_timeout" {
-            let milliseconds = self.value.map(str::parse).transpose().ok().filter(|_| self.is_exact);
-            let timeout = milliseconds.map(TimeoutPragma::Statement);
-            return timeout.map_or(StatementKind::Other, StatementKind::Timeout);
+            return match self.value.map(str::parse).transpose() {
+                Ok(milliseconds) if self.is_exact => StatementKind::Timeout(TimeoutPragma::Statement(milliseconds)),
+                _ => StatementKind::Other,
+            };
         }
         if self.name == "busy_timeout" && self.is_exact {
             return StatementKind::Timeout(TimeoutPragma::Busy(self.value.map(parse_busy_timeout)));
@@ -192,7 +194,12 @@ impl<'q> Pragma<'q> {
             .iter()
             .any(|suffix| self.name.ends_with(suffix));
         let is_maintenance = ["optimize", "incremental_vacuum"].contains(&self.name.as_str());
-        match (Setting::from_name(&self.name).filter(|_| self.is_exact), self.value) {
+        let setting = if self.is_exact {
+            Setting::from_name(&self.name)
+        } else {
+            None
+        };
+        match (setting, self.value) {
             (Some(setting), Some(value)) => StatementKind::Set(setting, parse_bool(value)),
             (Some(setting), None) => StatementKind::Get(setting),
             (None, value) if is_report || value.is_none() && !is_maintenance => StatementKind::Query,
@@ -239,7 +246,8 @@ pub fn classify(statement: &str) -> StatementKind {
 
 /// Skips the common table expressions after WITH, and returns the keyword that starts the statement itself.
 fn find_verb_after_ctes<'q>(words: &mut Tokens<'q>) -> Option<&'q str> {
-    let (mut depth, mut previous) = (0_usize, "");
+    let mut depth = 0_usize;
+    let mut previous = "";
     for word in words {
         match word {
             "(" => depth += 1,

@@ -80,7 +80,8 @@ impl ParenthesisGroup {
     fn end_part(&mut self) {
         let part = self.tokens.min(EXPRESSION_TOKENS_MAX) * TOKEN_STACK_BYTES + self.inner_stack_bytes;
         self.deepest_part_bytes = self.deepest_part_bytes.max(part);
-        (self.tokens, self.inner_stack_bytes) = (0, 0);
+        self.tokens = 0;
+        self.inner_stack_bytes = 0;
     }
 
     fn stack_bytes(mut self) -> u64 {
@@ -231,16 +232,18 @@ impl SchemaCost {
 
     /// Like [`find_too_deep_view`], but reads the schema only if necessary.
     pub(crate) fn find_too_deep_view(&self, connection: &Connection) -> rusqlite::Result<Option<String>> {
-        match self.view_stack_bytes <= NESTING_STACK_BYTES_MAX {
-            true => Ok(None),
-            false => find_too_deep_view(connection),
+        if self.view_stack_bytes <= NESTING_STACK_BYTES_MAX {
+            Ok(None)
+        } else {
+            find_too_deep_view(connection)
         }
     }
 
     fn check_bounds(&self) -> Result<(), &'static str> {
-        match self.bytes <= SCHEMA_BYTES_MAX && self.tokens <= SCHEMA_TOKENS_MAX {
-            true => Ok(()),
-            false => Err(SCHEMA_TOO_LARGE_MESSAGE),
+        if self.bytes <= SCHEMA_BYTES_MAX && self.tokens <= SCHEMA_TOKENS_MAX {
+            Ok(())
+        } else {
+            Err(SCHEMA_TOO_LARGE_MESSAGE)
         }
     }
 
@@ -255,7 +258,8 @@ impl SchemaCost {
                 tokens += sql_syntax::tokenize(&text?).count();
             }
         }
-        (self.bytes, self.tokens) = (bytes, tokens);
+        self.bytes = bytes;
+        self.tokens = tokens;
         Ok(())
     }
 }
@@ -312,7 +316,8 @@ impl<'v> ViewStackEstimator<'v> {
         // Insert a placeholder, which ends the recursion if views refer to each other in a cycle. SQLite rejects
         // circular views anyway.
         self.estimates.insert(name, 0);
-        let (definitions, mut referenced_views) = (self.definitions, BTreeSet::new());
+        let definitions = self.definitions;
+        let mut referenced_views = BTreeSet::new();
         let own = estimate_cost(definitions.get(name)?, |token| {
             let token = sql_syntax::unquoted(token).to_ascii_lowercase();
             referenced_views.extend(definitions.get_key_value(&token).map(|(view, _)| view.as_str()));

@@ -440,7 +440,8 @@ fn take_snapshot(
             })
             .map(|()| number)
     };
-    let (mut applied, mut content_id) = (0, 0);
+    let mut applied = 0;
+    let mut content_id = 0;
     reader
         .for_each_row(SELECT_APPLIED_STATE, &[], |row| {
             if let [index, CellRef::Integer(effect), CellRef::Integer(clock_us)] = row {
@@ -455,7 +456,8 @@ fn take_snapshot(
         })
         .map_err(convert_error)?;
     let page_count = number(SELECT_PAGE_COUNT).map_err(convert_error)?;
-    let (mut page_bytes, mut schema_version) = (0, [0; 4]);
+    let mut page_bytes = 0;
+    let mut schema_version = [0; 4];
     reader
         .for_each_row(SELECT_PAGE, &[CellRef::Integer(1)], |row| {
             if let [CellRef::Blob(page)] = row {
@@ -524,7 +526,10 @@ impl Fork {
 
     /// Returns whether all entries that the fork includes have been published.
     pub fn is_published(&self) -> bool {
-        (self.snapshot.pending.as_ref()).is_none_or(|it| it.last_commit().is_published())
+        self.snapshot
+            .pending
+            .as_ref()
+            .is_none_or(|it| it.last_commit().is_published())
     }
 
     /// Returns the snapshot's [`ReplicaState::content_id`](crate::ReplicaState::content_id).
@@ -578,7 +583,10 @@ impl Fork {
         seed: u64,
     ) -> Result<ForkStatementResult, ForkError> {
         self.check_snapshot()?;
-        let Some(connection) = self.connection.as_ref().filter(|_| !self.has_ended) else {
+        if self.has_ended {
+            return Err(ForkError::Ended);
+        }
+        let Some(connection) = self.connection.as_ref() else {
             return Err(ForkError::Ended);
         };
         let memory_scope = MemoryScope::for_read();
@@ -593,7 +601,10 @@ impl Fork {
         let outcome = self.run.execute_sql(connection.engine(), &self.limits, &timed);
         // The commit could not replay such a failure with the same result on every replica, so the transaction ends.
         let outcome = outcome.or_else(|error| {
-            (connection.engine().attribute_to_statement(error)).map(ForkStatementResult::ending_transaction)
+            connection
+                .engine()
+                .attribute_to_statement(error)
+                .map(ForkStatementResult::ending_transaction)
         });
         let outcome = self.classify_outcome(outcome);
         // A result that can differ between nodes may depend on the first page, e.g. that of `PRAGMA page_count`.
@@ -618,10 +629,10 @@ impl Fork {
     pub fn describe(&self, text: &str) -> Option<Result<StatementDescription, SqlError>> {
         let verb =
             sql_syntax::tokenize(text).find(|word| !sql_syntax::is_one_of(word, &["EXPLAIN", "QUERY", "PLAN"]))?;
-        let connection = self
-            .connection
-            .as_ref()
-            .filter(|_| !verb.eq_ignore_ascii_case("PRAGMA"))?;
+        if verb.eq_ignore_ascii_case("PRAGMA") {
+            return None;
+        }
+        let connection = self.connection.as_ref()?;
         let memory_scope = MemoryScope::for_read();
         let described = match connection.engine().prepare(text) {
             Ok((statement, ..)) => Ok(statement.map_or_else(StatementDescription::default, |mut statement| {
@@ -649,9 +660,10 @@ impl Fork {
         if self.snapshot.is_discarded() {
             return Err(ForkError::Discarded);
         }
-        match self.snapshot.is_aborted() {
-            true => Err(ForkError::Aborted),
-            false => Ok(()),
+        if self.snapshot.is_aborted() {
+            Err(ForkError::Aborted)
+        } else {
+            Ok(())
         }
     }
 
@@ -664,7 +676,7 @@ impl Fork {
             return Err(ForkError::LimitExceeded(message));
         }
         let take_flag =
-            |connection: &ForkConnection| (connection.context.has_seen_corruption).swap(false, Ordering::Relaxed);
+            |connection: &ForkConnection| connection.context.has_seen_corruption.swap(false, Ordering::Relaxed);
         if self.connection.as_ref().is_some_and(take_flag) {
             self.readers.report_corruption();
         }

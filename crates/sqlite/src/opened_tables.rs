@@ -129,7 +129,9 @@ impl TableNames {
             let mut rows = statement.raw_query();
             while let Some(row) = rows.next()? {
                 let name = String::from_utf8_lossy(row.get_ref(1)?.as_bytes().unwrap_or_default());
-                if let (true, Ok(root_page)) = (is_selected(&name), row.get(0)) {
+                if is_selected(&name)
+                    && let Ok(root_page) = row.get(0)
+                {
                     self.by_root_page.insert(root_page, name.into_owned());
                 }
             }
@@ -215,8 +217,9 @@ impl TableNames {
                 // P1 is the cursor, P2 is the root page, and P3 is 0 for the main database.
                 (b"OpenRead" | b"ReopenIdx", _) => {
                     schema_cursors.extend((p2 == SCHEMA_ROOT_PAGE).then_some(p1));
-                    let name = self.by_root_page.get(&p2).filter(|_| p3 == 0);
-                    opened.names.extend(name.cloned());
+                    if p3 == 0 {
+                        opened.names.extend(self.by_root_page.get(&p2).cloned());
+                    }
                 }
                 (b"Column", _) if p2 == ROOT_PAGE_COLUMN && schema_cursors.contains(&p1) => {
                     opened.reads_root_pages = true;

@@ -633,11 +633,10 @@ impl Quarantine {
     pub(crate) fn persist(&self, generation: u64) {
         let mut persisted_generation = self.persisted_generation.lock();
         let Some(reason) = self.reason() else { return };
-        let Some(path) = self
-            .path
-            .as_deref()
-            .filter(|_| *persisted_generation != Some(generation))
-        else {
+        if *persisted_generation == Some(generation) {
+            return;
+        }
+        let Some(path) = self.path.as_deref() else {
             return;
         };
         match QUARANTINE_FORMAT.write(path, &QuarantineRecord { generation, reason }) {
@@ -785,7 +784,8 @@ impl DatabaseOrigin {
     /// Records that the database in `dir` came from `source` and includes all entries through `index`. Must be called
     /// before the database becomes current. `root` is the root of the source's own database, if that is unconfirmed.
     pub(crate) fn record(dir: &Path, source: NodeId, root: Option<NodeId>, index: u64) -> Result<(), Error> {
-        let (source, root) = (source.0, root.map_or(0, |root| root.0));
+        let source = source.0;
+        let root = root.map_or(0, |root| root.0);
         Ok(ORIGIN_FORMAT.write(&dir.join(ORIGIN_FILE), &OriginRecord { source, index, root })?)
     }
 

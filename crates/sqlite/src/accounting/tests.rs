@@ -70,7 +70,10 @@ impl TestDatabase {
             ..WriteRequest::default()
         };
         self.writer.begin().unwrap();
-        match (self.writer).run(&request, SavepointPolicy::Always, RetryState::default()) {
+        match self
+            .writer
+            .run(&request, SavepointPolicy::Always, RetryState::default())
+        {
             Ok(AttemptOutcome::Done(executed)) => Some(format!("{:?}", executed.reply.outcomes[0].kind)),
             Ok(_) => Some("rolled back".to_owned()),
             Err(Error::OutOfMemory(_)) => None,
@@ -178,7 +181,8 @@ fn own_functions_survive_allocation_failures() {
     }
     // SQLite takes small values from a preallocated buffer, so these must be long. A parameter is not NUL-terminated,
     // so reading it as text makes a copy.
-    let (text, blob) = ("?1", "zeroblob(2000)");
+    let text = "?1";
+    let blob = "zeroblob(2000)";
     let parameter = Parameter {
         value: Some(Value::Text(format!("{:>2000}", "2000"))),
         ..Parameter::default()

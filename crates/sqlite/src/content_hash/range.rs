@@ -99,7 +99,8 @@ impl ContentSnapshot {
             if start.is_none() {
                 self.add_schema_to_hasher(&mut row_hasher)?;
             }
-            let (mut finished_tables, mut next) = (Vec::new(), None);
+            let mut finished_tables = Vec::new();
+            let mut next = None;
             for (name, has_pages, has_rowid) in self.list_tables_from(start.map_or("", |start| &start.table))? {
                 if has_pages {
                     let table = self.describe_table(name.clone(), has_rowid)?;
@@ -155,7 +156,9 @@ impl ContentSnapshot {
         // the row deliberately.
         open::set_pragma(connection, "ignore_check_constraints", "ON")?;
         let mut tables = range.finished_tables.clone();
-        if let Some(tables) = tables.as_mut().filter(|_| range.next.is_none()) {
+        if let Some(tables) = tables.as_mut()
+            && range.next.is_none()
+        {
             let internal = self.query_strings(SELECT_INTERNAL_TABLES, "sqlite_schema");
             tables.extend(internal.map_err(|error| self.snapshot_guard.convert_error(error))?);
         }
@@ -210,12 +213,13 @@ impl ContentSnapshot {
         let key = table.list_search_key();
         let values: Vec<CellRef<'_>> = after_key.iter().map(|value| decode_key_value(value)).collect();
         // The length differs at the start of a table, or if the table was recreated since the previous range.
-        let filters = match !key.is_empty() && values.len() == key.len() {
-            true => (1..=key.len())
+        let filters = if !key.is_empty() && values.len() == key.len() {
+            (1..=key.len())
                 .rev()
                 .map(|length| (make_after_filter(&key[..length]), length))
-                .collect(),
-            false => vec![(String::new(), 0)],
+                .collect()
+        } else {
+            vec![(String::new(), 0)]
         };
         for (filter, length) in filters {
             let (Some(mut statement), _) = self
@@ -297,7 +301,8 @@ impl Table {
 impl KeyColumn {
     /// Returns an expression that compares the column with the parameter `number`.
     fn compare(&self, operator: &str, number: usize) -> String {
-        let (name, collation) = (quote_identifier(&self.name), quote_identifier(&self.collation));
+        let name = quote_identifier(&self.name);
+        let collation = quote_identifier(&self.collation);
         format!("{name} {operator} ?{number} COLLATE {collation}")
     }
 }
@@ -308,13 +313,15 @@ impl KeyColumn {
 /// The rows after the key `(1, 5)` are those with `a=1 AND b>5`, followed by those with `a>1`. The row value comparison
 /// `(a, b) > (1, 5)` would be wrong if only one of the columns is descending.
 fn make_after_filter(columns: &[KeyColumn]) -> String {
-    let terms = (1..)
-        .zip(columns)
-        .map(|(number, column)| match number == columns.len() {
-            true if column.is_descending => column.compare("<", number),
-            true => column.compare(">", number),
-            false => column.compare("=", number),
-        });
+    let terms = (1..).zip(columns).map(|(number, column)| {
+        if number != columns.len() {
+            column.compare("=", number)
+        } else if column.is_descending {
+            column.compare("<", number)
+        } else {
+            column.compare(">", number)
+        }
+    });
     format!("WHERE {}", terms.collect::<Vec<_>>().join(" AND "))
 }
 

@@ -42,11 +42,14 @@ pub(crate) const MEMORY_LIMIT_OPERATION: &str = "allocate memory";
 impl LocalFailure {
     /// Converts this failure into an [`Error`]. `what` is the verb phrase that completes "could not ...".
     fn into_error(self, what: &str) -> Error {
-        let (what, message) = (what.to_owned(), self.to_string());
-        match self.is_resource_exhausted {
-            true if self.operation == MEMORY_LIMIT_OPERATION => Error::OutOfMemory(self.message),
-            true => Error::ResourceExhausted { what, message },
-            false => Error::NodeFailure { what, message },
+        let what = what.to_owned();
+        let message = self.to_string();
+        if !self.is_resource_exhausted {
+            Error::NodeFailure { what, message }
+        } else if self.operation == MEMORY_LIMIT_OPERATION {
+            Error::OutOfMemory(self.message)
+        } else {
+            Error::ResourceExhausted { what, message }
         }
     }
 }

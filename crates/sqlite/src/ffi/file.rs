@@ -31,7 +31,7 @@ use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods};
 
 use crate::disk::{self, FaultAction, FileFaults, LocalFailure};
 use crate::error;
-use crate::ffi::head::Head;
+use crate::ffi::head::{Head, LockRange};
 use crate::read_ahead;
 use crate::wal::{self, WalFloor};
 
@@ -281,7 +281,7 @@ macro_rules! call {
 impl FileState {
     /// Returns the head if this file is the WAL of the write connection.
     fn head_of_wal(&self) -> Option<&Arc<Head>> {
-        self.head.get().filter(|_| self.is_wal)
+        if self.is_wal { self.head.get() } else { None }
     }
 
     /// Records a failed `operation` on this thread, where [`disk::check_failure`] finds it. Returns `code` unchanged.
@@ -329,7 +329,9 @@ impl FileState {
 
     /// Fsyncs the file's directory, unless an earlier call has already done so.
     fn sync_dir_once(&self) -> io::Result<()> {
-        if let Some(path) = self.path.as_deref().filter(|_| !self.is_dir_synced.get()) {
+        if let Some(path) = self.path.as_deref()
+            && !self.is_dir_synced.get()
+        {
             disk::sync_parent_dir(path, self.injector.as_deref())?;
             self.is_dir_synced.set(true);
         }
@@ -358,7 +360,8 @@ unsafe extern "C" fn read(file: *mut sqlite3_file, buffer: *mut c_void, length: 
     // SAFETY: `file` is open, `buffer` has `length` writable bytes.
     unsafe {
         read_ahead::before_read(file.addr(), offset as u64, length as u64, |offset, chunk| {
-            let (buffer, length) = (chunk.as_mut_ptr().cast(), chunk.len() as c_int);
+            let buffer = chunk.as_mut_ptr().cast();
+            let length = chunk.len() as c_int;
             call!(
                 file,
                 xRead,
@@ -549,7 +552,10 @@ unsafe fn raise_floor_before_checkpoint(file: *mut sqlite3_file) {
     // SAFETY: guaranteed by the caller.
     unsafe {
         let state = state(file);
-        let Some(database) = state.path.as_deref().filter(|_| state.maintains_floor) else {
+        if !state.maintains_floor {
+            return;
+        }
+        let Some(database) = state.path.as_deref() else {
             return;
         };
         let raised = match read_checkpoint_floor(file) {
@@ -636,7 +642,7 @@ unsafe extern "C" fn shm_lock(file: *mut sqlite3_file, offset: c_int, count: c_i
     // SAFETY: `file` is open.
     unsafe {
         if let Some(head) = state(file).head.get() {
-            return head.lock_private_index((offset, count), flags);
+            return head.lock_private_index(LockRange { offset, count }, flags);
         }
         let code = call!(file, xShmLock, ffi::SQLITE_IOERR_SHMLOCK, offset, count, flags);
         record_if_failed(file, "lock shared memory", code)

@@ -54,13 +54,17 @@ impl ForkSnapshot {
     /// Reads from the database file at `offset` into `buffer`, and returns the number of bytes read.
     pub(crate) fn read(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, PageUnavailable> {
         let reader = self.reader.lock();
-        let Some(reader) = reader.as_ref().filter(|_| !self.is_aborted()) else {
+        if self.is_aborted() {
+            return Err(PageUnavailable);
+        }
+        let Some(reader) = reader.as_ref() else {
             return Err(PageUnavailable);
         };
         let mut filled = 0;
         while filled < buffer.len() && offset + (filled as u64) < self.bytes() {
             let at = offset + filled as u64;
-            let (number, page_offset) = (at / self.page_bytes as u64 + 1, (at % self.page_bytes as u64) as usize);
+            let number = at / self.page_bytes as u64 + 1;
+            let page_offset = (at % self.page_bytes as u64) as usize;
             let length = (self.page_bytes - page_offset).min(buffer.len() - filled);
             let read = self.read_page(reader, number as u32, page_offset, &mut buffer[filled..][..length]);
             // Check after the read, because the frames of a discarded commit are overwritten or truncated.
@@ -128,7 +132,9 @@ impl ForkSnapshot {
         // Keep the lock while interrupting. Otherwise this fork could be dropped in the meantime, and the interrupt
         // could hit the next fork that uses the same connection.
         let reader = self.reader.lock();
-        if let Some(reader) = reader.as_ref().filter(|_| !self.is_aborted()) {
+        if let Some(reader) = reader.as_ref()
+            && !self.is_aborted()
+        {
             self.is_aborted.store(true, Ordering::Release);
             if let Err(error) = reader.run_control_statement(ControlStatement::Commit) {
                 tracing::warn!(%error, "could not release the snapshot of an aborted transaction");

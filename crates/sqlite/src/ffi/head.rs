@@ -61,12 +61,17 @@ const DATABASE_SIZE_OFFSET: usize = 4;
 /// The first lock and the number of locks in a call to `xShmLock`.
 ///
 /// Source: <https://sqlite.org/walformat.html#wal_locks>
-type LockRange = (c_int, c_int);
-const WRITE_LOCK: LockRange = (0, 1);
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct LockRange {
+    pub offset: c_int,
+    pub count: c_int,
+}
+
+const WRITE_LOCK: LockRange = LockRange { offset: 0, count: 1 };
 /// The checkpoint lock, which recovery also takes.
 const CHECKPOINT_LOCK_OFFSET: c_int = 1;
 /// Read marks 1 to 4, which SQLite locks together only to restart the WAL.
-const RESTART_LOCK: LockRange = (4, 4);
+const RESTART_LOCK: LockRange = LockRange { offset: 4, count: 4 };
 
 /// How long opening the head waits for another connection to release the write lock.
 const WRITE_LOCK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -273,11 +278,10 @@ impl Head {
             // Write the checksum first, because a checkpoint fsyncs the WAL and relies on all frames in the shared index.
             // Release the lock meanwhile, so that a stalled disk does not block the threads that open forks.
             MutexGuard::unlocked(&mut state, || self.write_checksum(&commit.header))?;
-            let shared = state
-                .shared
-                .as_ref()
-                .filter(|_| is_next(&state))
-                .ok_or_else(order_error)?;
+            if !is_next(&state) {
+                return Err(order_error());
+            }
+            let shared = state.shared.as_ref().ok_or_else(order_error)?;
             for frame in state.published.frames() + 1..=commit.header.frames() {
                 shared.region(region_number(frame)).append(frame, state.page_in(frame));
             }
@@ -290,7 +294,8 @@ impl Head {
     }
 
     fn write_checksum(&self, header: &IndexHeader) -> Result<(), Error> {
-        let (offset, checksum) = (self.checksum_offset(header.frames()), header.frame_checksum());
+        let offset = self.checksum_offset(header.frames());
+        let checksum = header.frame_checksum();
         let written = disk::with_faults(
             self.injector.as_deref(),
             |faults| faults.on_write(&self.wal_path, offset, &checksum),
@@ -313,7 +318,8 @@ impl Head {
     /// SQLite reported an error after it had committed. Returns whether there was such a commit.
     pub(crate) fn discard_unrecorded(&self) -> bool {
         let state = self.state.lock();
-        let (index, recorded) = (state.private[0].get(), state.last_recorded());
+        let index = state.private[0].get();
+        let recorded = state.last_recorded();
         let has_unrecorded = index.header() != recorded;
         if has_unrecorded {
             index.set_header(&recorded);
@@ -335,7 +341,8 @@ impl Head {
         }
         // The lock prevents a commit from being published before the snapshot is taken.
         begin_read()?;
-        let (mut frames, mut first) = (BTreeMap::new(), published_frames + 1);
+        let mut frames = BTreeMap::new();
+        let mut first = published_frames + 1;
         for (position, commit) in state.pending.iter().enumerate() {
             frames.extend((first..=commit.header.frames()).map(|frame| (state.page_in(frame), (frame, position))));
             first = commit.header.frames() + 1;
@@ -409,7 +416,7 @@ impl Head {
 
     /// Implements `xShmLock`. The private index needs no locks, but a restart of the WAL concerns all readers.
     pub(super) fn lock_private_index(&self, range: LockRange, flags: c_int) -> c_int {
-        if range.0 == CHECKPOINT_LOCK_OFFSET {
+        if range.offset == CHECKPOINT_LOCK_OFFSET {
             // A checkpoint on the write connection would copy pending frames.
             return ffi::SQLITE_BUSY;
         }
@@ -417,7 +424,10 @@ impl Head {
             return ffi::SQLITE_OK;
         }
         let mut state = self.state.lock();
-        let Some(shared) = state.shared.as_ref().filter(|_| state.pending.is_empty()) else {
+        if !state.pending.is_empty() {
+            return ffi::SQLITE_BUSY;
+        }
+        let Some(shared) = state.shared.as_ref() else {
             return ffi::SQLITE_BUSY;
         };
         if flags & ffi::SQLITE_SHM_LOCK != 0 {
@@ -428,7 +438,11 @@ impl Head {
         shared.region(0).restart(&header);
         let code = shared.change_lock(range, ffi::SQLITE_SHM_UNLOCK);
         state.published = header;
-        (state.private.iter().skip(RETAINED_REGIONS)).for_each(PrivateRegion::release_memory);
+        state
+            .private
+            .iter()
+            .skip(RETAINED_REGIONS)
+            .for_each(PrivateRegion::release_memory);
         code
     }
 }
@@ -493,7 +507,8 @@ impl SharedIndex {
     }
 
     /// Takes or releases exclusive locks. `action` is `SQLITE_SHM_LOCK` or `SQLITE_SHM_UNLOCK`.
-    fn change_lock(&self, (offset, count): LockRange, action: c_int) -> c_int {
+    fn change_lock(&self, range: LockRange, action: c_int) -> c_int {
+        let LockRange { offset, count } = range;
         let file = self.file.as_ptr();
         // SAFETY: the file stays open as long as the anchor, which runs no statements and so holds no locks itself.
         unsafe {
@@ -507,8 +522,10 @@ impl SharedIndex {
     /// Maps the regions up to `number`, extending the file if necessary, and returns region `number`.
     fn map(&mut self, number: usize) -> Result<&IndexRegion, c_int> {
         while self.regions.len() <= number {
-            let (file, mut region) = (self.file.as_ptr(), ptr::null_mut());
-            let (next, bytes) = (self.regions.len() as c_int, size_of::<IndexRegion>() as c_int);
+            let file = self.file.as_ptr();
+            let mut region = ptr::null_mut();
+            let next = self.regions.len() as c_int;
+            let bytes = size_of::<IndexRegion>() as c_int;
             // SAFETY: the file stays open as long as the anchor, and `region` is writable.
             let code = unsafe {
                 let map = (*(*file).pMethods).xShmMap.ok_or(ffi::SQLITE_IOERR_SHMMAP)?;
@@ -547,10 +564,14 @@ unsafe impl Send for PrivateRegion {}
 
 impl PrivateRegion {
     fn allocate() -> io::Result<Self> {
-        let (access, flags) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANON);
+        let access = libc::PROT_READ | libc::PROT_WRITE;
+        let flags = libc::MAP_PRIVATE | libc::MAP_ANON;
         // SAFETY: a new anonymous mapping affects no existing memory.
         let mapped = unsafe { libc::mmap(ptr::null_mut(), size_of::<IndexRegion>(), access, flags, -1, 0) };
-        let region = NonNull::new(mapped.cast()).filter(|_| mapped != libc::MAP_FAILED);
+        if mapped == libc::MAP_FAILED {
+            return Err(io::Error::last_os_error());
+        }
+        let region = NonNull::new(mapped.cast());
         region.map(Self).ok_or_else(io::Error::last_os_error)
     }
 

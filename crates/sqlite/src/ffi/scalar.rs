@@ -35,7 +35,7 @@ impl Call<'_> {
         compute: impl FnOnce() -> Result<T, String>,
     ) -> Result<Arc<T>, String> {
         // SAFETY: the context is valid during the call, and only this method stores auxiliary data in it.
-        let stored = unsafe { (ffi::sqlite3_get_auxdata(self.context, 0).cast::<CachedValue>()).as_ref() };
+        let stored = unsafe { ffi::sqlite3_get_auxdata(self.context, 0).cast::<CachedValue>().as_ref() };
         if let Some(value) = stored.and_then(|stored| Arc::clone(stored).downcast().ok()) {
             return Ok(value);
         }
@@ -63,7 +63,8 @@ pub(crate) fn register(
     let data = ptr::from_ref(function).cast_mut().cast();
     // SAFETY: the handle is alive, and `data` is static and is only read.
     let code = unsafe {
-        let (db, name) = (connection.handle(), name.as_ptr());
+        let db = connection.handle();
+        let name = name.as_ptr();
         ffi::sqlite3_create_function_v2(db, name, argument_count, flags, data, Some(call), None, None, None)
     };
     match code {

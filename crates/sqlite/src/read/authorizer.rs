@@ -263,7 +263,8 @@ pub(crate) fn describe(
 pub(crate) fn describe_prepared(statement: &mut CachedStatement<'_>) -> StatementDescription {
     let is_explain = statement.is_explain();
     let mut execution = statement.begin();
-    let (parameter_indexes, columns) = (1..=execution.parameter_count(), execution.columns());
+    let parameter_indexes = 1..=execution.parameter_count();
+    let columns = execution.columns();
     StatementDescription {
         parameters: parameter_indexes.map(|index| execution.parameter_name(index)).collect(),
         names: columns.names.clone(),
@@ -326,7 +327,7 @@ impl ReadAuthorizer {
         }
         let prepared = cached_connection.prepare(sql).and_then(|(mut statement, tail)| {
             let has_select = self.state.lock().has_select;
-            if let Some(statement) = statement.as_mut().filter(|_| has_select) {
+            if has_select && let Some(statement) = statement.as_mut() {
                 self.authorize_opened_tables(statement, &sql[..sql.len() - tail.len()])?;
             }
             Ok((statement, tail))
@@ -349,8 +350,9 @@ impl ReadAuthorizer {
                 // SQLite ignores `PRAGMA foreign_keys` inside a transaction, and every read runs in a transaction, so
                 // apply the setting through the C API instead.
                 if let Some(is_on) = state.foreign_keys {
-                    let set =
-                        (cached_connection.connection()).set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on);
+                    let set = cached_connection
+                        .connection()
+                        .set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on);
                     set.map_err(|error| PrepareError::Statement(to_sql_error(error)))?;
                 }
                 Ok(AuthorizedStatement {
@@ -458,9 +460,11 @@ impl AuthorizerState {
                 pragma_value,
             } => {
                 self.has_pragma = true;
-                self.foreign_keys = pragma_value
-                    .filter(|_| pragma_name.eq_ignore_ascii_case("foreign_keys"))
-                    .map(sql_syntax::parse_bool);
+                self.foreign_keys = if pragma_name.eq_ignore_ascii_case("foreign_keys") {
+                    pragma_value.map(sql_syntax::parse_bool)
+                } else {
+                    None
+                };
                 return self.authorize_pragma(pragma_name, pragma_value.is_some());
             }
             AuthAction::Transaction { .. } | AuthAction::Savepoint { .. } => {

@@ -43,7 +43,7 @@ use crate::ffi::connection;
 use crate::ffi::file::WalState;
 use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus, to_sql_error};
 use crate::limits::INLINE_VALUE_BYTES_MAX;
-use crate::open::{LengthLimitGuard, READER_BUSY_TIMEOUT};
+use crate::open::{LengthLimitGuard, LengthLimits, READER_BUSY_TIMEOUT};
 use crate::read::authorizer::{self, DenyReason, PrepareError, ReadAuthorizer, SqlClass};
 use crate::read::monitor::{InterruptReason, QueryCancelToken, QueryLimits, QueryMonitor};
 use crate::read::profiles::StatementProfiles;
@@ -241,9 +241,10 @@ impl Reader {
 
     /// Adds the statements of a query that has ended to the statement statistics.
     pub(super) fn finish_recording(&mut self, options: &QueryOptions) {
-        match options.is_internal {
-            true => self.recorder.get_mut().discard(),
-            false => self.recorder.get_mut().publish(),
+        if options.is_internal {
+            self.recorder.get_mut().discard()
+        } else {
+            self.recorder.get_mut().publish()
         }
     }
 
@@ -261,7 +262,8 @@ impl Reader {
     /// Describes the first statement of `sql` against the current schema. Fails if SQLite cannot prepare it.
     pub fn describe(&self, sql: &str) -> Result<StatementDescription, SqlError> {
         let memory_scope = MemoryScope::for_read();
-        let described = (self.begin_read())
+        let described = self
+            .begin_read()
             .and_then(|_transaction| authorizer::describe(&self.cached_connection, &self.authorizer, sql));
         let described = described.map_err(|error| {
             accounting::take_memory_error().map_or(error, |message| SqlError::with_code(ffi::SQLITE_NOMEM, message))
@@ -373,9 +375,12 @@ impl Reader {
                 // SQLite ignores `PRAGMA foreign_keys` inside a transaction, and every read runs in a transaction, so
                 // apply the setting through the C API instead.
                 Setting::ForeignKeys => {
-                    (self.connection()).set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on)?;
+                    self.connection()
+                        .set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY, is_on)?;
                 }
-                _ => (self.connection()).execute_batch(&format!("PRAGMA {}={is_on}", setting.name()))?,
+                _ => self
+                    .connection()
+                    .execute_batch(&format!("PRAGMA {}={is_on}", setting.name()))?,
             }
         }
         Ok(())
@@ -393,7 +398,9 @@ impl Reader {
         let started = self.monitor.now();
         let run = match self.monitor.check_at(started) {
             Some(reason) => Err(StopReason::Interrupted(reason)),
-            None => (self.run_sql(statement, options, sink)).and_then(|()| stop_if_denied_memory()),
+            None => self
+                .run_sql(statement, options, sink)
+                .and_then(|()| stop_if_denied_memory()),
         };
         if accounting::was_denied_memory() {
             // What the connection has cached may be incomplete, e.g. a statement's column names.
@@ -443,14 +450,20 @@ impl Reader {
             return stop_if_sink_closed(sink.columns(&Columns::default()));
         };
         // Lower the limits only now, so that they do not apply to loading the schema.
-        let inline_limits = (INLINE_VALUE_BYTES_MAX, INLINE_VALUE_BYTES_MAX);
-        let _length_guard = (self.monitor.is_inline())
+        let inline_limits = LengthLimits {
+            value_bytes_max: INLINE_VALUE_BYTES_MAX,
+            sql_bytes_max: INLINE_VALUE_BYTES_MAX,
+        };
+        let _length_guard = self
+            .monitor
+            .is_inline()
             .then(|| LengthLimitGuard::set(self.connection(), inline_limits))
             .transpose()
             .map_err(|_| StopReason::Interrupted(InterruptReason::StepQuantum))?;
-        let last = match tail.is_empty() || options.first_only {
-            true => first,
-            false => self.run_all_but_last(first, tail, &mut bindings)?,
+        let last = if tail.is_empty() || options.first_only {
+            first
+        } else {
+            self.run_all_but_last(first, tail, &mut bindings)?
         };
         self.measure(last, |ready, row_count| {
             self.stream_rows(ready, row_count, &mut bindings, options, sink)
@@ -464,7 +477,8 @@ impl Reader {
         mut ready: ReadyStatement<'_, '_>,
         run: impl FnOnce(&mut ReadyStatement<'_, '_>, &mut u64) -> Result<(), StopReason>,
     ) -> Result<(), StopReason> {
-        let (started_at, mut rows) = (Instant::now(), 0);
+        let started_at = Instant::now();
+        let mut rows = 0;
         let result = run(&mut ready, &mut rows);
         let sample = Sample {
             elapsed: started_at.elapsed(),
@@ -483,7 +497,7 @@ impl Reader {
     /// SQLite itself notices a schema change only when it runs a statement. That is too late for PRAGMAs, EXPLAIN and
     /// column descriptions, whose results are computed during preparation, and for the authorizer.
     fn begin_read(&self) -> Result<Option<ReadTransaction<'_>>, SqlError> {
-        let transaction = (self.connection().is_autocommit()).then(|| ReadTransaction::begin(self));
+        let transaction = self.connection().is_autocommit().then(|| ReadTransaction::begin(self));
         let transaction = transaction.transpose()?;
         let version = self.authorizer.bypass(|| self.cached_connection.schema_version())?;
         if self.schema_version.get() != Some(version) {
@@ -548,7 +562,8 @@ impl Reader {
             // Check the limits between rows too. The sink may have been slow, and the progress handler is triggered by
             // steps rather than by time.
             let is_check_due = *row_count <= ROWS_BETWEEN_CHECKS || row_count.is_multiple_of(ROWS_BETWEEN_CHECKS);
-            if let (true, Ok(StepStatus::Row)) = (is_check_due, &step)
+            if is_check_due
+                && matches!(step, Ok(StepStatus::Row))
                 && let Some(reason) = self.monitor.check()
             {
                 return Err(StopReason::Interrupted(reason));
@@ -695,9 +710,10 @@ fn write_in_query_error() -> SqlError {
 
 /// Fails the query if it was denied memory, because SQLite may then have computed a wrong result without an error.
 fn stop_if_denied_memory() -> Result<(), StopReason> {
-    match accounting::was_denied_memory() {
-        true => Err(SqlError::with_code(ffi::SQLITE_NOMEM, "out of memory").into()),
-        false => Ok(()),
+    if accounting::was_denied_memory() {
+        Err(SqlError::with_code(ffi::SQLITE_NOMEM, "out of memory").into())
+    } else {
+        Ok(())
     }
 }
 
@@ -725,7 +741,8 @@ fn out_of_resources_message(error: &SqlError) -> Option<String> {
 /// `None` for an ordinary SQL error. `SQLITE_CORRUPT_VTAB` counts as an ordinary error, because an invalid command to a
 /// virtual table can cause it.
 pub(crate) fn node_failure(error: &SqlError) -> Option<Error> {
-    let (what, message) = ("read the database".to_owned(), error.message.clone());
+    let what = "read the database".to_owned();
+    let message = error.message.clone();
     match error.primary_code() {
         ffi::SQLITE_CORRUPT if error.code == ffi::SQLITE_CORRUPT_VTAB => None,
         ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB => Some(Error::CorruptDatabase { what, message }),

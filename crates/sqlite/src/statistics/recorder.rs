@@ -89,7 +89,8 @@ impl StatementRecorder {
             let counters = &mut self.pending[*position].1;
             counters.errors += 1;
             counters.rows = counters.rows.saturating_sub(sample.rows);
-            (sample.is_error, sample.rows) = (true, 0);
+            sample.is_error = true;
+            sample.rows = 0;
         }
     }
 
@@ -101,7 +102,9 @@ impl StatementRecorder {
 
     /// Like [`Self::restart_attempt`], but keeps the last sample, because later attempts skip its statement.
     pub(crate) fn restart_attempt_without_last_statement(&mut self) {
-        let last = (self.last).map(|(position, sample)| (Arc::clone(&self.pending[position].0), sample.into()));
+        let last = self
+            .last
+            .map(|(position, sample)| (Arc::clone(&self.pending[position].0), sample.into()));
         self.restart_attempt();
         self.pending.extend(last);
         self.kept_count = self.pending.len();

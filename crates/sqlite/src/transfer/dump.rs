@@ -262,7 +262,8 @@ impl Dump {
                 && let Some(kind) = TableKind::classify(name, sql)
                 && self.is_requested(name)
             {
-                let (name, sql) = (lossy_string(name), sql.to_vec());
+                let name = lossy_string(name);
+                let sql = sql.to_vec();
                 tables.push(Table { name, sql, kind });
             }
             Ok(())
@@ -299,12 +300,14 @@ impl Dump {
         })?;
         // NOT INDEXED makes SQLite scan the table in key order, rather than use a covering index.
         let not_indexed = if has_rowid { " NOT INDEXED" } else { "" };
-        let rowid = match self.keeps_rowids && has_rowid {
-            true => self.find_implicit_rowid(table)?,
-            false => None,
+        let rowid = if self.keeps_rowids && has_rowid {
+            self.find_implicit_rowid(table)?
+        } else {
+            None
         };
         columns.extend(rowid.map(str::to_owned));
-        let (columns, name) = (columns.join(","), quote_identifier(&table.name));
+        let columns = columns.join(",");
+        let name = quote_identifier(&table.name);
         let select = format!("SELECT {columns} FROM main.{name}{not_indexed}");
         let insert = match rowid {
             Some(_) => format!("INSERT INTO {name}({columns}) VALUES("),
@@ -322,7 +325,8 @@ impl Dump {
 
     /// Returns a name for the rowid of `table`, unless the rowid is an INTEGER PRIMARY KEY or cannot be named.
     fn find_implicit_rowid(&self, table: &Table) -> Result<Option<&'static str>, DumpError> {
-        let (mut is_implicit, mut columns) = (false, Vec::new());
+        let mut is_implicit = false;
+        let mut columns = Vec::new();
         self.for_each_row(SELECT_HAS_IMPLICIT_ROWID, Some(&table.name), |_| {
             is_implicit = true;
             Ok(())
@@ -333,7 +337,7 @@ impl Dump {
             }
             Ok(())
         })?;
-        Ok(find_rowid_name(&columns).filter(|_| is_implicit))
+        Ok(if is_implicit { find_rowid_name(&columns) } else { None })
     }
 
     /// Calls [`SnapshotGuard::for_each_row`] with [`DumpError`] as the error type.

@@ -237,7 +237,8 @@ impl DatabaseStream {
             "vacuum() must be called before any data is read from the snapshot stream"
         );
         let scratch = ScratchDir::new(dir)?;
-        let (original, vacuumed) = (scratch.file_path("whole.sqlite"), scratch.file_path("compact.sqlite"));
+        let original = scratch.file_path("whole.sqlite");
+        let vacuumed = scratch.file_path("compact.sqlite");
         let what = "copy the database for VACUUM";
         // `copy` is declared before the connection that reads the file, so that it is dropped after the connection.
         let mut copy = TemporaryFile::new(File::create_new(&original).map_err(Error::io(what))?);
@@ -375,11 +376,10 @@ impl PageReader {
     /// `bytes_max`.
     fn direct_read_bytes(&self, offset: u64, bytes_max: usize) -> usize {
         let page_size = self.page_size as u64;
-        let Some(indirect_pages) = self
-            .indirect_pages
-            .as_ref()
-            .filter(|_| offset.is_multiple_of(page_size))
-        else {
+        if !offset.is_multiple_of(page_size) {
+            return 0;
+        }
+        let Some(indirect_pages) = self.indirect_pages.as_ref() else {
             return 0;
         };
         let number = offset / page_size + 1;

@@ -85,7 +85,10 @@ impl AlterColumn<'_> {
     fn try_run(&self, engine: &Engine<'_>) -> Result<(), AlterError> {
         let table = Table::find(engine, self)?;
         let old = table.read_structure()?;
-        let position = (old.columns.iter()).position(|column| column.name.eq_ignore_ascii_case(&self.column));
+        let position = old
+            .columns
+            .iter()
+            .position(|column| column.name.eq_ignore_ascii_case(&self.column));
         let position = position.ok_or_else(|| SqlError::new(format!("no such column: \"{}\"", self.column)))?;
         if self.renames_column() {
             return Err(SqlError::new(RENAME_UNSUPPORTED_MESSAGE).into());
@@ -102,9 +105,11 @@ impl AlterColumn<'_> {
         }
 
         let column = quote_identifier(&self.column);
-        let (old_column, new_column) = (&old.columns[position], &new.columns[position]);
-        let affinities = (old.affinity(position), new.affinity(position));
-        let affinity_changed = affinities.0 != affinities.1;
+        let old_column = &old.columns[position];
+        let new_column = &new.columns[position];
+        let old_affinity = old.affinity(position);
+        let new_affinity = new.affinity(position);
+        let affinity_changed = old_affinity != new_affinity;
         if affinity_changed || old_column.default != new_column.default {
             table.store_defaults(&old, &column, &text)?;
         }
@@ -112,7 +117,7 @@ impl AlterColumn<'_> {
         let comparisons_changed = affinity_changed || old_column.collation != new_column.collation;
         if comparisons_changed {
             table.for_each_row(&format!("REINDEX main.{}", table.quoted_name), |_| {})?;
-            table.convert_values(&new, &column, affinities)?;
+            table.convert_values(&new, &column, old_affinity, new_affinity)?;
         }
         if comparisons_changed
             || new.is_strict && old_column.declared_type != new_column.declared_type
@@ -171,7 +176,11 @@ impl<'e, 'c> Table<'e, 'c> {
         if temp_tables.keys().any(|table| table.eq_ignore_ascii_case(name)) {
             return Err(SqlError::new(TEMP_TABLE_MESSAGE).into());
         }
-        if let Some(schema) = (change.schema.as_ref()).filter(|schema| !schema.eq_ignore_ascii_case("main")) {
+        if let Some(schema) = change
+            .schema
+            .as_ref()
+            .filter(|schema| !schema.eq_ignore_ascii_case("main"))
+        {
             return Err(SqlError::new(format!("no such table: {schema}.{name}")).into());
         }
         let mut found = None;
@@ -182,8 +191,10 @@ impl<'e, 'c> Table<'e, 'c> {
                 }
             })
         })?;
-        let found = found.filter(|_| !protected_tables::is_protected(name));
-        let (name, sql) = found.ok_or_else(|| SqlError::new(format!("no such table: {name}")))?;
+        let (name, sql) = match found {
+            Some(table) if !protected_tables::is_protected(name) => table,
+            _ => return Err(SqlError::new(format!("no such table: {name}")).into()),
+        };
         let context = engine.context;
         if name.starts_with("sqlite_") || context.is_virtual_table(&name) || context.is_shadow_table(&name) {
             return Err(SqlError::new(format!("table {name} may not be altered")).into());
@@ -197,7 +208,8 @@ impl<'e, 'c> Table<'e, 'c> {
     }
 
     fn read_structure(&self) -> Result<TableStructure, SqlError> {
-        (self.engine).without_authorizer(|connection| TableStructure::read(connection, &self.name))
+        self.engine
+            .without_authorizer(|connection| TableStructure::read(connection, &self.name))
     }
 
     /// Returns the structure that the table would have with the definition `sql`. Hides the table, creates an empty one
@@ -262,16 +274,22 @@ impl<'e, 'c> Table<'e, 'c> {
         &self,
         new: &TableStructure,
         column: &str,
-        (from, to): (Affinity, Affinity),
+        from: Affinity,
+        to: Affinity,
     ) -> Result<(), AlterError> {
         let has_type = |name: &str| format!("typeof({column})='{name}'");
-        let (text, real, integer) = (has_type("text"), has_type("real"), has_type("integer"));
+        let text = has_type("text");
+        let real = has_type("real");
+        let integer = has_type("integer");
         // A REAL column stores whole numbers below 2^47 as integers.
         let value = match from {
             Affinity::Real => format!("iif({integer}, CAST({column} AS REAL), {column})"),
             _ => column.to_owned(),
         };
-        let has_stored_expression = (new.columns.iter()).any(|column| column.storage == Storage::GeneratedStored);
+        let has_stored_expression = new
+            .columns
+            .iter()
+            .any(|column| column.storage == Storage::GeneratedStored);
         let predicate = match to {
             // A stored expression may compare the column, and so depend on its affinity and collation in every row.
             _ if has_stored_expression => "1".to_owned(),
@@ -301,10 +319,14 @@ impl<'e, 'c> Table<'e, 'c> {
     /// constraints. `OR ABORT` overrides conflict clauses, which could delete or skip rows.
     fn update_rows(&self, assignment: &str, predicate: &str) -> Result<(), AlterError> {
         let enable_triggers = |is_on| {
-            let set = (self.engine.connection()).set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, is_on);
+            let set = self
+                .engine
+                .connection()
+                .set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, is_on);
             set.map(drop).map_err(Error::sqlite("configure the writer"))
         };
-        (self.engine).apply_settings(EnabledSettings::default().with(Setting::IgnoreCheckConstraints, true))?;
+        self.engine
+            .apply_settings(EnabledSettings::default().with(Setting::IgnoreCheckConstraints, true))?;
         enable_triggers(false)?;
         let sql = format!(
             "UPDATE OR ABORT {} SET {assignment} WHERE {predicate}",
@@ -319,7 +341,9 @@ impl<'e, 'c> Table<'e, 'c> {
     /// evaluates the user's expressions.
     fn for_each_row(&self, sql: &str, on_row: impl FnMut(&[CellRef<'_>])) -> Result<(), SqlError> {
         self.engine.begin_statement();
-        let result = (self.engine).without_authorizer(|connection| connection.for_each_row(sql, &[], on_row));
+        let result = self
+            .engine
+            .without_authorizer(|connection| connection.for_each_row(sql, &[], on_row));
         self.engine.end_statement();
         result
     }

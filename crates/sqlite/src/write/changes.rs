@@ -45,9 +45,10 @@ impl SchemaChange {
     pub(super) fn read_tables(&self, engine: &Engine<'_>) -> Result<TableDefinitions, Error> {
         let only_creates =
             self.flags.has(StatementFlags::CREATES_OBJECT) && !self.flags.has(StatementFlags::ALTER_TABLE);
-        match only_creates && !self.is_create_table_as {
-            true => Ok(TableDefinitions::new()),
-            false => engine.read_table_definitions(self.flags),
+        if only_creates && !self.is_create_table_as {
+            Ok(TableDefinitions::new())
+        } else {
+            engine.read_table_definitions(self.flags)
         }
     }
 
@@ -73,7 +74,8 @@ impl Engine<'_> {
         info: StatementProperties,
         sql: &str,
     ) -> Result<Option<SchemaChange>, Error> {
-        let (row_changes, flags) = (&self.context.callbacks.row_changes, info.flags);
+        let row_changes = &self.context.callbacks.row_changes;
+        let flags = info.flags;
         // Clients of the change feed are not privileged, so omit the schema changes that needed a privilege.
         let is_captured =
             row_changes.is_enabled() && !flags.has_any(StatementFlags::NEEDS_PRIVILEGE.union(StatementFlags::TEMP));

@@ -26,7 +26,7 @@ use crate::disk;
 use crate::error::{self, Error};
 use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError, to_sql_error};
 use crate::limits::SQLITE_LENGTH_MAX;
-use crate::open::LengthLimitGuard;
+use crate::open::{LengthLimitGuard, LengthLimits};
 use crate::opened_tables::TableNames;
 use crate::protected_tables;
 use crate::system_tables;
@@ -76,9 +76,9 @@ impl<'a> Engine<'a> {
         }
         self.context.begin_prepare();
         let prepared = self.cached_connection.prepare(sql).and_then(|(mut statement, tail)| {
-            if let Some(statement) = statement.as_mut().filter(|_| {
-                self.context.has_flags(StatementFlags::SELECT) || self.context.has_flags(StatementFlags::VIRTUAL)
-            }) {
+            if let Some(statement) = statement.as_mut()
+                && (self.context.has_flags(StatementFlags::SELECT) || self.context.has_flags(StatementFlags::VIRTUAL))
+            {
                 self.authorize_opened_tables(statement, &sql[..sql.len() - tail.len()])?;
             }
             Ok((statement, tail))
@@ -210,9 +210,10 @@ impl<'a> Engine<'a> {
 
     /// Returns the definition of each table by name. Reads the TEMP schema if `flags` has [`StatementFlags::TEMP`].
     pub(crate) fn read_table_definitions(&self, flags: StatementFlags) -> Result<TableDefinitions, Error> {
-        let sql = match flags.has(StatementFlags::TEMP) {
-            true => "SELECT name, sql FROM sqlite_temp_schema WHERE type='table'",
-            false => "SELECT name, sql FROM sqlite_schema WHERE type='table'",
+        let sql = if flags.has(StatementFlags::TEMP) {
+            "SELECT name, sql FROM sqlite_temp_schema WHERE type='table'"
+        } else {
+            "SELECT name, sql FROM sqlite_schema WHERE type='table'"
         };
         let mut tables = TableDefinitions::new();
         self.run_internal_operation("read the schema", |cached_connection| {
@@ -286,7 +287,8 @@ impl<'a> Engine<'a> {
             let is_corrupt = error::is_corruption_code(error.code)
                 || is_duplicate_key
                 || self.without_authorizer(system_tables::has_corrupt_definition);
-            let (code, message) = (error.code, error.message);
+            let code = error.code;
+            let message = error.message;
             if is_corrupt {
                 self.context.has_seen_corruption.store(true, Relaxed);
                 return Error::CorruptDatabase { what, message };
@@ -372,7 +374,9 @@ impl<'a> Engine<'a> {
     /// Applies the `wanted` settings to the connection.
     pub(crate) fn apply_settings(&self, wanted: EnabledSettings) -> Result<(), Error> {
         let current = self.context.settings();
-        (self.context.has_enforced_foreign_keys).fetch_or(wanted.has(Setting::ForeignKeys), Relaxed);
+        self.context
+            .has_enforced_foreign_keys
+            .fetch_or(wanted.has(Setting::ForeignKeys), Relaxed);
         if current == wanted {
             return Ok(());
         }
@@ -380,7 +384,9 @@ impl<'a> Engine<'a> {
         // running it. A compilation error would then be reported as a runtime error here, but as a prepare error on a
         // replica that has not cached the statement (invariant D3).
         self.cached_connection.clear_cache();
-        (self.context.has_replaced_like).fetch_or(wanted.has(Setting::CaseSensitiveLike), Relaxed);
+        self.context
+            .has_replaced_like
+            .fetch_or(wanted.has(Setting::CaseSensitiveLike), Relaxed);
         for setting in Setting::ALL {
             let on = wanted.has(setting);
             if current.has(setting) != on {
@@ -536,9 +542,10 @@ impl<'a> Engine<'a> {
             if let Err(message) = cost.check_size(connection).map_err(to_sql_error)? {
                 return Ok(Some(SqlError::new(message)));
             }
-            let view = match flags.has(StatementFlags::CREATE_VIEW) {
-                true => cost.find_too_deep_view(connection).map_err(to_sql_error)?,
-                false => None,
+            let view = if flags.has(StatementFlags::CREATE_VIEW) {
+                cost.find_too_deep_view(connection).map_err(to_sql_error)?
+            } else {
+                None
             };
             let message = |view| format!("view {view} is nested too deeply: reduce the number of nested views");
             Ok(view.map(message).map(SqlError::new))
@@ -550,15 +557,13 @@ impl<'a> Engine<'a> {
         if !flags.has_any(StatementFlags::SCHEMA.union(StatementFlags::STATISTICS)) {
             return Ok(());
         }
-        self.run_internal_operation(
-            "check the schema",
-            |cached_connection| match accounting::check_schema_memory(crate::ffi::connection::schema_bytes(
-                cached_connection.connection(),
-            )) {
-                true => Ok(()),
-                false => Err(SqlError::with_code(ffi::SQLITE_NOMEM, "out of memory")),
-            },
-        )
+        self.run_internal_operation("check the schema", |cached_connection| {
+            if accounting::check_schema_memory(crate::ffi::connection::schema_bytes(cached_connection.connection())) {
+                Ok(())
+            } else {
+                Err(SqlError::with_code(ffi::SQLITE_NOMEM, "out of memory"))
+            }
+        })
     }
 
     /// Resets SQLite's own `changes()` counter to zero. Called before a statement that uses the SQL function
@@ -574,7 +579,11 @@ impl<'a> Engine<'a> {
     /// Raises the length limits for values and SQL to SQLite's maximum until the returned [`LengthLimitGuard`] is
     /// dropped. This is needed because values that were loaded from a file can exceed the normal limits.
     pub(crate) fn allow_long_values(&self) -> Result<LengthLimitGuard<'a>, Error> {
-        LengthLimitGuard::set(self.connection(), (SQLITE_LENGTH_MAX, SQLITE_LENGTH_MAX))
+        let limits = LengthLimits {
+            value_bytes_max: SQLITE_LENGTH_MAX,
+            sql_bytes_max: SQLITE_LENGTH_MAX,
+        };
+        LengthLimitGuard::set(self.connection(), limits)
     }
 
     /// Makes the user statement that is about to run interruptible.

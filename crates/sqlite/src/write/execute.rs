@@ -563,7 +563,9 @@ impl<'a> EntryExecutor<'a> {
             random_position: failure.random_position.into(),
             settings: EnabledSettings(failure.settings as u8),
         };
-        (retry_state.rolled_back_units).insert(failure.position as usize, unit_result);
+        retry_state
+            .rolled_back_units
+            .insert(failure.position as usize, unit_result);
     }
 
     /// Restores a unit's result and execution state from an earlier attempt.
@@ -800,9 +802,10 @@ impl<'a> EntryExecutor<'a> {
         self.engine.begin_statement();
         let mut rows = collects_rows.then(CollectedRows::default);
         let mut unlimited = u64::MAX;
-        let bytes_left = match self.is_exempt_from_reply_limit {
-            true => &mut unlimited,
-            false => &mut self.reply_bytes_left,
+        let bytes_left = if self.is_exempt_from_reply_limit {
+            &mut unlimited
+        } else {
+            &mut self.reply_bytes_left
         };
         let step_result = loop {
             match execution.step() {

@@ -68,9 +68,10 @@ impl Engine<'_> {
             // DROP also deletes the object's statistics.
             flags.has(StatementFlags::DROPS_OBJECT) && is_dump && self.forget_dropped_definitions()?
         };
-        match is_up_to_date {
-            true => Ok(()),
-            false => self.reload_after_statement(info),
+        if is_up_to_date {
+            Ok(())
+        } else {
+            self.reload_after_statement(info)
         }
     }
 
@@ -151,15 +152,14 @@ impl Engine<'_> {
 
     /// Returns whether `definition` may change which virtual, shadow or protected tables a statement can reach.
     fn affects_authorization(&self, definition: &Definition<'_>) -> bool {
-        let (virtual_tables, protected_tables) =
-            (self.context.virtual_tables.lock(), self.context.protected_tables.lock());
-        let affects_hidden_reads = match protected_tables.schema_may_hide_tables() {
+        let virtual_tables = self.context.virtual_tables.lock();
+        let protected_tables = self.context.protected_tables.lock();
+        let affects_hidden_reads = if protected_tables.schema_may_hide_tables() {
             // A virtual table may read a view, whose program can change with any new object.
-            true => !virtual_tables.definitions.is_empty(),
-            false => {
-                let words = ["using", "natural", "sqlite_master", "sqlite_schema"];
-                matches!(definition.kind, "view" | "trigger") && words.iter().any(|word| definition.sql.contains(word))
-            }
+            !virtual_tables.definitions.is_empty()
+        } else {
+            let words = ["using", "natural", "sqlite_master", "sqlite_schema"];
+            matches!(definition.kind, "view" | "trigger") && words.iter().any(|word| definition.sql.contains(word))
         };
         affects_hidden_reads
             || self.context.schema.lock().has_unconnected_virtual_table
@@ -215,7 +215,9 @@ impl Engine<'_> {
         self.context.callbacks.row_changes.invalidate_columns();
         self.run_internal_operation("read the schema", |cached_connection| {
             // With `auto_vacuum`, SQLite moves the root page of another table into the freed page.
-            (self.context.protected_tables.lock())
+            self.context
+                .protected_tables
+                .lock()
                 .reload_root_pages(cached_connection, protected_tables::is_protected)?;
             cached_connection.for_each_row(SELECT_LAST_ROWID, &[], |row| {
                 if let [CellRef::Integer(rowid)] = row {

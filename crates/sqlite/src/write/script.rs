@@ -209,11 +209,13 @@ impl<'a> ScriptRun<'a> {
             SavepointPolicy::AsNeeded,
             self.limits,
         );
-        (executor.flags, executor.is_in_transaction) = (self.flags, self.is_in_transaction);
+        executor.flags = self.flags;
+        executor.is_in_transaction = self.is_in_transaction;
         executor.reload_point = ReloadPoint::EndOfDump;
         let unit = executor.run_unit(&request.statements[0], true)?;
         executor.store_counters();
-        (self.flags, self.is_in_transaction) = (executor.flags, executor.is_in_transaction);
+        self.flags = executor.flags;
+        self.is_in_transaction = executor.is_in_transaction;
         let effect = executor.effect_hash.finish();
         let outcome = match unit {
             UnitOutcome::RolledBack(unit_result) => Some(unit_result.outcome),
@@ -269,7 +271,10 @@ impl<'a> ScriptRun<'a> {
     fn read_schema_row(&self, values: &str) -> Result<(Vec<u8>, Vec<u8>), SqlError> {
         let invalid_row = || SqlError::new(INVALID_SCHEMA_ROW_MESSAGE);
         let (statement, _, tail) = self.engine.prepare(values)?;
-        let mut statement = statement.filter(|_| tail.trim().is_empty()).ok_or_else(invalid_row)?;
+        let mut statement = statement.ok_or_else(invalid_row)?;
+        if !tail.trim().is_empty() {
+            return Err(invalid_row());
+        }
         statement.exclude_from_cache();
         if !statement.is_readonly() {
             return Err(invalid_row());

@@ -177,7 +177,8 @@ impl TransactionRun {
             ..WriteRequest::default()
         };
         let mut executor = EntryExecutor::new(engine, &mut self.state, &request, SavepointPolicy::Always, limits);
-        (executor.flags, executor.is_in_transaction) = (self.flags, true);
+        executor.flags = self.flags;
+        executor.is_in_transaction = true;
         executor.is_measured = self.is_measured;
         let mut summary = ExecutionSummary {
             is_read_only: self.is_read_only || statement.kind == RequestKind::Query,
@@ -374,7 +375,9 @@ impl DatabaseWriter {
         engine.apply_settings(self.settings().with(Setting::ForeignKeys, transaction.foreign_keys))?;
         engine.context.allows_savepoints.store(true, Relaxed);
         let replay = || run.replay(engine, self.limits(), transaction, is_unchanged);
-        let is_committed = (engine.cached_connection).with_memory_limit(self.limits().entry_memory_max, replay);
+        let is_committed = engine
+            .cached_connection
+            .with_memory_limit(self.limits().entry_memory_max, replay);
         engine.context.allows_savepoints.store(false, Relaxed);
         // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
         // connection.
@@ -471,11 +474,10 @@ impl TransactionRun {
         is_unchanged: bool,
     ) -> Result<bool, Error> {
         for statement in &transaction.statements {
-            let Some(text) = statement
-                .statement
-                .as_ref()
-                .filter(|_| !is_unchanged || !statement.can_skip)
-            else {
+            if is_unchanged && statement.can_skip {
+                continue;
+            }
+            let Some(text) = statement.statement.as_ref() else {
                 continue;
             };
             let timed = TimedStatement {

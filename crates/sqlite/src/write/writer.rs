@@ -277,13 +277,13 @@ impl DatabaseWriter {
     ///
     /// Fails if changes were lost during capture or if `on_group` fails. The entry's effect on the database is kept.
     pub fn take_changes(&self, index: u64, on_group: impl FnMut(EncodedGroup<'_>) -> io::Result<()>) -> io::Result<()> {
-        match self.context.callbacks.row_changes.is_enabled() {
-            true => self
-                .context
+        if self.context.callbacks.row_changes.is_enabled() {
+            self.context
                 .callbacks
                 .row_changes
-                .drain_groups(index, self.state.clock_us, on_group),
-            false => Ok(()),
+                .drain_groups(index, self.state.clock_us, on_group)
+        } else {
+            Ok(())
         }
     }
 
@@ -402,7 +402,8 @@ impl DatabaseWriter {
         if let Some(session) = &request.session {
             wanted = wanted.overridden_by(session);
             if let Some(error) = engine.check_settings(wanted, StatementFlags::default())? {
-                let (reply, effect) = (error.into(), self.state.effect);
+                let reply = error.into();
+                let effect = self.state.effect;
                 return Ok(AttemptOutcome::Done(ExecutedEntry {
                     has_node_local_rows: false,
                     reply,
@@ -438,7 +439,9 @@ impl DatabaseWriter {
         };
         engine.apply_settings(self.settings)?;
         let run = || ScriptRun::new(engine, &mut self.state, &self.limits, seed).run(text);
-        let outcome = (self.cached_connection).with_memory_limit(self.limits.entry_memory_max, run);
+        let outcome = self
+            .cached_connection
+            .with_memory_limit(self.limits.entry_memory_max, run);
         self.restore_settings()?;
         outcome
     }
@@ -562,9 +565,10 @@ impl DatabaseWriter {
         self.context.callbacks.row_changes.clear();
         // A failure may have interrupted a direct change of `sqlite_schema`.
         self.engine().set_schema_writable(false)?;
-        match self.engine().is_rolled_back() {
-            true => Ok(()),
-            false => self.engine().run_internal("ROLLBACK"),
+        if self.engine().is_rolled_back() {
+            Ok(())
+        } else {
+            self.engine().run_internal("ROLLBACK")
         }
     }
 
@@ -728,7 +732,8 @@ impl DatabaseWriter {
             return self.engine().apply_settings(self.settings);
         }
         let is_enforced = self.context.settings().has(Setting::ForeignKeys);
-        (self.engine()).apply_settings(self.settings.with(Setting::ForeignKeys, is_enforced))
+        self.engine()
+            .apply_settings(self.settings.with(Setting::ForeignKeys, is_enforced))
     }
 
     /// Returns the settings that each entry starts with.

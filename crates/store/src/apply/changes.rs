@@ -295,7 +295,8 @@ impl ChangeLog {
 
     /// Saves the delivered index to a file, so that it survives a restart.
     pub fn save_delivered_index(&self) -> io::Result<()> {
-        let (path, next) = (self.0.dir.join(DELIVERED_FILE), self.0.dir.join("delivered.new"));
+        let path = self.0.dir.join(DELIVERED_FILE);
+        let next = self.0.dir.join("delivered.new");
         fs::create_dir_all(&self.0.dir)?;
         fs::write(&next, format!("{}\n", self.delivered()))?;
         fs::rename(next, path)
@@ -334,10 +335,15 @@ impl ChangeLog {
             // next segment.
             let is_old = next.since_us < now_us.saturating_sub(age_us);
             let is_too_large = self.exceeds_size_limit(&segments);
-            let reason = match self.awaits_delivery(first) {
-                false if is_old || is_too_large => "",
-                true if is_too_large && self.0.limits.discards_undelivered => "-changes-bytes-max was reached",
-                _ => return,
+            let reason = if self.awaits_delivery(first) {
+                if !is_too_large || !self.0.limits.discards_undelivered {
+                    return;
+                }
+                "-changes-bytes-max was reached"
+            } else if is_old || is_too_large {
+                ""
+            } else {
+                return;
             };
             self.remove_first_segment(&mut segments, reason);
         }
@@ -513,7 +519,7 @@ impl ChangeWriter {
     ///
     /// If `group` cannot be read or exceeds 4 GiB. Part of the group may have been appended, so the caller must call
     /// [`Self::discard_changes`].
-    fn append_group(&mut self, before: (u64, i64), index: u64, mut group: EncodedGroup<'_>) -> io::Result<()> {
+    fn append_group(&mut self, before: EntryStamp, index: u64, mut group: EncodedGroup<'_>) -> io::Result<()> {
         if self.has_lost_changes {
             return Ok(());
         }
@@ -545,7 +551,7 @@ impl ChangeWriter {
     /// Like [`Self::append_group`], but for a group that contains no row changes. Such a group marks either the end of
     /// a batch or a reset. A reset notifies readers that they must rebuild their copies of the data, e.g. because the
     /// database was replaced.
-    fn append_marker(&mut self, before: (u64, i64), group: &ChangeGroup) {
+    fn append_marker(&mut self, before: EntryStamp, group: &ChangeGroup) {
         let bytes = group.encode_to_vec();
         if let Err(error) = self.append_group(
             before,
@@ -556,11 +562,11 @@ impl ChangeWriter {
         }
     }
 
-    fn append_reset(&mut self, before: (u64, i64), index: u64) {
+    fn append_reset(&mut self, before: EntryStamp, index: u64) {
         info!(index, "resetting the change feed");
         let reset = ChangeGroup {
             index,
-            clock_us: before.1,
+            clock_us: before.clock_us,
             is_reset: true,
             ..ChangeGroup::default()
         };
@@ -570,7 +576,7 @@ impl ChangeWriter {
     /// Writes the buffered frames to the file. Must be called before the SQLite transaction commits. If the
     /// transaction's last entry, `through`, has no group yet, appends an empty group to mark the file as complete up to
     /// that index.
-    fn finish_batch(&mut self, before: (u64, i64), through: u64) {
+    fn finish_batch(&mut self, before: EntryStamp, through: u64) {
         if self.last_group_index != through {
             let groups = self.groups;
             let end = ChangeGroup {
@@ -614,7 +620,9 @@ impl ChangeWriter {
     /// Removes everything that the current transaction has appended.
     fn rollback(&mut self) {
         self.buffer.clear();
-        (self.groups, self.last_group_index, self.has_lost_changes) = (0, 0, false);
+        self.groups = 0;
+        self.last_group_index = 0;
+        self.has_lost_changes = false;
         let (_, committed) = self.committed;
         if let Some(file) = &self.file
             && self.written > committed
@@ -660,7 +668,7 @@ impl ChangeWriter {
         })
     }
 
-    fn write_buffer(&mut self, before: (u64, i64)) {
+    fn write_buffer(&mut self, before: EntryStamp) {
         while !self.buffer.is_empty() {
             match self.try_write_buffer(before) {
                 Ok(()) => self.buffer.clear(),
@@ -670,16 +678,16 @@ impl ChangeWriter {
         }
     }
 
-    fn try_write_buffer(&mut self, (applied, clock_us): (u64, i64)) -> io::Result<()> {
+    fn try_write_buffer(&mut self, before: EntryStamp) -> io::Result<()> {
         // Start a new segment if there is no open file, e.g. after a write failure. Otherwise, start a new segment only
         // between transactions.
         let has_uncommitted = self.written > self.committed.1;
-        if self.file.is_none() || (!has_uncommitted && self.needs_new_segment(applied)) {
+        if self.file.is_none() || (!has_uncommitted && self.needs_new_segment(before.index)) {
             if self.has_pending_commits {
                 return Err(io::Error::other("an earlier write to the change log has failed"));
             }
             let last = self.log.0.segments.lock().back().copied();
-            self.begin_segment(last, applied, clock_us)?;
+            self.begin_segment(last, before.index, before.clock_us)?;
         }
         let Some(file) = &self.file else { return Ok(()) };
         file.write_all_at(&self.buffer, self.written)?;
@@ -712,7 +720,8 @@ impl ChangeWriter {
         file.write_all_at(&segment.encode_header(last.as_ref()), 0)?;
         self.sync(&File::open(dir)?, File::sync_all)?;
         self.file = Some(file);
-        (self.written, self.committed) = (segment.bytes, (applied, segment.bytes));
+        self.written = segment.bytes;
+        self.committed = (applied, segment.bytes);
         self.is_rotation_due = false;
         {
             let mut segments = self.log.0.segments.lock();
@@ -736,10 +745,20 @@ impl ChangeWriter {
     }
 }
 
+/// The index and the timestamp of a log entry.
+#[derive(Clone, Copy)]
+struct EntryStamp {
+    index: u64,
+    clock_us: i64,
+}
+
 /// Returns the index and the timestamp of the last committed entry.
-fn last_committed(writer: &DatabaseWriter) -> (u64, i64) {
+fn last_committed(writer: &DatabaseWriter) -> EntryStamp {
     let committed = writer.committed();
-    (committed.applied.map_or(0, |at| at.index), committed.clock_us)
+    EntryStamp {
+        index: committed.applied.map_or(0, |at| at.index),
+        clock_us: committed.clock_us,
+    }
 }
 
 /// Moves the row changes captured since the last call from the SQLite connection to the change log. Discards them if
@@ -754,8 +773,9 @@ fn collect_changes(writer: &DatabaseWriter, changes: Option<&mut ChangeWriter>, 
         writer.take_changes(next, |_| Ok(())).ok();
         return;
     };
-    let (before, applied) = (last_committed(writer), writer.state().applied.map_or(0, |at| at.index));
-    let entry = if applied == before.0 { next } else { applied };
+    let before = last_committed(writer);
+    let applied = writer.state().applied.map_or(0, |at| at.index);
+    let entry = if applied == before.index { next } else { applied };
     if let Err(error) = writer.take_changes(entry, |group| changes.append_group(before, entry, group)) {
         changes.discard_changes(&error);
     }
@@ -783,8 +803,8 @@ impl Applier {
             return;
         };
         if open.writer.captures_changes() {
-            let (applied, clock_us) = last_committed(&open.writer);
-            if let Err(error) = changes.resume(applied, clock_us) {
+            let last = last_committed(&open.writer);
+            if let Err(error) = changes.resume(last.index, last.clock_us) {
                 warn!(%error, "could not resume writing the change log");
             }
         }
@@ -808,8 +828,10 @@ impl Applier {
     /// Returns whether the next transaction would start a new segment, which it cannot do while a commit is pending.
     pub(super) fn needs_new_change_segment(&self) -> bool {
         let writer = &self.database().writer;
-        let changes = self.changes.as_ref().filter(|_| writer.captures_changes());
-        changes.is_some_and(|changes| changes.needs_new_segment(last_committed(writer).0))
+        let Some(changes) = &self.changes else {
+            return false;
+        };
+        writer.captures_changes() && changes.needs_new_segment(last_committed(writer).index)
     }
 
     /// Commits the SQLite transaction, whose last entry is `through`, without publishing it. Its row changes are written
@@ -821,13 +843,15 @@ impl Applier {
         let mut changes = self.changes.take();
         let committed = self.database_mut().writer.commit_pending(|writer| {
             collect_changes(writer, changes.as_mut(), through);
-            if let Some(changes) = changes.as_mut().filter(|_| writer.captures_changes()) {
+            if let Some(changes) = changes.as_mut()
+                && writer.captures_changes()
+            {
                 changes.finish_batch(last_committed(writer), through);
             }
         });
         self.changes = changes;
         let captures_changes = self.database().writer.captures_changes();
-        let changes = self.changes.as_mut().filter(|_| captures_changes);
+        let changes = if captures_changes { self.changes.as_mut() } else { None };
         Ok(committed?.map(|commit| (commit, changes.and_then(|changes| changes.commit(through)))))
     }
 
@@ -881,8 +905,10 @@ impl Applier {
         if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
             && open.writer.captures_changes()
         {
-            let before = self.applied_before_reopen.position.map_or(0, |at| at.index);
-            let before = (before, open.writer.committed().clock_us);
+            let before = EntryStamp {
+                index: self.applied_before_reopen.position.map_or(0, |at| at.index),
+                clock_us: open.writer.committed().clock_us,
+            };
             changes.append_reset(before, index);
             changes.finish_batch(before, index);
             changes.commit(index).iter().for_each(PendingChanges::publish);

@@ -123,7 +123,8 @@ impl IdempotencyKeys {
     pub(super) fn reload(&mut self, writer: &DatabaseWriter) -> Result<(), Error> {
         self.on_rollback(writer.committed().applied.map_or(0, |at| at.index));
         let loaded = Self::load(writer)?;
-        (self.known, self.windows) = (loaded.known, loaded.windows);
+        self.known = loaded.known;
+        self.windows = loaded.windows;
         Ok(())
     }
 
@@ -168,9 +169,10 @@ impl IdempotencyKeys {
                 if self.replies.len() == FORWARD_REPLIES_MAX {
                     self.replies.pop_front();
                 }
-                let cached = match reply.encoded_len() <= STORED_REPLY_BYTES_MAX {
-                    true => reply.clone(),
-                    false => reply.without_results(RESULTS_TOO_LARGE_REASON),
+                let cached = if reply.encoded_len() <= STORED_REPLY_BYTES_MAX {
+                    reply.clone()
+                } else {
+                    reply.without_results(RESULTS_TOO_LARGE_REASON)
                 };
                 self.replies.push_back((*key, cached));
                 Ok(())
@@ -340,7 +342,8 @@ const KEY_REUSED_MESSAGE: &str = "this idempotency key was already used with a d
 
 /// Reads the range of stored client keys from the database.
 fn read_known_keys(writer: &DatabaseWriter) -> Result<KnownKeys, Error> {
-    let (first, last) = (writer.first_key()?, writer.last_key()?);
+    let first = writer.first_key()?;
+    let last = writer.last_key()?;
     let known = first.zip(last).map(|(first, last)| KnownKeys::new(&first, &last));
     Ok(known.unwrap_or_default())
 }

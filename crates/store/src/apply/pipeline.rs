@@ -116,7 +116,10 @@ impl Applier {
             self.discard_pending_commits()?;
         }
         // The first entry of a term is always blank.
-        if (self.last_executed()).is_some_and(|last| last.index + 1 == base.index && last.term < base.term) {
+        if self
+            .last_executed()
+            .is_some_and(|last| last.index + 1 == base.index && last.term < base.term)
+        {
             let blank = Entry {
                 position: base,
                 body: EntryBody::Blank,
@@ -189,9 +192,10 @@ impl Applier {
         }
         executed.entries.push(entry);
         executed.replies.push(reply);
-        Ok(match is_last || executed.reply_bytes >= REPLIES_BYTES_MAX {
-            true => BatchStep::EndsTransaction,
-            false => BatchStep::Executed,
+        Ok(if is_last || executed.reply_bytes >= REPLIES_BYTES_MAX {
+            BatchStep::EndsTransaction
+        } else {
+            BatchStep::Executed
         })
     }
 
@@ -200,7 +204,8 @@ impl Applier {
     /// original, so that the commit matches the log.
     pub(crate) fn mark_last_entry_if_failed(&mut self) -> Option<Arc<Command>> {
         let executed = self.executed_ahead.as_mut()?;
-        let (entry, reply) = (executed.entries.last_mut()?, executed.replies.last()?);
+        let entry = executed.entries.last_mut()?;
+        let reply = executed.replies.last()?;
         let EntryBody::Command(command) = &mut entry.body else {
             return None;
         };
@@ -286,7 +291,8 @@ impl Applier {
         let pending = self.publisher.take_pending();
         fault!(KeepPendingCommits, self.publish_without_entries(&pending)?);
         if !pending.is_empty() {
-            (self.needs_rollback, self.needs_discard) = (true, true);
+            self.needs_rollback = true;
+            self.needs_discard = true;
             if let Some(node_state) = &self.node_state {
                 node_state.metrics.mispredicted_batches.fetch_add(1, Ordering::Relaxed);
             }

@@ -100,13 +100,18 @@ impl Publisher {
     /// Publishes the pending commits whose entries are a prefix of `committed`, which must directly follow the last
     /// published entry. Returns the replies to those entries. Can block on the disk.
     pub(crate) fn publish_committed(&self, committed: &[Entry]) -> (Vec<WriteReply>, Remainder) {
-        let (mut state, mut replies) = (self.state.lock(), Vec::new());
+        let mut state = self.state.lock();
+        let mut replies = Vec::new();
         while replies.len() < committed.len() {
             let rest = &committed[replies.len()..];
-            let Some((publication, executed)) = state.pending.front().filter(|_| state.failure.is_none()) else {
+            if state.failure.is_some() {
+                return (replies, Remainder::Unexecuted);
+            }
+            let Some((publication, executed)) = state.pending.front() else {
                 return (replies, Remainder::Unexecuted);
             };
-            if !executed.entries.iter().zip(rest).all(is_same_entry) {
+            let mut pairs = executed.entries.iter().zip(rest);
+            if !pairs.all(|(executed, committed)| is_same_entry(executed, committed)) {
                 return (replies, Remainder::Unexecuted);
             }
             if executed.entries.len() > rest.len() {
@@ -152,7 +157,11 @@ impl Publisher {
     /// Returns the total size of the pending entries and their replies, in bytes.
     pub(super) fn pending_bytes(&self) -> usize {
         let state = self.state.lock();
-        (state.pending.iter().map(|(_, it)| it.command_bytes + it.reply_bytes)).sum()
+        state
+            .pending
+            .iter()
+            .map(|(_, it)| it.command_bytes + it.reply_bytes)
+            .sum()
     }
 
     /// Returns whether a pending commit contains an entry that satisfies `predicate`.
@@ -169,10 +178,14 @@ impl Publication {
         let index = state.applied.map_or(0, |at| at.index);
         if let Some(node_state) = node_state {
             if state.clock_us < self.previous_clock_us {
-                (node_state.clocks).warn_time_went_backward(index, self.previous_clock_us, state.clock_us);
+                node_state
+                    .clocks
+                    .warn_time_went_backward(index, self.previous_clock_us, state.clock_us);
             }
             *node_state.known_keys.lock() = self.known_keys;
-            (node_state.enforces_foreign_keys).store(self.commit.enforces_foreign_keys(), Ordering::Relaxed);
+            node_state
+                .enforces_foreign_keys
+                .store(self.commit.enforces_foreign_keys(), Ordering::Relaxed);
             if self.has_changed_schema {
                 node_state.schema_changed_index.store(index, Ordering::Relaxed);
             }
@@ -185,7 +198,7 @@ impl Publication {
     }
 }
 
-fn is_same_entry((executed, committed): (&Entry, &Entry)) -> bool {
+fn is_same_entry(executed: &Entry, committed: &Entry) -> bool {
     let has_same_body = match (&executed.body, &committed.body) {
         (EntryBody::Command(one), EntryBody::Command(other)) => Arc::ptr_eq(one, other) || one == other,
         (EntryBody::Blank, EntryBody::Blank) => true,

@@ -121,7 +121,8 @@ impl DiskBudget {
     fn register(self: &Arc<Self>, cancel: Option<QueryCancelToken>) -> DiskClaim {
         let mut state = self.state.lock();
         state.last_id += 1;
-        let (id, budget) = (state.last_id, self.clone());
+        let id = state.last_id;
+        let budget = self.clone();
         state.claims.insert(
             id,
             Usage {
@@ -285,9 +286,14 @@ impl DiskClaim {
     /// Adds `bytes` to this claim's spill files, unless they do not fit. Returns whether they were added.
     pub(super) fn try_add_spill(&self, bytes: u64) -> bool {
         let mut state = self.0.budget.state.lock();
-        let fits = self.0.budget.measure(&mut state).fits_spill(bytes);
-        let usage = state.claims.get_mut(&self.0.id).filter(|_| fits);
-        usage.map(|usage| usage.spill_bytes += bytes).is_some()
+        if !self.0.budget.measure(&mut state).fits_spill(bytes) {
+            return false;
+        }
+        let Some(usage) = state.claims.get_mut(&self.0.id) else {
+            return false;
+        };
+        usage.spill_bytes += bytes;
+        true
     }
 
     pub(super) fn remove_spill(&self, bytes: u64) {

@@ -161,7 +161,7 @@ impl RequestFingerprint {
         for statement in command.statements() {
             content = xxh3_64_with_seed(&statement.encode_to_vec(), content);
         }
-        let key = command.key().filter(|_| content != 0);
+        let key = if content == 0 { None } else { command.key() };
         Self {
             content,
             keyed: key.map_or(0, |key| xxh3_64_with_seed(&key.encode_to_vec(), content)),
@@ -314,7 +314,10 @@ impl State {
     }
 
     fn write(&mut self, bytes: &[u8], offset: u64) {
-        let Some(file) = self.file.as_ref().filter(|_| !self.is_exiting) else {
+        if self.is_exiting {
+            return;
+        }
+        let Some(file) = self.file.as_ref() else {
             return;
         };
         if let Err(error) = file.write_at(bytes, offset) {
@@ -347,11 +350,15 @@ impl CrashHistory {
     /// its number of crashes if the entry must be blocked.
     fn count_entry_crash(&mut self, previous: &ApplyingRecord) -> Option<(u64, u32)> {
         if self.index != previous.last {
-            (self.index, self.crashes, self.process_id) = (previous.last, 1, previous.process_id);
+            self.index = previous.last;
+            self.crashes = 1;
+            self.process_id = previous.process_id;
         } else if self.process_id != previous.process_id {
-            (self.crashes, self.process_id) = (self.crashes + 1, previous.process_id);
+            self.crashes = self.crashes + 1;
+            self.process_id = previous.process_id;
         }
-        let (index, crashes) = (self.index, self.crashes);
+        let index = self.index;
+        let crashes = self.crashes;
         warn!(index, crashes, "previous process crashed while applying this entry");
         if crashes < CRASHES_MAX {
             return None;

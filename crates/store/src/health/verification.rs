@@ -326,7 +326,8 @@ impl Verifier {
         }
         let pass_index = if entry.pass_index == 0 { index } else { entry.pass_index };
         if entry.previous_index == 0 && known.is_none_or(|pass| pass.index < pass_index) {
-            (state.is_starved, state.logged_at) = (false, None);
+            state.is_starved = false;
+            state.logged_at = None;
             state.record.pass = Some(Pass {
                 index: pass_index,
                 started_at_us: now_us,
@@ -356,7 +357,10 @@ impl Verifier {
     /// if this node takes no part in the pass.
     fn extend_chain(&self, job: &RangeJob, result: &RangeResult, now_us: i64) -> Option<ChainLink> {
         let state = &mut *self.state.lock();
-        let previous = job.previous.filter(|_| state.is_running(job))?;
+        if !state.is_running(job) {
+            return None;
+        }
+        let previous = job.previous?;
         let link = ChainLink {
             index: job.index,
             hash: xxh3_64_with_seed(&result.hash.to_le_bytes(), previous.hash),
@@ -368,7 +372,9 @@ impl Verifier {
         };
         let pass = state.record.pass.as_mut()?;
         pass.ranges.push(link);
-        (pass.next, pass.attempts, pass.error) = (result.next.clone(), 0, String::new());
+        pass.next = result.next.clone();
+        pass.attempts = 0;
+        pass.error = String::new();
         if result.next.is_none() {
             state.record.verified_at_us = Some(now_us);
             state.record.last = Some(CompletedPass {
@@ -383,7 +389,7 @@ impl Verifier {
     fn update_pass(&self, job: &RangeJob, update: impl FnOnce(&mut Pass)) {
         let mut state = self.state.lock();
         let is_in_pass = state.is_running(job) && job.previous.is_some();
-        if let Some(pass) = state.record.pass.as_mut().filter(|_| is_in_pass) {
+        if is_in_pass && let Some(pass) = state.record.pass.as_mut() {
             update(pass);
         }
     }
@@ -466,7 +472,9 @@ impl Verifier {
 impl State {
     fn reset(&mut self, generation: u64) {
         self.cancel_range();
-        (self.record.generation, self.record.pass, self.record.last) = (generation, None, None);
+        self.record.generation = generation;
+        self.record.pass = None;
+        self.record.last = None;
         self.record.corrupt_pass_index = 0;
     }
 
@@ -478,7 +486,9 @@ impl State {
     }
 
     fn is_running(&self, job: &RangeJob) -> bool {
-        (self.running.as_ref()).is_some_and(|running| Arc::ptr_eq(&running.progress, &job.progress))
+        self.running
+            .as_ref()
+            .is_some_and(|running| Arc::ptr_eq(&running.progress, &job.progress))
     }
 
     fn status(&self, now_us: i64) -> VerificationStatus {
@@ -497,7 +507,8 @@ impl State {
         let is_active = running.is_some() || self.active_at.is_some_and(|at| at.elapsed() < IDLE_TIME_MAX);
         if running_bytes.is_some() || pass.wants_range() && is_active {
             let done_bytes = running_bytes.or(pass.ranges.last().map(|link| link.read_bytes));
-            let (total_bytes, elapsed) = (pass.database_bytes * READS_PER_PAGE, since(pass.started_at_us));
+            let total_bytes = pass.database_bytes * READS_PER_PAGE;
+            let elapsed = since(pass.started_at_us);
             status.running = Some(ProgressEstimate::new(done_bytes.unwrap_or(0), total_bytes, elapsed));
         } else if pass.error.is_empty() {
             status.error = Some("the verification was interrupted".to_owned());

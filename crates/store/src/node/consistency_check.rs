@@ -167,9 +167,12 @@ impl HealthMonitor {
         reports: &BTreeMap<NodeId, HealthReport>,
     ) {
         let health = &inner.health;
-        let version_of = |id: NodeId| match id == inner.peer.id {
-            true => Some(inner.config.sqlite_version.as_str()),
-            false => reports.get(&id).map(|report| report.sqlite_version.as_str()),
+        let version_of = |id: NodeId| {
+            if id == inner.peer.id {
+                Some(inner.config.sqlite_version.as_str())
+            } else {
+                reports.get(&id).map(|report| report.sqlite_version.as_str())
+            }
         };
         let versions: Vec<_> = members
             .iter()
@@ -213,7 +216,9 @@ impl HealthMonitor {
         let result = compare_hashes(&QuorumView::new(voters, &copies).merge_groups(&roots), &state_hashes);
         self.raise_quarantine_alarms(inner, members, reports);
         self.raise_alarms(inner, members, &result);
-        if let Some(point) = result.tie.filter(|_| self.tie.is_none()) {
+        if let Some(point) = result.tie
+            && self.tie.is_none()
+        {
             health.raise_alarm(format_tie_alarm(members, point, &state_hashes, &copies));
         }
         self.tie = result.tie;
@@ -286,7 +291,8 @@ impl HealthMonitor {
         members: &[ClusterMember],
         reports: &BTreeMap<NodeId, HealthReport>,
     ) {
-        let (health, now_us) = (&inner.health, inner.environment.clock.now_us());
+        let health = &inner.health;
+        let now_us = inner.environment.clock.now_us();
         health.verifier.set_generation(inner.databases.current().number());
         health.verifier.observe(now_us);
         self.schedule.record_run(health.last_verification(), now_us);
@@ -303,7 +309,9 @@ impl HealthMonitor {
             .filter(|(_, report)| report.quarantine.is_none())
             .map(|(id, report)| Participant {
                 id: *id,
-                is_voter: (members.iter()).any(|member| member.peer.id == *id && member.is_active_voter()),
+                is_voter: members
+                    .iter()
+                    .any(|member| member.peer.id == *id && member.is_active_voter()),
                 opened_at_index: report.opened_at_index,
                 report: &report.pass,
             })
@@ -317,10 +325,8 @@ impl HealthMonitor {
             },
             PassAction::Idle | PassAction::Wait => return,
         };
-        let (node, command) = (
-            Node { inner: inner.clone() },
-            Command::new(Some(CommandAction::Verify(entry))),
-        );
+        let node = Node { inner: inner.clone() };
+        let command = Command::new(Some(CommandAction::Verify(entry)));
         match node.propose(command, inner.config.progress_timeout()).await {
             Ok(reply) => self.coordinator.record_entry(reply.index),
             Err(error) => warn!(%error, "could not propose the next range of a verification; will retry"),
@@ -385,7 +391,10 @@ fn quarantine_if_too_slow(inner: &Inner, members: &[ClusterMember], reports: &BT
     let applying = *inner.state.applying.lock();
     // An entry that is paused, e.g. until disk space is available, is not treated as too slow. A resync would not help,
     // because it needs even more disk space.
-    let Some((index, since)) = applying.filter(|_| inner.state.apply_wait.reason().is_none()) else {
+    if inner.state.apply_wait.reason().is_some() {
+        return;
+    }
+    let Some((index, since)) = applying else {
         return;
     };
     let voters = members.iter().filter(|member| member.is_active_voter());
@@ -476,7 +485,8 @@ fn format_tie_alarm(
     let groups: Vec<String> = groups.values().map(|nodes| format_node_names(members, nodes)).collect();
     let name = |node: &NodeId| format_node_names(members, &BTreeSet::from([*node]));
     let copies = copies.iter().map(|(copy, source)| {
-        let (copy, source) = (name(copy), name(source));
+        let copy = name(copy);
+        let source = name(source);
         format!("; {copy} received its database from {source}, so they count as one vote")
     });
     format!(
@@ -576,10 +586,8 @@ fn confirmed_nodes(quorum_view: &QuorumView, points: &BTreeMap<HashPoint, NodesB
     let majority = |point| points.get(&point).and_then(|hashes| quorum_view.majority(hashes));
     let verified = points.keys().filter(|(kind, _)| *kind == HashKind::Content);
     let per_verification = verified.filter_map(|(_, index)| {
-        let (content, internal_state) = (
-            majority((HashKind::Content, *index))?,
-            majority((HashKind::InternalState, *index))?,
-        );
+        let content = majority((HashKind::Content, *index))?;
+        let internal_state = majority((HashKind::InternalState, *index))?;
         Some(content.intersection(internal_state).map(|node| (*node, *index)))
     });
     per_verification.flatten().collect()
@@ -606,7 +614,8 @@ fn exclude_corrupt_nodes(
             continue;
         };
         let mut reporters = |hash| hashes.remove(&hash).unwrap_or_default();
-        let (intact, failed) = (reporters(INTACT), reporters(CORRUPT));
+        let intact = reporters(INTACT);
+        let failed = reporters(CORRUPT);
         remove_hashes_of_nodes(points, (HashKind::Range, point.1), &failed);
         if intact.is_disjoint(voters) {
             // No voter passed the check. A read replica has no vote, so if a read replica passed while other nodes
@@ -701,9 +710,10 @@ impl QuorumView {
     fn can_still_reach_majority(
         &self,
         reports: &BTreeMap<NodeId, Vec<StateHash>>,
-        (kind, index): HashPoint,
+        point: HashPoint,
         hashes: &NodesByHash,
     ) -> bool {
+        let (kind, index) = point;
         let has_reached = |state_hash: &StateHash| state_hash.kind == kind && state_hash.index >= index;
         let is_behind = |node: &&NodeId| {
             reports
@@ -767,7 +777,8 @@ impl PersistentSchedule {
     /// `now_us` is the current wall-clock time.
     pub(crate) fn record_run(&mut self, last: Option<Instant>, now_us: i64) {
         if let Some(last) = last.filter(|last| *last > self.last) {
-            (self.last, self.elapsed) = (last, Duration::ZERO);
+            self.last = last;
+            self.elapsed = Duration::ZERO;
             self.save_last_run(now_us);
         }
     }

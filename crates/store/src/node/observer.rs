@@ -49,17 +49,20 @@ impl EventObserver {
         let Some(id) = inner.raft_node.find_leader(metrics) else {
             return;
         };
-        let term = match id == metrics.id {
-            true => metrics.current_term,
-            false => inner.raft_node.last_leader_contact().term,
+        let term = if id == metrics.id {
+            metrics.current_term
+        } else {
+            inner.raft_node.last_leader_contact().term
         };
         let members = metrics.membership_config.membership();
-        let is_known = (self.leader.as_ref()).is_some_and(|known| (known.id, known.term) == (id, term));
-        let Some(name) = members
-            .get_node(&id)
-            .filter(|_| !is_known)
-            .map(|record| record.name.clone())
-        else {
+        let is_known = self
+            .leader
+            .as_ref()
+            .is_some_and(|known| (known.id, known.term) == (id, term));
+        if is_known {
+            return;
+        }
+        let Some(name) = members.get_node(&id).map(|record| record.name.clone()) else {
             return;
         };
         let summary = format!("{name} was elected leader in term {term}");
@@ -94,7 +97,9 @@ impl EventObserver {
         self.membership = *config.log_id();
         let previous = std::mem::replace(&mut self.members, membership::members(config.membership()));
         // A node that starts or joins replays old changes. Its first membership is a change only in a new cluster.
-        let replayed_index = (inner.committed_at_start).max(inner.raft_node.last_leader_contact().first_committed);
+        let replayed_index = inner
+            .committed_at_start
+            .max(inner.raft_node.last_leader_contact().first_committed);
         let is_replayed = self.membership.is_none_or(|id| id.index <= replayed_index);
         if is_replayed || previous.is_empty() && replayed_index > 0 {
             return;
@@ -105,10 +110,8 @@ impl EventObserver {
             record(format!("{} was removed from the cluster", removed.peer.name));
         }
         for member in &self.members {
-            let (name, old) = (
-                &member.peer.name,
-                previous.iter().find(|old| old.peer.id == member.peer.id),
-            );
+            let name = &member.peer.name;
+            let old = previous.iter().find(|old| old.peer.id == member.peer.id);
             let role = if member.voter { "voter" } else { "read replica" };
             match old {
                 None => record(format!("{} joined the cluster as a {role}", member.peer)),
@@ -162,7 +165,9 @@ impl EventObserver {
         }
         let previous = std::mem::replace(&mut self.stalls, inner.stalls.lock().clone());
         let contains = |stalls: &[Stall], stall: &Stall| {
-            (stalls.iter()).any(|other| other.node == stall.node && other.cause == stall.cause)
+            stalls
+                .iter()
+                .any(|other| other.node == stall.node && other.cause == stall.cause)
         };
         for Stall { node, cause, .. } in self.stalls.iter().filter(|stall| !contains(&previous, stall)) {
             let summary = format!("{node}: {}", cause.description());

@@ -71,7 +71,8 @@ impl Node {
         let identity = open_identity(&config, &environment)?;
         let databases = Arc::new(Databases::open(&config, environment.runner)?);
         let health = Arc::new(ReplicaHealth::open(&config, &databases.current())?);
-        let (clock, crash_guard) = (environment.clock.clone(), environment.crash_guard.clone());
+        let clock = environment.clock.clone();
+        let crash_guard = environment.crash_guard.clone();
         let state = Arc::new(NodeState::new(clock, crash_guard));
         let (log, flush_thread) = open_log(&config, &environment, identity.salt, &state)?;
         let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &health);
@@ -83,12 +84,12 @@ impl Node {
         if let Some(settings) = &applied.settings {
             flags.warn_if_ignored(settings);
         }
-        let identity = claim_identity_unless_recovering(identity, &log, &applied, (&config, &environment)).await?;
+        let identity = claim_identity_unless_recovering(identity, &log, &applied, &config, &environment).await?;
 
         let changes = open_change_log(&mut applier, &config, &state);
-        let executor = start_executor(applier, (&config, &environment), &state)?;
+        let executor = start_executor(applier, &config, &environment, &state)?;
         recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
-        let identity = recover_cluster(identity, &log, &applied, (&config, &environment), &state, &health).await?;
+        let identity = recover_cluster(identity, &log, &applied, &config, &environment, &state, &health).await?;
         let committed_at_start = log.status().committed.map_or(0, |at| at.index);
         let raft_node = start_raft(RaftParts {
             config: &config,
@@ -112,7 +113,7 @@ impl Node {
             load_checks: LoadChecks::default(),
             is_restoring: AtomicBool::new(false),
             has_been_ready: AtomicBool::new(false),
-            snapshot_at_start: applied.position.map_or((0, 0), |at| (at.index, at.term)),
+            snapshot_at_start: applied.position.unwrap_or_default(),
             committed_at_start,
             peer: local_peer(&config, &identity),
             former_member: identity.former.map(Peer::from),
@@ -300,7 +301,7 @@ fn rewind_last_applied_entry(log: &Log, applier: &mut Applier) -> Result<(), Err
     let state = log.status();
     let is_in_log = state.last.is_some_and(|last| last.index >= applied);
     let before = log.position_at(applied.saturating_sub(1));
-    if let Some(before) = before.filter(|_| is_in_log) {
+    if is_in_log && let Some(before) = before {
         applier.rewind_applied(before)?;
     }
     Ok(())
@@ -312,11 +313,12 @@ async fn claim_identity_unless_recovering(
     identity: NodeIdentity,
     log: &Log,
     applied: &LastApplied,
-    context: (&Config, &Environment),
+    config: &Config,
+    environment: &Environment,
 ) -> Result<NodeIdentity, Error> {
-    match context.0.recovery {
+    match config.recovery {
         Some(_) => Ok(identity),
-        None => claim_identity(identity, log, applied, context).await,
+        None => claim_identity(identity, log, applied, config, environment).await,
     }
 }
 
@@ -325,7 +327,8 @@ async fn claim_identity(
     identity: NodeIdentity,
     log: &Log,
     applied: &LastApplied,
-    (config, environment): (&Config, &Environment),
+    config: &Config,
+    environment: &Environment,
 ) -> Result<NodeIdentity, Error> {
     let membership =
         log_storage::last_membership(log, applied).map_err(Error::io("could not read the latest membership"))?;
@@ -341,7 +344,8 @@ async fn claim_identity(
 /// Starts the apply thread.
 fn start_executor(
     mut applier: Applier,
-    (config, environment): (&Config, &Environment),
+    config: &Config,
+    environment: &Environment,
     state: &Arc<NodeState>,
 ) -> Result<Executor, Error> {
     applier.set_node_state(state.clone());
@@ -365,15 +369,17 @@ async fn recover_cluster(
     identity: NodeIdentity,
     log: &Log,
     applied: &LastApplied,
-    context: (&Config, &Environment),
+    config: &Config,
+    environment: &Environment,
     state: &NodeState,
     health: &ReplicaHealth,
 ) -> Result<NodeIdentity, Error> {
-    if context.0.recovery.is_none() {
+    if config.recovery.is_none() {
         return Ok(identity);
     }
-    let (before, quarantine) = (identity.id(), health.quarantine.reason());
-    let recovered = new_membership::force_new_membership(identity, log, applied, context.0, quarantine).await?;
+    let before = identity.id();
+    let quarantine = health.quarantine.reason();
+    let recovered = new_membership::force_new_membership(identity, log, applied, config, quarantine).await?;
     // Recovery assigns a new identity to every node, so a changed identity shows that a recovery took place.
     let is_recovered = recovered.id() != before;
     if is_recovered {
@@ -381,7 +387,7 @@ async fn recover_cluster(
         state.crash_guard.unblock_entry();
     }
     state.metrics.recoveries.store(is_recovered.into(), Ordering::Relaxed);
-    claim_identity(recovered, log, applied, context).await
+    claim_identity(recovered, log, applied, config, environment).await
 }
 
 /// The components needed to start Raft.
@@ -459,7 +465,8 @@ fn build_state_machine(parts: &RaftParts<'_>, log: LogStorage, outgoing: Arc<Out
     StateMachine::new(
         parts.executor.clone(),
         parts.databases.clone(),
-        (parts.state.clone(), parts.health.clone()),
+        parts.state.clone(),
+        parts.health.clone(),
         outgoing,
         parts.flags.clone(),
         source,

@@ -44,7 +44,7 @@ use crate::node::maintenance::wait_for_transaction_pause;
 use crate::node::proposal_queue::{ActiveWrite, Completion, WriteOptions};
 use crate::node::write_lock::{RunningRequest, WriteLockGuard, busy_deadline};
 use crate::node::{Node, ReadRequest};
-use crate::raft::proposal::COMMAND_BYTES_MAX;
+use crate::raft::proposal::{COMMAND_BYTES_MAX, position};
 
 // Reasons why a transaction has ended. Each follows "transaction aborted: " in the error message.
 const REQUEST_CANCELED_REASON: &str = "a request in the transaction was canceled";
@@ -242,15 +242,14 @@ impl Node {
     /// Returns the current term if this node is the leader and has applied an entry from that term. Its database then
     /// contains every acknowledged write, unless a newer leader exists that this node does not know about.
     fn caught_up_leader_term(&self) -> Option<u64> {
-        let (term, index) = self.inner.raft_node.with_metrics(|metrics| {
-            let last = metrics.last_applied.as_ref()?;
-            let term = last.leader_id.term;
-            (self.inner.raft_node.is_elected(metrics) && term == metrics.current_term).then_some((term, last.index))
+        let last_applied = self.inner.raft_node.with_metrics(|metrics| {
+            let last = position(metrics.last_applied.as_ref()?);
+            (self.inner.raft_node.is_elected(metrics) && last.term == metrics.current_term).then_some(last)
         })?;
         // During a quarantine and a resync, the database lags behind what Raft considers applied.
         // It also lags while Raft has committed only part of a pending commit, which is harmless.
         let last_pending = self.inner.executor.publisher.last_pending_index();
-        (self.applied().max(last_pending.unwrap_or(0)) >= index).then_some(term)
+        (self.applied().max(last_pending.unwrap_or(0)) >= last_applied.index).then_some(last_applied.term)
     }
 
     async fn open_fork(&self, options: ForkOptions) -> Result<Fork, Error> {
@@ -302,9 +301,12 @@ pub fn replay_time_max(entry: &entry::TransactionCommit) -> Duration {
 
 /// Converts the result of a COMMIT or abort entry to its outcome.
 fn to_commit_outcome(reply: Result<WriteReply, Error>) -> Result<CommitOutcome, Error> {
-    let reply = reply.map_err(|error| match error.is_discarded_write() {
-        true => Error::TransactionAborted(error.to_string()),
-        false => error,
+    let reply = reply.map_err(|error| {
+        if error.is_discarded_write() {
+            Error::TransactionAborted(error.to_string())
+        } else {
+            error
+        }
     })?;
     CommitOutcome::from_reply(&reply)
 }
@@ -568,7 +570,11 @@ impl InteractiveTransaction {
         // Followers may already show any entry in the log. Raft's metrics cannot report the end of the log, because
         // openraft can append and commit an entry between two updates of its metrics.
         let log_end = inner.log.status().last.map_or(0, |last| last.index);
-        let mut unconfirmed_term = self.node.caught_up_leader_term().filter(|_| options.starts_at_head);
+        let mut unconfirmed_term = if options.starts_at_head {
+            self.node.caught_up_leader_term()
+        } else {
+            None
+        };
         let at_head = match unconfirmed_term {
             Some(_) => Some(self.node.open_fork(options).await?).filter(|fork| fork.head_index() >= log_end),
             None => None,
@@ -582,9 +588,10 @@ impl InteractiveTransaction {
                 self.node.confirm_read(request).await?;
                 // The holder of the write lock is not paused. The transactions that the pause waits for may need the
                 // lock, and the holder's own snapshot is released before the next write is executed.
-                match options.starts_at_head {
-                    true => inner.raft_node.wait_applied(log_end, remaining()).await?,
-                    false => wait_for_transaction_pause(inner).await,
+                if options.starts_at_head {
+                    inner.raft_node.wait_applied(log_end, remaining()).await?
+                } else {
+                    wait_for_transaction_pause(inner).await
                 }
                 self.node.open_fork(options).await?
             }
@@ -784,9 +791,10 @@ impl InteractiveTransaction {
             .await;
         let raft_node = &self.node.inner.raft_node;
         let term = raft_node.with_metrics(|metrics| raft_node.is_elected(metrics).then_some(metrics.current_term));
-        match confirmed.is_ok() && term == unconfirmed_term {
-            true => Ok(()),
-            false => Err(self.end_with_reason(UNCONFIRMED_REASON)),
+        if confirmed.is_ok() && term == unconfirmed_term {
+            Ok(())
+        } else {
+            Err(self.end_with_reason(UNCONFIRMED_REASON))
         }
     }
 
@@ -817,7 +825,9 @@ impl TransactionState {
     /// Runs a single short statement on this thread. Returns `None` if [`Self::run_all`] must run `statements` instead.
     fn run_inline(&mut self, statements: &mut Vec<TransactionStatement>) -> Option<Result<StatementResult, String>> {
         let [only] = &statements[..] else { return None };
-        let executed = (self.fork).run_inline(only.statement.as_ref()?, only.kind(), only.clock_us, only.seed)?;
+        let executed = self
+            .fork
+            .run_inline(only.statement.as_ref()?, only.kind(), only.clock_us, only.seed)?;
         Some(self.record_statement(statements.pop()?, executed))
     }
 
@@ -841,7 +851,8 @@ impl TransactionState {
         statements: Vec<TransactionStatement>,
         sent_count: usize,
     ) -> Result<Option<Vec<StatementResult>>, String> {
-        let (mut results, mut memory) = (Vec::new(), Reservation::new(Share::Results));
+        let mut results = Vec::new();
+        let mut memory = Reservation::new(Share::Results);
         for (position, statement) in statements.into_iter().enumerate() {
             let digest = statement.digest.clone();
             let result = self.run_statement(statement)?;
@@ -863,7 +874,9 @@ impl TransactionState {
             let message = format!("transaction aborted: {ROLLED_BACK_REASON}");
             return Ok(StatementResult::new(OutcomeKind::Error(SqlError::new(message))));
         }
-        let (kind, clock_us, seed) = (statement.kind(), statement.clock_us, statement.seed);
+        let kind = statement.kind();
+        let clock_us = statement.clock_us;
+        let seed = statement.seed;
         let sql = statement.statement.get_or_insert_default();
         let executed = self.fork.run(sql, kind, clock_us, seed);
         self.record_statement(statement, executed)

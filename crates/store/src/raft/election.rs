@@ -61,9 +61,10 @@ pub(super) struct CampaignState {
 pub(crate) async fn run_timer(node: Arc<RaftNode>) {
     let mut changes = node.raft().server_metrics();
     loop {
-        let result = match node.with_metrics(membership::is_openraft_leader) {
-            true => heartbeats::lead(&node, &mut changes).await,
-            false => ElectionTimer::new(&node).run(&mut changes).await,
+        let result = if node.with_metrics(membership::is_openraft_leader) {
+            heartbeats::lead(&node, &mut changes).await
+        } else {
+            ElectionTimer::new(&node).run(&mut changes).await
         };
         if result.is_err() {
             return;
@@ -100,9 +101,10 @@ impl<'a> ElectionTimer<'a> {
     /// Returns once this node is the leader.
     async fn run(&mut self, changes: &mut ServerMetricsWatcher) -> Result<(), RaftStopped> {
         while !self.node.with_metrics(membership::is_openraft_leader) {
-            let delay = match self.node.with_metrics(may_run_for_election) {
-                true => self.time_until_next_step(),
-                false => Duration::MAX,
+            let delay = if self.node.with_metrics(may_run_for_election) {
+                self.time_until_next_step()
+            } else {
+                Duration::MAX
             };
             if delay.is_zero() {
                 self.campaign().await?;
@@ -115,7 +117,8 @@ impl<'a> ElectionTimer<'a> {
 
     /// Returns how long to sleep, or zero if a campaign is due.
     fn time_until_next_step(&mut self) -> Duration {
-        let (node, now) = (self.node, Instant::now());
+        let node = self.node;
+        let now = Instant::now();
         let contact = node.last_leader_contact();
         if contact.at > Some(self.campaigned_at) {
             self.elections = 0;
@@ -160,7 +163,8 @@ impl<'a> ElectionTimer<'a> {
 
     /// Holds a pre-vote, and starts an election if a quorum grants it. Does not wait for the result of the election.
     async fn campaign(&mut self) -> Result<(), RaftStopped> {
-        let (node, started_at) = (self.node, Instant::now());
+        let node = self.node;
+        let started_at = Instant::now();
         node.campaign.lock().is_pre_voting = true;
         let voter_term = node.hold_pre_vote().await;
         let is_postponed = {
@@ -169,9 +173,13 @@ impl<'a> ElectionTimer<'a> {
             campaign.postponed_at.take_if(|at| *at < started_at);
             campaign.postponed_at.is_some()
         };
-        (self.campaigned_at, self.random) = (Instant::now(), node.random.next());
+        self.campaigned_at = Instant::now();
+        self.random = node.random.next();
         let is_superseded = is_postponed || node.has_live_leader() || node.is_election_running();
-        let Some(voter_term) = voter_term.filter(|_| !is_superseded) else {
+        if is_superseded {
+            return Ok(());
+        }
+        let Some(voter_term) = voter_term else {
             return Ok(());
         };
         if voter_term > node.with_metrics(|metrics| metrics.current_term) {
@@ -209,7 +217,10 @@ impl RaftNode {
     /// Returns when the lease of the last known leader expires, unless this node has since moved to a later term.
     fn lease_end(&self) -> Option<Instant> {
         let contact = self.last_leader_contact();
-        let at = contact.at.filter(|_| contact.term >= self.highest_term())?;
+        let at = contact.at?;
+        if contact.term < self.highest_term() {
+            return None;
+        }
         Some(at + self.timeouts.lease(self.links.latency(contact.leader)))
     }
 
@@ -251,13 +262,15 @@ impl RaftNode {
             transfer: false,
         });
         let ask = |peer: Peer| {
-            let (link, request) = (self.links.link_to(&peer), request.clone());
+            let link = self.links.link_to(&peer);
+            let request = request.clone();
             async move { (peer.id.0, link.call(request).await) }
         };
         let mut responses: FuturesUnordered<_> = self.other_voters().into_iter().map(ask).collect();
         // Do not wait long for an unreachable voter, because a voter that has denied the pre-vote may soon grant it.
         let deadline = Instant::now() + self.timeouts.lease(2 * self.voter_latency());
-        let (mut granted, mut term) = (BTreeSet::from([self.id.0]), metrics.current_term);
+        let mut granted = BTreeSet::from([self.id.0]);
+        let mut term = metrics.current_term;
         while !membership::is_quorum(&metrics, |id| granted.contains(&id)) {
             match timeout_at(deadline, responses.next()).await.ok()?? {
                 (voter, Ok(ControlResponseKind::Vote(response))) if response.granted => {

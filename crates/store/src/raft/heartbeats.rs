@@ -132,7 +132,8 @@ impl LeaderTimer<'_> {
 
     /// Publishes when the contact with a quorum expires, and returns whether it has expired.
     fn has_lost_quorum(&mut self, metrics: &RaftMetrics) -> bool {
-        let (now, timeouts) = (Instant::now(), &self.node.timeouts);
+        let now = Instant::now();
+        let timeouts = &self.node.timeouts;
         let was_paused = now > self.ticked_at + timeouts.heartbeat_interval + timeouts.election;
         self.ticked_at = now;
         if was_paused {
@@ -165,7 +166,8 @@ impl LeaderTimer<'_> {
         };
         let match_index = membership::match_index(metrics, transfer.successor);
         if match_index > transfer.match_index {
-            (transfer.match_index, transfer.progress_at) = (match_index, Instant::now());
+            transfer.match_index = match_index;
+            transfer.progress_at = Instant::now();
         }
         let link = self.node.links.find(transfer.successor);
         let delivered_at = link.and_then(|link| link.status.delivered_at());

@@ -285,8 +285,10 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
         // openraft applies all entries through the returned index during its own startup. Return `None` if those
         // entries cannot be applied yet.
-        let is_commit_withheld = self.is_commit_withheld.load(Ordering::Acquire);
-        Ok(self.log.status().committed.filter(|_| !is_commit_withheld).map(log_id))
+        if self.is_commit_withheld.load(Ordering::Acquire) {
+            return Ok(None);
+        }
+        Ok(self.log.status().committed.map(log_id))
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> io::Result<()>
@@ -308,8 +310,10 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
             self.metrics.queue.observe(age);
         }
         let index = |entry: Option<&RaftEntry>| entry.map_or(0, |entry| entry.log_id.index);
-        let (first, last) = (index(entries.first()), index(entries.last()));
-        let (metrics, progress) = (self.metrics.clone(), self.progress.clone());
+        let first = index(entries.first());
+        let last = index(entries.last());
+        let metrics = self.metrics.clone();
+        let progress = self.progress.clone();
         let done = Box::new(move |result: Result<(), raft_log::Error>| {
             metrics.record_flush(first, last, appended);
             callback.io_completed(result.map_err(io::Error::other));

@@ -91,7 +91,8 @@ impl StateMachine {
     pub(crate) fn new(
         executor: Executor,
         databases: Arc<Databases>,
-        (state, health): (Arc<NodeState>, Arc<ReplicaHealth>),
+        state: Arc<NodeState>,
+        health: Arc<ReplicaHealth>,
         outgoing: Arc<OutgoingTransfers>,
         flags: FlagSettings,
         entry_source: EntrySource,
@@ -120,7 +121,8 @@ impl StateMachine {
         let committed = Instant::now();
         let mut remainder = Remainder::Unexecuted;
         if self.executor.publisher.last_pending_index().is_some() {
-            let (publisher, state) = (self.executor.publisher.clone(), self.state.clone());
+            let publisher = self.executor.publisher.clone();
+            let state = self.state.clone();
             let mut taken = std::mem::take(batch);
             // Publishing writes to the WAL. A stalled disk must not block the threads that send heartbeats.
             let published = self.entry_source.runner.run_blocking(move || {
@@ -179,22 +181,26 @@ impl StateMachine {
             return Ok(());
         }
         batch.push(entry, responder);
-        let (verify, changes_settings) = (as_verify_entry(entry), is_settings_change(entry));
+        let verify = as_verify_entry(entry);
+        let changes_settings = is_settings_change(entry);
         if verify.is_some() || changes_settings || batch.is_full() {
             self.flush_batch(batch).await?;
         }
         if changes_settings {
             self.warn_ignored_flags().await?;
         }
-        match verify.filter(|_| *self.state.applied.borrow() == index) {
-            Some(verify) => self.start_verification(verify, index).await,
-            None => Ok(()),
+        if let Some(verify) = verify
+            && *self.state.applied.borrow() == index
+        {
+            self.start_verification(verify, index).await?;
         }
+        Ok(())
     }
 
     /// Starts verifying the range that `entry` names. `index` is its index, and must be the last applied one.
     async fn start_verification(&self, entry: &VerifyEntry, index: u64) -> io::Result<()> {
-        let (health, clocks) = (&self.health, &self.state.clocks);
+        let health = &self.health;
+        let clocks = &self.state.clocks;
         let stored = decode_membership(self.executor.run(|applier| applier.applied().membership).await?)?;
         // A new node skips the passes from before it joined. It would miss ranges, which all nodes would have to repeat.
         match stored.membership().get_node(&self.entry_source.id.0) {
@@ -385,7 +391,9 @@ impl StateMachine {
         let applied = self.executor.run(|applier| applier.applied()).await?.position;
         let next = applied.map_or(0, |at| at.index + 1);
         let committed = self.entry_source.log.committed();
-        if let Some(last) = committed.filter(|_| !self.health.is_quarantined()) {
+        if let Some(last) = committed
+            && !self.health.is_quarantined()
+        {
             match self.apply_from_log(next, last).await {
                 Err(_) if self.state.apply_wait.reason().is_some() => self.entry_source.log.withhold_commit_index(),
                 caught_up => caught_up?,

@@ -90,7 +90,9 @@ pub(crate) async fn force_new_membership(
         return Ok(identity);
     }
     ensure_this_node_is_listed(members, config)?;
-    if let Some(reason) = quarantine.filter(|_| members.iter().filter(|member| member.voter).count() == 1) {
+    if let Some(reason) = quarantine
+        && members.iter().filter(|member| member.voter).count() == 1
+    {
         let what = format!(
             "contains a corrupt or diverged database, and there would be no other voter to resync from; recover the \
              cluster from another node (quarantine reason: {reason})"
@@ -165,7 +167,8 @@ fn find_last_kept_entry(
 /// Returns the terms for the new membership entry and for the vote that precedes it, given the `term` of the last log
 /// entry.
 fn recovery_terms(term: u64) -> (u64, u64) {
-    let (recoveries, rest) = (term >> RECOVERIES_SHIFT, term & ((1 << RECOVERIES_SHIFT) - 1));
+    let recoveries = term >> RECOVERIES_SHIFT;
+    let rest = term & ((1 << RECOVERIES_SHIFT) - 1);
     let base = (recoveries + 1) << RECOVERIES_SHIFT;
     (base | rest, base | (recoveries + 1) << ELECTION_TERM_BITS)
 }

@@ -15,7 +15,8 @@ use crate::support::{Cluster, TIMEOUT, config, execute_ok, installed_snapshots, 
 /// Returns the indexes of the row changes that `node` retains beyond the log index `after`, and the ranges of any gaps.
 fn read_retained_changes(node: &Node, after: u64) -> (Vec<u64>, Vec<(u64, u64)>) {
     let mut reader = node.changes().read_after(after);
-    let (mut indexes, mut gaps) = (Vec::new(), Vec::new());
+    let mut indexes = Vec::new();
+    let mut gaps = Vec::new();
     while let Some(retained) = reader.read_next(&WithoutValues).expect("readable") {
         match retained {
             ChangeItem::Group(group) => indexes.push(group.index),
@@ -107,7 +108,10 @@ async fn write_changes(change: impl Fn(&mut Config)) -> (Cluster, u64) {
 
 #[tokio::test(start_paused = true)]
 async fn default_size_limit_keeps_undelivered_changes_and_reports_a_stall() {
-    let with_cdc = |config: &mut Config| (config.changes_bytes_max, config.delivers_changes) = (16_000, true);
+    let with_cdc = |config: &mut Config| {
+        config.changes_bytes_max = 16_000;
+        config.delivers_changes = true;
+    };
     let (mut cluster, created) = write_changes(with_cdc).await;
     cluster.nodes.remove(0).shutdown().await;
     cluster.network.unregister("a:4002");
@@ -133,7 +137,8 @@ async fn size_limit_deletes_changes_without_cdc_or_if_it_is_explicit() {
     for has_cdc in [false, true] {
         let (cluster, created) = write_changes(|config| {
             config.changes_bytes_max = 16_000;
-            (config.delivers_changes, config.discards_undelivered_changes) = (has_cdc, has_cdc);
+            config.delivers_changes = has_cdc;
+            config.discards_undelivered_changes = has_cdc;
         })
         .await;
         let (indexes, gaps) = read_retained_changes(&cluster.nodes[0], created);

@@ -81,10 +81,10 @@ async fn stopped_follower_does_not_delay_snapshots() {
     leader.take_snapshot(Some(0)).await.expect("a snapshot");
     wait_for("a purged log", || (leader.status().purged > 300).then_some(())).await;
     // The follower now needs a snapshot, but is unreachable.
-    let before = leader.status().snapshot.0;
+    let before = leader.status().snapshot.index;
     insert_rows(200).await;
     wait_for("an automatic snapshot", || {
-        (leader.status().snapshot.0 > before).then_some(())
+        (leader.status().snapshot.index > before).then_some(())
     })
     .await;
 }
@@ -121,7 +121,8 @@ async fn shutdown_closes_peer_streams() {
     let node = cluster.nodes.remove(lost);
     // The node stays registered on the network, so only the node itself can close its streams.
     node.shutdown().await;
-    let (name, dir) = (node.peer().name.clone(), cluster.dirs[lost].path().to_owned());
+    let name = node.peer().name.clone();
+    let dir = cluster.dirs[lost].path().to_owned();
     drop(node);
     let restarted = reopen(config(&dir, &name, true), &cluster.network).await;
     let index = execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index;

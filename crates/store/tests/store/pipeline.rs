@@ -50,15 +50,18 @@ async fn begin_immediate(node: &Node) -> InteractiveTransaction {
 }
 
 async fn run(transaction: &mut InteractiveTransaction, sql: &str) -> Result<Vec<StatementResult>, Error> {
-    (transaction.run(vec![Statement::new(sql)], RequestKind::Request, TIMEOUT)).await
+    transaction
+        .run(vec![Statement::new(sql)], RequestKind::Request, TIMEOUT)
+        .await
 }
 
 /// Starts a write, and returns once it is in the leader's log.
 async fn start_write(leader: &Node, sql: &'static str) -> JoinHandle<Result<WriteReply, Error>> {
-    let (node, before) = (leader.clone(), leader.status().last_log.0);
+    let node = leader.clone();
+    let before = leader.status().last_log.index;
     let write = tokio::spawn(async move { execute(&node, &[sql]).await });
     wait_for("an appended entry", || {
-        (leader.status().last_log.0 > before).then_some(())
+        (leader.status().last_log.index > before).then_some(())
     })
     .await;
     write

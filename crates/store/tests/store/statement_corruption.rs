@@ -103,7 +103,9 @@ async fn corruption_fails_a_statement_in_a_transaction_and_in_a_dry_run() {
     ];
     let request = leader.stamp(statements.clone(), RequestKind::Execute, false);
     let reply = leader.dry_run(request, TIMEOUT, TIMEOUT).await.unwrap();
-    let codes: Vec<_> = (reply.outcomes.iter())
+    let codes: Vec<_> = reply
+        .outcomes
+        .iter()
         .map(|outcome| outcome.error().map(|error| error.code))
         .collect();
     assert_eq!(codes, [Some(SQLITE_CORRUPT_INDEX), None]);
@@ -181,9 +183,10 @@ struct FailingDisk;
 
 impl FileFaults for FailingDisk {
     fn on_write(&self, path: &Path, offset: u64, _data: &[u8]) -> FaultAction {
-        match path.to_string_lossy().ends_with("-wal") && offset > 2_000_000 {
-            true => FaultAction::Fail,
-            false => FaultAction::Proceed,
+        if path.to_string_lossy().ends_with("-wal") && offset > 2_000_000 {
+            FaultAction::Fail
+        } else {
+            FaultAction::Proceed
         }
     }
 }

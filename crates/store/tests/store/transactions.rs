@@ -86,10 +86,8 @@ async fn a_follower_runs_transactions_that_the_leader_commits() {
         .await;
     assert!(matches!(rejected, Err(Error::NotLeader { .. })));
     let mut outcomes = Vec::new();
-    let (mut one, mut other) = (
-        begin_transaction(follower, TransactionMode::Concurrent).await,
-        begin_transaction(follower, TransactionMode::Concurrent).await,
-    );
+    let mut one = begin_transaction(follower, TransactionMode::Concurrent).await;
+    let mut other = begin_transaction(follower, TransactionMode::Concurrent).await;
     for transaction in [&mut one, &mut other] {
         run_ok(transaction, "SELECT n FROM stock").await;
         run_ok(transaction, "UPDATE stock SET n = 4").await;
@@ -262,9 +260,10 @@ async fn lock_holder_that_commits_no_write_confirms_leadership_at_its_end() {
         cluster.stop_a_follower(&leader).await;
         // The first statement needs no quorum.
         run_ok(&mut transaction, "SELECT n FROM stock").await;
-        let ended = match is_commit {
-            true => transaction.commit(make_commit_key("read"), TIMEOUT).await.map(drop),
-            false => transaction.rollback(TIMEOUT).await,
+        let ended = if is_commit {
+            transaction.commit(make_commit_key("read"), TIMEOUT).await.map(drop)
+        } else {
+            transaction.rollback(TIMEOUT).await
         };
         assert!(matches!(ended, Err(Error::TransactionAborted(_))), "{ended:?}");
     }

@@ -103,7 +103,7 @@ fn resumed_transfers(replica: &Node) -> u64 {
 async fn wait_until_released(leader: &Node) {
     let is_released = || {
         let status = leader.status();
-        status.disk_budget.used_bytes == 0 && status.applied.0 - status.purged < 30 && status.jobs.is_empty()
+        status.disk_budget.used_bytes == 0 && status.applied.index - status.purged < 30 && status.jobs.is_empty()
     };
     wait_for("a purged log", || is_released().then_some(())).await;
 }
@@ -221,9 +221,11 @@ async fn transfer_that_exceeds_the_budget_raises_an_alarm_and_starts_again() {
 
 /// Takes a backup whose client executes `writes` after the first chunk.
 async fn back_up_during_writes(node: &Node, kind: BackupKind, writes: usize) -> Result<Vec<u8>, sqlite::Error> {
-    let (node, runtime) = (node.clone(), tokio::runtime::Handle::current());
+    let node = node.clone();
+    let runtime = tokio::runtime::Handle::current();
     let backup = tokio::task::spawn_blocking(move || {
-        let (mut bytes, cancel) = (Vec::new(), QueryCancelToken::new());
+        let mut bytes = Vec::new();
+        let cancel = QueryCancelToken::new();
         let result = node.backup(&kind, &cancel, &mut |chunk| {
             if bytes.is_empty() {
                 assert_eq!(node.status().jobs.len(), 1);

@@ -113,9 +113,10 @@ fn run_on_plain_sqlite(plain: &CachedConnection, sql: &str) -> String {
         }
         drop(execution);
         let connection = plain.connection();
-        Ok(match has_rows {
-            true => format!("[{}]", rows.join(";")),
-            false => format!("{}/{}", connection.last_insert_rowid(), connection.changes()),
+        Ok(if has_rows {
+            format!("[{}]", rows.join(";"))
+        } else {
+            format!("{}/{}", connection.last_insert_rowid(), connection.changes())
         })
     };
     run().unwrap_or_else(|error| format!("!{} {}", error.code, error.message))
@@ -286,7 +287,8 @@ fn compare_concurrent_pairs(seed: u64) -> (usize, usize) {
         plain.connection().execute_batch(sql).unwrap();
     }
     let statements = [STATEMENT_TEMPLATES, EXTRA_STATEMENT_TEMPLATES].concat();
-    let (mut committed, mut conflicts) = (0, 0);
+    let mut committed = 0;
+    let mut conflicts = 0;
     for _ in 0..TRANSACTIONS_PER_SEED {
         let pair = [database.begin_transaction(), database.begin_transaction()];
         let mut is_first = true;

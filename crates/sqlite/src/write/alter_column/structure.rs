@@ -81,7 +81,8 @@ impl TableStructure {
                 ..,
             ] = row
             {
-                (structure.is_without_rowid, structure.is_strict) = (*without_rowid != 0, *strict != 0);
+                structure.is_without_rowid = *without_rowid != 0;
+                structure.is_strict = *strict != 0;
             }
         })?;
         Ok(structure)
@@ -115,7 +116,8 @@ impl TableStructure {
         if self.columns.len() != new.columns.len() {
             return Some("remove a column");
         }
-        let (old_column, new_column) = (&self.columns[position], &new.columns[position]);
+        let old_column = &self.columns[position];
+        let new_column = &new.columns[position];
         let has_key_index = |table: &Self| table.automatic_indexes.values().any(|index| index.is_primary_key);
         let is_key = old_column.key_position != 0;
         if old_column.storage != Storage::Ordinary || new_column.storage != Storage::Ordinary {
@@ -169,7 +171,9 @@ fn read_columns(connection: &CachedConnection, table: &str) -> Result<Vec<Column
         }
     })?;
     for column in &mut columns {
-        let metadata = (connection.connection()).column_metadata(Some("main"), table, column.name.as_str());
+        let metadata = connection
+            .connection()
+            .column_metadata(Some("main"), table, column.name.as_str());
         let (declared_type, collation, _, _, is_autoincrement) = metadata.map_err(to_sql_error)?;
         let to_uppercase = |name: std::ffi::CString| name.to_string_lossy().to_ascii_uppercase();
         column.declared_type = declared_type.map(to_uppercase);

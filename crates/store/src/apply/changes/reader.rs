@@ -105,10 +105,15 @@ impl ChangeReader {
     /// skipped.
     pub fn skip_backlog(&mut self, bytes_max: u64) -> bool {
         let last = self.log.0.segments.lock().back().copied();
-        let Some(last) = last.filter(|_| self.backlog_bytes() > bytes_max) else {
+        let Some(last) = last else {
             return false;
         };
-        (self.position, self.cursor, self.frames) = (last.through, Some((last, last.bytes)), None);
+        if self.backlog_bytes() <= bytes_max {
+            return false;
+        }
+        self.position = last.through;
+        self.cursor = Some((last, last.bytes));
+        self.frames = None;
         true
     }
 
@@ -130,13 +135,17 @@ impl ChangeReader {
         selection: &impl ChangeSelection,
         encode: impl FnOnce(ChangeItem) -> Result<T, Exhausted>,
     ) -> io::Result<Option<T>> {
-        let (position, cursor, mut memory) = (self.position, self.cursor, Reservation::new(Share::Results));
+        let position = self.position;
+        let cursor = self.cursor;
+        let mut memory = Reservation::new(Share::Results);
         let Some(item) = self.read_item(selection, &mut memory)? else {
             return Ok(None);
         };
         let (ChangeItem::Gap { to: index, .. } | ChangeItem::Group(ChangeGroup { index, .. })) = item;
         encode(item).map(Some).map_err(|_| {
-            (self.position, self.cursor, self.frames) = (position, cursor, None);
+            self.position = position;
+            self.cursor = cursor;
+            self.frames = None;
             out_of_memory_error(index)
         })
     }
@@ -192,7 +201,8 @@ impl ChangeReader {
             ),
         };
         frames.extend_to(segment.bytes);
-        let (start, mut index) = (frames.offset(), 0);
+        let start = frames.offset();
+        let mut index = 0;
         let decoded = frames.read(|bytes| {
             let mut group = ChangeGroup::decode_header(bytes)?;
             index = group.index;
@@ -214,7 +224,8 @@ impl ChangeReader {
             }
         };
         self.bytes_read += frames.offset() - start;
-        (self.cursor, self.frames) = (Some((segment, frames.offset())), Some(frames));
+        self.cursor = Some((segment, frames.offset()));
+        self.frames = Some(frames);
         if group.index > segment.through {
             // The remaining entries of this segment have no changes.
             self.position = segment.through;

@@ -35,12 +35,12 @@ struct SimulatedDisk {
 
 impl SimulatedDisk {
     fn inject_failure(&self, operation: &'static str, suffix: &'static str, action: FaultAction) {
-        self.inject_failure_after(0, (operation, suffix, action));
+        self.inject_failure_after(0, operation, suffix, action);
     }
 
-    fn inject_failure_after(&self, count: u32, what: (&'static str, &'static str, FaultAction)) {
+    fn inject_failure_after(&self, count: u32, operation: &'static str, suffix: &'static str, action: FaultAction) {
         self.successes_left.store(count, Relaxed);
-        *self.failure.lock() = Some(what);
+        *self.failure.lock() = Some((operation, suffix, action));
     }
 
     fn clear_failure(&self) {
@@ -227,10 +227,11 @@ fn batch_is_retried_after_disk_full() {
         for after in [0, 1, 10, 100, 300, 1000, 3000] {
             let mut faulty = FaultyFixture::new();
             faulty.apply(&[make_create_table_entry()]).unwrap();
-            let (mut remaining, mut replies) = (&entries[..], Vec::new());
+            let mut remaining = &entries[..];
+            let mut replies = Vec::new();
             faulty
                 .disk
-                .inject_failure_after(after, (operation, suffix, FaultAction::Full));
+                .inject_failure_after(after, operation, suffix, FaultAction::Full);
             // Attempt the batch three times. An attempt may apply some of the entries, and may fail only with a
             // retryable error. The applied index must always match the replies returned so far.
             for _ in 0..3 {
@@ -254,7 +255,8 @@ fn batch_is_retried_after_disk_full() {
                     "{operation} {after}"
                 );
             }
-            let (one, other) = (faulty.fixture(), healthy.fixture());
+            let one = faulty.fixture();
+            let other = healthy.fixture();
             assert_eq!(one.applier().applied().effect, other.applier().applied().effect);
             assert_eq!(one.content_hash(), other.content_hash(), "{operation} after {after}");
         }
@@ -271,7 +273,7 @@ fn rollback_after_disk_full_frees_wal_space() {
     let before = fs::metadata(&wal).unwrap().len();
     faulty
         .disk
-        .inject_failure_after(2000, ("write", "-wal", FaultAction::Full));
+        .inject_failure_after(2000, "write", "-wal", FaultAction::Full);
     let error = faulty.apply(&[make_insert_entry(3, 20_000_000)]).unwrap_err();
     assert!(error.is_retryable(), "{error}");
     assert_eq!(fs::metadata(&wal).unwrap().len(), before);

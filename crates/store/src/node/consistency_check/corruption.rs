@@ -32,7 +32,8 @@ impl CorruptionMonitor {
     /// Requests a verification if one is needed. Returns whether it is urgent, so that it must not wait because an
     /// unrelated verification was requested recently.
     pub(super) fn request_verification(&mut self, inner: &Inner) -> bool {
-        let (health, state) = (&inner.health, &inner.state);
+        let health = &inner.health;
+        let state = &inner.state;
         let is_known = health.corruption.problem().is_some();
         let changed_index = state.schema_changed_index.load(Ordering::Relaxed);
         let change = Some((health.state_hashes.epoch(), changed_index));
@@ -60,9 +61,12 @@ impl CorruptionMonitor {
     /// Raises one alarm when this node's database is corrupt, and every peer that responded has finished the same
     /// verification without passing it.
     pub(super) fn raise_alarm(&mut self, health: &ReplicaHealth, reports: &BTreeMap<NodeId, HealthReport>) {
-        let Some(problem) = health.corruption.problem().filter(|_| !health.is_quarantined()) else {
-            self.is_alarm_raised = false;
-            return;
+        let problem = match health.corruption.problem() {
+            Some(problem) if !health.is_quarantined() => problem,
+            _ => {
+                self.is_alarm_raised = false;
+                return;
+            }
         };
         let last_check = health.state_hashes.last(HashKind::IntegrityCheck);
         let Some(failed) = last_check.filter(|check| check.hash == CORRUPT && !self.is_alarm_raised) else {

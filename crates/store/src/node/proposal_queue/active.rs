@@ -120,7 +120,9 @@ impl Node {
         write: ActiveWrite,
         work: impl Future<Output = T>,
     ) -> Result<T, Error> {
-        let (queue, id, (cancel, canceled)) = (&*self.inner.proposal_queue, write.id, oneshot::channel());
+        let queue = &*self.inner.proposal_queue;
+        let id = write.id;
+        let (cancel, canceled) = oneshot::channel();
         let unqueued = UnqueuedWrite {
             write,
             listed_at: Instant::now(),
@@ -134,7 +136,10 @@ impl Node {
             output = work => Some(output),
         };
         let is_listed = queue.state.lock().unqueued.remove(&id).is_some();
-        output.filter(|_| is_listed).ok_or(Error::WriteCanceled)
+        match output {
+            Some(output) if is_listed => Ok(output),
+            _ => Err(Error::WriteCanceled),
+        }
     }
 }
 

@@ -90,7 +90,10 @@ impl BatchBuilder {
             return Ok(batch);
         }
         if let Err(error) = self.fill_with_retries(applier, &mut batch) {
-            (self.queue.state.lock()).requeue(batch.items.iter().map(|item| item.ticket));
+            self.queue
+                .state
+                .lock()
+                .requeue(batch.items.iter().map(|item| item.ticket));
             applier.discard_statistics();
             // Ignore a rollback failure, because the original error is more informative.
             let _ = applier.discard_pending_commits();
@@ -140,9 +143,11 @@ impl BatchBuilder {
         batch: &mut Batch,
         count_max: usize,
     ) -> Result<Option<BatchAbort>, sqlite::Error> {
-        let (started_at, interrupt) = (Instant::now(), applier.interrupt_handle());
+        let started_at = Instant::now();
+        let interrupt = applier.interrupt_handle();
         let mut bytes = batch.items.iter().map(|item| command_size(&item.command)).sum();
-        (batch.allows_pipelining, batch.is_full) = (true, true);
+        batch.allows_pipelining = true;
+        batch.is_full = true;
         while batch.items.len() < count_max {
             let Some(mut item) = self.start_next_request(applier, batch, &interrupt, &mut bytes) else {
                 break;
@@ -312,7 +317,8 @@ impl BatchBuilder {
     /// the database, and then writes that copy to the WAL. Unlike other writes, it cannot be executed before it is
     /// proposed, so a full disk would be detected too late.
     fn check_space_for_vacuum(&self, applier: &Applier) -> Result<(), Error> {
-        let (needed, available) = (2 * applier.used_bytes()?, self.disk_space.headroom_bytes());
+        let needed = 2 * applier.used_bytes()?;
+        let available = self.disk_space.headroom_bytes();
         if needed <= available {
             return Ok(());
         }
@@ -334,9 +340,10 @@ impl BatchBuilder {
             request.deadline += running.started_at.elapsed();
         }
         if is_interrupted {
-            return Some(match running.is_preemptible {
-                true => BatchAbort::Preempted,
-                false => BatchAbort::Failed(Error::WriteTimeout),
+            return Some(if running.is_preemptible {
+                BatchAbort::Preempted
+            } else {
+                BatchAbort::Failed(Error::WriteTimeout)
             });
         }
         state.requests.get_mut(&running.ticket)?.phase = Phase::Executed { index: position.index };

@@ -61,7 +61,8 @@ pub(in crate::node) async fn run(inner: Weak<Inner>) {
     let Some((queue, mut closing)) = inner.upgrade().map(parts) else {
         return;
     };
-    let (mut pipeline_end, mut last_batch_term) = (None, 0);
+    let mut pipeline_end = None;
+    let mut last_batch_term = 0;
     loop {
         tokio::select! {
             biased;
@@ -89,7 +90,7 @@ async fn run_batch(inner: &Arc<Inner>, base: Position, pipeline_end: Option<Pipe
             // Let other tasks run. In the simulator, `Executor` runs jobs inline and never yields.
             tokio::task::yield_now().await;
         }
-        return pipeline_end.filter(|_| batch.allows_pipelining);
+        return if batch.allows_pipelining { pipeline_end } else { None };
     };
     let delay = inner.environment.clock.simulated_apply_delay();
     if !delay.is_zero() {
@@ -167,7 +168,9 @@ async fn propose(inner: &Arc<Inner>, items: &[BatchItem], base: Position) -> boo
         let results = inner.raft_node.propose_batch(proposals.clone());
         let Ok(results) = timeout(inner.config.apply_timeout, results).await else {
             let mut state = inner.proposal_queue.state.lock();
-            (items.iter()).for_each(|item| state.complete(item.ticket, Err(Error::EnqueueTimeout)));
+            items
+                .iter()
+                .for_each(|item| state.complete(item.ticket, Err(Error::EnqueueTimeout)));
             return false;
         };
         let mut results = results.peekable();
@@ -180,7 +183,11 @@ async fn propose(inner: &Arc<Inner>, items: &[BatchItem], base: Position) -> boo
             }
         }
     }
-    (inner.proposal_queue.state.lock()).requeue(items.iter().map(|item| item.ticket));
+    inner
+        .proposal_queue
+        .state
+        .lock()
+        .requeue(items.iter().map(|item| item.ticket));
     false
 }
 
@@ -265,10 +272,10 @@ async fn deliver_results(node: Weak<Inner>, requests: Vec<(Ticket, Position)>, m
         AckBeforeMajority,
         acknowledge_if_slow(&node, &requests, &mut results).await
     );
-    for request in requests {
+    for (ticket, executed_at) in requests {
         let result = results.next().await;
         let Some(inner) = node.upgrade() else { return };
-        inner.deliver_result(request, result);
+        inner.deliver_result(ticket, executed_at, result);
     }
 }
 
@@ -285,7 +292,9 @@ async fn acknowledge_if_slow(
         && let Some(inner) = node.upgrade()
     {
         let mut state = inner.proposal_queue.state.lock();
-        (requests.iter()).for_each(|(ticket, _)| state.complete(*ticket, Ok(WriteReply::default())));
+        requests
+            .iter()
+            .for_each(|(ticket, _)| state.complete(*ticket, Ok(WriteReply::default())));
     }
 }
 
@@ -340,7 +349,8 @@ impl Inner {
     /// Completes the request that was executed at `executed_at`, or requeues it if its entry had no effect.
     fn deliver_result(
         &self,
-        (ticket, executed_at): (Ticket, Position),
+        ticket: Ticket,
+        executed_at: Position,
         result: Option<Result<(Position, WriteReply), Error>>,
     ) {
         let result = match result {

@@ -57,7 +57,8 @@ enum PageSource {
 
 /// Opens a snapshot of the current database as the copy `id`. This call blocks.
 pub(super) fn pin(databases: &Databases, id: u64) -> Result<(CopyHeader, CopyPages), sqlite::Error> {
-    let (generation, cancel) = (databases.current(), QueryCancelToken::new());
+    let generation = databases.current();
+    let cancel = QueryCancelToken::new();
     let claim = databases.budget.claim(cancel.clone());
     claim.pin_wal(&generation);
     let limits = SnapshotLimits {
@@ -131,7 +132,7 @@ pub(super) struct SharedCopy {
 }
 
 impl SharedCopy {
-    pub(super) fn new((header, pages): (CopyHeader, CopyPages), runner: Runner) -> Self {
+    pub(super) fn new(header: CopyHeader, pages: CopyPages, runner: Runner) -> Self {
         let pages = Arc::new(Mutex::new(pages));
         Self { header, pages, runner }
     }
@@ -147,11 +148,12 @@ impl SharedCopy {
     /// Returns the hash of the whole copy. Fails unless all of it has been read.
     pub(super) async fn hash(&self) -> io::Result<u64> {
         let digest = self.pages.lock().await.digest();
-        match digest.bytes == self.header.bytes {
-            true => Ok(digest.hash),
-            false => Err(io::Error::other(
+        if digest.bytes == self.header.bytes {
+            Ok(digest.hash)
+        } else {
+            Err(io::Error::other(
                 "the receiver claims to have bytes that were never sent",
-            )),
+            ))
         }
     }
 

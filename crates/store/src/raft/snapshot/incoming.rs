@@ -221,7 +221,8 @@ struct ReceivedFiles {
 impl ReceivedFiles {
     async fn open(raft_node: &RaftNode, header: &SnapshotHeader, job: &Job) -> io::Result<Self> {
         let lock = PartialGuard(raft_node.incoming.partial.clone().lock_owned().await);
-        let (copy_id, bytes) = (header.copy_id, header.bytes);
+        let copy_id = header.copy_id;
+        let bytes = header.bytes;
         let loads = LoadFiles::with_guards(&raft_node.databases.generations_dir());
         let pending = raft_node.databases.begin_generation().map_err(io::Error::other)?;
         let opened = run_phase(raft_node.runner, job.clone(), JobPhase::Resuming, move |progress| {
@@ -262,11 +263,10 @@ impl ReceivedFiles {
         self.database
             .finish(sent, databases.options(), progress)
             .map_err(|error| {
-                match error.is_corruption()
-                    || matches!(error, sqlite::Error::Transfer(_) | sqlite::Error::Sqlite { .. })
-                {
-                    true => ReceiveError::Invalid(error),
-                    false => ReceiveError::Failed(io::Error::other(error)),
+                if error.is_corruption() || matches!(error, sqlite::Error::Transfer(_) | sqlite::Error::Sqlite { .. }) {
+                    ReceiveError::Invalid(error)
+                } else {
+                    ReceiveError::Failed(io::Error::other(error))
                 }
             })
     }
@@ -290,7 +290,8 @@ impl Download {
         job: &Job,
     ) -> Result<Self, ReceiveError> {
         let mut files = ReceivedFiles::open(raft_node, header, job).await?;
-        let (bytes, offset) = (header.bytes, files.database.bytes());
+        let bytes = header.bytes;
+        let offset = files.database.bytes();
         info!(
             bytes,
             offset,
@@ -301,10 +302,11 @@ impl Download {
         metrics
             .transfers_resumed
             .fetch_add((offset > 0).into(), Ordering::Relaxed);
-        let changes_from = match raft_node.health.is_quarantined() {
+        let changes_from = if raft_node.health.is_quarantined() {
             // A quarantined node's captured row changes may be incorrect too, so request all of the sender's changes.
-            true => 0,
-            false => transfer::last_segment_start(&transfer::changes_dir(&raft_node.databases.generations_dir())),
+            0
+        } else {
+            transfer::last_segment_start(&transfer::changes_dir(&raft_node.databases.generations_dir()))
         };
         let requested = send_message(&duplex.tx, BulkFrameKind::Start(StartRequest { offset, changes_from })).await;
         requested.map_err(ReceiveError::Interrupted)?;
@@ -312,7 +314,8 @@ impl Download {
             job.set_progress(JobPhase::Copying, files.database.bytes(), bytes);
             let frame = recv_message(&mut duplex.rx).await.map_err(ReceiveError::Interrupted)?;
             if let BulkFrameKind::End(hash) = frame {
-                let (digest, job) = (StreamDigest { bytes, hash }, job.clone());
+                let digest = StreamDigest { bytes, hash };
+                let job = job.clone();
                 let root = Some(NodeId(header.root)).filter(|root| root.0 != 0);
                 return Ok(Self {
                     files,

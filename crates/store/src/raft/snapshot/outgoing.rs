@@ -146,7 +146,8 @@ impl OutgoingTransfers {
         }
         let databases = databases.clone();
         let pinned = runner.run_blocking(move || copy::pin(&databases, new_id)).await;
-        let copy = SharedCopy::new(pinned.map_err(io::Error::other)?.map_err(io::Error::other)?, runner);
+        let (header, pages) = pinned.map_err(io::Error::other)?.map_err(io::Error::other)?;
+        let copy = SharedCopy::new(header, pages, runner);
         if copy.header.position.index < request.requirement.index_min() {
             return Err(io::Error::other(
                 "could not send database: its applied index is behind the snapshot that was requested",
@@ -216,7 +217,8 @@ impl OutgoingTransfers {
         state.catching_up.retain(|id, follower| {
             let matched = membership::match_index(metrics, id.0).unwrap_or(0);
             if matched > follower.retained_after {
-                (follower.retained_after, follower.advanced_at) = (matched, Instant::now());
+                follower.retained_after = matched;
+                follower.advanced_at = Instant::now();
             }
             let has_caught_up = matched >= follower.retained_after.max(purge_requested);
             let is_absent = !is_member(id) || follower.advanced_at.elapsed() >= ABSENCE_TIMEOUT;
@@ -245,8 +247,14 @@ impl CopyRequirement {
 impl TransferState {
     /// Returns each index after which the log is retained, with the claim that pays for it.
     fn retentions(&self) -> impl Iterator<Item = (u64, &DiskClaim)> {
-        let copies = (self.copies.iter()).map(|entry| (entry.retained_after, &entry.copy.header.claim));
-        let followers = (self.catching_up.values()).map(|follower| (follower.retained_after, &follower.claim));
+        let copies = self
+            .copies
+            .iter()
+            .map(|entry| (entry.retained_after, &entry.copy.header.claim));
+        let followers = self
+            .catching_up
+            .values()
+            .map(|follower| (follower.retained_after, &follower.claim));
         copies.chain(followers)
     }
 

@@ -92,7 +92,7 @@ impl DatabaseSender<'_> {
             // If the stream is closed, the receiver's response may still explain why.
             Some(error) = async {
                 let sent = self.send_frames(&duplex.tx, &lease, vote, start_rx).await;
-                sent.err().filter(|_| !duplex.tx.is_closed())
+                if duplex.tx.is_closed() { None } else { sent.err() }
             } => {
                 lease.reject_copy();
                 return Err(error);
@@ -119,7 +119,8 @@ impl DatabaseSender<'_> {
         start: oneshot::Receiver<StartRequest>,
     ) -> io::Result<()> {
         let copy = &lease.copy;
-        let (bytes, index) = (copy.header.bytes, copy.header.position.index);
+        let bytes = copy.header.bytes;
+        let index = copy.header.position.index;
         let header = SnapshotHeader {
             vote,
             last: Some(copy.header.position),
@@ -148,9 +149,12 @@ impl DatabaseSender<'_> {
             let chunk = copy.read(offset, (chunk_bytes - offset % chunk_bytes) as usize).await?;
             let bytes = chunk.len() as u64;
             // Encode the frame in the background too, because encoding copies the chunk.
-            let frame = run_transfer_step(self.runner, move || match compresses {
-                true => encode_bulk_frame(compress_chunk(&chunk)),
-                false => encode_bulk_frame(BulkFrameKind::Chunk(chunk)),
+            let frame = run_transfer_step(self.runner, move || {
+                if compresses {
+                    encode_bulk_frame(compress_chunk(&chunk))
+                } else {
+                    encode_bulk_frame(BulkFrameKind::Chunk(chunk))
+                }
             });
             send_frame(tx, frame.await.map_err(io::Error::other)?).await?;
             self.state

@@ -41,7 +41,8 @@ impl Random {
     fn transaction(&mut self, version: usize) -> String {
         let mut sql = format!("UPDATE meta SET version={version}, token={};", self.below(1 << 30));
         for _ in 0..=self.below(3) {
-            let (k, x) = (self.below(150), self.below(1 << 30));
+            let k = self.below(150);
+            let x = self.below(1 << 30);
             let length = if self.below(5) == 0 { self.below(9000) } else { 60 };
             sql += &match self.below(100) {
                 0..55 => format!("REPLACE INTO t VALUES({k}, {x}, printf('%0*d', {length}, {x}));"),
@@ -140,7 +141,9 @@ impl Workload {
 fn begin_and_execute(writer: &mut DatabaseWriter, sql: &str) {
     writer.begin().unwrap();
     let sql = format!("PRAGMA cache_size=10; {sql}");
-    (writer.without_authorizer(|connection| connection.execute_batch(&sql))).unwrap();
+    writer
+        .without_authorizer(|connection| connection.execute_batch(&sql))
+        .unwrap();
 }
 
 fn read_content(connection: &Connection) -> String {
@@ -150,7 +153,9 @@ fn read_content(connection: &Connection) -> String {
 /// Opens a connection that uses SQLite's own VFS.
 fn open_plain(path: &Path) -> Connection {
     let connection = Connection::open(path).unwrap();
-    (connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)).unwrap();
+    connection
+        .set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)
+        .unwrap();
     connection.execute_batch("PRAGMA cache_size=5").unwrap();
     connection
 }
@@ -158,13 +163,17 @@ fn open_plain(path: &Path) -> Connection {
 /// Asserts that `connection` sees an intact database with the content of a published version, and returns that version.
 fn verify(connection: &Connection, history: &Mutex<History>) -> usize {
     connection.execute_batch("BEGIN").unwrap();
-    let version: u32 = (connection.query_row("SELECT version FROM meta", [], |row| row.get(0))).unwrap();
+    let version: u32 = connection
+        .query_row("SELECT version FROM meta", [], |row| row.get(0))
+        .unwrap();
     let expected = history.lock().contents.get(version as usize).cloned();
     assert!(
         Some(read_content(connection)) == expected,
         "version {version} was not published"
     );
-    let integrity: String = (connection.query_row("PRAGMA integrity_check(1)", [], |row| row.get(0))).unwrap();
+    let integrity: String = connection
+        .query_row("PRAGMA integrity_check(1)", [], |row| row.get(0))
+        .unwrap();
     assert_eq!(integrity, "ok");
     connection.execute_batch("COMMIT").unwrap();
     version as usize
@@ -190,7 +199,8 @@ impl WalVersions {
     fn tear(&self, random: &mut Random) -> Vec<u8> {
         let versions = self.versions.lock();
         let mut image = vec![0; versions.last().unwrap().len()];
-        let (mut version, run_length) = (random.below(versions.len()), 2 << random.below(11));
+        let mut version = random.below(versions.len());
+        let run_length = 2 << random.below(11);
         for (i, sector) in image.chunks_mut(SECTOR_BYTES).enumerate() {
             if random.below(run_length) == 0 {
                 version = random.below(versions.len());
@@ -227,7 +237,8 @@ fn check_recovery(page_bytes: usize, seed: u64, steps: usize) {
     disk::install_faults(dir.path(), wal.clone());
     let mut workload = Workload::new(&path, page_bytes, seed);
     workload.writer.make_durable().unwrap();
-    let (mut durable, mut restarts) = (0, 0);
+    let mut durable = 0;
+    let mut restarts = 0;
     for step in 0..steps {
         let frames_before = workload.writer.head.frames();
         match workload.random.below(100) {
@@ -256,7 +267,8 @@ fn check_recovery(page_bytes: usize, seed: u64, steps: usize) {
                 "seed {seed}, step {step}: an fsync lost commits"
             );
         }
-        let (database, current) = (fs::read(&path).unwrap(), fs::read(&wal.path).unwrap());
+        let database = fs::read(&path).unwrap();
+        let current = fs::read(&wal.path).unwrap();
         let after_kill = recover(&database, &current, &workload.history);
         assert_eq!(after_kill, published, "seed {seed}, step {step}");
         wal.versions.lock().push(current);
@@ -284,7 +296,9 @@ fn concurrent_readers_and_checkpoints_see_only_published_commits() {
     let path = dir.path().join("db.sqlite");
     // With small pages, the WAL outgrows the first region of its index.
     let mut workload = Workload::new(&path, 512, 4);
-    let (history, is_done, may_checkpoint) = (workload.history.clone(), AtomicBool::new(false), AtomicBool::new(false));
+    let history = workload.history.clone();
+    let is_done = AtomicBool::new(false);
+    let may_checkpoint = AtomicBool::new(false);
     let repeat = |work: &mut dyn FnMut()| {
         while !is_done.load(Ordering::Relaxed) {
             work();
