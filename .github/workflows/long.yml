@@ -14,10 +14,9 @@ jobs:
       fail-fast: false
       matrix:
         # The groups in tests/README.md that suit a shared runner. The others enforce limits on latency or memory, or
-        # need Docker, systemd or micromamba.
+        # need Docker or systemd.
         group:
-          [simulator, simulator-debug, mutations, chaos, selftest, fuzz, api, clients, python, supervisor,
-           applications, platforms, docs]
+          [simulator, simulator-debug, mutations, chaos, selftest, fuzz, api, clients, python, platforms, docs]
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     container:

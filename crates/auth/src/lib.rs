@@ -60,8 +60,6 @@ pub enum Permission {
     Join,
     /// `join-read-only` or its synonym `join-read-replica`: join the cluster as a read replica.
     JoinReadReplica,
-    /// `run`: access the files of applications that are supervised by `quorlite run`.
-    Run,
 }
 
 /// A set of permissions.
@@ -69,7 +67,7 @@ pub enum Permission {
 pub struct Permissions(u16);
 
 /// The permission names in the users file.
-const PERMISSION_NAMES: [(&str, Permissions); 15] = [
+const PERMISSION_NAMES: [(&str, Permissions); 14] = [
     ("all", Permissions::ALL),
     ("execute", Permission::Execute.to_set()),
     ("query", Permission::Query.to_set()),
@@ -84,7 +82,6 @@ const PERMISSION_NAMES: [(&str, Permissions); 15] = [
     ("join", Permission::Join.to_set()),
     ("join-read-only", Permission::JoinReadReplica.to_set()),
     ("join-read-replica", Permission::JoinReadReplica.to_set()),
-    ("run", Permission::Run.to_set()),
 ];
 
 impl Permission {
@@ -111,7 +108,6 @@ impl Permission {
             Self::Ui => 1 << 9,
             Self::Join => 1 << 10,
             Self::JoinReadReplica => 1 << 11,
-            Self::Run => 1 << 12,
         })
     }
 }

@@ -1,4 +1,4 @@
-//! An HTTP client for a cluster, shared by the shell, `quorlite proxy`, `quorlite run` and `quorlite bench`.
+//! An HTTP client for a cluster, shared by the shell, `quorlite proxy` and `quorlite bench`.
 //!
 //! ```text
 //!  ClientSettings ──► NodePool: discovers the nodes, and selects the node for the next attempt

@@ -10,7 +10,7 @@
 use std::collections::{HashMap, HashSet};
 use std::convert::Infallible;
 use std::pin::pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
@@ -65,7 +65,7 @@ pub struct NodePool {
     /// A client with [`SLOW_CONNECT_TIMEOUT`], which is created on first use.
     slow_http: OnceLock<reqwest::Client>,
     connect_timeout: Duration,
-    settings: Arc<ClientSettings>,
+    settings: ClientSettings,
     nodes: watch::Sender<NodeList>,
 }
 
@@ -81,19 +81,7 @@ impl NodePool {
             slow_http: OnceLock::new(),
             connect_timeout,
             nodes: watch::Sender::new(NodeList::new(&settings.endpoints.hosts, 0)),
-            settings: Arc::new(settings),
-        })
-    }
-
-    /// Returns a pool that shares the node list and the currently selected node with this pool, but opens its own
-    /// connections. Each async runtime needs its own connections. Returns the same errors as [`Self::new`].
-    pub fn with_own_connections(&self) -> Result<NodePool, SettingsError> {
-        Ok(NodePool {
-            http: self.settings.build_http_client(self.connect_timeout)?,
-            slow_http: OnceLock::new(),
-            connect_timeout: self.connect_timeout,
-            settings: Arc::clone(&self.settings),
-            nodes: self.nodes.clone(),
+            settings,
         })
     }
 

@@ -84,7 +84,6 @@ paths:
         - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/visible_index"
-        - $ref: "#/components/parameters/run"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/db_timeout"
@@ -122,7 +121,6 @@ paths:
         - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/visible_index"
-        - $ref: "#/components/parameters/run"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/db_timeout"
@@ -316,7 +314,6 @@ paths:
         - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
-        - $ref: "#/components/parameters/run"
         - $ref: "#/components/parameters/raft_index"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -495,11 +492,6 @@ paths:
           description: The backup's `time`, exactly as listed. The restore fails if the backup has a different time.
           schema: { type: string }
         - $ref: "#/components/parameters/timeout"
-        - name: force
-          in: query
-          description: Replace the database even if it stores the files of `quorlite run` applications.
-          allowEmptyValue: true
-          schema: { type: string }
       responses:
         "200":
           description: >-
@@ -614,11 +606,6 @@ paths:
       parameters:
         - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/db_timeout"
-        - name: force
-          in: query
-          description: Also replace the files of applications that use `quorlite run`.
-          allowEmptyValue: true
-          schema: { type: boolean }
       requestBody:
         required: true
         content:
@@ -639,12 +626,6 @@ paths:
       tags: [backup]
       summary: Import a SQLite file into a single-node cluster, bypassing the Raft log
       operationId: boot
-      parameters:
-        - name: force
-          in: query
-          description: Also replace the files of applications that use `quorlite run`.
-          allowEmptyValue: true
-          schema: { type: boolean }
       requestBody:
         required: true
         content:
@@ -1340,7 +1321,6 @@ components:
     lossy_text: { name: lossy_text, in: query, allowEmptyValue: true, description: "With stored_values, replace invalid UTF-8 in text with U+FFFD instead of failing the statement. Enabled when present.", schema: { type: boolean } }
     exact_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return infinities and text that is not valid UTF-8 exactly. Enabled when present., schema: { type: boolean } }
     sqlite_code: { name: sqlite_code, in: query, allowEmptyValue: true, description: Add the name of SQLite's extended result code to each SQL error. Enabled when present., schema: { type: boolean } }
-    run: { name: run, in: query, allowEmptyValue: true, description: Allow access to the tables of `quorlite run`. Requires the `run` permission., schema: { type: boolean } }
     qualify_columns: { name: qualify_columns, in: query, allowEmptyValue: true, description: Prefix column names with their table name. Enabled when present., schema: { type: boolean } }
     raft_index: { name: raft_index, in: query, allowEmptyValue: true, description: Include the log index of the request in the response. Enabled when present., schema: { type: boolean } }
     visible_index: { name: visible_index, in: query, allowEmptyValue: true, description: Run all statements on one snapshot and return its log index as raft_index. Enabled when present., schema: { type: boolean } }

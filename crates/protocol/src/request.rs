@@ -54,9 +54,6 @@ pub struct WriteRequest {
     /// Idempotency key, which makes the request safe to retry.
     #[prost(message, optional, tag = "7")]
     pub key: Option<IdempotencyKey>,
-    /// Whether the statements may access the tables that need a privilege; see `sqlite::protected_tables`.
-    #[prost(bool, tag = "8")]
-    pub is_privileged: bool,
     /// The settings and counters of the client's session. If absent, the write uses the cluster-wide settings and
     /// counters.
     #[prost(message, optional, tag = "12")]

@@ -18,9 +18,6 @@ mod tests;
 /// How long to wait for a response, unless the subcommand has an option for it.
 const HTTP_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 
-/// The heading in `--help` for the options in this module.
-pub const CONNECTION_HEADING: &str = "Connection options";
-
 /// The command line is invalid in a way that clap cannot detect. Subcommands exit with code 2.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
@@ -51,7 +48,7 @@ pub fn allow_boolean_value(flag: Arg) -> Arg {
 
 /// Which nodes to connect to, and how.
 #[derive(Args)]
-#[command(next_help_heading = CONNECTION_HEADING)]
+#[command(next_help_heading = "Connection options", mut_arg("insecure", allow_boolean_value))]
 pub struct ConnectionArguments {
     /// Node to connect to (default: 127.0.0.1); additional hosts are used for failover.
     #[arg(short = 'H', long, value_name = "HOST[:PORT],…")]
@@ -69,13 +66,35 @@ pub struct ConnectionArguments {
     }))]
     scheme: Option<Scheme>,
     #[command(flatten)]
-    security: SecurityArguments,
+    credentials: CredentialArguments,
+    /// Do not verify the server's certificate.
+    #[arg(short, long)]
+    insecure: bool,
+    /// Path to the CA certificate used to verify the server.
+    #[arg(short, long, value_name = "FILE")]
+    ca_cert: Option<PathBuf>,
+    /// Path to the client certificate for mutual TLS.
+    #[arg(short = 'd', long, value_name = "FILE")]
+    client_cert: Option<PathBuf>,
+    /// Path to the client's private key.
+    #[arg(short = 'k', long, value_name = "FILE")]
+    client_key: Option<PathBuf>,
 }
 
 impl ConnectionArguments {
     /// Combines the options with the environment. May prompt for a password.
     pub fn resolve(&self) -> Result<ClientSettings, UsageError> {
-        self.security.resolve(self.endpoints(env_var("RQLITE_HOST"))?)
+        Ok(ClientSettings {
+            endpoints: self.endpoints(env_var("RQLITE_HOST"))?,
+            credentials: self.credentials.resolve()?,
+            timeout: HTTP_TIMEOUT_DEFAULT,
+            tls: ClientTlsOptions {
+                is_insecure: self.insecure,
+                ca_cert: self.ca_cert.clone(),
+                client_cert: self.client_cert.clone(),
+                client_key: self.client_key.clone(),
+            },
+        })
     }
 
     /// Uses `url`, which was given as an argument, as if it were the value of `--host`.
@@ -124,43 +143,6 @@ fn invalid_hosts_error(source: &str, text: &str, reason: &str) -> UsageError {
     } else {
         format!("{source}={text}: {reason}")
     })
-}
-
-/// Credentials and TLS options.
-#[derive(Args)]
-#[command(mut_arg("insecure", allow_boolean_value))]
-pub struct SecurityArguments {
-    #[command(flatten)]
-    credentials: CredentialArguments,
-    /// Do not verify the server's certificate.
-    #[arg(short, long)]
-    insecure: bool,
-    /// Path to the CA certificate used to verify the server.
-    #[arg(short, long, value_name = "FILE")]
-    ca_cert: Option<PathBuf>,
-    /// Path to the client certificate for mutual TLS.
-    #[arg(short = 'd', long, value_name = "FILE")]
-    client_cert: Option<PathBuf>,
-    /// Path to the client's private key.
-    #[arg(short = 'k', long, value_name = "FILE")]
-    client_key: Option<PathBuf>,
-}
-
-impl SecurityArguments {
-    /// Returns the settings for connecting to `endpoints`. May prompt for a password.
-    pub fn resolve(&self, endpoints: Endpoints) -> Result<ClientSettings, UsageError> {
-        Ok(ClientSettings {
-            endpoints,
-            credentials: self.credentials.resolve()?,
-            timeout: HTTP_TIMEOUT_DEFAULT,
-            tls: ClientTlsOptions {
-                is_insecure: self.insecure,
-                ca_cert: self.ca_cert.clone(),
-                client_cert: self.client_cert.clone(),
-                client_key: self.client_key.clone(),
-            },
-        })
-    }
 }
 
 /// A user name and password, or an API token. It has no `Debug` implementation, because `user` may contain a password.
@@ -266,6 +248,6 @@ fn prompt_password(name: &str) -> io::Result<Option<String>> {
 }
 
 /// Returns the value of an environment variable, or `None` if it is unset or empty.
-pub fn env_var(name: &str) -> Option<String> {
+fn env_var(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }

@@ -3,12 +3,11 @@
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
-use clap::error::{ContextKind, ErrorKind};
 use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::arguments::UsageError;
 use crate::shell::{self, ShellArguments};
-use crate::{admin, bench, migrate, proxy, recovery, run};
+use crate::{admin, bench, migrate, proxy, recovery};
 
 /// Run SQL and dot commands on a Quorlite or rqlite cluster.
 #[derive(Parser)]
@@ -35,19 +34,14 @@ pub enum Command {
     Proxy(proxy::ProxyArguments),
     Restore(recovery::RestoreArguments),
     RollingRestart(admin::RestartArguments),
-    Run(run::RunArguments),
     Settings(admin::SettingsArguments),
 }
 
 /// Parses the process's command line and runs its subcommand. `args` are the arguments after the program name, and must
 /// start with the name of a subcommand.
 pub fn run_subcommand(args: &[String]) -> anyhow::Result<ExitCode> {
-    let parsed = CommandLine::try_parse();
-    if let Err(error) = &parsed {
-        reject_missing_separator(args, error)?;
-    }
     reject_single_dash(args)?;
-    match parsed.unwrap_or_else(|error| error.exit()).command {
+    match CommandLine::parse().command {
         Some(Command::Backup(arguments)) => recovery::run_backup_command(&arguments),
         Some(Command::Bench(options)) => bench::main(options),
         Some(Command::Generate(arguments)) => {
@@ -60,22 +54,8 @@ pub fn run_subcommand(args: &[String]) -> anyhow::Result<ExitCode> {
         Some(Command::Proxy(arguments)) => proxy::main(&arguments),
         Some(Command::Restore(arguments)) => recovery::run_restore_command(&arguments),
         Some(Command::RollingRestart(arguments)) => admin::run_rolling_restart_command(&arguments),
-        Some(Command::Run(arguments)) => run::main(arguments),
         Some(Command::Settings(arguments)) => admin::run_settings_command(&arguments),
         None => unreachable!("`run_subcommand` is called only if the first argument is the name of a subcommand"),
-    }
-}
-
-/// Explains `error` if the application's command line follows the options of `quorlite run` without `--`.
-fn reject_missing_separator(args: &[String], error: &clap::Error) -> Result<(), UsageError> {
-    let starts_application = matches!(args, [command, option, ..] if command == "run" && option.starts_with('-'));
-    let unexpected = error.get(ContextKind::InvalidArg).map(ToString::to_string);
-    match unexpected.filter(|_| starts_application && error.kind() == ErrorKind::UnknownArgument) {
-        Some(program) if !program.starts_with('-') => Err(UsageError(format!(
-            "unexpected argument {program:?}; put -- between the options and the application's command line: quorlite \
-             run --name NAME --data DIR -- {program}"
-        ))),
-        _ => Ok(()),
     }
 }
 

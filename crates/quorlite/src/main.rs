@@ -13,7 +13,6 @@ mod output;
 mod proxy;
 mod recovery;
 mod results;
-mod run;
 mod shell;
 mod syntax;
 
@@ -44,12 +43,6 @@ fn main() -> ExitCode {
         (Some("rqlite"), _) => return shell::main(ProgramName::Rqlite, ShellArguments::command(), &args),
         (Some("rqbench"), _) => bench::run_rqbench(&args),
         (_, [command, flag, rest @ ..]) if command == "bench" && flag == "--rqbench" => bench::run_rqbench(rest),
-        #[cfg(target_os = "linux")]
-        (_, [command, flag, descriptor, _, rest @ ..]) if command == "run" && flag == supervisor::GUARD_FLAG => {
-            supervisor::guard(descriptor, rest)
-                .map(|()| ExitCode::SUCCESS)
-                .map_err(Into::into)
-        }
         (_, [command, ..]) if Command::has_subcommand(command) => run_subcommand(&args),
         _ => return shell::main(ProgramName::Quorlite, CommandLine::command(), &args),
     };

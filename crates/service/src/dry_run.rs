@@ -1,13 +1,13 @@
 //! Dry runs, which return the results of a write request without changing the database.
 
 use auth::Permission;
-use protocol::request::{RequestKind, WriteReply, WriteRequest};
+use protocol::request::{RequestKind, WriteReply};
 
 use crate::caller::{Caller, authorize};
 use crate::error::Error;
 use crate::message::SqlRequest;
 use crate::service::Service;
-use crate::sql::check_request;
+use crate::sql::check_pragmas;
 
 impl Service {
     /// Executes `sql` on this node in a fork (a private copy-on-write view of the database), and ignores the request's
@@ -22,16 +22,13 @@ impl Service {
             RequestKind::Request | RequestKind::Query => Permission::Request,
         };
         authorize(caller, permission)?;
-        check_request(caller, &sql)?;
+        check_pragmas(&sql.statements)?;
         if self.is_restoring() {
             return Err(store::Error::Restoring.into());
         }
         let node = &self.backend()?.node;
         let execution_time_max = sql.execution_time_max(node);
-        let request = WriteRequest {
-            is_privileged: sql.is_privileged,
-            ..node.stamp(sql.statements, kind, sql.atomic)
-        };
+        let request = node.stamp(sql.statements, kind, sql.atomic);
         Ok(node.dry_run(request, caller.timeout, execution_time_max).await?)
     }
 }

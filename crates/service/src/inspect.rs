@@ -43,22 +43,6 @@ impl Service {
         result.map_err(|error| Error::new(FailureKind::Rejected, error.to_string()))
     }
 
-    /// Returns whether the database contains application files stored by `quorlite run`.
-    pub async fn has_application_files(&self) -> Result<bool, Error> {
-        let node = self.backend()?.node.clone();
-        let result = node.runner().run_blocking(move || {
-            let reader = node.readers();
-            let reader = reader.check_out(Duration::MAX)?;
-            // Preparing the statement fails if the table is missing. Do not run the statement, because this connection
-            // is not allowed to read the table.
-            match reader.classify(sqlite::protected_tables::APPLICATION_FILES_PROBE) {
-                SqlClass::Unprepared(error) if error.message == "out of memory" => Err(sqlite::Error::Busy),
-                class => Ok(matches!(class, SqlClass::Read | SqlClass::Write)),
-            }
-        });
-        result.await.map_err(|_| thread_exited_error())?.map_err(read_error)
-    }
-
     /// Checks the syntax of `statements`. A reference to a table or column that does not exist is not an error. Returns
     /// the statements, and one result for each of them.
     pub async fn check_syntax(&self, statements: Vec<Statement>) -> Result<(Vec<Statement>, Vec<SyntaxCheck>), Error> {

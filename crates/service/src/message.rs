@@ -146,9 +146,6 @@ pub struct SqlRequest {
     /// Whether to report each statement's execution time.
     #[prost(bool, tag = "7")]
     pub timings: bool,
-    /// Whether the statements may access the tables that need a privilege; see [`sqlite::protected_tables`].
-    #[prost(bool, tag = "8")]
-    pub is_privileged: bool,
     /// The settings and counters, such as `last_insert_rowid()`, of the client's session. If absent, the statements use
     /// the cluster-wide settings and counters.
     #[prost(message, optional, tag = "12")]

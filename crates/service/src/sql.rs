@@ -245,7 +245,7 @@ impl Service {
     /// [`Error::outcome`] reports whether the statements may have taken effect.
     pub async fn execute(&self, caller: &Caller, sql: SqlRequest) -> Result<Served<WriteReply>, Error> {
         authorize(caller, Permission::Execute)?;
-        check_request(caller, &sql)?;
+        check_pragmas(&sql.statements)?;
         let client_id = caller.client_id();
         let started_at = now();
         let mut execute = Execute(SqlRequest { client_id, ..sql });
@@ -265,7 +265,7 @@ impl Service {
         encoder: impl Fn() -> E,
     ) -> Result<Served<ResponseBody>, Error> {
         authorize(caller, Permission::Query)?;
-        check_request(caller, &sql)?;
+        check_pragmas(&sql.statements)?;
         check_no_row_conditions(&sql.statements, "row count conditions are not supported in a query")?;
         self.run(caller, &mut Query { sql, encoder }).await
     }
@@ -278,7 +278,7 @@ impl Service {
         encoder: impl Fn() -> E,
     ) -> Result<Served<SqlResponse>, Error> {
         authorize(caller, Permission::Request)?;
-        check_request(caller, &sql)?;
+        check_pragmas(&sql.statements)?;
         let client_id = caller.client_id();
         let started_at = now();
         let sql = SqlRequest { client_id, ..sql };
@@ -371,7 +371,6 @@ impl Service {
         };
         let write = WriteRequest {
             key: sql.key.take(),
-            is_privileged: sql.is_privileged,
             session: sql.session,
             ..backend.node.stamp(mem::take(&mut sql.statements), kind, sql.atomic)
         };
@@ -420,7 +419,6 @@ impl Service {
                 qualify_columns: sql.qualify_columns,
                 deadline: query_deadline(sql),
                 tables: caller.identity.tables().cloned(),
-                is_privileged: sql.is_privileged,
                 is_internal: false,
                 session,
             },
@@ -551,17 +549,6 @@ pub fn check_no_row_conditions(statements: &[Statement], reason: &str) -> Result
     }
     let text = format!("{reason}: a statement with a row count condition must be sent as a separate write");
     Err(Error::new(FailureKind::Rejected, text))
-}
-
-/// Rejects a request if one of its SQL strings begins with a disallowed PRAGMA. Also rejects a request for access to
-/// the internal tables of `quorlite run`, unless the caller has [`Permission::Run`].
-pub(crate) fn check_request(caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
-    check_pragmas(&sql.statements)?;
-    if sql.is_privileged {
-        authorize(caller, Permission::Run)
-    } else {
-        Ok(())
-    }
 }
 
 fn is_blocked_pragma(sql: &str) -> bool {

@@ -6,7 +6,7 @@
 use rusqlite::Connection;
 
 use crate::ffi::connection;
-use crate::protected_tables;
+use crate::system_tables;
 
 #[cfg(test)]
 mod tests;
@@ -92,7 +92,7 @@ pub(crate) fn function_allowed_on(name: &str) -> AllowedOn {
 pub(crate) fn table_allowed_on(name: &str) -> AllowedOn {
     match find_rule(RESTRICTED_TABLES, name) {
         Some(allowed) => allowed,
-        None if protected_tables::is_system_table(name) => AllowedOn::Neither,
+        None if system_tables::is_system_table(name) => AllowedOn::Neither,
         None => AllowedOn::Both,
     }
 }

@@ -8,15 +8,15 @@
 //!  write                         applies log entries on the single write connection
 //!  read                          streams rows from a pool of read connections
 //!  open, extensions              options and functions of every connection
-//!  system_tables, integrity      internal tables, integrity checks
+//!  integrity                     integrity checks
 //!  values, opened_tables         a statement's parameters and rows, and the tables in its bytecode
 //!  allowlist                     the functions and virtual tables that clients may use
+//!  system_tables                 internal tables
 //!  ffi                           the only module with `unsafe`
 //!  statistics                    the calls, time and rows of each normalized statement
 //!  accounting                    counts SQLite's memory toward the node's budget
 //!  limits, complexity            limits on the size and nesting of statements
 //!  callback_state, row_changes   the state that SQL functions and hooks update
-//!  protected_tables              who may access the system tables and the tables of `quorlite run`
 //!  generations, wal, disk        database files, fsync, disk failures
 //! ```
 //!
@@ -52,7 +52,6 @@ mod lru_cache;
 pub mod open;
 mod opened_tables;
 mod patches;
-pub mod protected_tables;
 pub mod read;
 mod read_ahead;
 mod row_changes;

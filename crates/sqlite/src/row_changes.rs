@@ -33,7 +33,6 @@ use protocol::changes::{ChangeGroup, ChangeKind, ChangeRef, ChangedTable};
 use protocol::fault;
 
 use crate::disk::{self, TemporaryFile};
-use crate::protected_tables;
 
 /// Target size of a part. A log entry's changes are split into parts, each of which becomes one [`ChangeGroup`]. A part
 /// ends once it reaches this many encoded bytes.
@@ -223,12 +222,12 @@ impl RowChanges {
     }
 }
 
-/// Returns whether changes to `table` are captured. SQLite's internal tables and the protected tables are excluded.
+/// Returns whether changes to `table` are captured. SQLite's internal tables and the system tables are excluded.
 pub(crate) fn is_captured_table(table: &[u8]) -> bool {
     let is_internal = table
         .get(..7)
         .is_some_and(|start| start.eq_ignore_ascii_case(b"sqlite_"));
-    !is_internal && !protected_tables::is_protected(table)
+    !is_internal
 }
 
 impl CapturedChanges {

@@ -13,7 +13,8 @@
 //!
 //! SQLite reserves the `sqlite_` prefix. Users therefore cannot drop or alter these tables or create indexes or
 //! triggers on them, and the shell commands `.tables` and `.dump` omit them. The tables are not part of the content
-//! hash. [`crate::protected_tables`] prevents clients from reading or modifying their rows.
+//! hash. The authorizers prevent clients from reading or modifying their rows, except that a query may read
+//! `sqlite_quorlite`. No foreign key may reference them.
 
 use bytes::Bytes;
 use protocol::Position;
@@ -30,6 +31,12 @@ use crate::ffi::statement::{CachedConnection, SqlError};
 
 #[cfg(test)]
 mod tests;
+
+/// The start of every system table's name.
+const NAME_PREFIX: &str = "sqlite_quorlite";
+
+/// The error message for a foreign key whose parent is a system table.
+pub(crate) const FOREIGN_KEY_MESSAGE: &str = "foreign key refers to sqlite_quorlite, which is reserved for Quorlite";
 
 /// Version of the system table format that this release writes.
 const FORMAT_VERSION: i64 = 1;
@@ -115,6 +122,17 @@ impl ReplicaState {
 /// then normally differs.
 pub(crate) fn content_id(effect: u64, clock_us: i64) -> u64 {
     xxh3_64(&[effect.to_le_bytes(), clock_us.to_le_bytes()].concat())
+}
+
+/// Returns whether `table` is one of Quorlite's system tables.
+pub(crate) fn is_system_table(table: &(impl AsRef<[u8]> + ?Sized)) -> bool {
+    let head = table.as_ref().get(..NAME_PREFIX.len());
+    head.is_some_and(|head| head.eq_ignore_ascii_case(NAME_PREFIX.as_bytes()))
+}
+
+/// Returns whether the lowercase `sql` may name a system table. No form of quoting can split the prefix of the name.
+pub(crate) fn may_be_named_in(sql: &str) -> bool {
+    sql.contains(NAME_PREFIX)
 }
 
 /// Whether a database contains Quorlite's system tables.

@@ -17,7 +17,6 @@ const UNSAFE_PATHS: &[&str] = &[
     "crates/sqlite/src/ffi",
     "crates/memory/src/platform/macos.rs",
     "crates/quorlited/src/allocator.rs",
-    "crates/supervisor/src/kernel.rs",
     "tests/tools/simulator/src/entropy.rs",
 ];
 

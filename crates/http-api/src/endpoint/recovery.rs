@@ -22,7 +22,7 @@ use service::recovery::{TableChange, TableRestoreReport, TableRestoreRequest};
 use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, ResponseBody, authorize};
 
 use crate::endpoint::PathMatch::Exactly;
-use crate::endpoint::transfer::{check_no_application_files, parse_tables};
+use crate::endpoint::transfer::parse_tables;
 use crate::endpoint::{ApiRoute, GET, HandlerResult, POST, json_route};
 use crate::failure;
 use crate::json::writer::format_time;
@@ -92,7 +92,6 @@ async fn restore_backup(request: &mut ApiRequest) -> HandlerResult {
     {
         return Err(reject(request)(backup.to_replaced_error()));
     }
-    check_no_application_files(request).await?;
     let service = request.service().clone();
     let caller = request.caller.clone();
     Ok(stream_task(move |progress| async move {

@@ -327,7 +327,6 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
         db_timeout_us: request.params.db_timeout().map_or(0, to_nonzero_micros),
         qualify_columns: request.params.has_flag("qualify_columns"),
         timings: request.params.has_flag("timings"),
-        is_privileged: request.params.has_flag("run"),
         ..SqlRequest::default()
     })
 }

@@ -251,9 +251,7 @@ async fn load_from_body(
     } else {
         LoadFormat::Sql
     };
-    if form == LoadFormat::File {
-        check_no_application_files(request).await?;
-    } else if !pragmas.is_empty() {
+    if form == LoadFormat::Sql && !pragmas.is_empty() {
         // Prepend the session's PRAGMA statements to the first line of the dump, without a line break, so that line
         // numbers in error messages still match the client's file.
         first = [pragmas.as_bytes(), &first].concat().into();
@@ -282,33 +280,12 @@ async fn load_from_body(
     }
 }
 
-/// The error message for a load that would overwrite the files of `quorlite run` applications.
-const WOULD_REPLACE_APPLICATIONS_MESSAGE: &str = "this cluster stores the files of `quorlite run` applications, and loading a database would replace those \
-     files; to load it anyway, stop the applications and repeat the request with ?force (--force in \
-     quorlite restore)";
-
 /// Rejects an upload whose `Content-Length` exceeds the available disk space, before any of the body is read.
 fn check_disk_space(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
     let checked = request
         .service()
         .check_disk_space(request.content_length().unwrap_or(0) as u64);
     checked.map_err(|error| Box::new(ApiResponse::failure(StatusCode::INSUFFICIENT_STORAGE, error)))
-}
-
-/// Rejects a load or boot that would overwrite the files that `quorlite run` applications store in the cluster, unless
-/// the request has the `force` parameter.
-pub(super) async fn check_no_application_files(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
-    if request.params.has_flag("force") {
-        return Ok(());
-    }
-    match request.service().has_application_files().await {
-        Ok(true) => Err(bad_request(WOULD_REPLACE_APPLICATIONS_MESSAGE)),
-        Err(error) if error.kind() == FailureKind::Busy => {
-            Err(Box::new(ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, error)))
-        }
-        // If the current database cannot be read, allow the load, so that a corrupt database can be replaced.
-        Ok(false) | Err(_) => Ok(()),
-    }
 }
 
 fn bad_request(text: &str) -> Box<ApiResponse> {
@@ -397,7 +374,6 @@ async fn boot_from_body(request: &ApiRequest, chunks: &mut ChunkReader) -> Resul
         check_disk_space(request)?;
     }
     let first = chunks.next().await?.unwrap_or_default();
-    check_no_application_files(request).await?;
     let mut boot = begin_boot(request, &first)?;
     boot.expected_bytes = request.content_length().unwrap_or(0) as u64;
     let mut next = Some(first);

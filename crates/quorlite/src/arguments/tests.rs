@@ -31,7 +31,6 @@ fn credentials(line: &str, environment: &str) -> Result<Option<Credentials>, Str
         value.map(str::to_owned)
     };
     parse(line)?
-        .security
         .credentials
         .resolve_with_env_and_prompt(env_var, |_| Ok(None))
 }
@@ -126,7 +125,7 @@ fn secrets_come_from_a_flag_a_file_or_the_environment() {
         let line = line.replace("FILE", file.path().to_str().unwrap());
         assert_eq!(credentials(&line, environment), Ok(expected), "{line} {environment}");
     }
-    let arguments = parse("-u ada").unwrap().security.credentials;
+    let arguments = parse("-u ada").unwrap().credentials;
     let prompted = arguments.resolve_with_env_and_prompt(|_| None, |name| Ok(Some(format!("{name}'s"))));
     assert_eq!(prompted, Ok(login("ada", "ada's")));
 }

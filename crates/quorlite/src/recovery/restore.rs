@@ -62,9 +62,6 @@ enum RestoreCommand {
 
 #[derive(clap::Args)]
 struct ReplaceArguments {
-    /// Replace the database even if it stores the files of quorlite run applications.
-    #[arg(long)]
-    force: bool,
     #[command(flatten)]
     confirmation: ConfirmationArguments,
     #[command(flatten)]
@@ -153,8 +150,7 @@ fn restore_file(client: &ApiClient, file: &Path, options: &ReplaceArguments) -> 
     client.catch_interrupts();
     let counter = ProgressCounter::new(Some(bytes), ProgressUnit::Bytes);
     let _progress = ProgressBar::show(&counter);
-    let target = build_path("db/load", &[("force", options.force.then_some(""))]);
-    let request = OutgoingRequest::post(&target, Upload::file(path, "application/octet-stream", "", &counter));
+    let request = OutgoingRequest::post("db/load", Upload::file(path, "application/octet-stream", "", &counter));
     let response = client.fetch(&request.with_timeout(RequestTimeout::None));
     let response = response
         .and_then(|response| response.json())
@@ -224,11 +220,7 @@ fn restore_backup(client: &ApiClient, name: Option<&str>, options: &ReplaceArgum
     options.confirmation.confirm(&question)?;
     client.catch_interrupts();
     // The name is not enough, because a new backup may reuse it.
-    let parameters = [
-        ("name", Some(name)),
-        ("time", backup["time"].as_str()),
-        ("force", options.force.then_some("")),
-    ];
+    let parameters = [("name", Some(name)), ("time", backup["time"].as_str())];
     let result = run_task(
         client,
         TaskKind::Restore,

@@ -25,14 +25,6 @@ fn usage_errors_exit_with_2_and_help_with_0() {
     assert!(String::from_utf8_lossy(&output.stdout).contains("--failover-trace"));
 }
 
-#[cfg(not(target_os = "linux"))]
-#[test]
-fn run_reports_that_it_requires_linux() {
-    let output = run_quorlite("run --name notes --data notes-data -- ./notes");
-    assert_eq!(output.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("run: this command requires Linux"));
-}
-
 #[test]
 fn the_shell_reports_an_unknown_option() {
     let output = run_quorlite("--nope");
@@ -150,8 +142,8 @@ fn generates_man_pages_and_completion_scripts() {
             ["\\-\\-alternatives", "\\-\\-dry\\-run", "quorlite\\-migrate"],
         ),
         (
-            "quorlite-run-status.1",
-            ["quorlite\\-run\\-status", "quorlite run status", "\\-\\-help"],
+            "quorlite-restore-file.1",
+            ["quorlite\\-restore\\-file", "quorlite restore file", "\\-\\-help"],
         ),
     ] {
         let text = std::fs::read_to_string(directory.join(page)).unwrap();
@@ -173,17 +165,6 @@ fn subcommands_reject_invalid_command_lines() {
         ("settings set changes=maybe", "followed by =on or =off"),
         ("migrate status", "expected one directory"),
         ("migrate -dry-run d", "did you mean --dry-run?"),
-        ("run --name a --data d", "<APPLICATION>"),
-        ("run --name a --data d ./notes -port 80", "--data DIR -- ./notes"),
-        (
-            "run --name a --data d --import --discard -- true",
-            "cannot be used with",
-        ),
-        (
-            "run --name a --data d --exclude a,../b -- true",
-            "inside the data directory",
-        ),
-        ("run --name a --data d status", "put the options after"),
         ("-p 1 migrate d", "unexpected argument \"migrate\""),
     ] {
         let output = run_quorlite(line);

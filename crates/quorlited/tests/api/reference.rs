@@ -35,7 +35,6 @@ const CLIENT_SUBCOMMANDS: &[&str] = &[
     "restore file",
     "restore tables",
     "rolling-restart",
-    "run",
     "settings",
 ];
 

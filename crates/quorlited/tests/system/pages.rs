@@ -49,7 +49,6 @@ pages! {
     client_failover "docs/guides/client-failover.md"
     extensions "docs/guides/extensions.md"
     migrating "docs/guides/migrating.md"
-    run_application "docs/guides/run.md"
     schema_migrations "docs/guides/schema-migrations.md"
     shell "docs/guides/shell.md"
     testing "docs/guides/testing.md"

@@ -22,8 +22,8 @@ use crate::allowlist::{self, AllowedOn};
 use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, CachedStatement, SqlError, to_sql_error};
 use crate::opened_tables::TableNames;
-use crate::protected_tables;
 use crate::statistics::normalized;
+use crate::system_tables;
 
 #[cfg(test)]
 mod tests;
@@ -180,10 +180,8 @@ struct AuthorizerState {
     foreign_keys: Option<bool>,
     /// Set if the statement has any action other than a PRAGMA.
     has_non_pragma_action: bool,
-    /// See [`ReadAuthorizer::is_tainted`]. Only this field and `is_privileged` persist across statements.
+    /// See [`ReadAuthorizer::is_tainted`]. Only this field persists across statements.
     is_tainted: bool,
-    /// See [`ReadAuthorizer::set_privileged`].
-    is_privileged: bool,
 }
 
 impl fmt::Display for ForbiddenStatement {
@@ -306,11 +304,6 @@ impl ReadAuthorizer {
         self.tables.get_or_init(|| Arc::clone(tables));
     }
 
-    /// Sets whether the next statements belong to a privileged request; see [`protected_tables`].
-    pub(crate) fn set_privileged(&self, is_privileged: bool) {
-        self.state.lock().is_privileged = is_privileged;
-    }
-
     /// Prepares the first statement of `sql`.
     pub(crate) fn prepare<'s, 'q>(
         &self,
@@ -321,7 +314,6 @@ impl ReadAuthorizer {
             let mut state = self.state.lock();
             *state = AuthorizerState {
                 is_tainted: state.is_tainted,
-                is_privileged: state.is_privileged,
                 ..AuthorizerState::default()
             };
         }
@@ -341,10 +333,9 @@ impl ReadAuthorizer {
                 Err(PrepareError::Denied(DenyReason::Write))
             }
             Ok((mut statement, tail)) => {
-                if state.has_pragma || state.is_privileged || state.uses_settings {
+                if state.has_pragma || state.uses_settings {
                     // Do not cache these statements, because a cached statement is not prepared or authorized again. A
-                    // PRAGMA takes effect when it is prepared, so a cached PRAGMA would do nothing. A cached statement of
-                    // a privileged request could be run by any client.
+                    // PRAGMA takes effect when it is prepared, so a cached PRAGMA would do nothing.
                     statement.iter_mut().for_each(CachedStatement::exclude_from_cache);
                 }
                 // SQLite ignores `PRAGMA foreign_keys` inside a transaction, and every read runs in a transaction, so
@@ -404,9 +395,10 @@ impl ReadAuthorizer {
     /// be called before [`Self::prepare`] whenever the schema or the table restriction has changed.
     pub(crate) fn load_schema(&self, cached_connection: &CachedConnection) -> Result<(), SqlError> {
         let listed = self.tables.get();
-        let is_protected = |name: &str| listed.is_some() || protected_tables::is_protected(name);
+        let may_be_denied = |name: &str| listed.is_some() || system_tables::is_system_table(name);
         let virtual_tables = listed.map_or(&[][..], |tables| tables);
-        *self.table_names.lock() = self.bypass(|| TableNames::load(cached_connection, is_protected, virtual_tables))?;
+        *self.table_names.lock() =
+            self.bypass(|| TableNames::load(cached_connection, may_be_denied, virtual_tables))?;
         Ok(())
     }
 
@@ -478,10 +470,7 @@ impl AuthorizerState {
             AuthAction::Unknown { code, .. } if [ffi::SQLITE_ATTACH, ffi::SQLITE_DETACH].contains(code) => {
                 return self.deny(DenyReason::Forbidden(ForbiddenStatement::Attach));
             }
-            AuthAction::Read { table_name, .. }
-                if allowlist::table_allowed_on(table_name) == AllowedOn::Neither
-                    || !self.is_privileged && protected_tables::needs_privilege(table_name) =>
-            {
+            AuthAction::Read { table_name, .. } if allowlist::table_allowed_on(table_name) == AllowedOn::Neither => {
                 return self.deny(DenyReason::Table((*table_name).to_owned()));
             }
             AuthAction::Function { function_name }

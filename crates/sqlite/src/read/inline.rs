@@ -72,8 +72,7 @@ impl StatementProfiles {
     pub(crate) fn can_run_inline(&self, statements: &[request::Statement], options: &QueryOptions) -> bool {
         // A single statement always sees one snapshot, so it needs no explicit transaction.
         let is_one_snapshot = statements.len() <= 1 || !options.transaction;
-        let is_restricted = options.tables.is_some() || options.is_privileged;
-        if !is_one_snapshot || statements.len() > INLINE_STATEMENTS_MAX || is_restricted {
+        if !is_one_snapshot || statements.len() > INLINE_STATEMENTS_MAX || options.tables.is_some() {
             return false;
         }
         let profiles = self.profiles.lock();

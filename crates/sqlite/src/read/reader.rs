@@ -120,8 +120,6 @@ pub struct QueryOptions {
     pub first_only: bool,
     /// The tables and views that may be read, or `None` for all. If set, the connection is not reused afterward.
     pub tables: Option<Arc<[String]>>,
-    /// Whether the request is privileged; see [`crate::protected_tables`].
-    pub is_privileged: bool,
     /// Whether the node runs the query for itself, e.g. for `/status`. The statement statistics then omit it.
     pub is_internal: bool,
     /// The settings and counters of the client's session.
@@ -224,10 +222,8 @@ impl Reader {
             self.schema_version.set(None);
             self.authorizer.restrict_to_tables(tables);
         }
-        self.authorizer.set_privileged(options.is_privileged);
         let result = self.query_with_limits(statements, options, sink, cancel);
         self.finish_recording(options);
-        self.authorizer.set_privileged(false);
         self.monitor.clear_limits();
         let commit_result = if options.transaction {
             self.end_transaction()

@@ -28,7 +28,6 @@ use crate::ffi::statement::to_sql_error;
 use crate::generations::Generation;
 use crate::identifier::quote_identifier;
 use crate::open::DatabaseOptions;
-use crate::protected_tables;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::transfer::dump::{Dump, find_rowid_name};
 
@@ -161,7 +160,7 @@ impl TableRestore {
 struct Table {
     schema: &'static str,
     name: String,
-    /// False for a view, a virtual table or its shadow table, and a protected table.
+    /// False for a view, a virtual table and a shadow table.
     is_ordinary: bool,
 }
 
@@ -198,7 +197,7 @@ impl<'c> Comparison<'c> {
             let rows = query_rows(connection, SELECT_TABLES, [schema])?.into_iter();
             let tables = rows.map(|[name, kind]| Table {
                 schema,
-                is_ordinary: kind == "table" && !protected_tables::is_protected(&name),
+                is_ordinary: kind == "table",
                 name,
             });
             Ok(tables.collect())

@@ -42,7 +42,6 @@ use crate::error::Error;
 use crate::ffi::statement::SqlError;
 use crate::identifier::quote_identifier;
 use crate::integrity;
-use crate::protected_tables;
 use crate::write::context::{EnabledSettings, StatementFlags};
 use crate::write::engine::Engine;
 
@@ -191,10 +190,7 @@ impl<'e, 'c> Table<'e, 'c> {
                 }
             })
         })?;
-        let (name, sql) = match found {
-            Some(table) if !protected_tables::is_protected(name) => table,
-            _ => return Err(SqlError::new(format!("no such table: {name}")).into()),
-        };
+        let (name, sql) = found.ok_or_else(|| SqlError::new(format!("no such table: {name}")))?;
         let context = engine.context;
         if name.starts_with("sqlite_") || context.is_virtual_table(&name) || context.is_shadow_table(&name) {
             return Err(SqlError::new(format!("table {name} may not be altered")).into());

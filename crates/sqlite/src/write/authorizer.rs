@@ -1,7 +1,7 @@
 //! Decides what a user statement may do on the write connection, and collects the statement's [`StatementFlags`].
 //!
 //! While SQLite prepares a statement, it calls the authorizer for each action in the statement. The authorizer denies
-//! anything that could make replicas diverge, reach outside the database, or access a protected table. For
+//! anything that could make replicas diverge, reach outside the database, or access a system table. For
 //! example, `INSERT INTO t SELECT page_count FROM pragma_page_count` would store a different value on each node. SQLite
 //! enforces its own restrictions as well, e.g. against dropping or indexing a `sqlite_` table.
 //!
@@ -16,8 +16,8 @@ use sql_syntax::Setting;
 
 use crate::allowlist::{self, AllowedOn};
 use crate::opened_tables::OpenedTables;
-use crate::protected_tables;
-use crate::write::context::{StatementFlags, WriterContext};
+use crate::system_tables;
+use crate::write::context::{StatementFlags, WriterContext, is_reserved_name};
 
 #[cfg(test)]
 mod tests;
@@ -27,6 +27,7 @@ const TEMP_UNSUPPORTED_MESSAGE: &str =
     "TEMP views, triggers and virtual tables are not supported; use a TEMP table, or omit TEMP";
 pub(super) const RESERVED_NAME_MESSAGE: &str =
     "this name is reserved for Quorlite's internal tables; choose another name";
+const SYSTEM_TABLE_MESSAGE: &str = "table sqlite_quorlite is reserved for Quorlite and cannot be used in a write";
 const SAVEPOINT_NEEDS_TRANSACTION_MESSAGE: &str = "SAVEPOINT, RELEASE and ROLLBACK TO require an interactive transaction; a single request is rolled back as a \
      whole if it fails";
 const RESERVED_SAVEPOINT_MESSAGE: &str = "savepoint names that begin with quorlite_ are reserved; choose another name";
@@ -90,7 +91,7 @@ pub(super) fn authorize_opened_tables(
             table_name,
             column_name,
         };
-        check_protected_tables(context, &read, None)?;
+        check_system_tables(context, &read, None)?;
         authorize_read(context, table_name, column_name)?;
     }
     Ok(())
@@ -104,17 +105,13 @@ fn needs_root_pages(context: &WriterContext) -> bool {
 
 fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Result<Authorization, &'static str> {
     let is_vacuuming = context.is_vacuuming.load(Relaxed);
-    check_protected_tables(context, &request.action, request.database_name)?;
+    check_system_tables(context, &request.action, request.database_name)?;
     if let Some(flags) = authorize_schema_change(request)? {
-        if !is_vacuuming && created_object_name(&request.action).is_some_and(|name| context.is_reserved_name(name)) {
+        if !is_vacuuming && created_object_name(&request.action).is_some_and(is_reserved_name) {
             return Err(RESERVED_NAME_MESSAGE);
         }
         context.add_flags(flags);
-        return Ok(match request.action {
-            // ANALYZE copies index keys to `sqlite_stat4`, which every client can read.
-            AuthAction::Analyze { table_name } if protected_tables::is_protected(table_name) => Authorization::Ignore,
-            _ => Authorization::Allow,
-        });
+        return Ok(Authorization::Allow);
     }
     match request.action {
         AuthAction::Insert { table_name }
@@ -219,15 +216,26 @@ fn created_object_name<'t>(action: &AuthAction<'t>) -> Option<&'t str> {
     }
 }
 
-fn check_protected_tables(
+/// Denies access to the rows of the system tables, except to VACUUM, which copies every table. SQLite itself rejects
+/// schema changes to a table whose name begins with `sqlite_`, and ANALYZE skips such a table.
+fn check_system_tables(
     context: &WriterContext,
     action: &AuthAction<'_>,
     database: Option<&str>,
 ) -> Result<(), &'static str> {
-    if protected_tables::authorize_on_writer(action, database, context.table_access())? {
-        context.add_flags(StatementFlags::NEEDS_PRIVILEGE);
-    }
-    Ok(())
+    let is_vacuuming = context.is_vacuuming.load(Relaxed);
+    let is_allowed = match *action {
+        AuthAction::Read { table_name, .. } if system_tables::is_system_table(table_name) => is_vacuuming,
+        AuthAction::Insert { table_name }
+        | AuthAction::Delete { table_name }
+        | AuthAction::Update { table_name, .. }
+            if system_tables::is_system_table(table_name) =>
+        {
+            is_vacuuming && database.is_some_and(|name| name.starts_with("vacuum_"))
+        }
+        _ => true,
+    };
+    if is_allowed { Ok(()) } else { Err(SYSTEM_TABLE_MESSAGE) }
 }
 
 fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &str) -> Result<(), &'static str> {
@@ -264,7 +272,7 @@ fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &s
 /// no-op instead of an error.
 fn authorize_drop_table(context: &WriterContext, table: &str) -> Authorization {
     context.add_flags(StatementFlags::SCHEMA.union(StatementFlags::MAY_REWRITE_ROWS));
-    if protected_tables::is_system_table(table) || table.eq_ignore_ascii_case("sqlite_sequence") {
+    if system_tables::is_system_table(table) || table.eq_ignore_ascii_case("sqlite_sequence") {
         return Authorization::Ignore;
     }
     if context.is_preparing.load(Relaxed) {
@@ -317,7 +325,7 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
             return Err(reason);
         }
     }
-    if !protected_tables::is_system_table(table) && allowlist::table_allowed_on(table) != AllowedOn::Both {
+    if !system_tables::is_system_table(table) && allowlist::table_allowed_on(table) != AllowedOn::Both {
         return Err(NODE_LOCAL_TABLE_MESSAGE);
     }
     if column.eq_ignore_ascii_case("rootpage") && SCHEMA_TABLE_NAMES.iter().any(|name| table.eq_ignore_ascii_case(name))

@@ -76,9 +76,7 @@ impl Engine<'_> {
     ) -> Result<Option<SchemaChange>, Error> {
         let row_changes = &self.context.callbacks.row_changes;
         let flags = info.flags;
-        // Clients of the change feed are not privileged, so omit the schema changes that needed a privilege.
-        let is_captured =
-            row_changes.is_enabled() && !flags.has_any(StatementFlags::NEEDS_PRIVILEGE.union(StatementFlags::TEMP));
+        let is_captured = row_changes.is_enabled() && !flags.has(StatementFlags::TEMP);
         if !flags.has(StatementFlags::SCHEMA)
             || info.is_explain
             || !(is_captured || flags.has(StatementFlags::ALTER_TABLE))

@@ -14,7 +14,6 @@ use crate::callback_state::CallbackState;
 use crate::interrupt::Interrupt;
 use crate::open::DatabaseOptions;
 use crate::opened_tables::TableNames;
-use crate::protected_tables::{self, TableAccess};
 use crate::statistics::recorder::StatementRecorder;
 use crate::write::schema_summary::SchemaSummary;
 
@@ -56,6 +55,12 @@ impl EnabledSettings {
 /// The table-valued functions that internal queries use. These names are reserved, because a user table with the same
 /// name would hide the function.
 const INTERNAL_PRAGMA_TABLES: [&str; 3] = ["pragma_foreign_key_list", "pragma_table_list", "pragma_table_xinfo"];
+
+/// Returns whether `name` is reserved, so that a user statement may not use it for a table, view or index.
+pub(super) fn is_reserved_name(name: &str) -> bool {
+    let mut reserved = INTERNAL_PRAGMA_TABLES.iter().chain(&MODULE_PRAGMA_TABLES);
+    reserved.any(|table| name.eq_ignore_ascii_case(table))
+}
 
 /// The virtual tables in the schema. All names and definitions are lowercase, except in `shadow_candidates`.
 #[derive(Default)]
@@ -126,11 +131,9 @@ pub(crate) struct WriterContext {
     pub(super) virtual_tables: Mutex<VirtualTables>,
     /// The tables to which a user statement may be denied access. Used to recognize these tables in a statement's
     /// bytecode.
-    pub(super) protected_tables: Mutex<TableNames>,
+    pub(super) restricted_tables: Mutex<TableNames>,
     pub(crate) interrupt: Interrupt,
     pub(crate) callbacks: Arc<CallbackState>,
-    /// Whether the current entry is a privileged request; see [`protected_tables`].
-    pub(crate) is_privileged: AtomicBool,
     pub(crate) recorder: Mutex<StatementRecorder>,
 }
 
@@ -185,20 +188,18 @@ impl StatementFlags {
     pub(crate) const ROLLBACK_TO: Self = Self(1 << 19);
     /// If the statement succeeds, its result may differ between nodes.
     pub(crate) const NODE_LOCAL: Self = Self(1 << 20);
-    /// The statement accesses a table that only a privileged request may access.
-    pub(crate) const NEEDS_PRIVILEGE: Self = Self(1 << 21);
     /// The statement changes the TEMP schema instead of the main schema.
-    pub(crate) const TEMP: Self = Self(1 << 22);
+    pub(crate) const TEMP: Self = Self(1 << 21);
     /// The statement or one of its triggers contains a query, and can therefore contain a join.
-    pub(crate) const SELECT: Self = Self(1 << 23);
+    pub(crate) const SELECT: Self = Self(1 << 22);
     /// The statement is CREATE TRIGGER.
-    pub(crate) const CREATE_TRIGGER: Self = Self(1 << 24);
+    pub(crate) const CREATE_TRIGGER: Self = Self(1 << 23);
     /// The statement changes a schema in which an index or a generated column uses LIKE. Set when the statement runs.
-    pub(crate) const CHANGES_SCHEMA_WITH_LIKE: Self = Self(1 << 25);
+    pub(crate) const CHANGES_SCHEMA_WITH_LIKE: Self = Self(1 << 24);
     /// The statement creates a table, an index, a view or a trigger, but not a virtual table.
-    pub(crate) const CREATES_OBJECT: Self = Self(1 << 26);
+    pub(crate) const CREATES_OBJECT: Self = Self(1 << 25);
     /// The statement drops a table, an index, a view or a trigger, but not a virtual table.
-    pub(crate) const DROPS_OBJECT: Self = Self(1 << 27);
+    pub(crate) const DROPS_OBJECT: Self = Self(1 << 26);
 
     /// Returns whether all flags in `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {
@@ -254,10 +255,9 @@ impl WriterContext {
             reload_count: AtomicU32::new(0),
             has_enforced_foreign_keys: AtomicBool::new(false),
             virtual_tables: Mutex::default(),
-            protected_tables: Mutex::default(),
+            restricted_tables: Mutex::default(),
             interrupt: Interrupt::default(),
             callbacks: Arc::new(CallbackState::new()),
-            is_privileged: AtomicBool::new(false),
             recorder: Mutex::new(StatementRecorder::new(options.statistics.clone())),
         }
     }
@@ -271,26 +271,6 @@ impl WriterContext {
     pub(crate) fn needs_own_transaction(&self) -> bool {
         self.has_fts3_or_fts4_tables.load(Relaxed)
             || self.has_enforced_foreign_keys.load(Relaxed) && self.schema.lock().has_deferred_foreign_keys
-    }
-
-    /// Returns which protected tables the current statement may access.
-    pub(super) fn table_access(&self) -> TableAccess {
-        if self.is_vacuuming.load(Relaxed) {
-            TableAccess::Vacuum
-        } else if self.is_privileged.load(Relaxed) {
-            TableAccess::Privileged
-        } else {
-            TableAccess::Ordinary
-        }
-    }
-
-    /// Returns whether `name` is reserved, so that the current entry may not use it for a table, view or index.
-    pub(crate) fn is_reserved_name(&self, name: &str) -> bool {
-        let is_internal_pragma = INTERNAL_PRAGMA_TABLES
-            .iter()
-            .chain(&MODULE_PRAGMA_TABLES)
-            .any(|table| name.eq_ignore_ascii_case(table));
-        is_internal_pragma || protected_tables::needs_privilege(name) && !self.is_privileged.load(Relaxed)
     }
 
     /// Returns the settings that are active on the connection.

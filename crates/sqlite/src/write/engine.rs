@@ -28,7 +28,6 @@ use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMEN
 use crate::limits::SQLITE_LENGTH_MAX;
 use crate::open::{LengthLimitGuard, LengthLimits};
 use crate::opened_tables::TableNames;
-use crate::protected_tables;
 use crate::system_tables;
 use crate::write::authorizer;
 use crate::write::context::{EnabledSettings, MODULE_PRAGMA_TABLES, StatementFlags, VirtualTables, WriterContext};
@@ -107,7 +106,6 @@ impl<'a> Engine<'a> {
                 // Do not cache statements that the authorizer must see every time. The authorizer also turns a user's
                 // COMMIT into a no-op, which must not be reused for an internal COMMIT.
                 let uncacheable = StatementFlags::PRAGMA
-                    .union(StatementFlags::NEEDS_PRIVILEGE)
                     .union(StatementFlags::DROP_TABLE)
                     .union(StatementFlags::SAVEPOINT);
                 if flags.has_any(uncacheable) || flags.is_transaction_control() {
@@ -122,11 +120,11 @@ impl<'a> Engine<'a> {
     /// Checks access to the tables that the bytecode of a newly prepared statement opens. This catches reads that
     /// SQLite does not report to the authorizer, such as the columns compared by `JOIN ... USING`.
     fn authorize_opened_tables(&self, statement: &mut CachedStatement<'_>, sql: &str) -> Result<(), SqlError> {
-        let protected_tables = self.context.protected_tables.lock();
-        if !protected_tables.may_hide_tables(sql) && !self.context.has_flags(StatementFlags::NODE_LOCAL) {
+        let restricted_tables = self.context.restricted_tables.lock();
+        if !restricted_tables.may_hide_tables(sql) && !self.context.has_flags(StatementFlags::NODE_LOCAL) {
             return Ok(());
         }
-        let opened = protected_tables.opened_by(statement)?;
+        let opened = restricted_tables.opened_by(statement)?;
         authorizer::authorize_opened_tables(self.context, &opened, sql).map_err(|reason| {
             statement.exclude_from_cache();
             SqlError {
@@ -422,9 +420,9 @@ impl<'a> Engine<'a> {
     /// point, and the authorizer would mistake those statements for part of the user's statement.
     pub(crate) fn scan_schema(&self) -> Result<(), Error> {
         self.context.callbacks.row_changes.invalidate_columns();
-        *self.context.protected_tables.lock() =
+        *self.context.restricted_tables.lock() =
             self.run_internal_operation("read the schema", |cached_connection| {
-                TableNames::load(cached_connection, protected_tables::is_protected, &MODULE_PRAGMA_TABLES)
+                TableNames::load(cached_connection, system_tables::is_system_table, &MODULE_PRAGMA_TABLES)
             })?;
         let mut found = VirtualTables::default();
         self.run_internal_operation("read the schema", |cached_connection| {
@@ -511,16 +509,16 @@ impl<'a> Engine<'a> {
         })
     }
 
-    /// Returns whether any foreign key references a protected table. Such a key could prevent Quorlite from
+    /// Returns whether any foreign key references a system table. Such a key could prevent Quorlite from
     /// deleting rows in the referenced table.
-    pub(crate) fn references_protected_table(&self) -> Result<bool, Error> {
-        if !self.context.schema.lock().may_reference_protected_table {
+    pub(crate) fn references_system_table(&self) -> Result<bool, Error> {
+        if !self.context.schema.lock().may_reference_system_table {
             return Ok(false);
         }
         let mut found = false;
         self.run_internal_operation("read the foreign keys", |cached_connection| {
             cached_connection.for_each_row(SELECT_PARENT_TABLES, &[], |row| {
-                found |= matches!(row, [CellRef::Text(parent)] if protected_tables::is_protected(parent));
+                found |= matches!(row, [CellRef::Text(parent)] if system_tables::is_system_table(parent));
             })
         })?;
         Ok(found)

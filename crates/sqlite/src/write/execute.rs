@@ -46,8 +46,7 @@ use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::statement::{CachedStatement, SqlError, StepStatus};
 use crate::limits::SqlLimits;
-use crate::protected_tables;
-use crate::system_tables::ReplicaState;
+use crate::system_tables::{self, ReplicaState};
 use crate::values::{Bindings, CollectedRows, truncate_error_for_reply};
 use crate::write::context::{EnabledSettings, StatementFlags};
 use crate::write::engine::Engine;
@@ -323,7 +322,6 @@ impl<'a> EntryExecutor<'a> {
         fault!(LocalRandom, let seed = seed ^ local_random());
         engine.context.callbacks.seed_random(seed);
         engine.context.callbacks.max_rowid_used.store(false, Relaxed);
-        engine.context.is_privileged.store(request.is_privileged, Relaxed);
         let counters = request
             .session
             .map_or_else(|| state.counters(), |session| session.counters);
@@ -895,8 +893,8 @@ impl<'a> EntryExecutor<'a> {
         if context.callbacks.max_rowid_used.load(Relaxed) {
             return Ok(Some(SqlError::new(MAX_ROWID_MESSAGE)));
         }
-        if flags.has(StatementFlags::ADDS_FOREIGN_KEY) && self.engine.references_protected_table()? {
-            return Ok(Some(SqlError::new(protected_tables::FOREIGN_KEY_MESSAGE)));
+        if flags.has(StatementFlags::ADDS_FOREIGN_KEY) && self.engine.references_system_table()? {
+            return Ok(Some(SqlError::new(system_tables::FOREIGN_KEY_MESSAGE)));
         }
         if let Some(error) = self.engine.check_schema(flags)? {
             return Ok(Some(error));

@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 
 use crate::complexity::SchemaCost;
-use crate::protected_tables;
+use crate::system_tables;
 
 /// A summary of the definitions in the main schema.
 #[derive(Default)]
@@ -21,8 +21,8 @@ pub(super) struct SchemaSummary {
     pub(super) uses_like: bool,
     /// Whether a table may have a `DEFERRABLE INITIALLY DEFERRED` foreign key.
     pub(super) has_deferred_foreign_keys: bool,
-    /// Whether a table may have a foreign key that references a protected table.
-    pub(super) may_reference_protected_table: bool,
+    /// Whether a table may have a foreign key that references a system table.
+    pub(super) may_reference_system_table: bool,
     /// Which of SQLite's statistics tables exist, in lowercase.
     pub(super) statistics_tables: BTreeSet<String>,
     /// Whether a virtual table could not be connected, e.g. because its content table does not exist yet.
@@ -53,7 +53,7 @@ impl SchemaSummary {
             return;
         }
         if let Some((_, foreign_keys)) = sql.split_once("references") {
-            self.may_reference_protected_table |= protected_tables::may_be_named_in(foreign_keys);
+            self.may_reference_system_table |= system_tables::may_be_named_in(foreign_keys);
             let after_keyword = foreign_keys.split_once("initially");
             self.has_deferred_foreign_keys |= after_keyword.is_some_and(|(_, rest)| rest.contains("deferred"));
         }

@@ -18,7 +18,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use protocol::rows::CellRef;
 
 use crate::error::Error;
-use crate::protected_tables;
+use crate::system_tables;
 use crate::write::context::StatementFlags;
 use crate::write::engine::Engine;
 use crate::write::execute::{ReloadPoint, StatementProperties};
@@ -44,9 +44,7 @@ const SELECT_STATISTICS: [(&str, &str); 2] = [
 const LAZY_MODULES: [&str; 5] = ["carray", "json_each", "json_tree", "jsonb_each", "jsonb_tree"];
 
 /// A schema statement with any of these flags does more than create or drop one ordinary object.
-const IRREGULAR_CHANGE: StatementFlags = StatementFlags::TEMP
-    .union(StatementFlags::ALTER_TABLE)
-    .union(StatementFlags::NEEDS_PRIVILEGE);
+const IRREGULAR_CHANGE: StatementFlags = StatementFlags::TEMP.union(StatementFlags::ALTER_TABLE);
 
 impl Engine<'_> {
     /// Updates the connection after a statement has succeeded. Does nothing unless the statement has changed the schema
@@ -150,11 +148,11 @@ impl Engine<'_> {
         Ok(kind == "table" && sql.contains("without") || self.may_have_statistics(name, table))
     }
 
-    /// Returns whether `definition` may change which virtual, shadow or protected tables a statement can reach.
+    /// Returns whether `definition` may change which virtual, shadow or system tables a statement can reach.
     fn affects_authorization(&self, definition: &Definition<'_>) -> bool {
         let virtual_tables = self.context.virtual_tables.lock();
-        let protected_tables = self.context.protected_tables.lock();
-        let affects_hidden_reads = if protected_tables.schema_may_hide_tables() {
+        let restricted_tables = self.context.restricted_tables.lock();
+        let affects_hidden_reads = if restricted_tables.schema_may_hide_tables() {
             // A virtual table may read a view, whose program can change with any new object.
             !virtual_tables.definitions.is_empty()
         } else {
@@ -165,7 +163,7 @@ impl Engine<'_> {
             || self.context.schema.lock().has_unconnected_virtual_table
             || definition.sql.starts_with("create virtual table")
             || virtual_tables.may_be_shadow_table(definition.table)
-            || protected_tables::is_protected(definition.table)
+            || system_tables::is_system_table(definition.table)
     }
 
     /// Returns whether the lowercase `name` may also be the name of a table-valued function.
@@ -216,9 +214,9 @@ impl Engine<'_> {
         self.run_internal_operation("read the schema", |cached_connection| {
             // With `auto_vacuum`, SQLite moves the root page of another table into the freed page.
             self.context
-                .protected_tables
+                .restricted_tables
                 .lock()
-                .reload_root_pages(cached_connection, protected_tables::is_protected)?;
+                .reload_root_pages(cached_connection, system_tables::is_system_table)?;
             cached_connection.for_each_row(SELECT_LAST_ROWID, &[], |row| {
                 if let [CellRef::Integer(rowid)] = row {
                     self.context.schema.lock().last_rowid = *rowid;

@@ -24,7 +24,6 @@ use crate::accounting::MemoryCharge;
 use crate::error::Error;
 use crate::ffi::statement::{SqlError, StepStatus};
 use crate::limits::{SQLITE_LENGTH_MAX, SqlLimits};
-use crate::protected_tables::SELECT_DUMP_RESTRICTION;
 use crate::system_tables::ReplicaState;
 use crate::write::context::StatementFlags;
 use crate::write::dump_parser::{DumpDirective, DumpParser, DumpReadError};
@@ -84,8 +83,6 @@ pub(crate) struct ScriptRun<'a> {
     flags: StatementFlags,
     /// The result of the last statement, which becomes the result of the dump.
     last_result: Option<StatementResult>,
-    /// Whether the dump's statements are privileged; see [`SELECT_DUMP_RESTRICTION`].
-    is_privileged: bool,
 }
 
 /// The result of one step in loading a dump. The outer error is a node failure, and the inner error aborts the dump.
@@ -110,19 +107,12 @@ impl<'a> ScriptRun<'a> {
             virtual_table_memory: MemoryCharge::default(),
             flags: StatementFlags::default(),
             last_result: None,
-            is_privileged: false,
         }
     }
 
     /// Executes all of `text` inside the writer's transaction.
     pub(crate) fn run(mut self, text: &mut dyn Read) -> Result<ScriptOutcome, Error> {
         self.engine.run_internal(ENTRY_SAVEPOINT.open)?;
-        let mut is_restricted = false;
-        self.engine
-            .run_internal_operation("check for application tables", |cached_connection| {
-                cached_connection.for_each_row(SELECT_DUMP_RESTRICTION, &[], |_| is_restricted = true)
-            })?;
-        self.is_privileged = !is_restricted;
         let length_guard = self.engine.allow_long_values()?;
         let result = self.run_statements(text)?;
         drop(length_guard);
@@ -196,7 +186,6 @@ impl<'a> ScriptRun<'a> {
             statements: vec![Text::new(sql)],
             kind: RequestKind::Execute.into(),
             seed: self.seed,
-            is_privileged: self.is_privileged,
             ..WriteRequest::default()
         };
         if sql_syntax::begins_with(sql, &["ROLLBACK"]) {

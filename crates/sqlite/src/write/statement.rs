@@ -20,7 +20,7 @@ use crate::statistics::recorder::Sample;
 use crate::values::{Bindings, ReportedCount};
 use crate::write::alter_column::AlterColumn;
 use crate::write::authorizer::RESERVED_NAME_MESSAGE;
-use crate::write::context::StatementFlags;
+use crate::write::context::{StatementFlags, is_reserved_name};
 use crate::write::execute::{
     EntryExecutor, StatementFailure, StatementOutcome, StatementOutput, StatementProperties, StatementScope,
 };
@@ -196,9 +196,7 @@ impl<'a> EntryExecutor<'a> {
                 // names here. Returning early is safe, because the caller's [`StatementScope`] reloads the schema when
                 // it rolls back.
                 if flags.has(StatementFlags::ALTER_TABLE)
-                    && change
-                        .new_tables(&tables)
-                        .any(|(name, _)| engine.context.is_reserved_name(name))
+                    && change.new_tables(&tables).any(|(name, _)| is_reserved_name(name))
                 {
                     return Ok(Err(SqlError::new(RESERVED_NAME_MESSAGE).into()));
                 }

@@ -85,9 +85,9 @@ pub struct DatabaseWriter {
     /// The settings that each entry starts with, including uncommitted changes.
     settings: EnabledSettings,
     committed_settings: EnabledSettings,
-    /// Whether a foreign key referenced a protected table when the database was opened. SQL cannot create such a key,
+    /// Whether a foreign key referenced a system table when the database was opened. SQL cannot create such a key,
     /// but a loaded file can contain one.
-    references_protected_table: bool,
+    references_system_table: bool,
     /// The position of the last applied entry whose effects are known to be fsynced.
     durable_position: Option<Position>,
     last_closed: LastClosedBy,
@@ -169,7 +169,7 @@ impl DatabaseWriter {
         let mut writer = Self {
             settings,
             committed_settings: settings,
-            references_protected_table: false,
+            references_system_table: false,
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
             context,
             wal_frames_at_open: head.frames(),
@@ -187,7 +187,7 @@ impl DatabaseWriter {
             last_closed,
         };
         writer.engine().scan_schema()?;
-        writer.references_protected_table = writer.engine().references_protected_table()?;
+        writer.references_system_table = writer.engine().references_system_table()?;
         Ok(writer)
     }
 
@@ -726,9 +726,9 @@ impl DatabaseWriter {
 
     /// Resets the settings that an entry has changed, except for foreign key enforcement, which each entry sets for
     /// itself. Changing a setting discards all prepared statements, and libSQL sessions enable foreign keys in every
-    /// entry. No internal statement depends on that setting, unless a foreign key references a protected table.
+    /// entry. No internal statement depends on that setting, unless a foreign key references a system table.
     pub(super) fn restore_settings(&self) -> Result<(), Error> {
-        if self.references_protected_table {
+        if self.references_system_table {
             return self.engine().apply_settings(self.settings);
         }
         let is_enforced = self.context.settings().has(Setting::ForeignKeys);

@@ -436,7 +436,6 @@ fn sample_operations() -> impl Iterator<Item = OperationMessage> {
         busy_timeout_ms: Some(300),
         qualify_columns: true,
         timings: true,
-        is_privileged: true,
         session: None,
     };
     let load = FinishLoadRequest {
@@ -529,7 +528,6 @@ fn sample_commands() -> impl Iterator<Item = Command> {
             body_hash: 3,
             ..ClientKey::default()
         }))),
-        is_privileged: false,
         session: None,
         recorded_failures: Vec::new(),
     };

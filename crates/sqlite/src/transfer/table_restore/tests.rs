@@ -240,8 +240,7 @@ fn table_with_the_maximum_number_of_columns_is_compared() {
 #[test]
 fn only_ordinary_tables_can_be_restored() {
     let fixture = Fixture::new(
-        "CREATE TABLE t(a); CREATE TABLE replaced(a); CREATE VIEW v AS SELECT 1; CREATE VIRTUAL TABLE f USING fts5(a);
-         CREATE TABLE quorlite_run_app(id);",
+        "CREATE TABLE t(a); CREATE TABLE replaced(a); CREATE VIEW v AS SELECT 1; CREATE VIRTUAL TABLE f USING fts5(a);",
         "CREATE TABLE later(a); DROP TABLE replaced; CREATE VIRTUAL TABLE replaced USING fts5(a);",
     );
     for name in [
@@ -250,7 +249,6 @@ fn only_ordinary_tables_can_be_restored() {
         "v",
         "f",
         "f_data",
-        "quorlite_run_app",
         "sqlite_quorlite",
         "sqlite_schema",
     ] {

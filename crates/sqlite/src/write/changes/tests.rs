@@ -28,7 +28,6 @@ impl Fixture {
             atomic,
             kind: RequestKind::Execute as i32,
             clock_us: 1_700_000_000_000_000,
-            is_privileged: true,
             ..WriteRequest::default()
         };
         let mut policy = SavepointPolicy::AsNeeded;
@@ -127,18 +126,6 @@ fn captured_rows_reflect_schema_changes_in_the_same_request() {
             "~t 1>1 (id=1 a=1.0 b='x' d=3.0 e=9) (id=1 a=1.0 b=NULL d=3.0 e=9)",
         ]
     );
-}
-
-#[test]
-fn quorlite_run_tables_are_not_captured() {
-    let mut db = Fixture::new();
-    let sql = [
-        "CREATE TABLE quorlite_run_log(k INTEGER PRIMARY KEY, body)",
-        "INSERT INTO quorlite_run_log(body) VALUES(x'00')",
-        "CREATE TABLE quorlite_runs(a)",
-        "INSERT INTO quorlite_runs VALUES(1)",
-    ];
-    assert_eq!(db.capture_changes(true, &sql), [sql[2], "+quorlite_runs 1 (a=1)"]);
 }
 
 #[test]

@@ -8,8 +8,7 @@ use rusqlite::Connection;
 use super::ScriptOutcome;
 use crate::limits::SqlLimits;
 use crate::open::{self, DatabaseOptions};
-use crate::protected_tables;
-use crate::system_tables::ReplicaState;
+use crate::system_tables::{self, ReplicaState};
 use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
 use crate::write::writer::DatabaseWriter;
 
@@ -346,7 +345,7 @@ fn deferred_foreign_keys_are_checked_at_the_end_of_the_dump_unless_disabled() {
     );
     assert_eq!(
         db.load("CREATE TABLE bad(x REFERENCES sqlite_quorlite(id))"),
-        protected_tables::FOREIGN_KEY_MESSAGE
+        system_tables::FOREIGN_KEY_MESSAGE
     );
 }
 

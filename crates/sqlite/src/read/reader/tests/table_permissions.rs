@@ -11,7 +11,7 @@ use super::reader::{Fixture, run_query};
 use crate::read::reader::QueryOptions;
 
 /// Tables that no client may read.
-const INTERNAL_TABLES: [&str; 2] = ["quorlite_run_page", "sqlite_quorlite_replies"];
+const INTERNAL_TABLES: [&str; 2] = ["sqlite_quorlite_keys", "sqlite_quorlite_replies"];
 /// Ordinary, indexed, WITHOUT ROWID and virtual tables that the restricted user may not read.
 const UNLISTED_TABLES: [&str; 4] = ["staff", "indexed_staff", "keyed_staff", "text_staff"];
 
@@ -60,8 +60,8 @@ fn create_database(values: &str) -> Fixture {
          CREATE TABLE toy(v); INSERT INTO toy VALUES(2);
          CREATE TABLE staff(v); CREATE TABLE indexed_staff(v UNIQUE);
          CREATE TABLE keyed_staff(v PRIMARY KEY) WITHOUT ROWID; CREATE VIRTUAL TABLE text_staff USING fts4(v);
-         CREATE TABLE quorlite_run_page(v);
-         PRAGMA writable_schema=ON; CREATE TABLE sqlite_quorlite_replies(v); PRAGMA writable_schema=OFF");
+         PRAGMA writable_schema=ON; CREATE TABLE sqlite_quorlite_keys(v);
+         CREATE TABLE sqlite_quorlite_replies(v); PRAGMA writable_schema=OFF");
     for table in forbidden_tables() {
         run(&format!("INSERT INTO {table} VALUES {values}"));
     }
@@ -140,11 +140,11 @@ fn cached_statement_is_authorized_again_after_its_view_changes() {
     let mut query = |sql: &str| run_query(&mut reader, &[Statement::new(sql)], &QueryOptions::default());
     assert_eq!(query("SELECT * FROM joined_toy")[1], "2");
     let redefine =
-        "DROP VIEW joined_toy; CREATE VIEW joined_toy AS SELECT pet.v FROM pet NATURAL JOIN quorlite_run_page";
+        "DROP VIEW joined_toy; CREATE VIEW joined_toy AS SELECT pet.v FROM pet NATURAL JOIN sqlite_quorlite_keys";
     database.writer.execute_batch(redefine).unwrap();
     assert_eq!(
         query("SELECT * FROM joined_toy"),
-        ["! not authorized to read table quorlite_run_page"]
+        ["! not authorized to read table sqlite_quorlite_keys"]
     );
     assert_eq!(
         query("SELECT 1 FROM (SELECT 1 AS pgno) NATURAL JOIN sqlite_dbpage"),
@@ -157,18 +157,18 @@ fn implicit_join_is_checked_in_a_schema_without_views() {
     let fixture = Fixture::new();
     fixture
         .writer
-        .execute_batch("CREATE TABLE quorlite_run_page(id)")
+        .execute_batch("PRAGMA writable_schema=ON; CREATE TABLE sqlite_quorlite_keys(id); PRAGMA writable_schema=OFF")
         .unwrap();
     for sql in [
-        "SELECT 1 FROM pet NaTuRaL JOIN quorlite_run_page",
-        "SELECT 1 FROM pet JOIN quorlite_run_page/**/UsInG(id)",
+        "SELECT 1 FROM pet NaTuRaL JOIN sqlite_quorlite_keys",
+        "SELECT 1 FROM pet JOIN sqlite_quorlite_keys/**/UsInG(id)",
     ] {
         let lines = run_query(
             &mut fixture.open_reader(),
             &[Statement::new(sql)],
             &QueryOptions::default(),
         );
-        assert_eq!(lines, ["! not authorized to read table quorlite_run_page"], "{sql}");
+        assert_eq!(lines, ["! not authorized to read table sqlite_quorlite_keys"], "{sql}");
     }
 }
 

@@ -1,8 +1,8 @@
 //! Tests the restrictions and resource limits on writes.
 
-use protocol::request::{RequestKind, WriteRequest};
+use protocol::request::RequestKind;
 
-use super::{Fixture, format_reply, make_write_request};
+use super::{Fixture, make_write_request};
 use crate::error::Error;
 use crate::extensions::{Extensions, Library, LocalExtension};
 use crate::limits::SqlLimits;
@@ -34,57 +34,6 @@ fn system_tables_are_inaccessible() {
     assert_eq!(db.execute("INSERT INTO t VALUES(1)"), "1/1");
 }
 
-/// Access to the `quorlite run` tables is granted by the request's `is_privileged` flag. The flag is part of the
-/// log entry, so all replicas make the same decision.
-#[test]
-fn quorlite_run_tables_require_a_privileged_request() {
-    let mut db = Fixture::new();
-    let execute_with_flag = |db: &mut Fixture, sql: &str| {
-        let mut write = make_write_request(RequestKind::Execute, false, &[sql]);
-        write.is_privileged = true;
-        format_reply(&db.apply(&write))
-    };
-    execute_with_flag(&mut db, "CREATE TABLE quorlite_run_log(k INTEGER PRIMARY KEY, body)");
-    assert_eq!(
-        execute_with_flag(&mut db, "INSERT INTO quorlite_run_log VALUES(1, 'a')"),
-        "1/1"
-    );
-    db.execute("CREATE TABLE t(a)");
-    db.execute("CREATE TABLE trap(a)");
-    // A view or trigger is not checked until a statement uses it.
-    db.execute("CREATE VIEW v AS SELECT body FROM quorlite_run_log");
-    db.execute("CREATE TRIGGER g AFTER INSERT ON trap BEGIN DELETE FROM quorlite_run_log; END");
-    for sql in [
-        // Identical to an earlier request that had the flag, so the statement could be in the cache.
-        "INSERT INTO quorlite_run_log VALUES(1, 'a')",
-        "DELETE FROM \"QUORLITE_run_log\"",
-        "INSERT INTO t SELECT count(*) FROM quorlite_run_log",
-        "INSERT INTO t SELECT body FROM v",
-        "INSERT INTO trap VALUES(1)",
-        "DROP TABLE quorlite_run_log",
-        "ALTER TABLE quorlite_run_log RENAME TO x",
-        "CREATE INDEX i ON quorlite_run_log(body)",
-        "CREATE TRIGGER h AFTER INSERT ON quorlite_run_log BEGIN SELECT 1; END",
-        "CREATE TABLE quorlite_run_mine(a)",
-    ] {
-        let result = db.execute(sql);
-        assert!(
-            result.starts_with("!tables named quorlite_run_… store"),
-            "{sql}: {result}"
-        );
-    }
-    let foreign_key_result = db.execute("CREATE TABLE x(a REFERENCES quorlite_run_log)");
-    assert!(
-        foreign_key_result.starts_with("!foreign key refers to"),
-        "{foreign_key_result}"
-    );
-    // Only table names are protected, not string literals that contain them.
-    assert_eq!(db.execute("INSERT INTO t VALUES('quorlite_run_log')"), "1/1");
-    assert_eq!(db.execute("ANALYZE"), "1/1");
-    db.execute("VACUUM");
-    assert_eq!(execute_with_flag(&mut db, "DELETE FROM quorlite_run_log"), "1/1");
-}
-
 #[test]
 fn foreign_key_to_a_system_table_is_rejected() {
     for foreign_keys in [false, true] {
@@ -92,7 +41,7 @@ fn foreign_key_to_a_system_table_is_rejected() {
             foreign_keys,
             ..DatabaseOptions::default()
         });
-        let rejected = "!foreign key refers to sqlite_quorlite or quorlite_run_…, which are reserved for Quorlite";
+        let rejected = "!foreign key refers to sqlite_quorlite, which is reserved for Quorlite";
         assert_eq!(db.execute("CREATE TABLE x(a REFERENCES sqlite_quorlite)"), rejected);
         assert_eq!(
             db.execute("CREATE TABLE x(a, FOREIGN KEY(a) REFERENCES \"SQLITE_Quorlite\"(idx))"),
@@ -479,13 +428,7 @@ fn internal_table_names_are_reserved() {
     let mut db = Fixture::new();
     db.execute("CREATE TABLE t(a); CREATE VIRTUAL TABLE ft USING fts5(a)");
     let schema = db.request("SELECT name FROM sqlite_schema");
-    for name in [
-        "quorlite_run_app",
-        "Quorlite_Run_x",
-        "sqlite_quorlite_x",
-        "pragma_foreign_key_list",
-        "pragma_table_list",
-    ] {
+    for name in ["sqlite_quorlite_x", "pragma_foreign_key_list", "pragma_table_list"] {
         for sql in [
             "CREATE TABLE #(a)",
             "CREATE TEMP TABLE #(a)",
@@ -500,46 +443,28 @@ fn internal_table_names_are_reserved() {
             assert!(db.execute(&sql).starts_with('!'), "{sql}");
         }
     }
-    // The shadow tables would be named `quorlite_run_data` and so on.
-    assert!(db.execute("ALTER TABLE ft RENAME TO quorlite_run").starts_with('!'));
     assert_eq!(db.request("SELECT name FROM sqlite_schema"), schema);
 }
 
 #[test]
-fn analyze_copies_no_keys_of_protected_tables() {
+fn analyze_skips_system_tables() {
     let mut db = Fixture::new();
-    let create =
-        "CREATE TABLE quorlite_run_file(path TEXT PRIMARY KEY); INSERT INTO quorlite_run_file VALUES('secret')";
-    db.apply(&WriteRequest {
-        is_privileged: true,
-        ..make_write_request(RequestKind::Execute, false, &[create])
-    });
     db.execute("CREATE TABLE t(a TEXT PRIMARY KEY); INSERT INTO t VALUES('a')");
-    for sql in [
-        "ANALYZE",
-        "ANALYZE quorlite_run_file",
-        "ANALYZE sqlite_autoindex_quorlite_run_file_1",
-    ] {
+    for sql in ["ANALYZE", "ANALYZE sqlite_quorlite"] {
         assert!(!db.execute(sql).starts_with('!'), "{sql}");
-        assert_eq!(db.request("SELECT DISTINCT tbl FROM sqlite_stat4"), "[tbl: t]", "{sql}");
+        assert_eq!(db.request("SELECT DISTINCT tbl FROM sqlite_stat1"), "[tbl: t]", "{sql}");
     }
 }
 
 #[test]
-fn join_using_in_a_write_cannot_read_protected_tables() {
+fn join_using_in_a_write_cannot_read_system_tables() {
     let mut db = Fixture::new();
     db.execute("CREATE TABLE t(n); CREATE TABLE fires(n)");
-    let create = "CREATE TABLE quorlite_run_page(k)";
-    db.apply(&WriteRequest {
-        is_privileged: true,
-        ..make_write_request(RequestKind::Execute, false, &[create])
-    });
     for (table, column, error) in [
         ("dbstat", "payload", "no such table"),
         ("sqlite_dbpage", "pgno", "no such table"),
         ("sqlite_quorlite", "idx", "reserved"),
         ("sqlite_quorlite_replies", "reply", "reserved"),
-        ("quorlite_run_page", "k", "quorlite run"),
         ("pragma_data_version", "data_version", "differs between nodes"),
         ("pragma_page_count", "page_count", "differs between nodes"),
         ("pragma_quick_check", "quick_check", "differs between nodes"),
@@ -625,7 +550,7 @@ fn vacuum_into_is_rejected_before_its_file_name_is_evaluated() {
 }
 
 #[test]
-fn virtual_table_cannot_read_a_protected_table_through_a_view() {
+fn virtual_table_cannot_read_a_system_table_through_a_view() {
     for (table, column, error) in [
         ("sqlite_quorlite_replies", "reply", "reserved"),
         ("pragma_data_version", "data_version", "differs between nodes"),
