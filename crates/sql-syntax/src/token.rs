@@ -108,7 +108,7 @@ fn named_parameter_length(text: &[u8]) -> usize {
     loop {
         match &text[end..] {
             [byte, ..] if is_word_byte(*byte) => {
-                end = end + 1;
+                end += 1;
                 has_name = true;
             }
             [b':', b':', ..] => end += 2,

@@ -354,7 +354,7 @@ impl CrashHistory {
             self.crashes = 1;
             self.process_id = previous.process_id;
         } else if self.process_id != previous.process_id {
-            self.crashes = self.crashes + 1;
+            self.crashes += 1;
             self.process_id = previous.process_id;
         }
         let index = self.index;
