@@ -58,6 +58,22 @@ async fn endless_write_can_be_stopped_through_any_node() {
 }
 
 #[tokio::test]
+async fn timeout_after_an_rtree_write_does_not_stop_the_node() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
+    let create = r#"["CREATE VIRTUAL TABLE place USING rtree(id, x0, x1)"]"#;
+    server.post_text("/db/execute", create).await;
+    let request = r#"["INSERT INTO place VALUES(1, 0, 1)",
+        "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT count(*) FROM c"]"#;
+    let timed_out = server.post_text("/db/request?db_timeout=200ms", request).await;
+    assert!(timed_out.contains("timeout"), "{timed_out}");
+    let request = r#"["INSERT INTO place VALUES(2, 0, 1)", "SELECT id FROM place"]"#;
+    let rows = server.post_text("/db/request", request).await;
+    assert!(rows.contains(r#""values":[[2]]"#), "{rows}");
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn default_timeout_applies_unless_the_request_sets_its_own() {
     let (_temp_dir, dir) = temp_data_dir();
     let server = TestServer::start(&dir, &["-db-write-timeout=1ms"]).await;

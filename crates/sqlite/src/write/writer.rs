@@ -32,6 +32,7 @@ use protocol::rows::CellRef;
 use protocol::{Position, entry, fault};
 use rusqlite::Connection;
 use sql_syntax::Setting;
+use tracing::debug;
 
 use crate::allowlist::{self, AllowedOn};
 use crate::disk;
@@ -69,7 +70,7 @@ pub struct DatabaseWriter {
     cached_connection: CachedConnection,
     context: Arc<WriterContext>,
     head: Arc<Head>,
-    /// Set after a commit was discarded, until the connection has been reopened.
+    /// Set after a commit was discarded or a rollback failed, until the connection has been reopened.
     needs_reopen: bool,
     options: DatabaseOptions,
     limits: SqlLimits,
@@ -561,15 +562,25 @@ impl DatabaseWriter {
         self.rollback()
     }
 
-    fn end_transaction(&self) -> Result<(), Error> {
+    /// Undoes the open transaction, if there is one. If ROLLBACK fails, closing the connection undoes it instead.
+    ///
+    /// ROLLBACK fails after an interrupt if the transaction has written to an R*Tree. The R*Tree keeps a BLOB handle open
+    /// until the transaction ends, and SQLite clears its interrupt flag only when no statement or handle is active.
+    fn end_transaction(&mut self) -> Result<(), Error> {
         self.context.callbacks.row_changes.clear();
+        let engine = self.engine();
         // A failure may have interrupted a direct change of `sqlite_schema`.
-        self.engine().set_schema_writable(false)?;
-        if self.engine().is_rolled_back() {
-            Ok(())
-        } else {
-            self.engine().run_internal("ROLLBACK")
+        engine.set_schema_writable(false)?;
+        if engine.is_rolled_back() {
+            return Ok(());
         }
+        let Err(error) = engine.without_authorizer(|connection| connection.run_statement("ROLLBACK", &[])) else {
+            return Ok(());
+        };
+        disk::check_failure("run `ROLLBACK`")?;
+        debug!(error = %error.message, "reopening the write connection after a failed rollback");
+        self.needs_reopen = true;
+        self.reopen_if_needed()
     }
 
     /// Rolls back the transaction, unless SQLite has already done so, and discards uncommitted changes to the state and

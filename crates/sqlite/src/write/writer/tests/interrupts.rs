@@ -1,0 +1,74 @@
+//! Tests that the writer recovers from `sqlite3_interrupt`, whose flag can outlast the interrupted statement.
+
+use std::sync::Arc;
+
+use protocol::request::RequestKind;
+use rusqlite::functions::{Context, FunctionFlags};
+
+use super::{Fixture, make_write_request};
+use crate::error::Error;
+use crate::open;
+use crate::write::execute::{AttemptOutcome, RetryState, SavepointPolicy};
+
+const ENDLESS_QUERY: &str =
+    "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT sum(soundex(x)) FROM c";
+
+/// Writes more than the page cache holds, so that the transaction has frames in the WAL.
+const LARGE_WRITE: &str = "INSERT INTO filler VALUES(zeroblob(900000))";
+
+fn run(db: &mut Fixture, statements: &[&str]) -> Result<AttemptOutcome, Error> {
+    let write = make_write_request(RequestKind::Request, false, statements);
+    db.writer.run(&write, SavepointPolicy::Always, RetryState::default())
+}
+
+/// Makes `soundex()` call `sqlite3_interrupt` while its statement is running, as a timer would.
+fn install_interrupting_function(db: &Fixture) {
+    let interrupt = db.writer.interrupt_handle();
+    let function = move |_: &mut Context<'_>| {
+        interrupt.request();
+        Ok(0)
+    };
+    let connection = db.writer.cached_connection.connection();
+    connection
+        .create_scalar_function("soundex", 1, FunctionFlags::SQLITE_UTF8, function)
+        .unwrap();
+}
+
+#[test]
+fn rollback_after_an_interrupt_keeps_pending_commits() {
+    for (module, values) in [
+        ("rtree(id, x0, x1)", "(x0, x1) VALUES(0, 1)"),
+        ("geopoly()", "(_shape) VALUES('[[0,0],[1,0],[0,1],[0,0]]')"),
+    ] {
+        let mut db = Fixture::new();
+        db.execute(&format!(
+            "CREATE VIRTUAL TABLE place USING {module}; CREATE TABLE filler(x)"
+        ));
+        install_interrupting_function(&db);
+        let insert = format!("INSERT INTO place{values}");
+
+        db.writer.begin().unwrap();
+        run(&mut db, &[&insert]).unwrap();
+        let pending = db.writer.commit_pending(|_| {}).unwrap().unwrap();
+        let head_users = Arc::strong_count(db.writer.head());
+
+        db.writer.begin().unwrap();
+        while !db.writer.is_large_transaction() {
+            run(&mut db, &[LARGE_WRITE]).unwrap();
+        }
+        run(&mut db, &[&insert]).unwrap();
+        assert!(run(&mut db, &[ENDLESS_QUERY]).is_err());
+        db.writer.interrupt_handle().clear();
+        db.writer.rollback().unwrap();
+        assert_eq!(Arc::strong_count(db.writer.head()), head_users, "a connection leaked");
+
+        pending.publish().unwrap();
+        assert_eq!(db.execute(&insert), "2/1", "{module}");
+        let db = db.reopen();
+        let reader = open::open_reader(&db.path(), &db.options).unwrap();
+        let summary = "SELECT (SELECT count(*) FROM place) || ' ' || (SELECT count(*) FROM filler) || ' ' || \
+                       (SELECT * FROM pragma_integrity_check)";
+        let summary: String = reader.query_row(summary, [], |row| row.get(0)).unwrap();
+        assert_eq!(summary, "2 0 ok", "{module}");
+    }
+}
