@@ -11,16 +11,21 @@
 //!
 //! Invariants:
 //! * Only committed entries are archived. An object is never overwritten with different content.
+//! * Each leader writes only to its own [timeline](store::history), so histories cannot mix.
 //! * A leader resumes where the previous leader stopped. After a gap, it starts with a new base backup.
 //! * The archive starts at the cluster's first write, unless the log was compacted before the first upload.
 
 mod archiver;
-mod heartbeat;
+mod contents;
+mod expiry;
 mod names;
 mod objects;
 mod recovery;
-mod timestamp;
 
 pub use crate::archive::archiver::Archiver;
-pub use crate::archive::recovery::{DEFAULT_LIST_WINDOW_US, ListedEntry, PastStateBuilder, Recovery};
-pub use crate::archive::timestamp::{format_utc, parse_time};
+pub(crate) use crate::archive::contents::read_histories;
+pub(crate) use crate::archive::objects::Archive;
+pub use crate::archive::recovery::{
+    ArchiveEnd, DEFAULT_LIST_WINDOW_US, ListedEntry, PastStateBuilder, Recovery, fetch_archive_end,
+};
+pub use crate::timestamp::{format_utc, parse_time};

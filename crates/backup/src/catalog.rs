@@ -1,28 +1,29 @@
 //! Lists and downloads the stored automatic backups, so that a running node can verify or restore them.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::ErrorKind;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
 
 use futures_util::TryStreamExt;
-use service::FailureKind;
-use service::backup_storage::{BackupCatalog, DownloadedBackup, ListedBackup, Progress, Stage};
+use service::backup_storage::{BackupCatalog, BackupListing, DownloadedBackup, ListedBackup, Progress, Stage};
 use store::Node;
 use store::environment::BoxFuture;
+use store::history::Relation;
+use store::node::backup::Revision;
 use tokio::sync::Semaphore;
 
 use crate::config::AutoBackup;
 use crate::download::{check_sqlite_header, consume_download, decompress_into_file};
 use crate::error::Error;
+use crate::inventory::{InventoryEntry, InventoryReader, RelatedInventory};
 use crate::local_database::SCRATCH_PREFIX;
-use crate::retention::parse_timestamp;
 use crate::storage::Destination;
-use crate::storage::object::ListedObject;
 
 /// The backups at the destination of `-auto-backup`.
 pub struct StoredBackups {
     destination: Arc<Destination>,
+    inventory: InventoryReader,
     node: Node,
     /// Allows only one downloaded backup at a time, because each needs disk space for the whole database.
     download_lock: Arc<Semaphore>,
@@ -33,26 +34,38 @@ impl StoredBackups {
     pub fn new(config: &AutoBackup, node: Node) -> Self {
         Self {
             destination: Arc::clone(&config.destination),
+            inventory: InventoryReader::new(config),
             node,
             download_lock: Arc::new(Semaphore::new(1)),
         }
     }
 
-    /// Returns `None` if `object` is not a backup with the configured name.
-    fn parse_backup(&self, object: ListedObject) -> Option<ListedBackup> {
-        let is_regular_name =
-            |found: &str| found == self.destination.name() || parse_timestamp(self.destination.name(), found).is_some();
-        let has_suffix = |marker| {
-            let parts = object.name.rsplit_once(marker);
-            parts.is_some_and(|(name, index)| is_regular_name(name) && index.parse::<u64>().is_ok())
+    async fn list_backups(&self) -> Result<BackupListing, Error> {
+        let inventory = self.inventory.read(|_| true).await?;
+        // Read the revision last, so that it includes the timeline of every backup of this cluster.
+        let revision = self.node.fetch_revision().await?;
+        let inventory = inventory.relate_to(&revision);
+        let describe = |backup: &InventoryEntry| ListedBackup {
+            name: backup.object.name.clone(),
+            time: backup.object.time(),
+            bytes: backup.object.bytes,
+            is_regular: self.inventory.is_regular(&backup.object.name),
+            cluster_id: backup
+                .stored
+                .and_then(|it| inventory.histories.cluster_of(it.point.timeline)),
+            relation: inventory.relation(backup),
+            is_suspect: inventory.is_suspect(backup),
         };
-        let is_regular = is_regular_name(&object.name);
-        (is_regular || has_suffix(".corrupt-") || has_suffix(".replaced-")).then(|| ListedBackup {
-            time: SystemTime::UNIX_EPOCH + Duration::from_micros(object.modified_us.max(0).unsigned_abs()),
-            name: object.name,
-            bytes: object.bytes,
-            is_regular,
-        })
+        let backups: Vec<ListedBackup> = inventory.backups.iter().map(describe).collect();
+        let default = match choose_default(&inventory, &backups, &revision) {
+            Ok(backup) => Ok(backup.name.clone()),
+            Err(_) if backups.is_empty() => Err(format!("there is no backup at {}", self.describe())),
+            Err(reason) => Err(format!(
+                "{reason}; name the backup to use, e.g. one of: {}; quorlite backup list shows all backups",
+                list_candidates(&backups)
+            )),
+        };
+        Ok(BackupListing { backups, default })
     }
 
     async fn download_backup(&self, backup: &ListedBackup, progress: &Progress) -> Result<DownloadedBackup, Error> {
@@ -100,12 +113,8 @@ impl BackupCatalog for StoredBackups {
         self.destination.describe()
     }
 
-    fn list(&self) -> BoxFuture<'_, Result<Vec<ListedBackup>, service::Error>> {
-        Box::pin(async move {
-            let mut objects = self.destination.list().await.map_err(to_service_error)?;
-            objects.sort_unstable();
-            Ok(objects.into_iter().filter_map(|it| self.parse_backup(it)).collect())
-        })
+    fn list(&self) -> BoxFuture<'_, Result<BackupListing, service::Error>> {
+        Box::pin(async move { Ok(self.list_backups().await?) })
     }
 
     fn download<'a>(
@@ -113,15 +122,53 @@ impl BackupCatalog for StoredBackups {
         backup: &'a ListedBackup,
         progress: &'a Progress,
     ) -> BoxFuture<'a, Result<DownloadedBackup, service::Error>> {
-        Box::pin(async move { self.download_backup(backup, progress).await.map_err(to_service_error) })
+        Box::pin(async move { Ok(self.download_backup(backup, progress).await?) })
     }
 }
 
-/// Distinguishes a problem with the content of a backup from a failure to access it.
-fn to_service_error(error: Error) -> service::Error {
-    let kind = match error {
-        Error::Invalid(_) | Error::Encryption { .. } => FailureKind::InvalidDatabase,
-        _ => FailureKind::Failed,
+/// Returns the backup to restore into the database at `revision` if the user names none, or the reason why there is no
+/// such backup. `backups` describes the entries of `inventory`.
+fn choose_default<'b>(
+    inventory: &RelatedInventory,
+    backups: &'b [ListedBackup],
+    revision: &Revision,
+) -> Result<&'b ListedBackup, &'static str> {
+    if !revision.is_pristine {
+        if inventory.select(Relation::Branch).any(|backup| !backup.is_corrupt()) {
+            return Err("this cluster was cloned or rolled back, and the backups belong to more than one history");
+        }
+        let latest = backups.iter().rfind(|backup| backup.is_trusted_ancestor());
+        return latest.ok_or("there is no backup of this database, except for any that are suspect or corrupt");
+    }
+    // An empty database has no history of its own, so it follows the same rule as `-auto-restore`.
+    let history = match inventory.candidates()[..] {
+        [] => None,
+        [head] => Some(inventory.histories.history(head.point)),
+        _ => return Err("the backups belong to clusters that ran concurrently, were cloned or were rolled back"),
     };
-    service::Error::new(kind, error.to_string())
+    let is_in_history = |entry: &InventoryEntry| match &history {
+        Some(history) => entry.stored.is_some_and(|stored| history.contains(stored.point)),
+        None => true,
+    };
+    let mut pairs = backups.iter().zip(&inventory.backups);
+    let latest = pairs.rfind(|(backup, entry)| backup.is_regular && !backup.is_suspect && is_in_history(entry));
+    latest
+        .map(|(backup, _)| backup)
+        .ok_or("all backups are suspect or corrupt")
+}
+
+/// Names the latest backup of each cluster, and of a clone or a rolled-back history.
+fn list_candidates(backups: &[ListedBackup]) -> String {
+    let mut latest = BTreeMap::new();
+    for backup in backups {
+        let owner = match (backup.relation, backup.cluster_id) {
+            (Relation::Own, _) => "this cluster".to_owned(),
+            (Relation::Branch, _) => "clone or rolled-back history".to_owned(),
+            (_, Some(cluster)) => format!("cluster {cluster:016x}"),
+            (_, None) => "unknown cluster".to_owned(),
+        };
+        latest.insert(owner, &backup.name);
+    }
+    let described = latest.iter().map(|(owner, name)| format!("{name} ({owner})"));
+    described.collect::<Vec<_>>().join(", ")
 }

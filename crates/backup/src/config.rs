@@ -15,8 +15,8 @@ use std::time::Duration;
 use common::config_file::{self, ConfigObject, ConfigResult};
 use tracing::warn;
 
-use crate::cluster_selector::{ClusterSelector, parse_cluster_id};
 use crate::error::Error;
+use crate::history_selector::HistorySelector;
 use crate::retention::Retention;
 use crate::storage::Destination;
 use crate::storage::encryption::EncryptionKey;
@@ -71,8 +71,8 @@ pub struct AutoRestore {
     pub(crate) continue_on_failure: bool,
     /// Whether to restore the latest state of the log archive instead of a backup.
     pub(crate) is_archive: bool,
-    /// The cluster to restore, if several clusters archived to this location concurrently.
-    pub(crate) selector: ClusterSelector,
+    /// The history to restore, if the location contains several.
+    pub(crate) selector: HistorySelector,
     pub(crate) source: Arc<Destination>,
 }
 
@@ -133,12 +133,8 @@ impl AutoRestore {
     fn from_fields(fields: &ConfigObject) -> ConfigResult<Self> {
         let kind = parse_storage_type(fields)?;
         let is_archive = fields.flag("continuous")?;
-        let selector = match fields.string("cluster")? {
-            text if text.is_empty() => ClusterSelector::Any,
-            text => ClusterSelector::Only(
-                parse_cluster_id(&text).ok_or("`cluster` must be a cluster ID of 16 hexadecimal digits")?,
-            ),
-        };
+        let selector =
+            HistorySelector::parse(&fields.string("cluster")?).map_err(|error| format!("`cluster`: {error}"))?;
         if kind == "file" && !is_archive {
             return Err(
                 "`type` must be \"s3\", \"gcs\" or \"azure\" for a restore; to load a local file, use POST /db/load"

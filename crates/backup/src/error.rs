@@ -108,6 +108,19 @@ impl From<store::Error> for Error {
     }
 }
 
+/// Distinguishes a problem with the stored data from a failure to access it.
+impl From<Error> for service::Error {
+    fn from(error: Error) -> Self {
+        let kind = match error {
+            Error::Invalid(_) | Error::Encryption { .. } | Error::Bucket { is_not_found: true, .. } => {
+                service::FailureKind::InvalidDatabase
+            }
+            _ => service::FailureKind::Failed,
+        };
+        Self::new(kind, error.to_string())
+    }
+}
+
 impl StorageError {
     /// Creates a bucket error that has no HTTP status.
     pub fn from_message(reason: impl Into<String>) -> Self {

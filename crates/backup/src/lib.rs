@@ -11,18 +11,21 @@
 //!
 //! ```text
 //!  check, restore, catalog        `quorlited backup check`, `-auto-restore`, and the list of stored backups
-//!  uploader, archive              scheduled backups, and the log archive
-//!  config, cluster_selector       the configuration files
+//!  uploader                       scheduled backups
+//!  inventory                      which backups are stored, and whose they are
+//!  archive                        the log archive
+//!  config, history_selector       the configuration files, and the choice of a history to restore
 //!  retention                      which backups have expired
 //!  local_database, download       the data before an upload, and after a download
 //!  storage                        buckets and directories, with their credentials and encryption
-//!  error, blocking                errors, and disk I/O outside of the async runtime
+//!  error, blocking, timestamp     errors, time formats, and disk I/O outside of the async runtime
 //! ```
 //!
 //! Invariants:
 //!
 //! * Only the leader takes backups. A scheduled backup is skipped if the destination already has the current content.
 //! * A database that has never been written to does not replace an existing backup.
+//! * A cluster overwrites or expires only its own ancestors, as defined by [`store::history`].
 //! * Uploads are atomic: a backup appears under its name completely or not at all.
 //! * Memory use is independent of the database size (invariant D12); see `PARTS_IN_FLIGHT_MAX` in
 //!   `storage::object_bucket`.
@@ -34,14 +37,16 @@ pub mod archive;
 mod blocking;
 mod catalog;
 mod check;
-mod cluster_selector;
 mod config;
 mod download;
 mod error;
+mod history_selector;
+mod inventory;
 mod local_database;
 mod restore;
 mod retention;
 mod storage;
+mod timestamp;
 mod uploader;
 
 pub use crate::catalog::StoredBackups;

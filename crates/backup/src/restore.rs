@@ -34,6 +34,7 @@ use store::metrics::jobs::{Job, JobKind, JobPhase};
 use store::node::ReadRequest;
 use store::node::archive::RecoveryTarget;
 use store::node::load::{INVALID_FILE_CODE, LoadRequest};
+use store::node::timeline::RestoreSource;
 use tracing::{info, warn};
 
 use crate::archive::{Recovery, format_utc};
@@ -41,6 +42,8 @@ use crate::blocking::run_blocking;
 use crate::config::AutoRestore;
 use crate::download::{READ_BACKUP_CONTEXT, check_sqlite_header, consume_download, decompress_into_file};
 use crate::error::Error;
+use crate::history_selector::HistorySelector;
+use crate::inventory::{InventoryReader, REPLACED_MARKER};
 use crate::local_database::SCRATCH_PREFIX;
 use crate::uploader::BACKUPS_DISABLED_MESSAGE;
 
@@ -70,13 +73,21 @@ pub struct Restore(InitialDatabase);
 #[derive(Debug)]
 enum InitialDatabase {
     /// A downloaded backup.
-    Backup(File),
+    Backup(FetchedDatabase),
     /// A backup that has not been downloaded yet. Contains the restore configuration and the directory into which to
     /// download the backup if it is needed.
     Deferred(Box<AutoRestore>, PathBuf),
     /// An empty database, because the download failed and `continue_on_failure` is set. A backup may still exist, so
     /// automatic backups are disabled to avoid overwriting it.
     Empty,
+}
+
+/// A database that is ready to be loaded.
+#[derive(Debug)]
+struct FetchedDatabase {
+    file: File,
+    /// The stored state that the file contains, or `None` if the backup records no history.
+    source: Option<RestoreSource>,
 }
 
 /// The error from one attempt to initialize the cluster's database.
@@ -111,9 +122,9 @@ impl Restore {
             return Ok(None);
         }
         let error = match download_database(config, dir, node, service).await {
-            Ok(mut file) => {
-                check_sqlite_header(&mut file, &source)?;
-                return Ok(Some(Self(InitialDatabase::Backup(file))));
+            Ok(mut fetched) => {
+                check_sqlite_header(&mut fetched.file, &source)?;
+                return Ok(Some(Self(InitialDatabase::Backup(fetched))));
             }
             Err(error) => error,
         };
@@ -205,12 +216,12 @@ impl Restore {
             info!("skipping restore because the cluster already has data");
             return Ok(());
         }
-        let file = match &self.0 {
-            InitialDatabase::Backup(file) => file.try_clone().map_err(read_error)?,
+        let (file, source) = match &self.0 {
+            InitialDatabase::Backup(fetched) => (fetched.file.try_clone().map_err(read_error)?, fetched.source),
             InitialDatabase::Deferred(config, dir) => match download_database(config, dir, node, service).await {
-                Ok(mut file) => {
+                Ok(FetchedDatabase { mut file, source }) => {
                     check_sqlite_header(&mut file, &config.source.describe()).map_err(AttemptError::Permanent)?;
-                    file
+                    (file, source)
                 }
                 Err(error) if config.continue_on_failure && error.is_not_found() => {
                     warn!(%error, "no backup exists; skipping restore because continue_on_failure is set");
@@ -231,6 +242,12 @@ impl Restore {
         };
         let started = Instant::now();
         let bytes = load_through_log(file, node).await?;
+        // Without this entry, the cluster merely counts as unrelated to its source.
+        if let Some(source) = source
+            && let Err(error) = node.record_restore(source).await
+        {
+            warn!(%error, "could not record which backup the cluster was restored from");
+        }
         info!(
             bytes,
             took = duration::format_duration(started.elapsed()),
@@ -268,7 +285,12 @@ impl From<store::Error> for AttemptError {
 }
 
 /// Downloads the configured backup or log archive, and writes the database to an anonymous temporary file in `dir`.
-async fn download_database(config: &AutoRestore, dir: &Path, node: &Node, service: &Service) -> Result<File, Error> {
+async fn download_database(
+    config: &AutoRestore,
+    dir: &Path,
+    node: &Node,
+    service: &Service,
+) -> Result<FetchedDatabase, Error> {
     let source = config.source.describe();
     info!(%source, archive = config.is_archive, "downloading backup to restore");
     let downloader = &service.counters().downloader;
@@ -284,10 +306,10 @@ async fn download_database(config: &AutoRestore, dir: &Path, node: &Node, servic
         Some(timeout) => with_timeout(config, timeout, fetching).await,
         None => fetching.await,
     };
-    let (file, received) = fetched.inspect_err(|_| increment(&downloader.num_downloads_fail))?;
+    let (database, received) = fetched.inspect_err(|_| increment(&downloader.num_downloads_fail))?;
     increment(&downloader.num_downloads_ok);
     add(&downloader.download_bytes, received);
-    Ok(file)
+    Ok(database)
 }
 
 async fn with_timeout<T>(
@@ -305,9 +327,13 @@ async fn with_timeout<T>(
 }
 
 /// Downloads a backup. Returns the decompressed file and the number of bytes received.
-async fn download_backup(config: &AutoRestore, dir: &Path, job: Job) -> Result<(File, usize), Error> {
+async fn download_backup(config: &AutoRestore, dir: &Path, job: Job) -> Result<(FetchedDatabase, usize), Error> {
     let start_timeout = config.timeout.unwrap_or(DOWNLOAD_START_TIMEOUT);
-    let chunks = with_timeout(config, start_timeout, config.source.get(config.source.name())).await?;
+    let start = async {
+        let (name, source) = select_backup(config).await?;
+        Ok((config.source.get(&name).await?, source))
+    };
+    let (chunks, source) = with_timeout(config, start_timeout, start).await?;
     let mut done_bytes = 0;
     let chunks = Box::pin(chunks.inspect(move |chunk| {
         done_bytes += chunk.as_ref().map_or(0, |chunk| chunk.len() as u64);
@@ -317,11 +343,44 @@ async fn download_backup(config: &AutoRestore, dir: &Path, job: Job) -> Result<(
     let file = tempfile::tempfile_in(dir).map_err(Error::file(&what))?;
     let decompress = move |reader| decompress_into_file(reader, file);
     let (file, received) = consume_download(chunks, &format!("read {}", config.source.describe()), decompress).await?;
-    Ok((file.map_err(Error::file(what))?, received))
+    let file = file.map_err(Error::file(what))?;
+    Ok((FetchedDatabase { file, source }, received))
+}
+
+/// Returns the name of the backup to restore, and its place in its history. If other histories have used the configured
+/// name too, their backups were preserved, and the backup that has the name now is only one of the candidates.
+async fn select_backup(config: &AutoRestore) -> Result<(String, Option<RestoreSource>), Error> {
+    let time_us = chrono::Utc::now().timestamp_micros();
+    let name = config.source.name();
+    let reader = InventoryReader::without_archive(Arc::clone(&config.source));
+    let mut inventory = reader.read_one(name).await?;
+    let Some(current) = inventory.backups.first().and_then(|backup| backup.stored) else {
+        return Ok((name.to_owned(), None));
+    };
+    let preserved = format!("{name}{REPLACED_MARKER}");
+    match reader
+        .read(|found| found == name || found.starts_with(&preserved))
+        .await
+    {
+        Ok(all) => inventory = all,
+        // The credentials may only allow reading the configured object.
+        Err(error) if config.selector == HistorySelector::Latest => {
+            warn!(%error, "could not check whether other clusters have used the same backup name");
+        }
+        Err(error) => return Err(error),
+    }
+    let stored = Vec::from_iter(inventory.backups.iter().filter_map(|it| it.stored).chain([current]));
+    let point = config
+        .selector
+        .select(&inventory.histories, &stored, &config.source.describe())?;
+    let mut backups = inventory.backups.iter();
+    let selected = backups.rfind(|backup| backup.stored.is_some_and(|stored| stored.point == point));
+    let name = selected.map_or(name, |backup| &backup.object.name);
+    Ok((name.to_owned(), Some(RestoreSource { point, time_us })))
 }
 
 /// Rebuilds the latest state from the log archive. Returns the database file and its size.
-async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Result<(File, usize), Error> {
+async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Result<(FetchedDatabase, usize), Error> {
     let what = format!("build a database in {}", dir.display());
     let recovery = Recovery::from_destination(Arc::clone(&config.source), config.selector).await?;
     // The scratch directory and its contents are deleted when `scratch` is dropped.
@@ -336,6 +395,10 @@ async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Re
         .build(RecoveryTarget::End, scratch.path(), extensions, &mut ignore)
         .await?;
     let revision = replay.revision();
+    let source = Some(RestoreSource {
+        point: replay.point(),
+        time_us: recovery.opened_us(),
+    });
     let saved = run_blocking(move || Ok(replay.save_database(&mut file).map(|bytes| (file, bytes))));
     let (file, bytes) = saved.await.map_err(Error::file(what))??;
     info!(
@@ -343,7 +406,10 @@ async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Re
         time = format_utc(revision.clock_us),
         "replayed log archive"
     );
-    Ok((file, usize::try_from(bytes).unwrap_or(usize::MAX)))
+    Ok((
+        FetchedDatabase { file, source },
+        usize::try_from(bytes).unwrap_or(usize::MAX),
+    ))
 }
 
 /// Loads a database file on every node through the Raft log, and returns its size.

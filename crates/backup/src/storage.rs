@@ -32,7 +32,7 @@ use crate::storage::clock::ClockSource;
 use crate::storage::directory::Directory;
 use crate::storage::encryption::EncryptionKey;
 use crate::storage::google::GoogleBucket;
-use crate::storage::object::{Download, ListedObject, ObjectUpload, StoredBackup, read_to_end};
+use crate::storage::object::{BackupMetadata, Download, ListedObject, ObjectUpload, StoredBackup, read_to_end};
 use crate::storage::object_bucket::ObjectBucket;
 
 #[cfg(test)]
@@ -123,15 +123,12 @@ impl Destination {
         self.keys.iter().any(EncryptionKey::has_secret)
     }
 
-    /// Returns the tag to store in [`object::BackupMetadata::revision`] for a backup of `revision`, which identifies a
-    /// version of the database content. The tag changes when encryption is enabled, so that an existing unencrypted
+    /// Returns the [`BackupMetadata::tag`] of a backup of `revision`, which identifies a version of the database
+    /// content. The tag also changes after a repair and when encryption is enabled, so that a suspect or unencrypted
     /// backup does not count as up to date.
     pub fn revision_tag(&self, revision: &Revision) -> String {
-        if self.keys.is_empty() {
-            revision.id.clone()
-        } else {
-            format!("{}-encrypted", revision.id)
-        }
+        let suffix = if self.keys.is_empty() { "" } else { "-encrypted" };
+        format!("{}-{}{suffix}", revision.id, revision.lineage.last_repair_index())
     }
 
     /// Lists the objects that have the same prefix or directory as the backup.
@@ -161,13 +158,21 @@ impl Destination {
         Ok(listed.into_iter().map(strip_path_prefix).collect())
     }
 
+    /// Like [`Self::read_metadata`], but returns `None` if the backup does not exist.
+    pub async fn find_backup(&self, name: &str) -> Result<Option<StoredBackup>, Error> {
+        match self.read_metadata(name).await {
+            Err(error) if error.is_not_found() => Ok(None),
+            found => found.map(Some),
+        }
+    }
+
     /// Reads the metadata of the backup called `name`.
     pub async fn read_metadata(&self, name: &str) -> Result<StoredBackup, Error> {
         let path = self.object_path(name);
         let metadata = match &self.storage {
             Storage::Object(bucket) => bucket.read_metadata(&path).await,
             Storage::Google(google) => google.read_metadata(&path).await,
-            Storage::Directory(directory) => return directory.read_metadata(),
+            Storage::Directory(directory) => return directory.read_metadata(name),
         };
         metadata.map_err(Error::bucket(format!(
             "read the metadata of {}",
@@ -191,15 +196,18 @@ impl Destination {
         download.map_err(Error::bucket(format!("read {}", self.describe_object(name))))
     }
 
-    /// Copies the object called `name` to `copy_name`, without its metadata and without decrypting it. `bytes` is the
-    /// object's approximate size.
-    pub async fn copy(&self, name: &str, copy_name: &str, bytes: u64) -> Result<u64, Error> {
+    /// Copies the object called `name` to `copy_name` without decrypting it. `metadata` is the object's metadata, and
+    /// `bytes` is its approximate size.
+    pub async fn copy(&self, name: &str, copy_name: &str, metadata: BackupMetadata, bytes: u64) -> Result<u64, Error> {
         let chunks = self.download_raw(name).await?;
         let what = format!("read {}", self.describe_object(name));
         let to_stream_error = move |failure| TruncatedBody(Error::bucket(what.clone())(failure).to_string());
         let body = Box::pin(chunks.map(move |chunk| chunk.map_err(&to_stream_error)));
-        self.put_without_encrypting(copy_name, ObjectUpload::from_stream(body, bytes))
-            .await
+        let upload = ObjectUpload {
+            metadata: Some(metadata),
+            ..ObjectUpload::from_stream(body, bytes)
+        };
+        self.put_without_encrypting(copy_name, upload).await
     }
 
     /// Uploads an object, encrypted if a key is configured, and returns its stored size. An existing object of that

@@ -3,17 +3,16 @@
 //! A new leader reads the time of the latest backup from the destination, and continues its [`schedule`]. Followers
 //! poll the destination, so that every node can report the backup status.
 //!
-//! Each backup is stored with a revision, which identifies its content and its cluster. After a failover, for example,
-//! the new leader skips the upload if the stored backup already has the current revision (counted in
-//! `num_uploads_skipped_id`). A revision from a different cluster means that this cluster replaces a lost cluster, or
-//! that two clusters share a destination by mistake.
+//! Each backup is stored with a revision, which identifies its content, and with its [history](store::history). After a
+//! failover, for example, the new leader skips the upload if the stored backup already has the current revision (counted
+//! in `num_uploads_skipped_id`). Only the cluster's own ancestors are overwritten or expired. Any other backup, e.g. the
+//! newer backup that a node finds after its volume was rolled back, is copied to another name first.
 //!
 //! While the database is known to be corrupt, the earlier backups may be the only intact copies. Each backup then gets
 //! a new name that restores and the retention policy ignore, and no backup is replaced or deleted.
 
 mod schedule;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -28,6 +27,8 @@ use service::counters::{AutoBackupState as BackupStatus, CompletedBackup, add, i
 use service::message::{BackupFormat, BackupRequest};
 use service::transfer::BackupStream;
 use service::{Service, TruncatedBody};
+use store::Node;
+use store::history::Relation;
 use store::node::backup::Revision;
 use tokio::sync::watch;
 use tokio::time::Instant as TokioInstant;
@@ -35,10 +36,12 @@ use tracing::{debug, info, warn};
 
 use crate::config::AutoBackup;
 use crate::error::Error;
+use crate::inventory::{CORRUPT_MARKER, InventoryEntry, InventoryReader, REPLACED_MARKER, RelatedInventory};
 use crate::local_database::{abort_on_stop, database_bytes, is_database_corrupt};
-use crate::retention::{Retention, parse_timestamp, timestamped_name};
+use crate::retention::{Retention, timestamped_name};
+use crate::storage::Destination;
 use crate::storage::clock::ClockSource;
-use crate::storage::object::{BackupMetadata, ObjectUpload, StoredBackup};
+use crate::storage::object::{BackupMetadata, ObjectUpload, Stamp, StoredBackup};
 use crate::uploader::schedule::Schedule;
 
 #[cfg(test)]
@@ -69,8 +72,8 @@ const PROGRESS_LOG_INTERVAL_S: u64 = 30;
 const SHARED_DESTINATION_WARNING_DURATION: Duration = Duration::from_secs(3600);
 
 /// The error reported while two clusters share a backup destination.
-const SHARED_DESTINATION_MESSAGE: &str =
-    "another cluster is overwriting this cluster's backups; configure a different backup name for each cluster";
+const SHARED_DESTINATION_MESSAGE: &str = "another cluster, a clone, or this cluster before a rollback has stored backups at the same location; they \
+     have been kept (see quorlite backup list); configure a different backup name for each cluster";
 
 /// The error reported while automatic backups are disabled for the cluster.
 pub(crate) const BACKUPS_DISABLED_MESSAGE: &str = "automatic backups are disabled because this cluster may have started without restoring its backup; load that \
@@ -86,16 +89,27 @@ const LEADER_CHANGED_MESSAGE: &str = "the leader changed before the backup start
 /// The task that takes a node's automatic backups.
 pub struct Uploader {
     config: AutoBackup,
+    node: Node,
     service: Service,
+    inventory: InventoryReader,
     last: Option<LastUpload>,
     schedule: Schedule,
     /// When the next backup is due, and the term for which that time was computed. `None` on a follower.
     due: Option<(TokioInstant, u64)>,
-    /// When this leader last found that the latest stored backup came from another cluster, even though this leader had
-    /// already uploaded a backup in the same term.
+    /// The log index of the latest repair for which `due` accounts.
+    repair_index: u64,
+    /// When this leader last found a backup that conflicts with its history.
     foreign_backup_seen: Option<Instant>,
-    /// Names of expired backups that belong to another cluster and must not be deleted.
-    foreign_backups: BTreeSet<String>,
+    /// Why the last backup could not be stored under the configured name, if it could not.
+    name_problem: Option<String>,
+}
+
+/// Where a backup is stored.
+struct UploadTarget {
+    name: String,
+    /// The metadata of the backup that has this name and may be overwritten. If another backup takes its place during
+    /// the upload, the upload fails.
+    replaces: Option<BackupMetadata>,
 }
 
 /// The most recent backup that this node uploaded.
@@ -127,7 +141,7 @@ enum Trigger {
 impl Uploader {
     /// Creates an uploader for the database of `service`. The first backup is scheduled from `formed_at`, the time at
     /// which the cluster was formed.
-    pub fn new(config: AutoBackup, service: Service, formed_at: SystemTime) -> Self {
+    pub fn new(config: AutoBackup, node: Node, service: Service, formed_at: SystemTime) -> Self {
         let previous = service.auto_backup().current_state();
         // The service already has a backup status only if the previous uploader panicked and this uploader replaces it.
         service.auto_backup().set_initial_state(BackupStatus {
@@ -142,11 +156,14 @@ impl Uploader {
         Self {
             schedule: Schedule::new(config.interval, formed_at),
             due: None,
+            inventory: InventoryReader::new(&config),
             config,
+            node,
             service,
             last: None,
+            repair_index: 0,
             foreign_backup_seen: None,
-            foreign_backups: BTreeSet::new(),
+            name_problem: None,
         }
     }
 
@@ -177,9 +194,10 @@ impl Uploader {
             let outcome = self.back_up(trigger, &stop).await;
             match &outcome {
                 Ok(_) => self.update_status(|status| {
-                    status.error = self
+                    let shared = self
                         .is_destination_shared()
-                        .then(|| SHARED_DESTINATION_MESSAGE.to_owned())
+                        .then(|| SHARED_DESTINATION_MESSAGE.to_owned());
+                    status.error = self.name_problem.clone().or(shared);
                 }),
                 Err(Error::Stopped) => return,
                 Err(error) => {
@@ -206,6 +224,10 @@ impl Uploader {
         let mut refresh_at = TokioInstant::now();
         loop {
             let leader_term = self.find_leader_term();
+            if leader_term.is_some() && self.has_new_repair().await {
+                // The latest backup may have become suspect, so compute the schedule again.
+                self.due = None;
+            }
             let has_role_changed = leader_term != self.due.map(|(_, term)| term);
             if (has_role_changed || TokioInstant::now() >= refresh_at) && self.refresh_status(leader_term).await {
                 refresh_at = TokioInstant::now() + refresh_interval;
@@ -219,6 +241,15 @@ impl Uploader {
             }
             tokio::time::sleep(delay).await;
         }
+    }
+
+    /// Returns whether a node has been repaired since the previous call.
+    async fn has_new_repair(&mut self) -> bool {
+        let Ok(revision) = self.service.revision().await else {
+            return false;
+        };
+        let index = revision.lineage.last_repair_index();
+        std::mem::replace(&mut self.repair_index, index) != index
     }
 
     /// Returns the current term if this node is the leader and has applied the entries of all earlier terms. Until
@@ -259,12 +290,14 @@ impl Uploader {
         true
     }
 
-    /// Reads this cluster's latest backup from the destination into the schedule and the shared status. Returns false
+    /// Reads this cluster's latest trusted backup from the destination into the schedule and the shared status. Returns false
     /// if the destination cannot be read.
     async fn load_latest_backup(&mut self, revision: &Revision) -> bool {
-        let latest = match self.read_latest_metadata().await {
-            Ok(latest) => Some(latest).filter(|latest| revision.is_same_cluster(&latest.metadata.revision)),
-            Err(error) if error.is_not_found() => None,
+        let latest = match self.read_inventory(revision).await {
+            Ok(inventory) => self.find_latest_backup(&inventory).map(|latest| StoredBackup {
+                metadata: latest.metadata.clone(),
+                time: latest.object.time(),
+            }),
             Err(error) => {
                 // The leader reports the error when it attempts the next backup.
                 debug!(%error, "could not read the metadata of the latest backup");
@@ -311,43 +344,67 @@ impl Uploader {
         } else {
             BackupKind::Regular
         };
-        let last = self.last.as_ref().filter(|last| last.kind == kind);
-        let may_skip = trigger == Trigger::Schedule;
-        if revision.is_pristine || may_skip && last.is_some_and(|last| last.revision.has_same_content(&revision)) {
+        if revision.is_pristine {
             increment(&counters.uploader.num_uploads_skipped);
             return Ok(None);
         }
-        if kind == BackupKind::Corrupt {
-            return Ok(Some(self.upload_and_record(stop, term, kind).await?.1.index));
+        // Check the destination even if nothing has changed, because another cluster may have overwritten the backup.
+        let inventory = self.read_inventory(&revision).await;
+        if let Ok(inventory) = &inventory {
+            self.report_conflicts(inventory);
         }
-        let uploaded_in_term = last.is_some_and(|last| last.term == term);
-        let existing = self.find_existing_backup(uploaded_in_term).await;
-        if may_skip
-            && !uploaded_in_term
-            && existing
-                .as_ref()
-                .is_some_and(|metadata| metadata.revision == self.config.destination.revision_tag(&revision))
-        {
-            increment(&counters.uploader.num_uploads_skipped_id);
+        let inventory = inventory.as_ref().ok();
+        if kind == BackupKind::Regular && inventory.is_some_and(RelatedInventory::is_displaced) {
+            // A backup on a new timeline shows that this cluster is still running, even if it is idle.
+            self.node.begin_timeline(&revision.lineage).await?;
+        } else if trigger == Trigger::Schedule && self.skip_if_unchanged(&revision, term, kind, inventory) {
             return Ok(None);
         }
-        let foreign = existing.filter(|metadata| !revision.is_same_cluster(&metadata.revision));
-        let is_foreign = foreign.is_some();
-        match foreign {
-            // This leader has already uploaded a backup in this term, and another cluster has stored a backup since
-            // then. The other cluster must therefore still be running.
-            Some(_) if uploaded_in_term => self.report_shared_destination(),
-            Some(metadata) if !self.config.is_timestamped => self.preserve_foreign_backup(&metadata).await?,
-            Some(_) | None => {}
-        }
-        let (name, revision) = self.upload_and_record(stop, term, kind).await?;
-        // If this is the first upload in this term and the previous backup came from another cluster, that cluster may
-        // still be writing to this destination. In that case, do not delete expired backups until the next backup run
-        // has checked whether the other cluster is still active.
-        if (uploaded_in_term || !is_foreign) && !is_database_corrupt(&self.service) {
-            self.remove_expired_backups(&name, &revision).await;
+        self.node.ensure_timeline().await?;
+        let revision = self.service.revision().await.map_err(copy_error)?;
+        let target = self.prepare_target(kind, &revision).await?;
+        let revision = self.upload_and_record(stop, term, kind, &target).await?;
+        if kind == BackupKind::Regular && !is_database_corrupt(&self.service) {
+            self.remove_expired_backups(&target.name, &revision).await;
         }
         Ok(Some(revision.index))
+    }
+
+    /// Returns whether a backup of `revision` is already stored, and counts the outcome. `inventory` is `None` if the
+    /// destination cannot be read.
+    fn skip_if_unchanged(
+        &self,
+        revision: &Revision,
+        term: u64,
+        kind: BackupKind,
+        inventory: Option<&RelatedInventory>,
+    ) -> bool {
+        let counters = &self.service.counters().uploader;
+        let last = self.last.as_ref().filter(|last| last.kind == kind);
+        let was_uploaded = last.is_some_and(|last| last.revision.has_same_content(revision));
+        let has_uploaded_in_term = last.is_some_and(|last| last.term == term);
+        let is_stored = match (kind, inventory) {
+            (BackupKind::Regular, Some(inventory)) => {
+                let tag = self.config.destination.revision_tag(revision);
+                self.find_latest_backup(inventory)
+                    .is_some_and(|it| it.metadata.tag() == tag)
+            }
+            _ => was_uploaded,
+        };
+        if is_stored && was_uploaded {
+            increment(&counters.num_uploads_skipped);
+            return true;
+        }
+        // If this leader's upload has the same tag but other content, the database file has been replaced since.
+        if is_stored && !has_uploaded_in_term {
+            increment(&counters.num_uploads_skipped_id);
+            return true;
+        }
+        let has_metadata = |it: &RelatedInventory| it.backups.iter().any(|backup| backup.metadata.index > 0);
+        if kind == BackupKind::Regular && !has_uploaded_in_term && !inventory.is_some_and(has_metadata) {
+            increment(&counters.num_sum_get_fail);
+        }
+        false
     }
 
     /// Calls [`Self::upload_backup`], and records its outcome.
@@ -356,16 +413,14 @@ impl Uploader {
         stop: &watch::Receiver<()>,
         term: u64,
         kind: BackupKind,
-    ) -> Result<(String, Revision), Error> {
-        let uploaded = self.upload_backup(stop, term, kind).await;
+        target: &UploadTarget,
+    ) -> Result<Revision, Error> {
+        let uploaded = self.upload_backup(stop, term, kind, target).await;
         let uploader = &self.service.counters().uploader;
         match &uploaded {
-            Ok((_, revision)) => {
+            Ok((metadata, revision)) => {
                 increment(&uploader.num_uploads_ok);
-                let metadata = BackupMetadata {
-                    index: revision.index,
-                    revision: self.config.destination.revision_tag(revision),
-                };
+                let metadata = metadata.clone();
                 let time = SystemTime::now();
                 self.schedule.latest = Some(StoredBackup { metadata, time });
                 let revision = revision.clone();
@@ -374,41 +429,106 @@ impl Uploader {
             Err(Error::Stopped) => {}
             Err(_) => increment(&uploader.num_uploads_fail),
         }
-        uploaded
+        uploaded.map(|(_, revision)| revision)
     }
 
-    /// Returns the metadata of the latest stored backup, from any cluster, or `None` if there is no backup or its
-    /// metadata cannot be read. `uploaded_in_term` is true if this node has already uploaded a backup in the current
-    /// term, in which case a failed read is neither counted nor logged.
-    async fn find_existing_backup(&self, uploaded_in_term: bool) -> Option<BackupMetadata> {
-        let error = match self.read_latest_metadata().await {
-            Ok(stored) => return Some(stored.metadata),
+    /// Reads the backups that the next backup could replace or expire.
+    async fn read_inventory(&self, revision: &Revision) -> Result<RelatedInventory, Error> {
+        let inventory = if self.config.is_timestamped {
+            self.inventory.read(|_| true).await?
+        } else {
+            self.inventory.read_one(self.config.destination.name()).await?
+        };
+        Ok(inventory.relate_to(revision))
+    }
+
+    /// Returns this cluster's latest regular backup, unless it is suspect.
+    fn find_latest_backup<'i>(&self, inventory: &'i RelatedInventory) -> Option<&'i InventoryEntry> {
+        let mut own = inventory.select(Relation::Own);
+        let latest = own.rfind(|backup| self.inventory.is_regular(&backup.object.name));
+        latest.filter(|backup| !inventory.is_suspect(backup))
+    }
+
+    /// Chooses the name of the next backup, and preserves any backup with that name that this cluster must not overwrite.
+    async fn prepare_target(&mut self, kind: BackupKind, revision: &Revision) -> Result<UploadTarget, Error> {
+        let configured = self.config.destination.name();
+        let timestamped = timestamped_name(configured, chrono::Utc::now());
+        let suffix = match kind {
+            BackupKind::Regular => String::new(),
+            BackupKind::Corrupt => format!("{CORRUPT_MARKER}{}", revision.index),
+        };
+        let stem = if self.config.is_timestamped {
+            &timestamped
+        } else {
+            configured
+        };
+        let name = format!("{stem}{suffix}");
+        let error = match self.preserve_other_backup(&name, revision).await {
+            Ok(replaces) => {
+                self.name_problem = None;
+                return Ok(UploadTarget { name, replaces });
+            }
             Err(error) => error,
         };
-        if !uploaded_in_term {
-            increment(&self.service.counters().uploader.num_sum_get_fail);
-            if !error.is_not_found() {
-                warn!(%error, "could not read the metadata of the existing backup; taking a new backup");
+        // The existing backup may be the only copy of other data. A timestamp makes a name that is very likely unused.
+        let name = format!("{timestamped}{suffix}");
+        warn!(%error, name, "could not check or preserve the existing backup; storing the new backup under another name");
+        self.name_problem = (!self.config.is_timestamped).then(|| {
+            format!("the backup was stored as {name}, because it may not be safe to overwrite {configured}: {error}")
+        });
+        Ok(UploadTarget { name, replaces: None })
+    }
+
+    /// Copies the backup called `name` to an unused name, unless it is this cluster's own ancestor. Returns the
+    /// backup's metadata, or `None` if there is no such backup.
+    async fn preserve_other_backup(&self, name: &str, revision: &Revision) -> Result<Option<BackupMetadata>, Error> {
+        let destination = &self.config.destination;
+        let inventory = self.inventory.read_one(name).await?.relate_to(revision);
+        let Some(existing) = inventory.backups.first() else {
+            return Ok(None);
+        };
+        let metadata = &existing.metadata;
+        if inventory.relation(existing) == Relation::Own {
+            return Ok(Some(metadata.clone()));
+        }
+        // Different histories can have backups with the same index.
+        let first_name = format!("{name}{REPLACED_MARKER}{}", metadata.index);
+        let mut copy_name = first_name.clone();
+        for number in 2_u64.. {
+            match destination.find_backup(&copy_name).await? {
+                None => break,
+                // An earlier attempt has made the copy.
+                Some(copy) if existing.stored.is_some() && copy.metadata == *metadata => {
+                    return Ok(Some(copy.metadata));
+                }
+                Some(_) => copy_name = format!("{first_name}-{number}"),
             }
         }
-        None
+        let bytes = database_bytes(&self.service);
+        destination.copy(name, &copy_name, metadata.clone(), bytes).await?;
+        warn!(
+            name = copy_name,
+            "preserved a backup of another history under a new name"
+        );
+        Ok(Some(metadata.clone()))
     }
 
-    /// Copies another cluster's backup to a new name before this cluster's first backup overwrites it. The other
-    /// cluster may have lost all its disks, in which case its backup is the only remaining copy of its data.
-    async fn preserve_foreign_backup(&self, metadata: &BackupMetadata) -> Result<(), Error> {
-        let destination = &self.config.destination;
-        let name = self.config.destination.name();
-        let new_name = format!("{name}.replaced-{}", metadata.index);
-        match destination.copy(name, &new_name, database_bytes(&self.service)).await {
-            Ok(_) => warn!(name = new_name, "preserved another cluster's backup under a new name"),
-            Err(error) if error.is_not_found() => {}
-            Err(error) => return Err(error),
+    /// Starts or extends the warning about a shared destination if `inventory` shows a conflict.
+    fn report_conflicts(&mut self, inventory: &RelatedInventory) {
+        // Timestamped backups stay, so an old one matters only until this cluster has stored a backup after it.
+        let own_us = inventory
+            .select(Relation::Own)
+            .next_back()
+            .map(|it| it.object.modified_us);
+        let is_new = |backup: &&InventoryEntry| Some(backup.object.modified_us) >= own_us;
+        if !inventory
+            .backups
+            .iter()
+            .filter(is_new)
+            .any(|it| inventory.is_conflict(it))
+        {
+            return;
         }
-        Ok(())
-    }
-
-    fn report_shared_destination(&mut self) {
         if !self.is_destination_shared() {
             warn!(
                 destination = self.config.destination.describe(),
@@ -426,43 +546,38 @@ impl Uploader {
             .is_some_and(|seen| seen.elapsed() < SHARED_DESTINATION_WARNING_DURATION)
     }
 
-    /// Reads the metadata of the most recently stored backup.
-    async fn read_latest_metadata(&self) -> Result<StoredBackup, Error> {
-        let destination = &self.config.destination;
-        let name = self.config.destination.name();
-        if !self.config.is_timestamped {
-            return destination.read_metadata(name).await;
-        }
-        let mut found = destination.list().await?;
-        found.retain(|found| parse_timestamp(name, &found.name).is_some());
-        let latest = found
-            .into_iter()
-            .max()
-            .map_or_else(|| name.to_owned(), |latest| latest.name);
-        destination.read_metadata(&latest).await
-    }
-
-    /// Streams a backup to the destination as the leader of `term`. Returns the backup's name and revision.
+    /// Streams a backup to the destination as the leader of `term`. Returns the backup's metadata and revision.
     async fn upload_backup(
         &self,
         stop: &watch::Receiver<()>,
         term: u64,
         kind: BackupKind,
-    ) -> Result<(String, Revision), Error> {
+        target: &UploadTarget,
+    ) -> Result<(BackupMetadata, Revision), Error> {
         let started = Instant::now();
         let BackupStream { revision, body } = self.start_database_copy(kind).await?;
         let log_due = AtomicU64::new(PROGRESS_LOG_INTERVAL_S);
         let service = self.service.clone();
-        let name = self.choose_name(kind, &revision);
+        let name = &target.name;
+        if revision
+            .lineage
+            .open_timeline()
+            .is_none_or(|timeline| timeline.term != term)
+        {
+            return Err(Error::Invalid(LEADER_CHANGED_MESSAGE.to_owned()));
+        }
+        let stamp = Stamp {
+            time_us: chrono::Utc::now().timestamp_micros(),
+            lineage: revision.lineage.clone(),
+        };
+        let metadata = BackupMetadata::new(revision.index, &self.config.destination.revision_tag(&revision), &stamp);
         let mut body = abort_on_stop(stop.clone(), body);
+        body = fail_if_replaced(body, Arc::clone(&self.config.destination), target);
         if kind == BackupKind::Regular {
             body = fail_if_corrupt(body, self.service.clone());
         }
         let upload = ObjectUpload {
-            metadata: Some(BackupMetadata {
-                index: revision.index,
-                revision: self.config.destination.revision_tag(&revision),
-            }),
+            metadata: Some(metadata.clone()),
             body: fail_if_leadership_lost(body, move || {
                 service.is_active_leader() && service.status().is_ok_and(|status| status.term == term)
             }),
@@ -476,7 +591,7 @@ impl Uploader {
                 }
             },
         };
-        let result = self.config.destination.put(&name, upload).await;
+        let result = self.config.destination.put(name, upload).await;
         let bytes = result.map_err(|error| match stop.has_changed() {
             Ok(_) => error,
             Err(_) => Error::Stopped,
@@ -503,19 +618,7 @@ impl Uploader {
         let detail = format!("{name}, {bytes} bytes, at log index {}", revision.index);
         self.service
             .record_event(Event::info(EventKind::Backup, "backup uploaded").with_detail(detail));
-        Ok((name, revision))
-    }
-
-    fn choose_name(&self, kind: BackupKind, revision: &Revision) -> String {
-        let name = if self.config.is_timestamped {
-            timestamped_name(self.config.destination.name(), chrono::Utc::now())
-        } else {
-            self.config.destination.name().to_owned()
-        };
-        match kind {
-            BackupKind::Regular => name,
-            BackupKind::Corrupt => format!("{name}.corrupt-{}", revision.index),
-        }
+        Ok((metadata, revision))
     }
 
     /// Starts copying the database. Retries on failure, because SQLite may be busy.
@@ -561,12 +664,10 @@ impl Uploader {
 
     /// Deletes expired backups. `newest` is the name of the backup that was just uploaded, and `revision` is its
     /// revision. If a deletion fails, the next call deletes the remaining backups.
-    async fn remove_expired_backups(&mut self, newest: &str, revision: &Revision) {
+    async fn remove_expired_backups(&self, newest: &str, revision: &Revision) {
         let destination = Arc::clone(&self.config.destination);
         let retention = self.config.retention;
-        // Delete nothing while the destination is shared, because the other cluster's backups would count toward this
-        // cluster's retention limit.
-        if !self.config.is_timestamped || self.is_destination_shared() || retention == Retention::default() {
+        if !self.config.is_timestamped || retention == Retention::default() {
             return;
         }
         let service = self.service.clone();
@@ -575,27 +676,21 @@ impl Uploader {
             increment(&uploader.num_remove_fail);
             warn!(%error, "could not delete expired backups");
         };
-        let found = match destination.list().await {
-            Ok(found) => found,
+        let inventory = match self.read_inventory(revision).await {
+            Ok(inventory) => inventory,
             Err(error) => return report_failure(error),
         };
-        for name in retention.select_expired(destination.name(), found, newest, destination.clock_source()) {
-            if self.foreign_backups.contains(&name) {
-                continue;
-            }
-            // A backup without a revision is assumed to have been taken by rqlite before this cluster was migrated to
-            // Quorlite, so it is treated as one of this cluster's backups.
-            let is_foreign = |StoredBackup { metadata, .. }| {
-                !metadata.revision.is_empty() && !revision.is_same_cluster(&metadata.revision)
-            };
-            if destination.read_metadata(&name).await.is_ok_and(is_foreign) {
-                info!(
-                    name,
-                    "keeping another cluster's expired backup; delete it manually if it is no longer needed"
-                );
-                self.foreign_backups.insert(name);
-                continue;
-            }
+        // A clone regards the backups from before the copy as its own too, and may have a longer retention period.
+        let branches = Vec::from_iter(inventory.select(Relation::Branch).filter_map(|backup| backup.stored));
+        let branches = inventory.histories.heads(&branches);
+        let branches = Vec::from_iter(branches.iter().map(|head| inventory.histories.history(head.point)));
+        let is_shared = |backup: &InventoryEntry| {
+            let point = backup.stored.map(|stored| stored.point);
+            point.is_some_and(|point| branches.iter().any(|branch| branch.contains(point)))
+        };
+        let own = inventory.select(Relation::Own).filter(|backup| !is_shared(backup));
+        let own = own.map(|backup| backup.object.clone()).collect();
+        for name in retention.select_expired(destination.name(), own, newest, destination.clock_source()) {
             if let Err(error) = destination.remove(&name).await {
                 return report_failure(error);
             }
@@ -615,6 +710,20 @@ fn send_outcome(waiters: Vec<BackupWaiter>, outcome: &Result<Option<u64>, Error>
         // An error means that the client has disconnected.
         waiter.send(outcome.clone()).ok();
     }
+}
+
+/// Appends an error to the end of `body` if another cluster has stored a backup at `target` by then, which aborts the
+/// upload. The next attempt preserves that backup.
+fn fail_if_replaced(body: BodyStream, destination: Arc<Destination>, target: &UploadTarget) -> BodyStream {
+    let name = target.name.clone();
+    let expected = target.replaces.clone();
+    let end = stream::once(async move {
+        // The name was safe when the upload began, so a failed request is no reason to discard the backup.
+        let found = destination.find_backup(&name).await.ok().flatten()?;
+        let problem = format!("another cluster stored {name} during the upload");
+        (Some(found.metadata) != expected).then_some(Err(TruncatedBody(problem)))
+    });
+    Box::pin(body.chain(end.filter_map(std::future::ready)))
 }
 
 /// Appends an error to the end of `body` if the database is known to be corrupt by then, which aborts the upload.

@@ -396,6 +396,8 @@ paths:
           in: query
           description: Return the database as of this timestamp (UTC or with an offset) or log index. Requires log archiving.
           schema: { type: string }
+        - $ref: "#/components/parameters/restore_cluster"
+        - $ref: "#/components/parameters/restore_force"
         - $ref: "#/components/parameters/noleader"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -428,16 +430,21 @@ paths:
                 required: [destination, backups]
                 properties:
                   destination: { type: string }
+                  default: { type: string, nullable: true, description: The backup that a restore without a name selects. }
+                  no_default_reason: { type: string, nullable: true, description: Why a restore must name the backup. }
                   backups:
                     type: array
                     items:
                       type: object
-                      required: [name, time, bytes, is_regular]
+                      required: [name, time, bytes, is_regular, cluster_id, relation, is_suspect]
                       properties:
                         name: { type: string }
                         time: { type: string, format: date-time }
                         bytes: { type: integer }
-                        is_regular: { type: boolean, description: False for a backup of a corrupt database or of another cluster. }
+                        is_regular: { type: boolean, description: False for a backup of a corrupt database and for a preserved copy. }
+                        cluster_id: { type: string, nullable: true, description: The cluster that stored the backup. }
+                        relation: { type: string, enum: [own, ancestor, branch, foreign] }
+                        is_suspect: { type: boolean, description: The node that took the backup had to be repaired later. }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -464,14 +471,15 @@ paths:
   /quorlite/backups/verify:
     post:
       tags: [backup]
-      summary: Check that an automatic backup can be restored
+      summary: Check that an automatic backup and the log archive can be restored
       operationId: verifyBackup
       parameters:
         - $ref: "#/components/parameters/backup_name"
       responses:
         "200":
           description: >-
-            The result has the `backup`, `is_valid`, and the `problem` of an invalid backup.
+            The result has the `backup`, `is_valid`, the `problem` of an invalid backup, the result for the `archive`, and
+            the duration in `seconds`. See docs/reference/http-api.md.
           content:
             application/x-ndjson:
               schema: { $ref: "#/components/schemas/TaskLines" }
@@ -512,6 +520,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/restore_tables"
         - $ref: "#/components/parameters/restore_at"
+        - $ref: "#/components/parameters/restore_cluster"
         - $ref: "#/components/parameters/restore_force"
         - $ref: "#/components/parameters/timeout"
       responses:
@@ -535,6 +544,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/restore_tables"
         - $ref: "#/components/parameters/restore_at"
+        - $ref: "#/components/parameters/restore_cluster"
         - $ref: "#/components/parameters/restore_force"
         - $ref: "#/components/parameters/timeout"
       responses:
@@ -567,6 +577,7 @@ paths:
           in: query
           description: List only statements that contain this string, ignoring case, identifier quotes and repeated whitespace.
           schema: { type: string }
+        - $ref: "#/components/parameters/restore_cluster"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/pretty"
       responses:
@@ -586,6 +597,7 @@ paths:
                       required: [index, time, text, has_error]
                       properties:
                         index: { type: integer }
+                        history: { type: string, description: "Present if the entry precedes a restore. Pass it as `cluster` together with the index." }
                         time: { type: string, format: date-time }
                         text: { type: string }
                         has_error: { type: boolean, description: The write or one of its statements returned an error. }
@@ -1343,10 +1355,11 @@ components:
     attempt: { name: X-Quorlite-Attempt, in: header, description: Whether an earlier attempt with the same idempotency key may have taken effect., schema: { type: string, enum: [first, resend, resolve] } }
     attempt_number: { name: X-Quorlite-Attempt-Number, in: header, description: The number of earlier attempts with the same idempotency key., schema: { type: integer, minimum: 0, maximum: 4294967295 } }
     key_since: { name: X-Quorlite-Key-Since, in: header, description: A log index that the client received before the first attempt of this write., schema: { type: integer, minimum: 0 } }
-    backup_name: { name: name, in: query, description: The name of the backup. Defaults to the latest regular backup., schema: { type: string } }
+    backup_name: { name: name, in: query, description: The name of the backup. Defaults to the latest backup of this database., schema: { type: string } }
     restore_tables: { name: tables, in: query, required: true, description: A comma-separated list of tables., schema: { type: string } }
     restore_at: { name: at, in: query, required: true, description: "A timestamp, or the last log index to include.", schema: { type: string } }
-    restore_force: { name: force, in: query, allowEmptyValue: true, description: Accept a past state that belongs to another cluster., schema: { type: string } }
+    restore_force: { name: force, in: query, allowEmptyValue: true, description: "Do not compare the recorded hashes, and accept a suspect base backup.", schema: { type: string } }
+    restore_cluster: { name: cluster, in: query, description: The ID of a cluster or history to use instead of the history of this database., schema: { type: string } }
   requestBodies:
     Statements:
       required: true

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use crate::Position;
+use crate::history::{Lineage, TimelineStart};
 use crate::request::{IdempotencyKey, RequestKind, Statement, WriteRequest};
 
 /// The command format version that this release writes. A command with a higher version is rejected with an error that
@@ -361,6 +362,12 @@ pub struct SettingsChange {
     /// Unlike the other fields, this field does not change a stored setting.
     #[prost(bool, tag = "5")]
     pub resets_change_feed: bool,
+    /// A timeline to add to [`ClusterSettings::lineage`].
+    #[prost(message, optional, tag = "6")]
+    pub begins_timeline: Option<TimelineStart>,
+    /// The identity of a node whose repair to add to [`ClusterSettings::lineage`].
+    #[prost(fixed64, optional, tag = "7")]
+    pub repaired_node: Option<u64>,
 }
 
 /// A set of SQLite extensions. The wrapper lets [`SettingsChange`] distinguish an empty set from an unchanged setting.
@@ -401,6 +408,9 @@ pub struct ClusterSettings {
     /// so a `DELETE` without `WHERE` deletes row by row.
     #[prost(bool, tag = "6")]
     pub captures_changes: bool,
+    /// What the database descends from, or `None` until the cluster first stores a backup.
+    #[prost(message, optional, tag = "7")]
+    pub lineage: Option<Lineage>,
 }
 
 impl ClusterSettings {

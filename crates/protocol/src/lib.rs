@@ -12,6 +12,7 @@
 pub mod changes;
 pub mod entry;
 pub mod error;
+pub mod history;
 pub mod request;
 pub mod rows;
 

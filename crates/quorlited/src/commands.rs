@@ -102,7 +102,7 @@ impl Command {
                 io::stdout().write_all(script.as_bytes())?;
                 return Ok(ExitCode::SUCCESS);
             }
-            Self::Recover(arguments) => return recover::run(&arguments).map(|()| ExitCode::SUCCESS),
+            Self::Recover(arguments) => return block_on(recover::run(&arguments))?.map(|()| ExitCode::SUCCESS),
             Self::Restore(arguments) => return block_on(restore::run(arguments))?.map(|()| ExitCode::SUCCESS),
             Self::Backup(BackupCommand::Check { file }) => format!("ok: {}", block_on(backup::check(&file))??),
             Self::Backup(BackupCommand::Key { file }) => format!(

@@ -257,6 +257,9 @@ async fn open_store(
              that write as the cause");
     }
     recover::create_peers_file_dir(dir)?;
+    if let Err(error) = recover::record_backup_config_path(dir, config.auto_backup.as_deref()) {
+        warn!(%error, "could not record the path of the -auto-backup file; pass it to quorlited recover if necessary");
+    }
     // Rename `peers.json` only if the store has just applied it. A file that an operator created after the read above
     // must keep its name, so that it takes effect at the next startup.
     if has_peers_file {
@@ -820,8 +823,9 @@ impl BackupConfigs {
         let identity = std::fs::metadata(dir.join(IDENTITY_FILE)).and_then(|file| file.modified());
         let formed_at = identity.unwrap_or_else(|_| std::time::SystemTime::now());
         let service = service.clone();
+        let node = node.clone();
         let uploader = BackgroundTask::start("automatic backups", move |stop| {
-            Uploader::new(config.clone(), service.clone(), formed_at).run(stop)
+            Uploader::new(config.clone(), node.clone(), service.clone(), formed_at).run(stop)
         });
         RunningBackups {
             uploader: Some(uploader),

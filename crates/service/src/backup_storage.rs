@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use net::BoxFuture;
+pub use store::history::Relation;
 use store::node::archive::ArchiveReplay;
 use tokio::sync::{Notify, oneshot};
 
@@ -72,8 +73,8 @@ pub trait BackupCatalog: Send + Sync + 'static {
     /// Describes the location of the backups.
     fn describe(&self) -> String;
 
-    /// Lists the backups, oldest first.
-    fn list(&self) -> BoxFuture<'_, Result<Vec<ListedBackup>, Error>>;
+    /// Lists the backups of all clusters that use the location.
+    fn list(&self) -> BoxFuture<'_, Result<BackupListing, Error>>;
 
     /// Downloads, decrypts and decompresses a backup. Fails with [`FailureKind::InvalidDatabase`] if its content makes
     /// that impossible.
@@ -82,6 +83,15 @@ pub trait BackupCatalog: Send + Sync + 'static {
         backup: &'a ListedBackup,
         progress: &'a Progress,
     ) -> BoxFuture<'a, Result<DownloadedBackup, Error>>;
+}
+
+/// The stored backups.
+#[derive(Clone, Debug)]
+pub struct BackupListing {
+    /// The backups, oldest first.
+    pub backups: Vec<ListedBackup>,
+    /// The name of the backup to restore if the user names none, or the reason why the user must name one.
+    pub default: Result<String, String>,
 }
 
 /// A stored backup.
@@ -94,11 +104,27 @@ pub struct ListedBackup {
     /// The stored size, after compression and encryption.
     pub bytes: u64,
     /// Whether the backup can be selected as the latest one. False for the backup of a corrupt database, and for a
-    /// preserved backup of another cluster.
+    /// copy that preserves an overwritten backup.
     pub is_regular: bool,
+    /// The ID of the cluster that stored the backup, or `None` if the backup records no history.
+    pub cluster_id: Option<u64>,
+    /// How the backup relates to this node's database.
+    pub relation: Relation,
+    /// Whether the node that stored the backup had to be repaired later, so that the backup may contain wrong data.
+    pub is_suspect: bool,
 }
 
 impl ListedBackup {
+    /// Returns whether this is a regular, trusted backup of an earlier state of this node's database.
+    pub fn is_trusted_ancestor(&self) -> bool {
+        self.is_regular && !self.is_suspect && matches!(self.relation, Relation::Own | Relation::Ancestor)
+    }
+
+    /// Returns whether `other` describes the same stored object.
+    pub fn is_same_object(&self, other: &Self) -> bool {
+        self.name == other.name && self.time == other.time && self.bytes == other.bytes
+    }
+
     /// Returns the error for a restore whose backup was overwritten after the user selected it.
     pub fn to_replaced_error(&self) -> Error {
         let reason = format!(
@@ -153,18 +179,45 @@ impl BackupRequests {
 /// Read access to the log archive, for point-in-time recovery. Implemented by the `backup` crate.
 pub trait LogArchiveReader: Send + Sync + 'static {
     /// Rebuilds the database as of `at`, a timestamp or a log index. The live database is not affected.
-    fn build<'a>(&'a self, at: &'a str, progress: &'a Progress) -> BoxFuture<'a, Result<RecoveredDatabase, Error>>;
+    fn build<'a>(
+        &'a self,
+        at: &'a str,
+        options: &'a RecoveryOptions,
+        progress: &'a Progress,
+    ) -> BoxFuture<'a, Result<RecoveredDatabase, Error>>;
+
+    /// Replays this database's history to the end of the archive, and checks the result. Fails with
+    /// [`FailureKind::InvalidDatabase`] if the archive cannot be restored.
+    fn rehearse<'a>(&'a self, progress: &'a Progress) -> BoxFuture<'a, Result<ArchiveRehearsal, Error>>;
 
     /// Lists matching entries, oldest first.
     fn list<'a>(&'a self, filter: ArchiveFilter<'a>) -> BoxFuture<'a, Result<Vec<ArchivedEntrySummary>, Error>>;
+}
+
+/// Which history a point-in-time recovery follows, and what it trusts.
+#[derive(Clone, Debug, Default)]
+pub struct RecoveryOptions {
+    /// The ID of a cluster or a history. If empty, the recovery follows the history of this node's database.
+    pub cluster: String,
+    /// Whether to skip the comparison with the recorded hashes, and to accept a suspect base backup.
+    pub is_forced: bool,
+}
+
+/// How far a replay of the whole log archive got.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ArchiveRehearsal {
+    /// The last entry that was replayed.
+    pub index: u64,
+    /// The time of the last write that was replayed.
+    pub time: SystemTime,
+    /// Number of the cluster's recorded hashes that the replay matched.
+    pub matched_hashes: u64,
 }
 
 /// A database rebuilt as of a past point in time.
 pub struct RecoveredDatabase {
     /// The rebuilt database.
     pub replay: ArchiveReplay,
-    /// The ID of the cluster whose archive was replayed. Several clusters can archive to the same location.
-    pub cluster_id: u64,
     /// A guard that removes the database's directory when dropped.
     pub dir_guard: Box<dyn Send>,
 }
@@ -178,6 +231,8 @@ pub struct ArchiveFilter<'a> {
     pub at: &'a str,
     /// A substring that the statements must contain, ignoring case, identifier quotes and repeated whitespace.
     pub contains: &'a str,
+    /// The ID of the cluster or history to search. If empty, defaults to the history of this node's database.
+    pub cluster: &'a str,
     /// Maximum number of entries. If more match, the latest are returned.
     pub count_max: usize,
 }
@@ -187,6 +242,8 @@ pub struct ArchiveFilter<'a> {
 pub struct ArchivedEntrySummary {
     /// The entry's index.
     pub index: u64,
+    /// If the entry precedes a restore, the ID of the history to which `index` refers.
+    pub history: Option<u64>,
     /// When the entry was proposed, according to the leader's clock.
     pub time: SystemTime,
     /// The entry's statements without parameters, or a description if it has no statements.

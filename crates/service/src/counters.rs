@@ -477,6 +477,8 @@ impl AutoBackupState {
 pub struct LogArchiveStatus {
     /// The latest time to which point-in-time recovery can restore the database; `None` until a base backup exists.
     pub restorable_until: Option<SystemTime>,
+    /// The ID of the timeline to which the leader archives, which names its history; `None` before the first write.
+    pub timeline: Option<u64>,
     /// Index of the last archived entry.
     pub index: u64,
     /// The error from the last attempt to archive log entries, if that attempt failed.

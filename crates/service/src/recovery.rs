@@ -9,19 +9,23 @@
 
 use std::fs::File;
 use std::io::Read as _;
+use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use auth::Permission;
 use protocol::entry::LoadFormat;
 use protocol::request::{ReadLevel, ReplyOutcome, WriteReply};
 use sqlite::QueryCancelToken;
+use store::Node;
 use store::node::ReadRequest;
 use tokio::runtime::Handle;
 
 pub use sqlite::transfer::table_restore::{ForeignKeyViolations, TableChange, TableRestorePlan};
 
-use crate::backup_storage::{BackupCatalog, BackupRequests, ListedBackup, Progress, RecoveredDatabase, Stage};
+use crate::backup_storage::{
+    ArchiveRehearsal, BackupCatalog, BackupRequests, ListedBackup, Progress, RecoveredDatabase, RecoveryOptions, Stage,
+};
 use crate::body::CancelOnDrop;
 use crate::caller::{Caller, NonLeaderPolicy, authorize};
 use crate::error::{Error, FailureKind, RouteError};
@@ -49,8 +53,28 @@ pub struct TableRestoreRequest {
     pub at: String,
     /// Whether to only report what would change.
     pub is_preview: bool,
-    /// Whether the past state may come from another cluster that archived to the same location.
-    pub allows_other_cluster: bool,
+    /// Which history to follow, and what to trust.
+    pub options: RecoveryOptions,
+}
+
+/// What a restore drill restores.
+#[derive(Clone, Debug)]
+pub struct DrillPlan {
+    /// The backup, or `None` if only the log archive exists so far.
+    pub backup: Option<ListedBackup>,
+    /// Whether to replay the log archive too.
+    pub replays_archive: bool,
+}
+
+/// The result of a restore drill.
+#[derive(Clone, Debug, Default)]
+pub struct DrillReport {
+    /// Why the backup cannot be restored, if it cannot.
+    pub backup_problem: Option<String>,
+    /// How far the log archive was replayed, or why it cannot be restored. `None` if it was not replayed.
+    pub archive: Option<Result<ArchiveRehearsal, String>>,
+    /// How long the drill took.
+    pub duration: Duration,
 }
 
 /// The result of a table restore or its preview.
@@ -109,33 +133,69 @@ impl Service {
         }
     }
 
-    /// Returns the backup called `name`, or the latest regular backup if `name` is `None`.
+    /// Returns the backup called `name`, or the default backup if `name` is `None`.
     pub async fn find_backup(&self, caller: &Caller, name: Option<&str>) -> Result<ListedBackup, Error> {
         authorize(caller, Permission::Backup)?;
         let catalog = self.backup_catalog()?;
-        let is_wanted = |backup: &ListedBackup| name.map_or(backup.is_regular, |name| backup.name == name);
-        catalog.list().await?.into_iter().rfind(is_wanted).ok_or_else(|| {
-            let called = name.map(|name| format!(" called {name:?}")).unwrap_or_default();
-            let reason = format!("there is no backup{called} at {}", catalog.describe());
-            Error::new(FailureKind::Rejected, reason)
-        })
+        let listing = catalog.list().await?;
+        let reject = |reason| Error::new(FailureKind::Rejected, reason);
+        let name = match name {
+            Some(name) => name.to_owned(),
+            None => listing.default.map_err(reject)?,
+        };
+        let found = listing.backups.into_iter().find(|backup| backup.name == name);
+        found.ok_or_else(|| reject(format!("there is no backup called {name:?} at {}", catalog.describe())))
+    }
+
+    /// Plans a restore drill of the backup called `name`. Without a name, the drill covers the latest backup of this
+    /// database and the log archive.
+    pub async fn plan_drill(&self, caller: &Caller, name: Option<&str>) -> Result<DrillPlan, Error> {
+        authorize(caller, Permission::Backup)?;
+        let mut plan = DrillPlan {
+            backup: None,
+            replays_archive: false,
+        };
+        if name.is_none() {
+            let backups = self.backup_catalog()?.list().await?.backups;
+            plan.backup = backups.into_iter().rfind(ListedBackup::is_trusted_ancestor);
+            plan.replays_archive = self.require_log_archive().is_ok() && !self.revision().await?.is_pristine;
+        }
+        if plan.backup.is_none() && !plan.replays_archive {
+            plan.backup = Some(self.find_backup(caller, name).await?);
+        }
+        Ok(plan)
+    }
+
+    /// Restores what `plan` lists in a temporary directory, and checks the results.
+    pub async fn run_drill(
+        &self,
+        caller: &Caller,
+        plan: &DrillPlan,
+        progress: &Progress,
+    ) -> Result<DrillReport, Error> {
+        authorize(caller, Permission::Backup)?;
+        let started = Instant::now();
+        let mut report = DrillReport::default();
+        if let Some(backup) = &plan.backup {
+            report.backup_problem = self.verify_backup(backup, progress).await?;
+        }
+        if plan.replays_archive {
+            report.archive = match self.require_log_archive()?.rehearse(progress).await {
+                Ok(rehearsal) => Some(Ok(rehearsal)),
+                Err(error) if error.kind() == FailureKind::InvalidDatabase => Some(Err(error.message)),
+                Err(error) => return Err(to_failed_error(error)),
+            };
+        }
+        report.duration = started.elapsed();
+        Ok(report)
     }
 
     /// Downloads `backup`, and runs the checks that precede a restore. Returns the reason if it cannot be restored.
-    pub async fn verify_backup(
-        &self,
-        caller: &Caller,
-        backup: &ListedBackup,
-        progress: &Progress,
-    ) -> Result<Option<String>, Error> {
-        authorize(caller, Permission::Backup)?;
+    async fn verify_backup(&self, backup: &ListedBackup, progress: &Progress) -> Result<Option<String>, Error> {
         let result = async {
             let downloaded = self.backup_catalog()?.download(backup, progress).await?;
             progress.set(Stage::Checking);
-            let node = &self.backend()?.node;
-            let cancel = CancelOnDrop(QueryCancelToken::new());
-            let checked = node.validate_database_file(downloaded.path.clone(), cancel.0.clone());
-            Ok::<(), Error>(checked.await?)
+            Ok::<(), Error>(validate_database_file(&self.backend()?.node, downloaded.path.clone()).await?)
         };
         match result.await {
             Ok(()) => Ok(None),
@@ -160,7 +220,11 @@ impl Service {
         let result = async {
             let downloaded = self.backup_catalog()?.download(backup, progress).await?;
             // Without timestamps in the names, a new backup may have replaced this backup since it was listed.
-            if self.find_backup(caller, Some(&backup.name)).await? != *backup {
+            if !self
+                .find_backup(caller, Some(&backup.name))
+                .await?
+                .is_same_object(backup)
+            {
                 return Err(backup.to_replaced_error());
             }
             let file = File::open(&downloaded.path).map_err(to_read_error)?;
@@ -201,17 +265,8 @@ impl Service {
         progress: &Progress,
     ) -> Result<TableRestoreReport, Error> {
         let node = self.backend()?.node.clone();
-        let past = self.require_log_archive()?.build(&request.at, progress).await?;
-        let cluster_id = node.status().cluster_id;
-        if past.cluster_id != cluster_id && !request.allows_other_cluster {
-            let reason = format!(
-                "the archived state at {} belongs to cluster {:016x}, not to this cluster ({cluster_id:016x}); choose \
-                 a later target, or use the other cluster's data with quorlite restore tables --force or the force \
-                 parameter",
-                request.at, past.cluster_id
-            );
-            return Err(Error::new(FailureKind::Rejected, reason));
-        }
+        let archive = self.require_log_archive()?;
+        let past = archive.build(&request.at, &request.options, progress).await?;
         let revision = past.replay.revision();
         progress.set(Stage::Comparing);
         let confirmed = node.confirm_read(ReadRequest::new(ReadLevel::Linearizable, caller.timeout));
@@ -324,6 +379,12 @@ impl Operation for TakeBackupRequest {
     fn audit_description(&self) -> Option<String> {
         Some("take an automatic backup".to_owned())
     }
+}
+
+/// Runs the checks that precede a load on the SQLite file at `path`. Dropping the future cancels them.
+pub async fn validate_database_file(node: &Node, path: PathBuf) -> Result<(), store::Error> {
+    let cancel = CancelOnDrop(QueryCancelToken::new());
+    node.validate_database_file(path, cancel.0.clone()).await
 }
 
 /// Returns an error unless `reply` shows that a load took effect.

@@ -35,7 +35,9 @@ use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::{mpsc, oneshot};
 use tracing::{info, warn};
 
-use crate::backup_storage::{ArchiveFilter, ArchivedEntrySummary, LogArchiveReader, Progress, RecoveredDatabase};
+use crate::backup_storage::{
+    ArchiveFilter, ArchivedEntrySummary, LogArchiveReader, Progress, RecoveredDatabase, RecoveryOptions,
+};
 use crate::body::{BodyChunk, BodyReceiver, CHUNKS_MAX, CancelOnDrop, ResponseBody, TruncatedBody};
 use crate::caller::{Caller, NonLeaderPolicy, Served, authorize};
 use crate::error::{Error, FailureKind, RouteError};
@@ -411,10 +413,12 @@ impl Service {
         caller: &Caller,
         backup: BackupRequest,
         at: &str,
+        options: &RecoveryOptions,
     ) -> Result<ResponseBody, Error> {
         authorize(caller, Permission::Backup)?;
         let result = async {
-            let state = self.require_log_archive()?.build(at, &Progress::default()).await?;
+            let archive = self.require_log_archive()?;
+            let state = archive.build(at, options, &Progress::default()).await?;
             let memory = Some(reserve_backup_memory()?);
             Ok(stream_backup(state, backup_kind(&backup), backup.compress, memory)
                 .await?

@@ -70,6 +70,7 @@ use crate::apply::recovery_hints::RecoveryHints;
 use crate::apply::state_hash::{StateHash, StateHashes};
 use crate::apply::transaction_pause::TransactionPause;
 use crate::environment::crash_guard::CrashGuard;
+use crate::history;
 use crate::state::{KnownKeys, NodeState};
 
 pub use crate::apply::load::{BOOT_FILE_HINT, GenerationSwitch, Generations};
@@ -647,8 +648,12 @@ impl Applier {
         self.publish_applying(entry);
         self.set_applied(entry);
         let reply = match &entry.body {
-            EntryBody::Blank => WriteReply::default(),
+            EntryBody::Blank => {
+                self.end_timeline(entry);
+                WriteReply::default()
+            }
             EntryBody::Membership(bytes) => {
+                self.end_timeline(entry);
                 let state = self.database_mut().writer.state_mut();
                 state.membership = bytes.clone();
                 state.membership_at = Some(entry.position);
@@ -664,7 +669,7 @@ impl Applier {
                     if change.resets_change_feed {
                         self.append_reset(entry.position.index);
                     }
-                    self.apply_settings_change(change)?
+                    self.apply_settings_change(entry, change)?
                 }
                 Some(CommandAction::Chunk(chunk)) => self.apply_chunk(entry, chunk)?,
                 // Unreachable, because the final entry of a load is applied by `run_load` instead.
@@ -722,17 +727,39 @@ impl Applier {
     }
 
     /// Updates individual settings. The new values take effect from the next entry.
-    fn apply_settings_change(&mut self, change: &SettingsChange) -> Result<WriteReply, Error> {
-        // A settings change is proposed only after the settings have been initialized, so the fallback to default
-        // settings is not normally used.
-        let mut settings = ClusterSettings::decode_stored(&self.database().writer.state().settings).unwrap_or_default();
+    fn apply_settings_change(&mut self, entry: &Entry, change: &SettingsChange) -> Result<WriteReply, Error> {
+        let stored = ClusterSettings::decode_stored(&self.database().writer.state().settings);
+        // A repair is the only change that is proposed before the settings have been initialized. It must not
+        // initialize them.
+        if stored.is_none() && change.repaired_node.is_some() {
+            return Ok(WriteReply::default());
+        }
+        let mut settings = stored.unwrap_or_default();
         settings.foreign_keys = change.foreign_keys.unwrap_or(settings.foreign_keys);
         if let Some(set) = &change.extensions {
             settings.extensions = set.extensions.clone();
         }
         settings.auto_backups_off = change.auto_backups.map_or(settings.auto_backups_off, |on| !on);
         settings.captures_changes = change.captures_changes.unwrap_or(settings.captures_changes);
+        if let Some(start) = &change.begins_timeline {
+            history::begin_timeline(settings.lineage.get_or_insert_default(), start, entry.position);
+        }
+        if let (Some(node), Some(lineage)) = (change.repaired_node, &mut settings.lineage) {
+            history::record_repair(lineage, node, entry.position.index);
+        }
         self.store_settings(&settings)
+    }
+
+    /// Ends the open timeline if `entry` begins a new term. A term begins with a blank entry, or with the membership
+    /// entry of a recovery.
+    fn end_timeline(&mut self, entry: &Entry) {
+        let state = self.database_mut().writer.state_mut();
+        if let Some(mut settings) = ClusterSettings::decode_stored(&state.settings)
+            && let Some(lineage) = &mut settings.lineage
+            && history::end_timeline(lineage, entry.position)
+        {
+            state.settings = settings.encode_to_vec().into();
+        }
     }
 
     fn store_settings(&mut self, settings: &ClusterSettings) -> Result<WriteReply, Error> {

@@ -217,6 +217,7 @@ impl FlagSettings {
                 extensions: Extensions::new(config.extensions.clone()).available(),
                 auto_backups_off: false,
                 captures_changes: config.captures_changes,
+                lineage: None,
             },
         }
     }

@@ -149,6 +149,9 @@ pub enum Error {
     /// The requested state cannot be restored from the log archive.
     #[error("{0}")]
     Archive(String),
+    /// A replay of the log archive does not match the hash that the cluster recorded at this log index.
+    #[error("replaying the entries up to {0} produced different content from what the cluster had at that index")]
+    ArchiveMismatch(u64),
     /// A file operation failed.
     #[error("{what}")]
     Io {
@@ -228,6 +231,7 @@ impl Error {
             | Self::TransactionBusy
             | Self::DataDirLocked(_)
             | Self::Archive(_)
+            | Self::ArchiveMismatch(_)
             | Self::InvalidDataDir { .. } => WriteOutcome::Rejected,
         }
     }

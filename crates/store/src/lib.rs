@@ -21,6 +21,7 @@ pub mod environment;
 pub mod error;
 pub mod events;
 pub mod health;
+pub mod history;
 pub mod member;
 pub mod metrics;
 pub mod node;

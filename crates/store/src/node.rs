@@ -29,6 +29,7 @@ mod retention;
 mod sqlite_versions;
 mod stalls;
 pub mod status;
+pub mod timeline;
 pub mod transaction;
 mod write_lock;
 

@@ -103,6 +103,7 @@ const STORE_MODULES: &[&str] = &[
     "metrics",
     "events",
     "state",
+    "history",
     "apply",
     "database",
     "health",

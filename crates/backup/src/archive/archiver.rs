@@ -1,8 +1,8 @@
-//! Uploads committed log entries and base backups to the log archive on the leader, and deletes expired objects.
+//! Uploads committed log entries and base backups to the log archive on the leader.
 //!
 //! ```text
-//!  tick ──► leader? ──► find the end of the archive ──► upload segments until all applied entries are archived
-//!                       (once per term)                   └─ gap in the log: take a base backup, continue after it
+//!  tick ──► leader? ──► begin a timeline, and find the ──► upload segments until all applied entries are archived
+//!                       end of its history (once per term)  └─ gap in the log: take a base backup, continue after it
 //! ```
 //!
 //! Base backups are uploaded in the background, so they do not delay log segments.
@@ -12,37 +12,43 @@
 //! target. The first base backup is therefore the empty database at entry 0, which any leader can rebuild later from
 //! its log (see `Archiver::archive_from_start`).
 
-use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
-use common::duration;
-use futures_util::{StreamExt, stream};
+use common::{Backoff, duration};
+use futures_util::TryStreamExt;
 use service::Service;
 use service::activity::{Event, EventKind};
 use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::transfer::BackupStream;
 use store::Node;
+use store::history::{History, Lineage, Point, StoredPoint, Timeline};
 use store::node::archive::{ArchiveSegment, ClockRegression, NextSegment, release_versions};
-use store::node::status::NodeStatus;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 use tracing::{info, warn};
 
-use crate::archive::heartbeat::{HEARTBEAT_INTERVAL, record_heartbeat};
-use crate::archive::names::{BASE_BACKUPS_DIR, BaseBackup, CLUSTERS_DIR, ClusterSpan, LogSegment};
-use crate::archive::objects::Archive;
+use crate::archive::contents::ArchiveContents;
+use crate::archive::expiry::remove_expired_objects;
+use crate::archive::names::{BaseBackup, LogSegment, Record};
+use crate::archive::objects::{Archive, Stored};
 use crate::config::AutoBackup;
 use crate::error::Error;
+use crate::history_selector::describe_heads;
 use crate::local_database::{SCRATCH_PREFIX, abort_on_stop, database_bytes, is_database_corrupt};
-use crate::retention::{Retention, days_to_us};
-use crate::storage::clock::ClockSource;
+use crate::retention::Retention;
 
 #[cfg(test)]
-mod tests {
-    mod archiver;
-    mod retention;
-}
+mod tests;
+
+/// How often the leader records in the archive that its cluster is still running.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(600);
+
+/// The leader looks for other histories once in this many upload intervals, which takes one listing.
+const DELAYS_PER_CHECK: u32 = 5;
+
+/// How long a conflict is reported after the other history was last active, in microseconds.
+const CONFLICT_DURATION_US: i64 = 3 * 600_000_000;
 
 /// Target size of the entries in one log segment, before compression. Compressing a segment takes a few times this much
 /// memory.
@@ -88,18 +94,28 @@ pub struct Archiver {
     /// The time and this node's applied log index when attempts to start a base backup began to fail, or `None` if they
     /// are not failing. Used to detect abandoned `/db/load` imports, which block base backups.
     blocked_since: Option<(Instant, u64)>,
-    /// When to record the next heartbeat and check for other clusters.
+    /// When to record the next heartbeat.
     heartbeat_due: Instant,
-    /// A description of the other clusters that are currently archiving to the same location, or `None` if there are
-    /// none.
-    concurrent_clusters: Option<String>,
+    /// When to look for other histories next.
+    check_due: Instant,
+    /// Limits how often this leader begins a timeline to show that it has not been superseded.
+    reassert_backoff: Backoff,
+    /// A description of the other histories that an unattended restore could select, or `None` if there are none.
+    conflict: Option<String>,
 }
 
-/// The current leader's view of the archive. In each new term, the leader rebuilds this state from the stored objects.
-#[derive(Debug)]
+/// The current leader's view of the archive. For each timeline, the leader rebuilds this state from the stored objects.
+#[derive(Debug, Default)]
 struct ArchiveState {
-    term: u64,
-    cluster: u64,
+    timeline: Timeline,
+    /// The history of `timeline` since the latest restore.
+    log: History,
+    /// The identity of the leader of each timeline in `log`, and the last index of that timeline.
+    leaders: Vec<(u64, u64)>,
+    /// The records that are known to be stored.
+    records: Vec<Record>,
+    /// The listing of records on which `Archiver::conflict` is based.
+    checked_records: Vec<Stored<Record>>,
     /// All entries in `contiguous_after + 1..=last` are archived.
     contiguous_after: u64,
     last: u64,
@@ -109,8 +125,7 @@ struct ArchiveState {
     clock_regressions: Vec<ClockRegression>,
     /// The latest base backup that is followed by a contiguous archived log.
     base: Option<BaseBackup>,
-    /// Total size of the entries that this leader has archived since `base`. Setting it to `u64::MAX` forces a new base
-    /// backup.
+    /// Total size of the entries that have been archived since `base`. Each segment records it for the next leader.
     bytes_since_base: u64,
     /// True if the cluster has no base backup yet and the archiver should still try to archive the log from its first
     /// entry (see `Archiver::archive_from_start`).
@@ -123,6 +138,8 @@ struct ArchiveState {
 /// A base backup upload in progress.
 struct BaseBackupUpload {
     base: BaseBackup,
+    /// The part of `ArchiveState::bytes_since_base` that the base backup includes.
+    included_bytes: u64,
     task: JoinHandle<Result<u64, Error>>,
     /// Dropping this sender aborts the upload and deletes the parts uploaded so far.
     _stop_tx: watch::Sender<()>,
@@ -143,7 +160,9 @@ impl Archiver {
             upload_error: None,
             blocked_since: None,
             heartbeat_due: Instant::now(),
-            concurrent_clusters: None,
+            check_due: Instant::now(),
+            reassert_backoff: Backoff::new(delay.min(HEARTBEAT_INTERVAL), HEARTBEAT_INTERVAL),
+            conflict: None,
         }
     }
 
@@ -176,7 +195,7 @@ impl Archiver {
                 }
                 Some(_) | None => {}
             }
-            if self.state.is_some() || error.is_some() {
+            if self.is_leading() || error.is_some() {
                 self.update_status(|status| status.error.clone_from(&error));
             }
             last_error = error;
@@ -208,21 +227,32 @@ impl Archiver {
         shared_status.update(|status| change(status.archive.get_or_insert_default()));
     }
 
+    fn is_leading(&self) -> bool {
+        self.node.is_elected() && self.node.is_ready()
+    }
+
     /// Brings the archive up to date if this node is the leader.
     async fn tick(&mut self) -> Result<(), Error> {
-        if !self.node.is_elected() || !self.node.is_ready() {
+        if !self.is_leading() {
             self.state = None;
             self.upload = None;
-            self.concurrent_clusters = None;
-            self.heartbeat_due = Instant::now();
+            self.conflict = None;
             self.service.auto_backup().update(|backup| backup.archive = None);
             return Ok(());
         }
-        let status = self.node.status();
-        let is_current = |state: &ArchiveState| state.term == status.term && state.cluster == status.cluster_id;
+        let revision = self.node.fetch_revision().await?;
+        // Archive nothing until the first write. Otherwise, restores would select this cluster's empty database instead
+        // of the data that an earlier cluster archived to the same location.
+        if revision.is_pristine || self.node.check_not_restoring().is_err() {
+            return self.check_access().await;
+        }
+        let term = self.node.status().term;
+        let is_current = |state: &ArchiveState| {
+            revision.lineage.open_timeline() == Some(&state.timeline) && state.timeline.term == term
+        };
         let mut state = match self.state.take().filter(is_current) {
             Some(state) => state,
-            None => self.load_archive_state(&status).await?,
+            None => self.load_archive_state().await?,
         };
         let result = self.archive_pending_entries(&mut state).await;
         self.state = Some(state);
@@ -230,26 +260,32 @@ impl Archiver {
         if let Some(error) = &self.upload_error {
             return Err(Error::Copy(error.clone()));
         }
-        match &self.concurrent_clusters {
+        match &self.conflict {
             Some(others) => Err(Error::Invalid(format!(
-                "another cluster is archiving to the same location: {others}; configure a different backup name for \
-                 each cluster"
+                "another cluster, a clone, or this cluster before a rollback has archived to the same location: \
+                 {others}; archiving continues, but a restore must name the history; configure a different backup \
+                 name for each cluster"
             ))),
             None => Ok(()),
         }
     }
 
-    /// Uploads log segments until all applied entries are archived. Also starts a base backup or records a heartbeat if
-    /// one is due.
+    /// Reports an unreachable archive before there is anything to upload.
+    async fn check_access(&mut self) -> Result<(), Error> {
+        if Instant::now() >= self.check_due {
+            self.archive.list_records().await?;
+            self.check_due = Instant::now() + HEARTBEAT_INTERVAL;
+        }
+        Ok(())
+    }
+
+    /// Uploads log segments until all applied entries are archived. Also starts a base backup or checks the archive if
+    /// that is due.
     async fn archive_pending_entries(&mut self, state: &mut ArchiveState) -> Result<(), Error> {
         self.poll_base_backup(state).await;
+        let revision = self.node.fetch_revision().await?;
+        self.record_lineage(state, &revision.lineage).await?;
         if state.needs_initial_backup {
-            let revision = self.node.fetch_revision().await?;
-            // Archive nothing until the first write. Otherwise, restores would select this cluster's empty database
-            // instead of the data that an earlier cluster archived to the same location.
-            if revision.is_pristine {
-                return Ok(());
-            }
             state.base = self.archive_from_start(state, revision.index).await?;
             state.needs_initial_backup = false;
         }
@@ -261,6 +297,8 @@ impl Archiver {
             let next_segment = self.node.read_segment_after(state.last, SEGMENT_TARGET_BYTES).await?;
             let is_caught_up = match next_segment {
                 NextSegment::UpToDate => true,
+                // The timeline has ended, so the entries may not belong to it.
+                NextSegment::Segment(segment) if segment.timeline != state.timeline.id => return Ok(()),
                 NextSegment::Segment(segment) => {
                     let is_latest = !segment.revision.is_empty();
                     self.upload_segment(state, segment).await?;
@@ -283,6 +321,7 @@ impl Archiver {
             };
             let is_restorable = is_caught_up && state.base.is_some();
             self.update_status(|status| {
+                status.timeline = Some(state.timeline.id);
                 status.index = state.last;
                 if is_restorable {
                     status.restorable_until = Some(now);
@@ -292,18 +331,35 @@ impl Archiver {
                 break;
             }
         }
-        if self.upload.is_none() && self.is_base_backup_due(state) {
+        if self.upload.is_none() && self.is_base_backup_due(state, &revision.lineage) {
             self.start_base_backup(state).await?;
         }
         if Instant::now() >= self.heartbeat_due {
-            self.heartbeat_and_check_archive(state).await?;
+            self.record_heartbeat(state).await?;
+        }
+        if state.base.is_some() && Instant::now() >= self.check_due {
+            self.check_other_histories(state, &revision.lineage).await?;
+        }
+        Ok(())
+    }
+
+    /// Stores the timelines and repairs of `lineage` that the archive lacks. An earlier leader may have failed before
+    /// it stored its own timeline.
+    async fn record_lineage(&self, state: &mut ArchiveState, lineage: &Lineage) -> Result<(), Error> {
+        let mut records = Vec::from_iter(lineage.timelines.iter().copied().map(Record::Timeline));
+        records.extend(lineage.repairs.iter().copied().map(Record::Repair));
+        for record in records {
+            if !state.records.contains(&record) {
+                self.archive.put_record(&record).await?;
+                state.records.push(record);
+            }
         }
         Ok(())
     }
 
     /// Uploads the log from its first entry through `applied`, and then a base backup of the initial, empty database.
-    /// Returns that base backup, or `None` if the log is incomplete because of compaction or a `/boot` import, or if
-    /// it overlaps another cluster's archive. On `None`, the caller falls back to a base backup of the live database.
+    /// Returns that base backup, or `None` if the log is incomplete because of compaction or a `/boot` import. On
+    /// `None`, the caller falls back to a base backup of the live database.
     async fn archive_from_start(&self, state: &mut ArchiveState, applied: u64) -> Result<Option<BaseBackup>, Error> {
         let parent = self.node.database_dir();
         let scratch = tempfile::Builder::new().prefix(SCRATCH_PREFIX).tempdir_in(&parent);
@@ -315,16 +371,6 @@ impl Archiver {
         let Some(time_us) = self.find_first_write_time_us().await? else {
             return Ok(None);
         };
-        // Restores select the cluster with the latest base backup before the target. The initial base backup is dated
-        // at this cluster's first write. If another cluster archived to this location after that write, restores would
-        // therefore select the other cluster, even though this cluster is now the active one.
-        let bases = self.archive.list_base_backups().await?;
-        let spans = self.archive.list_cluster_spans().await?;
-        let base_times = bases.iter().map(|base| (base.cluster, base.time_us));
-        let mut times = base_times.chain(spans.iter().map(|span| (span.cluster, span.until_us)));
-        if times.any(|(cluster, other_us)| cluster != state.cluster && other_us >= time_us) {
-            return Ok(None);
-        }
         // Upload the base backup last, because it makes this cluster visible to restores. If it were uploaded first, a
         // crash before the segments would leave an empty database as the latest restorable state, even for a cluster
         // that began with `-auto-restore`.
@@ -334,10 +380,10 @@ impl Archiver {
                 NextSegment::UpToDate | NextSegment::Gap => return Ok(None),
             }
         }
-        // Restores order clusters by the times of their base backups. The empty database has never been written to, so
+        // A restore to a time selects a base backup by its time. The empty database has never been written to, so
         // its own timestamp is 0. Use the time of the cluster's first write instead.
         let base = BaseBackup {
-            cluster: state.cluster,
+            timeline: state.timeline.id,
             index: 0,
             time_us,
         };
@@ -362,56 +408,110 @@ impl Archiver {
         Ok(None)
     }
 
-    /// Records a heartbeat, checks for other clusters, and verifies that the current base backup still exists.
-    async fn heartbeat_and_check_archive(&mut self, state: &mut ArchiveState) -> Result<(), Error> {
+    /// Records a heartbeat, and verifies that the current base backup still exists.
+    async fn record_heartbeat(&mut self, state: &mut ArchiveState) -> Result<(), Error> {
         let Some(base) = state.base else { return Ok(()) };
-        let now_us = chrono::Utc::now().timestamp_micros();
-        self.concurrent_clusters = record_heartbeat(&self.archive, state.cluster, now_us).await?;
-        if !self.archive.list_base_backups().await?.contains(&base) {
+        self.archive.put_record(&Record::Heartbeat(state.timeline.id)).await?;
+        let bases = self.archive.list_base_backups().await?;
+        if !bases.iter().any(|stored| stored.object == base) {
             warn!(
                 index = base.index,
                 "latest base backup is missing from the log archive; taking a new one"
             );
             state.base = None;
         }
+        if self.conflict.is_some() {
+            // The conflict may have expired.
+            state.checked_records.clear();
+        }
         self.heartbeat_due = Instant::now() + HEARTBEAT_INTERVAL;
         Ok(())
     }
 
-    /// Determines from the stored objects where archiving should resume.
-    async fn load_archive_state(&self, status: &NodeStatus) -> Result<ArchiveState, Error> {
-        let cluster = status.cluster_id;
-        let mut bases = self.archive.list_base_backups().await?;
-        bases.retain(|base| base.cluster == cluster);
-        bases.sort_unstable_by_key(|base| base.index);
-        let mut object = None;
-        let mut after = status.purged;
-        while let Some(last) = self.archive.list_segments(cluster, after).await?.pop() {
-            after = last.last;
-            object = Some(last);
+    /// Checks whether an unattended restore would select this cluster's history, and no other.
+    async fn check_other_histories(&mut self, state: &mut ArchiveState, lineage: &Lineage) -> Result<(), Error> {
+        let own = state.timeline.id;
+        let mut records = self.archive.list_records().await?;
+        self.check_due = Instant::now() + self.delay.saturating_mul(DELAYS_PER_CHECK).min(HEARTBEAT_INTERVAL);
+        // Store the records again if they have been deleted.
+        state.records = records.iter().map(|record| record.object).collect();
+        records.retain(|record| record.object != Record::Heartbeat(own));
+        if records == state.checked_records {
+            return Ok(());
         }
-        let mut state = ArchiveState {
-            term: status.term,
-            cluster,
-            contiguous_after: 0,
-            last: 0,
-            time_us: 0,
-            clock_regressions: Vec::new(),
-            base: None,
-            bytes_since_base: 0,
-            needs_initial_backup: false,
-            previous_release: None,
+        let contents = ArchiveContents::read(&self.archive).await?;
+        let archived = Point {
+            timeline: own,
+            index: state.last,
         };
+        let stored = contents.fetch_stored_points(&self.archive, Some(archived)).await?;
+        let mut others = contents.histories.candidates(&stored);
+        let Some(position) = others.iter().position(|head| head.point.timeline == own) else {
+            // An idle cluster leaves no trace, so a clone or a new cluster looks like its successor. A new timeline
+            // proves otherwise. A leader that really has been replaced cannot commit one.
+            self.check_due = Instant::now() + self.reassert_backoff.next_delay();
+            self.node.begin_timeline(lineage).await?;
+            return Ok(());
+        };
+        others.remove(position);
+        others.retain(|other| is_recent_conflict(&contents, state, other));
+        if self.conflict.is_none() && !others.is_empty() {
+            // The changed heartbeat makes the other leader check the archive too.
+            self.heartbeat_due = Instant::now();
+        }
+        self.conflict = (!others.is_empty()).then(|| describe_heads(&contents.histories, &others));
+        state.checked_records = records;
+        Ok(())
+    }
+
+    /// Begins a timeline, and determines from the stored objects of its ancestors where archiving should resume.
+    async fn load_archive_state(&mut self) -> Result<ArchiveState, Error> {
+        // Read the archive first. During an outage, elections would otherwise begin more timelines than the lineage
+        // holds, and the archive could not be linked to the database afterward.
+        let mut contents = ArchiveContents::read(&self.archive).await?;
+        let lineage = self.node.ensure_timeline().await?;
+        contents.histories.add_lineage(&lineage);
+        let (timeline, head) = lineage.open_timeline().zip(lineage.head()).ok_or(Error::Stopped)?;
+        let log = contents.histories.log(head);
+        let leader = |end: &Point| Some((contents.histories.timeline(end.timeline)?.node, end.index));
+        let mut state = ArchiveState {
+            timeline: *timeline,
+            leaders: log.ends().iter().filter_map(leader).collect(),
+            log,
+            records: contents.records.iter().map(|record| record.object).collect(),
+            ..ArchiveState::default()
+        };
+        let bases = contents.base_backups_in(&state.log);
+        self.find_resume_point(&mut state, bases).await?;
+        if state.base.is_none() {
+            // The previous state was the only record of which entries follow a base backup that is being uploaded.
+            self.upload = None;
+        }
+        self.heartbeat_due = Instant::now();
+        self.check_due = self.check_due.min(Instant::now() + self.delay);
+        info!(
+            timeline = format!("{:016x}", timeline.id),
+            index = state.last,
+            base = state.base.map_or(0, |base| base.index),
+            "resuming log archiving"
+        );
+        Ok(state)
+    }
+
+    /// Fills in `state` from the last segment of its log, and from the log's base backups, `bases`.
+    async fn find_resume_point(&self, state: &mut ArchiveState, mut bases: Vec<BaseBackup>) -> Result<(), Error> {
+        let purged = self.node.status().purged;
+        let object = self
+            .archive
+            .find_last_segment_in(&state.log, purged.saturating_sub(1))
+            .await?;
         let segment = match &object {
-            Some(object) => self.ignore_undecryptable(self.archive.fetch_segment(cluster, object).await)?,
+            Some(object) => self.ignore_undecryptable(self.archive.fetch_segment(object).await)?,
             None => None,
         };
         if let Some((object, segment)) = object.zip(segment) {
-            // If this node's log does not contain the last archived entry, appending to the archive would mix two
-            // histories.
-            let last = segment.entries.last().cloned().unwrap_or_default();
-            if !self.node.contains_entry(last).await? {
-                return Err(self.diverged_history_error(object.last));
+            if bases.last().is_none_or(|base| base.index == segment.base_index) {
+                state.bytes_since_base = segment.bytes_since_base;
             }
             state.contiguous_after = segment.contiguous_after;
             state.last = object.last;
@@ -420,14 +520,14 @@ impl Archiver {
             if segment.release != release_versions() {
                 // Another Quorlite release wrote the segment. Force a base backup, because this release may apply the
                 // archived entries differently.
-                state.bytes_since_base = u64::MAX;
                 state.previous_release = Some(segment.release);
             }
         }
         let has_readable_log = state.last > 0;
         if bases.is_empty() {
             // A previous leader may have failed between uploading the first segments and the initial base backup.
-            state.needs_initial_backup = match self.archive.list_segments(cluster, 0).await?.first() {
+            let oldest = self.archive.list_segments_in(&state.log, 0).try_next().await?;
+            state.needs_initial_backup = match oldest {
                 Some(oldest) => oldest.first == 1 && has_readable_log && state.contiguous_after == 0,
                 None => true,
             };
@@ -437,27 +537,17 @@ impl Archiver {
         state.base = bases.iter().rfind(is_followed_by_log).copied();
         if state.base.is_none()
             && let Some(base) = bases.pop_if(|base| base.index > state.last)
+            && self
+                .ignore_undecryptable(self.archive.probe_base_backup(&base).await)?
+                .is_some()
         {
-            // This base backup is newer than the archived log, so we do not know which entries followed it. Archiving
-            // can resume from it only if nothing has been written since.
-            let revision = self.node.fetch_revision().await?;
-            if revision.clock_us == base.time_us
-                && self
-                    .ignore_undecryptable(self.archive.probe_base_backup(&base).await)?
-                    .is_some()
-            {
-                state.contiguous_after = base.index;
-                state.last = base.index;
-                state.time_us = base.time_us;
-                state.base = Some(base);
-            }
+            // The previous leader archived nothing after this base backup.
+            state.contiguous_after = base.index;
+            state.last = base.index;
+            state.time_us = base.time_us;
+            state.base = Some(base);
         }
-        info!(
-            index = state.last,
-            base = state.base.map_or(0, |base| base.index),
-            "resuming log archiving"
-        );
-        Ok(state)
+        Ok(())
     }
 
     /// Converts a decryption error to `Ok(None)` if the archiver should start over with a new base backup. There are
@@ -476,15 +566,10 @@ impl Archiver {
         }
     }
 
-    fn diverged_history_error(&self, index: u64) -> Error {
-        Error::Invalid(format!(
-            "{} contains entry {index}, which this cluster does not have because the cluster's data was rolled back \
-             to an earlier state; configure a different backup name to start a new archive",
-            self.archive.describe()
-        ))
-    }
-
     async fn upload_segment(&self, state: &mut ArchiveState, mut segment: ArchiveSegment) -> Result<(), Error> {
+        if segment.timeline != state.timeline.id {
+            return Err(Error::Invalid("the leader changed during an upload".to_owned()));
+        }
         segment.contiguous_after = state.contiguous_after;
         if let Some(release) = &state.previous_release {
             segment.release.clone_from(release);
@@ -493,17 +578,37 @@ impl Archiver {
         let clock_regressions = segment.clock_regressions.clone();
         let (first, last) = segment.range();
         let bytes: usize = segment.entries.iter().map(|entry| entry.body.len()).sum();
-        let object = LogSegment { last, first, time_us };
-        self.archive.put_segment(state.cluster, &object, segment).await?;
+        let bytes_since_base = state.bytes_since_base.saturating_add(bytes as u64);
+        segment.base_index = state.base.map_or(0, |base| base.index);
+        segment.bytes_since_base = bytes_since_base;
+        let object = LogSegment {
+            timeline: state.timeline.id,
+            last,
+            first,
+            time_us,
+        };
+        self.archive.put_segment(&object, segment).await?;
         state.last = last;
         state.time_us = time_us;
         state.clock_regressions = clock_regressions;
-        state.bytes_since_base = state.bytes_since_base.saturating_add(bytes as u64);
+        state.bytes_since_base = bytes_since_base;
         Ok(())
     }
 
-    fn is_base_backup_due(&self, state: &ArchiveState) -> bool {
+    /// Returns whether a new base backup is due. Every condition derives from the archive or from replicated state, so
+    /// a restart or an election does not postpone a base backup.
+    fn is_base_backup_due(&self, state: &ArchiveState, lineage: &Lineage) -> bool {
         let Some(base) = &state.base else { return false };
+        // No verification can reveal any longer whether a former member had diverged, so do not depend on its uploads.
+        let members = self.node.status().members;
+        let is_member = |node| members.iter().any(|member| member.peer.id.0 == node);
+        let has_lost_leader = state
+            .leaders
+            .iter()
+            .any(|(node, end)| *end >= base.index && !is_member(*node));
+        if has_lost_leader || base.index < lineage.last_repair_index() || state.previous_release.is_some() {
+            return true;
+        }
         // Use the absolute difference, because the base backup's timestamp can be in the future if a leader's clock was
         // ahead.
         let age_us = chrono::Utc::now().timestamp_micros().abs_diff(base.time_us);
@@ -512,16 +617,13 @@ impl Archiver {
             || is_old && state.time_us != base.time_us
     }
 
-    /// Starts uploading a base backup in the background. Returns false if the retry delay has not elapsed, the database
-    /// has never been written to, or the database cannot be copied right now.
+    /// Starts uploading a base backup in the background. Returns false if the retry delay has not elapsed, the timeline
+    /// has ended, or the database cannot be copied right now.
     async fn start_base_backup(&mut self, state: &mut ArchiveState) -> Result<bool, Error> {
         if Instant::now() < self.next_upload_at {
             return Ok(false);
         }
         let copy_error = |error: service::Error| Error::Copy(error.to_string());
-        if self.service.revision().await.map_err(copy_error)?.is_pristine {
-            return Ok(false);
-        }
         self.next_upload_at = Instant::now() + BASE_BACKUP_RETRY_DELAY;
         let BackupStream { revision, body } = match self.service.stream_base_backup().await {
             Ok(stream) => stream,
@@ -539,8 +641,11 @@ impl Archiver {
             }
         };
         self.blocked_since = None;
+        if revision.lineage.open_timeline() != Some(&state.timeline) {
+            return Ok(false);
+        }
         let base = BaseBackup {
-            cluster: state.cluster,
+            timeline: state.timeline.id,
             index: revision.index,
             time_us: revision.clock_us,
         };
@@ -556,7 +661,6 @@ impl Archiver {
             state.last = base.index;
             state.time_us = base.time_us;
         }
-        state.bytes_since_base = 0;
         let (stop_tx, stop) = watch::channel(());
         // Do not delete expired objects while automatic backups are disabled. Backups are disabled after a failed
         // `-auto-restore`, in which case another cluster's objects may be the very data that this cluster failed to
@@ -571,13 +675,14 @@ impl Archiver {
         let bytes = database_bytes(&self.service);
         let task = tokio::spawn(async move {
             let sent = archive.put_base_backup(&base, abort_on_stop(stop, body), bytes).await?;
-            if let Err(error) = remove_expired_objects(&archive, base.cluster, retention).await {
+            if let Err(error) = remove_expired_objects(&archive, &revision, retention).await {
                 warn!(%error, "could not delete expired objects from the log archive");
             }
             Ok(sent)
         });
         self.upload = Some(BaseBackupUpload {
             base,
+            included_bytes: state.bytes_since_base,
             task,
             _stop_tx: stop_tx,
         });
@@ -589,176 +694,39 @@ impl Archiver {
         let Some(upload) = self.upload.take_if(|upload| upload.task.is_finished()) else {
             return;
         };
-        let BaseBackupUpload { base, task, .. } = upload;
+        let BaseBackupUpload {
+            base,
+            included_bytes,
+            task,
+            ..
+        } = upload;
         match task.await.unwrap_or_else(|error| Err(Error::Copy(error.to_string()))) {
             Ok(bytes) => {
                 info!(index = base.index, bytes, "uploaded base backup");
                 self.upload_error = None;
                 state.previous_release = None;
+                state.bytes_since_base = state.bytes_since_base.saturating_sub(included_bytes);
                 if base.index >= state.contiguous_after {
                     state.base = Some(base);
                 }
             }
-            Err(error) => {
-                self.upload_error = Some(error.to_string());
-                // Force another attempt after the retry delay.
-                state.bytes_since_base = u64::MAX;
-            }
+            // The base backup is still due, so there is another attempt after the retry delay.
+            Err(error) => self.upload_error = Some(error.to_string()),
         }
     }
 }
 
-/// Maximum number of concurrent log segment deletions.
-const CONCURRENT_DELETES_MAX: usize = 8;
-
-/// Minimum number of days without a heartbeat or base backup before another cluster is assumed to no longer exist.
-const INACTIVE_CLUSTER_DAYS_MIN: u64 = 7;
-
-/// Deletes the expired objects of `cluster` and of earlier clusters in this location. Ages are computed from the
-/// objects' modification times in storage instead of the timestamps in their names, because the leaders' clocks may
-/// have been wrong.
-async fn remove_expired_objects(archive: &Archive, cluster: u64, retention: Retention) -> Result<(), Error> {
-    if retention == Retention::default() {
-        return Ok(());
-    }
-    let clock = archive.destination.clock_source();
-    let policy = ArchiveRetention { retention, clock };
-    let mut clusters = BTreeMap::<u64, ClusterBackups>::new();
-    // The listing is in name order, which is log order.
-    for listed in archive.list_all(BASE_BACKUPS_DIR).await? {
-        if let Some(base) = BaseBackup::parse(&listed.name) {
-            clusters.entry(base.cluster).or_default().add(base, listed.modified_us);
-        }
-    }
-    let mut spans = Vec::new();
-    for listed in archive.list_all(CLUSTERS_DIR).await? {
-        if let Some(span) = ClusterSpan::parse(&listed.name) {
-            let backups = clusters.entry(span.cluster).or_default();
-            backups.seen_us = backups.seen_us.max(listed.modified_us);
-            spans.push(span);
-        }
-    }
-    let own_us = clusters.get(&cluster).map_or(Vec::new(), |own| own.modified_us.clone());
-    for (other, backups) in clusters {
-        let own_spans = spans.iter().filter(|span| span.cluster == other);
-        let is_obsolete = other != cluster && policy.is_obsolete(&own_us, backups.seen_us);
-        let (expired, first) = if is_obsolete {
-            (backups.bases.as_slice(), None)
-        } else {
-            let (expired, needed) = backups
-                .bases
-                .split_at(policy.count_expired_backups(&backups.modified_us));
-            (expired, needed.first())
-        };
-        if expired.is_empty() {
-            continue;
-        }
-        // Delete the segments before their base backups. If the deletion is interrupted, the next run still finds the
-        // expired base backups and deletes the remaining segments.
-        let segments = remove_segments(archive, other, first.map_or(u64::MAX, |first| first.index)).await?;
-        for base in expired {
-            archive.remove(&archive.base_backup_path(base)).await?;
-        }
-        if is_obsolete {
-            for span in own_spans {
-                archive.remove(&archive.span_path(span)).await?;
-            }
-        }
-        let cluster = format!("{other:016x}");
-        info!(
-            cluster,
-            is_obsolete,
-            copies = expired.len(),
-            segments,
-            "deleted expired objects from the log archive"
-        );
-    }
-    Ok(())
-}
-
-/// Deletes the log segments of `cluster` that end at or before entry `last`, and returns how many were deleted.
-async fn remove_segments(archive: &Archive, cluster: u64, last: u64) -> Result<usize, Error> {
-    let mut removed = 0;
-    loop {
-        let mut segments = archive.list_segments(cluster, 0).await?;
-        segments.retain(|object| object.last <= last);
-        if segments.is_empty() {
-            return Ok(removed);
-        }
-        removed += segments.len();
-        let remove = |object| async move { archive.remove(&archive.segment_path(cluster, &object)).await };
-        let mut removals = stream::iter(segments)
-            .map(remove)
-            .buffer_unordered(CONCURRENT_DELETES_MAX);
-        while let Some(result) = removals.next().await {
-            result?;
-        }
-    }
-}
-
-/// The base backups of one cluster.
-#[derive(Default)]
-struct ClusterBackups {
-    bases: Vec<BaseBackup>,
-    /// When each base backup was stored, in microseconds since the Unix epoch.
-    modified_us: Vec<i64>,
-    /// When the cluster last stored a base backup or a heartbeat, in microseconds since the Unix epoch.
-    seen_us: i64,
-}
-
-impl ClusterBackups {
-    fn add(&mut self, base: BaseBackup, modified_us: i64) {
-        self.bases.push(base);
-        self.modified_us.push(modified_us);
-        self.seen_us = self.seen_us.max(modified_us);
-    }
-}
-
-/// The retention policy for base backups, and the clock that determines their ages.
-struct ArchiveRetention {
-    retention: Retention,
-    clock: ClockSource,
-}
-
-impl ArchiveRetention {
-    /// Returns how many of a cluster's oldest base backups have expired, given their modification times in log order.
-    /// The last base backup before the retention window is kept, because restoring the oldest state in the window
-    /// starts from that base backup.
-    fn count_expired_backups(&self, modified_us: &[i64]) -> usize {
-        let by_days = self.retention.days.map(|days| {
-            let retention_us = days_to_us(days);
-            let ages = self.clock.ages_us(modified_us, retention_us);
-            ages.iter()
-                .skip(1)
-                .take_while(|age_us| **age_us >= retention_us)
-                .count()
-        });
-        let by_last = self.retention.last.map(|last| {
-            modified_us
-                .len()
-                .saturating_sub(usize::try_from(last).unwrap_or(usize::MAX))
-        });
-        // A base backup is kept if either rule retains it.
-        by_days.into_iter().chain(by_last).min().unwrap_or(0)
-    }
-
-    /// Returns whether the whole archive of another cluster has expired. `seen_us` is when the other cluster last
-    /// stored a base backup or heartbeat, and `own_us` lists when the current cluster stored its base backups. Two
-    /// conditions must hold:
-    ///
-    /// * The other cluster has been inactive for the retention period, and for at least [`INACTIVE_CLUSTER_DAYS_MIN`]
-    ///   days.
-    /// * The current cluster's base backups alone satisfy the retention policy, e.g. they cover all of `keep_days`.
-    fn is_obsolete(&self, own_us: &[i64], seen_us: i64) -> bool {
-        let absent_us = days_to_us(self.retention.days.unwrap_or(0).max(INACTIVE_CLUSTER_DAYS_MIN));
-        let later_us = own_us.iter().filter(|modified_us| **modified_us > seen_us);
-        let since_us: Vec<i64> = std::iter::once(&seen_us).chain(later_us).copied().collect();
-        let is_absent = self.clock.ages_us(&since_us, absent_us)[0] >= absent_us;
-        let covers_days = self.retention.days.is_none_or(|days| {
-            let ages = self.clock.ages_us(own_us, absent_us);
-            ages.first().is_some_and(|first_us| *first_us >= days_to_us(days))
-        });
-        let covers_last = self.retention.last.is_none_or(|last| own_us.len() as u64 >= last);
-        is_absent && covers_days && covers_last
-    }
+/// Returns whether the history that ends at `other` was active recently, or this cluster branched off from it recently.
+fn is_recent_conflict(contents: &ArchiveContents, state: &ArchiveState, other: &StoredPoint) -> bool {
+    let now_us = contents.last_seen_us(state.timeline.id);
+    let active_us = other.time_us.max(contents.last_seen_us(other.point.timeline));
+    let shared = contents.histories.log(other.point);
+    let branch = state
+        .log
+        .ends()
+        .iter()
+        .find(|end| shared.end_of(end.timeline).is_none());
+    let branch = branch.and_then(|end| contents.histories.timeline(end.timeline));
+    let branched_us = branch.map_or(0, |timeline| timeline.started_us);
+    now_us.saturating_sub(active_us.max(branched_us)) < CONFLICT_DURATION_US
 }

@@ -2,48 +2,49 @@
 //!
 //! ```text
 //!  main.sqlite.archive/copies/00c0ffee00c0ffee-00000000000000000100-20261220T203150123456.gz    base backup
-//!                             cluster ID       last index           its proposal time (UTC)
+//!                             timeline ID      last index           its proposal time (UTC)
 //!
 //!  main.sqlite.archive/00c0ffee00c0ffee/00000000000000000230-00000000000000000101-20261220T203152000001.gz
-//!                      cluster ID       last index           first index          last proposal time
+//!                      timeline ID      last index           first index          last proposal time
 //!
-//!  main.sqlite.archive/clusters/00c0ffee00c0ffee-20261220T203150123456-20261224T080000000000.gz
-//!                               cluster ID       archiving since       last heartbeat
+//!  main.sqlite.archive/timelines/00c0ffee00c0ffee-…                                             a `Record`
 //! ```
 //!
-//! Names sort in log order. The timestamp ensures that equal names have equal content: a cluster that was rolled back
-//! to an earlier state reuses indexes for different entries, but not at the same microsecond.
+//! The names of a timeline's segments sort in log order. A timeline and an index identify a state, so equal names have
+//! equal content.
 
 use chrono::{DateTime, NaiveDateTime, Utc};
+use store::history::{Origin, Point, Repair, Timeline};
 
-use crate::cluster_selector::parse_cluster_id;
+use crate::history_selector::parse_id;
 
 #[cfg(test)]
-mod tests {
-    mod clusters;
-    mod names;
-}
+mod tests;
 
 /// The directory of base backups.
 pub(super) const BASE_BACKUPS_DIR: &str = "copies";
 
-/// The directory that records which clusters archive to this location.
-pub(super) const CLUSTERS_DIR: &str = "clusters";
+/// The directory of [`Record`]s.
+pub(super) const RECORDS_DIR: &str = "timelines";
+
+/// The words that stand for the origins of timelines in object names.
+const ORIGIN_NAMES: [(Origin, &str); 4] = [
+    (Origin::Election, "election"),
+    (Origin::Founding, "founding"),
+    (Origin::Recovery, "recovery"),
+    (Origin::Restore, "restore"),
+];
 
 /// Timestamp format in object names.
 const NAME_TIME_FORMAT: &str = "%Y%m%dT%H%M%S%6f";
 
-/// The suffix of every object name.
+/// The suffix of the names of base backups and segments.
 const OBJECT_NAME_SUFFIX: &str = ".gz";
-
-/// Maximum tolerated clock skew between a cluster and the cluster that replaces it. Two archiving periods that overlap
-/// by no more than this are not considered concurrent.
-const CLOCK_SKEW_MAX_US: i64 = 600_000_000;
 
 /// Identifies a base backup, which is a copy of the whole database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct BaseBackup {
-    pub cluster: u64,
+    pub timeline: u64,
     /// The index of the last log entry that the base backup contains.
     pub index: u64,
     /// The proposal time of the last entry that changed the database, in microseconds since the Unix epoch. The initial
@@ -54,6 +55,7 @@ pub(super) struct BaseBackup {
 /// Identifies an archived log segment, which holds the contiguous entries `first..=last`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct LogSegment {
+    pub timeline: u64,
     pub last: u64,
     pub first: u64,
     /// The proposal time of the most recent entry, at or before index `last`, that changed the database. The unit is
@@ -61,21 +63,30 @@ pub(super) struct LogSegment {
     pub time_us: i64,
 }
 
-/// The period during which a cluster archived to this location.
+/// A fact about a timeline. The name of the object contains all of it, so that one listing describes every history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ClusterSpan {
-    pub cluster: u64,
-    /// The time of the cluster's first heartbeat (see `record_heartbeat`), in microseconds since the Unix epoch.
-    pub since_us: i64,
-    /// The time of the cluster's latest heartbeat, in microseconds since the Unix epoch.
-    pub until_us: i64,
+pub(super) enum Record {
+    /// The timeline exists. Stored before any other object of the timeline.
+    Timeline(Timeline),
+    /// A node was repaired, which marks its earlier base backups and hashes as suspect.
+    Repair(Repair),
+    /// The timeline's leader was running at the object's modification time. This lets the retention policy distinguish
+    /// an idle cluster from a cluster that no longer exists.
+    Heartbeat(u64),
 }
 
 impl BaseBackup {
+    pub fn point(&self) -> Point {
+        Point {
+            timeline: self.timeline,
+            index: self.index,
+        }
+    }
+
     pub fn name(&self) -> String {
         format!(
             "{:016x}-{:020}-{}{OBJECT_NAME_SUFFIX}",
-            self.cluster,
+            self.timeline,
             self.index,
             format_name_time(self.time_us)
         )
@@ -85,7 +96,7 @@ impl BaseBackup {
     pub fn parse(name: &str) -> Option<Self> {
         let [id, index, time] = split_object_name(name)?;
         Some(Self {
-            cluster: parse_cluster_id(id)?,
+            timeline: parse_id(id)?,
             index: index.parse().ok()?,
             time_us: parse_name_time(time)?,
         })
@@ -93,6 +104,14 @@ impl BaseBackup {
 }
 
 impl LogSegment {
+    /// Returns the state after the last entry.
+    pub fn point(&self) -> Point {
+        Point {
+            timeline: self.timeline,
+            index: self.last,
+        }
+    }
+
     pub fn name(&self) -> String {
         format!(
             "{:020}-{:020}-{}{OBJECT_NAME_SUFFIX}",
@@ -103,9 +122,10 @@ impl LogSegment {
     }
 
     /// Parses an object name. Returns `None` for unrelated objects.
-    pub fn parse(name: &str) -> Option<Self> {
+    pub fn parse(timeline: u64, name: &str) -> Option<Self> {
         let [last, first, time] = split_object_name(name)?;
         Some(Self {
+            timeline,
             last: last.parse().ok()?,
             first: first.parse().ok()?,
             time_us: parse_name_time(time)?,
@@ -113,33 +133,70 @@ impl LogSegment {
     }
 }
 
-impl ClusterSpan {
+impl Record {
+    /// Returns the ID of the timeline that the record is about.
+    pub fn timeline(&self) -> u64 {
+        match self {
+            Self::Timeline(timeline) => timeline.id,
+            Self::Repair(repair) => repair.after.timeline,
+            Self::Heartbeat(timeline) => *timeline,
+        }
+    }
+
     pub fn name(&self) -> String {
-        let since = format_name_time(self.since_us);
-        let until = format_name_time(self.until_us);
-        format!("{:016x}-{since}-{until}{OBJECT_NAME_SUFFIX}", self.cluster)
+        let fields = match self {
+            Self::Timeline(timeline) => {
+                let origin = ORIGIN_NAMES.iter().find(|(origin, _)| *origin == timeline.origin());
+                let parent = timeline.parent.unwrap_or_default();
+                format!(
+                    "{}-{:016x}-{:016x}-{}-{:016x}-{}-{}",
+                    origin.map_or("", |(_, name)| name),
+                    timeline.cluster,
+                    timeline.node,
+                    timeline.term,
+                    parent.timeline,
+                    parent.index,
+                    format_name_time(timeline.started_us)
+                )
+            }
+            Self::Repair(repair) => format!("repair-{:016x}-{}-{}", repair.node, repair.after.index, repair.index),
+            Self::Heartbeat(_) => "heartbeat".to_owned(),
+        };
+        format!("{:016x}-{fields}", self.timeline())
     }
 
     /// Parses an object name. Returns `None` for unrelated objects.
     pub fn parse(name: &str) -> Option<Self> {
-        let [id, since, until] = split_object_name(name)?;
-        Some(Self {
-            cluster: parse_cluster_id(id)?,
-            since_us: parse_name_time(since)?,
-            until_us: parse_name_time(until)?,
+        let parse_point = |timeline, index: &str| {
+            Some(Point {
+                timeline: parse_id(timeline)?,
+                index: index.parse().ok()?,
+            })
+        };
+        Some(match name.split('-').collect::<Vec<_>>()[..] {
+            [id, "heartbeat"] => Self::Heartbeat(parse_id(id)?),
+            [id, "repair", node, after, index] => Self::Repair(Repair {
+                node: parse_id(node)?,
+                after: parse_point(id, after)?,
+                index: index.parse().ok()?,
+            }),
+            [id, origin, cluster, node, term, parent, parent_index, started] => Self::Timeline(Timeline {
+                id: parse_id(id)?,
+                cluster: parse_id(cluster)?,
+                node: parse_id(node)?,
+                term: term.parse().ok()?,
+                origin: ORIGIN_NAMES.iter().find(|(_, name)| *name == origin)?.0.into(),
+                parent: Some(parse_point(parent, parent_index)?).filter(|parent| parent.timeline != 0),
+                started_us: parse_name_time(started)?,
+            }),
+            _ => return None,
         })
-    }
-
-    /// Returns whether the two spans belong to different clusters and overlap by more than the tolerated clock skew.
-    pub fn overlaps(&self, other: &Self) -> bool {
-        let is_before = |one: &Self, other: &Self| one.until_us <= other.since_us.saturating_add(CLOCK_SKEW_MAX_US);
-        self.cluster != other.cluster && !is_before(self, other) && !is_before(other, self)
     }
 }
 
-/// Returns the directory of a cluster's log segments.
-pub(super) fn segments_dir(cluster: u64) -> String {
-    format!("{cluster:016x}")
+/// Returns the directory of a timeline's log segments.
+pub(super) fn segments_dir(timeline: u64) -> String {
+    format!("{timeline:016x}")
 }
 
 /// Returns the name at which to start a listing in order to skip all segments that end at or before `index`. The name

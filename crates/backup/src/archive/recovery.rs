@@ -3,38 +3,45 @@
 //! Recovery downloads the last base backup before the target, and replays log segments until it reaches the target. A
 //! target time can be ambiguous. For example, if a leader's clock was set back from 10:30 to 10:00, then 10:15 occurs
 //! twice in the log. Recovery then fails, and the user must specify an index instead.
+//!
+//! Recovery reads only the objects of one [history](store::history). Indexes start over after a restore, so an index
+//! refers to the history's latest log, while a time or a listing can reach back into the logs of its ancestors.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::fmt::Display;
+use std::fs::File;
 use std::io::BufReader;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use flate2::read::MultiGzDecoder;
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{Stream, StreamExt, TryStreamExt, future};
+use protocol::Position;
 use service::backup_storage::{ArchiveFilter, ArchivedEntrySummary, LogArchiveReader, RecoveredDatabase};
-use service::backup_storage::{Progress, Stage};
+use service::backup_storage::{ArchiveRehearsal, Progress, RecoveryOptions, Stage};
 use store::environment::{BoxFuture, Runner};
+use store::history::{History, Origin, Point, StoredPoint};
 use store::node::archive::{
     ArchiveReplay, ArchiveSegment, ClockRegression, MonotonicRange, RecoveryTarget, ReplayStop,
 };
 use store::node::backup::Revision;
 use store::{LocalExtension, Node};
-use tokio::sync::Semaphore;
+use tempfile::TempDir;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 
-use crate::archive::heartbeat::describe_spans;
-use crate::archive::names::{BaseBackup, ClusterSpan, LogSegment};
+use crate::archive::contents::ArchiveContents;
+use crate::archive::names::{BaseBackup, LogSegment};
 use crate::archive::objects::Archive;
-use crate::archive::timestamp::{format_utc, parse_time};
 use crate::blocking::run_blocking;
-use crate::cluster_selector::{ClusterSelector, parse_cluster_id};
 use crate::config::{self, AutoBackup};
 use crate::download::consume_download;
 use crate::error::Error;
+use crate::history_selector::HistorySelector;
 use crate::local_database::SCRATCH_PREFIX;
 use crate::storage::Destination;
+use crate::timestamp::{format_utc, parse_time};
 
 /// Number of log segments to prefetch. Segments are small, so request latency dominates the download time.
 const PREFETCHED_SEGMENTS_MAX: usize = 8;
@@ -50,10 +57,61 @@ pub const DEFAULT_LIST_WINDOW_US: i64 = 3_600_000_000;
 /// A log archive opened for point-in-time recovery.
 pub struct Recovery {
     archive: Archive,
-    /// The base backups, ordered by time.
-    bases: Vec<BaseBackup>,
-    spans: Vec<ClusterSpan>,
-    selector: ClusterSelector,
+    contents: ArchiveContents,
+    scope: Scope,
+    verification: Verification,
+    /// When the archive was opened, in microseconds since the Unix epoch.
+    opened_us: i64,
+}
+
+/// The histories from which a recovery may read.
+enum Scope {
+    /// The history of a running cluster's database, which ends at this point.
+    Own(Point),
+    /// The history that the selector picks among the archived states.
+    Selected(HistorySelector, Vec<StoredPoint>),
+}
+
+/// Whether a recovery guards against data from a node that had diverged.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Verification {
+    Enabled,
+    /// The operator accepts a suspect base backup, and a result that differs from the recorded hashes.
+    Skipped,
+}
+
+/// The last archived entry of a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ArchiveEnd {
+    /// The entry's index, and the term of the leader that archived it.
+    pub position: Position,
+    /// The time of the last archived write, in microseconds since the Unix epoch.
+    pub time_us: i64,
+}
+
+/// Returns how far `cluster` has archived its log to the location in the `-auto-backup` file at `path`. Returns `None` if
+/// the file does not enable archiving.
+///
+/// # Errors
+///
+/// Fails if the archive cannot be read, or does not contain exactly one history of the cluster.
+pub async fn fetch_archive_end(path: &Path, cluster: u64) -> Result<Option<ArchiveEnd>, Error> {
+    let config = AutoBackup::read(path)?;
+    if config.archive_delay.is_none() {
+        return Ok(None);
+    }
+    let recovery = Recovery::from_destination(config.destination, HistorySelector::Named(cluster)).await?;
+    let (point, time_us) = recovery.fetch_end(RecoveryTarget::End).await?;
+    let term = recovery
+        .contents
+        .histories
+        .timeline(point.timeline)
+        .map_or(0, |it| it.term);
+    let position = Position {
+        term,
+        index: point.index,
+    };
+    Ok(Some(ArchiveEnd { position, time_us }))
 }
 
 /// A human-readable summary of an archived log entry.
@@ -61,6 +119,8 @@ pub struct Recovery {
 pub struct ListedEntry {
     /// The entry's index.
     pub index: u64,
+    /// If the entry precedes a restore, the ID of the history to which `index` refers.
+    pub history: Option<u64>,
     /// When the entry was proposed, in microseconds since the Unix epoch.
     pub time_us: i64,
     /// The entry's SQL statements, or a description if it has none.
@@ -74,30 +134,44 @@ pub struct ListedEntry {
 pub type RecoveryProgress<'p> = &'p mut (dyn FnMut(u64, i64) + Send);
 
 impl Recovery {
-    /// Opens the log archive that the configuration file at `path` refers to. `cluster` is the ID of the cluster to
-    /// restore, which is needed if several clusters archived concurrently.
+    /// Opens the log archive that the configuration file at `path` refers to. `cluster` is the ID of the cluster or
+    /// history to restore, which is needed if the archive contains several candidates.
     ///
     /// # Errors
     ///
-    /// Fails if the configuration is invalid, the bucket is unreachable, or the archive has no matching base backup.
+    /// Fails if the configuration is invalid, the bucket is unreachable, or the archive has no base backup.
     pub async fn open(path: &Path, cluster: Option<&str>) -> Result<Self, Error> {
-        let selector = match cluster {
-            None => ClusterSelector::Any,
-            Some(text) => ClusterSelector::Only(parse_cluster_id(text).ok_or_else(|| {
-                Error::Invalid(format!("invalid cluster ID {text:?}; expected 16 hexadecimal digits"))
-            })?),
-        };
+        let selector = HistorySelector::parse(cluster.unwrap_or_default()).map_err(Error::Invalid)?;
         Self::from_destination(Arc::new(config::read_destination(path)?), selector).await
     }
 
     /// Opens the log archive for the backups at `destination`.
     pub(crate) async fn from_destination(
         destination: Arc<Destination>,
-        selector: ClusterSelector,
+        selector: HistorySelector,
     ) -> Result<Self, Error> {
+        let mut recovery = Self::with_scope(destination, Scope::Own(Point::default())).await?;
+        let stored = recovery.contents.fetch_stored_points(&recovery.archive, None).await?;
+        if selector != HistorySelector::Latest {
+            selector.select(&recovery.contents.histories, &stored, &recovery.archive.describe())?;
+        }
+        recovery.scope = Scope::Selected(selector, stored);
+        Ok(recovery)
+    }
+
+    /// Opens the log archive for a recovery of the history of the database at `revision`.
+    async fn for_database(destination: Arc<Destination>, revision: &Revision) -> Result<Self, Error> {
+        let head = revision.lineage.head().unwrap_or_default();
+        let mut recovery = Self::with_scope(destination, Scope::Own(head)).await?;
+        recovery.contents.histories.add_lineage(&revision.lineage);
+        Ok(recovery)
+    }
+
+    async fn with_scope(destination: Arc<Destination>, scope: Scope) -> Result<Self, Error> {
+        let opened_us = chrono::Utc::now().timestamp_micros();
         let archive = Archive::new(destination);
-        let mut bases = archive.list_base_backups().await?;
-        if bases.is_empty() {
+        let contents = ArchiveContents::read(&archive).await?;
+        if contents.bases.is_empty() {
             return Err(Error::Bucket {
                 what: format!("open log archive {}", archive.describe()),
                 reason: "archive is empty; to enable archiving, start the cluster with -auto-backup and set \
@@ -106,32 +180,31 @@ impl Recovery {
                 is_not_found: true,
             });
         }
-        if let ClusterSelector::Only(cluster) = selector {
-            bases.retain(|base| base.cluster == cluster);
-        }
-        if bases.is_empty() {
-            return Err(Error::Invalid(format!(
-                "{} has no base backup of the specified cluster; check the cluster ID",
-                archive.describe()
-            )));
-        }
-        bases.sort_unstable_by_key(|base| base.time_us);
-        let spans = archive.list_cluster_spans().await?;
         Ok(Self {
             archive,
-            bases,
-            spans,
-            selector,
+            contents,
+            scope,
+            verification: Verification::Enabled,
+            opened_us,
         })
+    }
+
+    /// Makes the recovery ignore the recorded hashes, and use a suspect base backup if no other reaches the target.
+    pub fn skip_verification(&mut self) {
+        self.verification = Verification::Skipped;
+    }
+
+    /// Returns when the archive was opened, in microseconds since the Unix epoch.
+    pub fn opened_us(&self) -> i64 {
+        self.opened_us
     }
 
     /// Returns a one-line description of the restorable time range.
     pub(crate) async fn fetch_summary(&self) -> Result<String, Error> {
         let end = format_utc(self.fetch_end_time_us(RecoveryTarget::End).await?);
-        let begin = self
-            .bases
-            .first()
-            .map_or_else(String::new, |base| format_utc(base.time_us));
+        let logs = self.select_logs(RecoveryTarget::End)?;
+        let bases = logs.iter().flat_map(|log| self.contents.base_backups_in(log));
+        let begin = format_utc(bases.map(|base| base.time_us).min().unwrap_or(0));
         Ok(format!(
             "{} contains writes from {begin} to {end} UTC",
             self.archive.describe()
@@ -152,30 +225,34 @@ impl Recovery {
         extensions: Vec<LocalExtension>,
         progress: RecoveryProgress<'_>,
     ) -> Result<ArchiveReplay, Error> {
-        let until = self.resolve_target(until).await?;
-        let base = self.base_backup_before(until)?;
+        let log = self.select_log(until)?;
+        let until = self.resolve_target(&log, until).await?;
+        let base = self.choose_base_backup(&log, until).await?;
         progress(base.index, base.time_us);
         let mut replay = self.start_replay(&base, dir, extensions).await?;
-        let mut segments = Box::pin(self.fetch_segments_after(base.cluster, base.index, i64::MIN));
-        while let Some((object, segment)) = segments.next().await {
+        let mut segments = Box::pin(self.fetch_segments_after(&log, base.index, i64::MIN));
+        while until != RecoveryTarget::Index(replay.index())
+            && let Some(segment) = segments.next().await
+        {
             let segment = segment?;
-            if object.last <= replay.index() {
-                continue;
-            }
             let applied = run_blocking(move || Ok((replay.apply(&segment, until), replay)));
             let reached;
             (reached, replay) = applied.await.map_err(Error::file("replay the log"))?;
             progress(replay.index(), replay.revision().clock_us);
-            let reached = reached.map_err(|error| {
-                let error = common::error_chain(&error);
-                let last = replay.last_valid_index();
-                Error::Invalid(format!(
-                    "{error}; the archive is intact up to entry {last}, which you can restore with --index {last}"
-                ))
-            });
+            let reached = reached.map_err(|error| explain_replay_error(&error, replay.last_valid_index()));
             if reached? == ReplayStop::TargetReached {
-                break;
+                return Ok(replay);
             }
+        }
+        // If a base backup follows, the segments have ended at a gap, and not at the end of the archive.
+        let last = replay.index();
+        let mut bases = self.contents.base_backups_in(&log).into_iter();
+        if until != RecoveryTarget::Index(last)
+            && let Some(next) = bases.find(|base| base.index > last)
+            && next.time_us != replay.revision().clock_us
+        {
+            let gap = format!("entries {} to {} are not in the archive", last + 1, next.index);
+            return Err(explain_replay_error(&store::Error::Archive(gap), last));
         }
         Ok(replay)
     }
@@ -188,20 +265,45 @@ impl Recovery {
         until: RecoveryTarget,
         show: &mut (dyn FnMut(ListedEntry) + Send),
     ) -> Result<(), Error> {
-        let cluster = self.select_cluster(until)?;
+        let logs = self.select_logs(until)?;
+        for (age, log) in logs.iter().enumerate().rev() {
+            let is_latest = age == 0;
+            let history = if is_latest {
+                None
+            } else {
+                log.ends().last().map(|end| end.timeline)
+            };
+            let until = match until {
+                RecoveryTarget::Index(_) if !is_latest => RecoveryTarget::End,
+                until => until,
+            };
+            let mut show = |entry| show(ListedEntry { history, ..entry });
+            self.list_log(log, since_us, until, &mut show).await?;
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::list`], for one log of the history.
+    async fn list_log(
+        &self,
+        log: &History,
+        since_us: i64,
+        until: RecoveryTarget,
+        show: &mut (dyn FnMut(ListedEntry) + Send),
+    ) -> Result<(), Error> {
         // Timestamps increase monotonically only from the last clock regression onward. Before that point in the log, a
         // timestamp later than the target does not end the scan, because earlier timestamps may still follow.
         let ordered_from = self
-            .fetch_clock_regressions(cluster)
+            .fetch_clock_regressions(log)
             .await?
             .last()
             .map_or(0, |step| step.index);
-        let bases = self.base_backups_of(cluster);
+        let bases = self.contents.base_backups_in(log);
         let earlier = bases.iter().take_while(|base| base.time_us <= since_us).last();
         let after = earlier.map_or(0, |base| base.index);
         let mut last_shown_index = 0;
-        let mut segments = Box::pin(self.fetch_segments_after(cluster, after, since_us));
-        while let Some((_, segment)) = segments.next().await {
+        let mut segments = Box::pin(self.fetch_segments_after(log, after, since_us));
+        while let Some(segment) = segments.next().await {
             for entry in segment?.entries {
                 let described = entry.describe()?;
                 let Some(time_us) = described.time_us else { continue };
@@ -216,6 +318,7 @@ impl Recovery {
                     last_shown_index = entry.index;
                     show(ListedEntry {
                         index: entry.index,
+                        history: None,
                         time_us,
                         text: described.text,
                         has_error: described.has_error,
@@ -228,30 +331,35 @@ impl Recovery {
 
     /// Returns the time of the last archived write, in microseconds since the Unix epoch. If `until` is a log index,
     /// only log segments that start at or before that index are considered. Any other kind of target does not limit the
-    /// result, and only selects the cluster and the base backup from which the search starts.
+    /// result, and only selects the history and the base backup from which the search starts.
     pub async fn fetch_end_time_us(&self, until: RecoveryTarget) -> Result<i64, Error> {
-        let base = self.base_backup_before(until)?;
-        let mut end_us = base.time_us;
-        let mut index = base.index;
-        loop {
-            let segments = self.archive.list_segments(base.cluster, index).await?;
-            let Some(last) = segments.last() else { return Ok(end_us) };
-            index = last.last;
-            let wanted = |object: &&LogSegment| !matches!(until, RecoveryTarget::Index(index) if object.first > index);
-            match segments.iter().rev().find(wanted) {
-                Some(object) => end_us = object.time_us,
-                None => return Ok(end_us),
+        Ok(self.fetch_end(until).await?.1)
+    }
+
+    /// Like [`Self::fetch_end_time_us`], but also returns the last archived state.
+    async fn fetch_end(&self, until: RecoveryTarget) -> Result<(Point, i64), Error> {
+        let log = self.select_log(until)?;
+        let base = self.base_backup_before(&log, until)?;
+        let mut end = (base.point(), base.time_us);
+        let mut segments = self.archive.list_segments_in(&log, base.index);
+        while let Some(object) = segments.try_next().await? {
+            if matches!(until, RecoveryTarget::Index(index) if object.first > index) {
+                break;
+            }
+            if object.last >= end.0.index {
+                end = (object.point(), object.time_us);
             }
         }
+        Ok(end)
     }
 
     /// Resolves a target time to the range of the log that contains that time. Fails if a clock change makes the time
     /// ambiguous. Other kinds of targets are returned unchanged.
-    async fn resolve_target(&self, until: RecoveryTarget) -> Result<RecoveryTarget, Error> {
+    async fn resolve_target(&self, log: &History, until: RecoveryTarget) -> Result<RecoveryTarget, Error> {
         let RecoveryTarget::Time(time_us) = until else {
             return Ok(until);
         };
-        let clock_regressions = self.fetch_clock_regressions(self.select_cluster(until)?).await?;
+        let clock_regressions = self.fetch_clock_regressions(log).await?;
         let found = MonotonicRange::all_containing(time_us, &clock_regressions, chrono::Utc::now().timestamp_micros());
         if let [range] = found[..] {
             return Ok(RecoveryTarget::TimeIn(time_us, range));
@@ -270,82 +378,131 @@ impl Recovery {
 
     /// Returns the entries at which write timestamps go backward. Only the last log segment is downloaded, because each
     /// segment also lists the clock regressions of all earlier segments.
-    async fn fetch_clock_regressions(&self, cluster: u64) -> Result<Vec<ClockRegression>, Error> {
-        for base in self.base_backups_of(cluster).iter().rev() {
-            let mut last = None;
-            let mut after = base.index;
-            while let Some(object) = self.archive.list_segments(cluster, after).await?.pop() {
-                after = object.last;
-                last = Some(object);
-            }
-            if let Some(object) = last {
-                return Ok(self.archive.fetch_segment(cluster, &object).await?.clock_regressions);
+    async fn fetch_clock_regressions(&self, log: &History) -> Result<Vec<ClockRegression>, Error> {
+        for base in self.contents.base_backups_in(log).iter().rev() {
+            if let Some(object) = self.archive.find_last_segment_in(log, base.index).await? {
+                return Ok(self.archive.fetch_segment(&object).await?.clock_regressions);
             }
         }
         Ok(Vec::new())
     }
 
-    /// Returns a cluster's base backups in log order.
-    fn base_backups_of(&self, cluster: u64) -> Vec<BaseBackup> {
-        let bases = self.bases.iter().filter(|base| base.cluster == cluster);
-        let mut bases: Vec<BaseBackup> = bases.copied().collect();
-        bases.sort_unstable_by_key(|base| base.index);
-        bases
+    /// Returns the latest base backup in `log` that contains no entry after `until`.
+    fn base_backup_before(&self, log: &History, until: RecoveryTarget) -> Result<BaseBackup, Error> {
+        let bases = self.contents.base_backups_in(log);
+        if let Some(found) = bases.iter().rfind(|base| precedes_target(base, until)) {
+            return Ok(*found);
+        }
+        let archive = self.archive.describe();
+        let mut message = match bases.first() {
+            Some(first) => format!(
+                "recovery target precedes the start of this history in {archive}, which begins with entry {} at {}",
+                first.index,
+                format_utc(first.time_us)
+            ),
+            None => format!("{archive} has no base backup of this history"),
+        };
+        let histories = &self.contents.histories;
+        let others = self
+            .contents
+            .bases
+            .iter()
+            .filter(|base| !log.contains(base.object.point()));
+        let others: BTreeSet<u64> = others
+            .filter_map(|base| histories.cluster_of(base.object.timeline))
+            .collect();
+        if !others.is_empty() {
+            let others = Vec::from_iter(others.iter().map(|cluster| format!("{cluster:016x}"))).join(", ");
+            message.push_str(&format!(
+                "; to use another history, specify --cluster with one of: {others}"
+            ));
+        }
+        Err(Error::Invalid(message))
     }
 
-    /// Returns the latest base backup that contains no entry after `until`.
-    fn base_backup_before(&self, until: RecoveryTarget) -> Result<BaseBackup, Error> {
-        let bases = self.base_backups_of(self.select_cluster(until)?);
-        let first = bases.first();
-        let found = bases.iter().rfind(|base| match until {
-            RecoveryTarget::Time(time_us) => base.time_us <= time_us,
-            RecoveryTarget::TimeIn(time_us, range) => {
-                base.index < range.first || base.index < range.end && base.time_us <= time_us
-            }
-            RecoveryTarget::Index(index) => base.index <= index,
-            RecoveryTarget::End => true,
-        });
-        found.copied().ok_or_else(|| {
-            let first = first.map_or_else(String::new, |base| {
-                format!("entry {} at {}", base.index, format_utc(base.time_us))
-            });
-            Error::Invalid(format!(
-                "recovery target precedes the start of {}, which begins with {first}",
-                self.archive.describe()
-            ))
-        })
-    }
-
-    /// Returns the ID of the cluster to recover. Unless `selector` specifies a cluster, this is the cluster with the
-    /// most recent base backup before the target. Fails if another cluster archived concurrently with it.
-    fn select_cluster(&self, until: RecoveryTarget) -> Result<u64, Error> {
-        let is_before_target = |base: &&BaseBackup| until.time_us().is_none_or(|time_us| base.time_us <= time_us);
-        let candidates = || self.bases.iter().filter(is_before_target).map(|base| base.cluster);
-        if let ClusterSelector::Prefer(own) = self.selector
-            && candidates().any(|cluster| cluster == own)
+    /// Returns the base backup from which to replay `log`. A suspect base backup is bypassed by replaying from an
+    /// earlier one.
+    async fn choose_base_backup(&self, log: &History, until: RecoveryTarget) -> Result<BaseBackup, Error> {
+        let is_suspect = |base: &BaseBackup| self.contents.histories.is_suspect(base.point());
+        let latest = self.base_backup_before(log, until)?;
+        if !is_suspect(&latest) {
+            return Ok(latest);
+        }
+        let mut bases = self.contents.base_backups_in(log).into_iter();
+        if let Some(trusted) = bases.rfind(|base| base.index <= latest.index && !is_suspect(base))
+            && self.has_all_entries(log, trusted.index, latest.index).await?
         {
-            return Ok(own);
+            return Ok(trusted);
         }
-        let Some(last) = candidates().next_back() else {
-            // The target precedes all base backups. Return the oldest cluster, so that the error that
-            // `base_backup_before` then reports shows where the archive begins.
-            return Ok(self.bases.first().map_or(0, |base| base.cluster));
-        };
-        let is_concurrent = |span: &&ClusterSpan| {
-            let own = self.spans.iter().filter(|span| span.cluster == last);
-            candidates().any(|cluster| cluster == span.cluster) && own.clone().any(|own| own.overlaps(span))
-        };
-        let mut concurrent: Vec<ClusterSpan> = self.spans.iter().filter(is_concurrent).copied().collect();
-        if concurrent.is_empty() {
-            return Ok(last);
+        match self.verification {
+            Verification::Skipped => Ok(latest),
+            Verification::Enabled => Err(Error::Invalid(format!(
+                "the base backup at entry {} is suspect, because the node that took it had to be repaired later, and \
+                 no earlier base backup reaches the target; choose a target after the repair, or use it anyway with \
+                 {FORCE_HINT}",
+                latest.index
+            ))),
         }
-        concurrent.extend(self.spans.iter().filter(|span| span.cluster == last));
-        Err(Error::Invalid(format!(
-            "{} contains several clusters that ran concurrently: {}; select one with --cluster ID, or with \
-             \"cluster\" in the -auto-restore file",
-            self.archive.describe(),
-            describe_spans(&concurrent)
-        )))
+    }
+
+    /// Returns whether the entries `after + 1..=last` of `log` are archived.
+    async fn has_all_entries(&self, log: &History, after: u64, last: u64) -> Result<bool, Error> {
+        let mut reached = after;
+        let mut segments = self.archive.list_segments_in(log, after);
+        while reached < last
+            && let Some(object) = segments.try_next().await?
+            && object.first <= reached + 1
+        {
+            reached = reached.max(object.last.min(log.end_of(object.timeline).unwrap_or(0)));
+        }
+        Ok(reached >= last)
+    }
+
+    /// Returns the logs of the history to recover, latest first. Never empty.
+    fn select_logs(&self, until: RecoveryTarget) -> Result<Vec<History>, Error> {
+        let histories = &self.contents.histories;
+        let (selector, stored) = match &self.scope {
+            Scope::Own(head) => return Ok(histories.logs(*head)),
+            Scope::Selected(selector, stored) => (selector, stored),
+        };
+        // A cluster that started after the target time had not superseded anything at that time.
+        let mut existing = stored.clone();
+        if let (HistorySelector::Latest, Some(time_us)) = (selector, until.time_us()) {
+            let started = self.find_clusters_started_by(stored, time_us);
+            existing.retain(|it| started.contains(&histories.cluster_of(it.point.timeline)));
+        }
+        let stored = if existing.is_empty() { stored } else { &existing };
+        let head = selector.select(histories, stored, &self.archive.describe())?;
+        // Include the segments that have been archived since the archive was opened.
+        Ok(histories.logs(Point {
+            index: u64::MAX,
+            ..head
+        }))
+    }
+
+    /// Returns the IDs of the clusters that existed at `time_us`.
+    fn find_clusters_started_by(&self, stored: &[StoredPoint], time_us: i64) -> BTreeSet<Option<u64>> {
+        let histories = &self.contents.histories;
+        let bases = self.contents.bases.iter().filter(|base| base.object.time_us <= time_us);
+        let timelines = stored.iter().filter_map(|it| histories.timeline(it.point.timeline));
+        let recoveries = timelines.filter(|it| it.origin() == Origin::Recovery && it.started_us <= time_us);
+        let ids = bases.map(|base| base.object.timeline).chain(recoveries.map(|it| it.id));
+        ids.map(|id| histories.cluster_of(id)).collect()
+    }
+
+    /// Returns the log that contains the target.
+    fn select_log(&self, until: RecoveryTarget) -> Result<History, Error> {
+        let logs = self.select_logs(until)?;
+        let reaches_back = |log: &&History| {
+            let bases = self.contents.base_backups_in(log);
+            until.time_us().is_none() || bases.iter().any(|base| precedes_target(base, until))
+        };
+        Ok(logs
+            .iter()
+            .find(reaches_back)
+            .or(logs.first())
+            .cloned()
+            .unwrap_or_default())
     }
 
     /// Downloads `base` into `dir` and opens it for replay.
@@ -362,37 +519,69 @@ impl Recovery {
             ArchiveReplay::begin(&dir, extensions, Runner::Threads, &mut decompressed)
         };
         let (replay, _) = consume_download(download, &format!("read {}", base.name()), begin).await?;
-        Ok(replay?)
+        let invalid = |reason: &str| Error::Invalid(format!("could not use base backup {}: {reason}", base.name()));
+        let replay = replay.map_err(|error| invalid(&common::error_chain(&error)))?;
+        // The initial base backup precedes all timelines.
+        if replay.index() != base.index || base.index > 0 && replay.point() != base.point() {
+            return Err(invalid("its content belongs to another base backup"));
+        }
+        Ok(replay)
     }
 
-    /// Downloads, in order, the log segments that end after entry `index` and whose last write is at or after
-    /// `since_us`.
-    fn fetch_segments_after(
-        &self,
-        cluster: u64,
+    /// Downloads, in order, the segments with entries of `log` after entry `index` whose last write is at or after
+    /// `since_us`. Removes the entries of other histories, and the hashes that cannot be trusted.
+    fn fetch_segments_after<'a>(
+        &'a self,
+        log: &'a History,
         index: u64,
         since_us: i64,
-    ) -> impl Stream<Item = (LogSegment, Result<ArchiveSegment, Error>)> + '_ {
-        let pages = stream::unfold(Some(index), move |after| async move {
-            let page = self.archive.list_segments(cluster, after?).await;
-            match page {
-                Ok(segments) => {
-                    let last = segments.last()?.last;
-                    let wanted = segments.into_iter().filter(|object| object.time_us >= since_us);
-                    Some((wanted.map(Ok).collect::<Vec<_>>(), Some(last)))
-                }
-                Err(error) => Some((vec![Err(error)], None)),
+    ) -> impl Stream<Item = Result<ArchiveSegment, Error>> + Send + 'a {
+        let fetch = move |object: LogSegment| async move {
+            let mut segment = self.archive.fetch_segment(&object).await?;
+            segment.truncate_after(log.end_of(object.timeline).unwrap_or(0));
+            if self.verification == Verification::Skipped || self.contents.histories.is_suspect(object.point()) {
+                segment.discard_hashes();
             }
-        });
-        let segments = pages.flat_map(stream::iter);
-        let fetched = segments.map(move |object| async move {
-            match object {
-                Ok(object) => (object, self.archive.fetch_segment(cluster, &object).await),
-                Err(error) => (LogSegment::default(), Err(error)),
-            }
-        });
-        fetched.buffered((memory::limit() / MEMORY_BYTES_PER_PREFETCHED_SEGMENT).clamp(1, PREFETCHED_SEGMENTS_MAX))
+            Ok(segment)
+        };
+        let objects = self.archive.list_segments_in(log, index);
+        let wanted = objects.try_filter(move |object| future::ready(object.time_us >= since_us));
+        let prefetched = (memory::limit() / MEMORY_BYTES_PER_PREFETCHED_SEGMENT).clamp(1, PREFETCHED_SEGMENTS_MAX);
+        // Unlike `try_buffered`, this reports a failed listing only after the segments that precede it.
+        wanted
+            .map(move |object| async move { fetch(object?).await })
+            .buffered(prefetched)
+            .boxed()
     }
+}
+
+/// The commands that can override a suspect base backup or a hash mismatch.
+const FORCE_HINT: &str = "the --force option of quorlited restore or quorlite restore tables";
+
+/// Returns whether `base` contains no entry after `until`.
+fn precedes_target(base: &BaseBackup, until: RecoveryTarget) -> bool {
+    match until {
+        RecoveryTarget::Time(time_us) => base.time_us <= time_us,
+        RecoveryTarget::TimeIn(time_us, range) => {
+            base.index < range.first || base.index < range.end && base.time_us <= time_us
+        }
+        RecoveryTarget::Index(index) => base.index <= index,
+        RecoveryTarget::End => true,
+    }
+}
+
+/// Adds to a failed replay what can still be restored. `last` is the last index at which the replay was valid.
+fn explain_replay_error(error: &store::Error, last: u64) -> Error {
+    let mut message = format!(
+        "{}; the archive is intact up to entry {last}, which you can restore with --index {last}",
+        common::error_chain(error)
+    );
+    if matches!(error, store::Error::ArchiveMismatch(_)) {
+        message.push_str(&format!(
+            "; use the release that the cluster was running, or accept the difference with {FORCE_HINT}"
+        ));
+    }
+    Error::Invalid(message)
 }
 
 /// Estimated peak disk space that point-in-time recovery needs on a running node, as a multiple of the database size.
@@ -446,8 +635,9 @@ impl PastStateBuilder {
         metadata.map_or(0, |metadata| metadata.len())
     }
 
-    async fn build(&self, until: RecoveryTarget, progress: &Progress) -> Result<RecoveredDatabase, Error> {
-        let _permit = self.build_lock.acquire().await.map_err(|_| Error::Stopped)?;
+    /// Waits until no other recovery is running, and creates a directory for the next one.
+    async fn reserve_scratch_dir(&self) -> Result<(SemaphorePermit<'_>, TempDir), Error> {
+        let permit = self.build_lock.acquire().await.map_err(|_| Error::Stopped)?;
         let needed = RECOVERY_DISK_SPACE_FACTOR * self.database_bytes();
         let available = self.node.disk_headroom_bytes();
         if needed > available {
@@ -460,8 +650,21 @@ impl PastStateBuilder {
         let parent = self.node.database_dir();
         let dir = tempfile::Builder::new().prefix(SCRATCH_PREFIX).tempdir_in(&parent);
         let dir = dir.map_err(Error::file(format!("create a directory in {}", parent.display())))?;
+        Ok((permit, dir))
+    }
+
+    async fn build(
+        &self,
+        until: RecoveryTarget,
+        options: &RecoveryOptions,
+        progress: &Progress,
+    ) -> Result<RecoveredDatabase, Error> {
+        let (_permit, dir) = self.reserve_scratch_dir().await?;
         let current = self.node.fetch_revision().await?;
-        let recovery = self.open_recovery(&current).await?;
+        let mut recovery = self.open_recovery(&current, &options.cluster).await?;
+        if options.is_forced {
+            recovery.skip_verification();
+        }
         let mut report = |index, _| progress.set(Stage::Replaying { index });
         let extensions = self.node.extensions();
         let replay = recovery.build(until, dir.path(), extensions, &mut report).await?;
@@ -470,7 +673,8 @@ impl PastStateBuilder {
         let is_incomplete = match until {
             RecoveryTarget::Index(index) => reached.index < index,
             RecoveryTarget::Time(time_us) | RecoveryTarget::TimeIn(time_us, _) => {
-                current.is_same_cluster(&reached.id)
+                options.cluster.is_empty()
+                    && recovery.select_logs(until)?.first() == Some(&recovery.select_log(until)?)
                     && reached.clock_us < current.clock_us
                     && reached.clock_us < time_us
                     && recovery.fetch_end_time_us(until).await? <= reached.clock_us
@@ -487,29 +691,69 @@ impl PastStateBuilder {
         }
         Ok(RecoveredDatabase {
             replay,
-            cluster_id: recovery.select_cluster(until)?,
             dir_guard: Box::new(dir),
         })
     }
 
-    /// Opens the log archive, after waiting briefly for it to reach `current`. If other clusters archive to the same
-    /// location, recovery prefers this node's cluster.
-    async fn open_recovery(&self, current: &Revision) -> Result<Recovery, Error> {
-        let cluster = self.node.status().cluster_id;
-        let deadline = Instant::now() + self.archive_wait;
-        while !current.is_pristine && Instant::now() < deadline && !self.is_archived(cluster, current).await? {
-            tokio::time::sleep(ARCHIVE_POLL_INTERVAL).await;
+    /// Replays the history of `current` to the end of the archive in `dir`, and runs the checks that precede a load.
+    async fn rehearse(&self, current: &Revision, dir: &Path, progress: &Progress) -> Result<ArchiveRehearsal, Error> {
+        let recovery = self.open_recovery(current, "").await?;
+        let mut report = |index, _| progress.set(Stage::Replaying { index });
+        let extensions = self.node.extensions();
+        let replay = recovery
+            .build(RecoveryTarget::End, dir, extensions, &mut report)
+            .await?;
+        let reached = replay.revision();
+        if reached.index < current.index && reached.clock_us != current.clock_us {
+            return Err(Error::Invalid(format!(
+                "it ends at entry {} at {} UTC, but the database is at entry {}; check the archive's status on the leader",
+                reached.index,
+                format_utc(reached.clock_us),
+                current.index
+            )));
         }
-        Recovery::from_destination(Arc::clone(&self.destination), ClusterSelector::Prefer(cluster)).await
+        progress.set(Stage::Checking);
+        let matched_hashes = replay.matched_hashes();
+        let path = dir.join("restored.sqlite");
+        let file = File::create_new(&path);
+        let saved = run_blocking(move || Ok(replay.save_database(&mut file?)));
+        saved
+            .await
+            .map_err(Error::file(format!("write {}", path.display())))??;
+        service::recovery::validate_database_file(&self.node, path).await?;
+        Ok(ArchiveRehearsal {
+            index: reached.index,
+            time: SystemTime::UNIX_EPOCH + Duration::from_micros(reached.clock_us.max(0).unsigned_abs()),
+            matched_hashes,
+        })
     }
 
-    async fn is_archived(&self, cluster: u64, revision: &Revision) -> Result<bool, Error> {
+    /// Opens the log archive for the history that the user calls `name`. If `name` is empty, opens it for this database's
+    /// history, after waiting briefly for the archive to reach `current`.
+    async fn open_recovery(&self, current: &Revision, name: &str) -> Result<Recovery, Error> {
+        let destination = Arc::clone(&self.destination);
+        let selector = HistorySelector::parse(name).map_err(Error::Invalid)?;
+        if selector != HistorySelector::Latest {
+            return Recovery::from_destination(destination, selector).await;
+        }
+        let deadline = Instant::now() + self.archive_wait;
+        while !current.is_pristine && Instant::now() < deadline && !self.is_archived(current.index).await? {
+            tokio::time::sleep(ARCHIVE_POLL_INTERVAL).await;
+        }
+        // The leader may have begun a timeline in the meantime.
+        Recovery::for_database(destination, &self.node.fetch_revision().await?).await
+    }
+
+    async fn is_archived(&self, index: u64) -> Result<bool, Error> {
         let archive = Archive::new(Arc::clone(&self.destination));
-        let bases = archive.list_base_backups().await?;
-        let Some(base) = bases.iter().rfind(|base| base.cluster == cluster) else {
+        let mut contents = ArchiveContents::read(&archive).await?;
+        let lineage = self.node.fetch_revision().await?.lineage;
+        contents.histories.add_lineage(&lineage);
+        let log = contents.histories.log(lineage.head().unwrap_or_default());
+        let Some(base) = contents.base_backups_in(&log).pop() else {
             return Ok(false);
         };
-        Ok(base.index >= revision.index || !archive.list_segments(cluster, revision.index - 1).await?.is_empty())
+        Ok(base.index >= index || archive.find_last_segment_in(&log, index - 1).await?.is_some())
     }
 
     async fn list(
@@ -519,7 +763,9 @@ impl PastStateBuilder {
         filter: ArchiveFilter<'_>,
     ) -> Result<Vec<ArchivedEntrySummary>, Error> {
         let _permit = self.list_lock.acquire().await.map_err(|_| Error::Stopped)?;
-        let recovery = self.open_recovery(&self.node.fetch_revision().await?).await?;
+        let recovery = self
+            .open_recovery(&self.node.fetch_revision().await?, filter.cluster)
+            .await?;
         let since_us = match since_us {
             Some(since_us) => since_us,
             None => recovery
@@ -539,6 +785,7 @@ impl PastStateBuilder {
             let since_epoch = Duration::from_micros(u64::try_from(entry.time_us).unwrap_or(0));
             found.push_back(ArchivedEntrySummary {
                 index: entry.index,
+                history: entry.history,
                 time: SystemTime::UNIX_EPOCH + since_epoch,
                 text: entry.text.chars().take(LISTED_TEXT_CHARACTERS_MAX).collect(),
                 has_error: entry.has_error,
@@ -580,9 +827,22 @@ impl LogArchiveReader for PastStateBuilder {
     fn build<'a>(
         &'a self,
         at: &'a str,
+        options: &'a RecoveryOptions,
         progress: &'a Progress,
     ) -> BoxFuture<'a, Result<RecoveredDatabase, service::Error>> {
-        Box::pin(async move { self.build(parse_target(at)?, progress).await.map_err(to_rejected_error) })
+        Box::pin(async move {
+            self.build(parse_target(at)?, options, progress)
+                .await
+                .map_err(to_rejected_error)
+        })
+    }
+
+    fn rehearse<'a>(&'a self, progress: &'a Progress) -> BoxFuture<'a, Result<ArchiveRehearsal, service::Error>> {
+        Box::pin(async move {
+            let (_permit, dir) = self.reserve_scratch_dir().await.map_err(to_rejected_error)?;
+            let current = self.node.fetch_revision().await?;
+            Ok(self.rehearse(&current, dir.path(), progress).await?)
+        })
     }
 
     fn list<'a>(

@@ -16,8 +16,11 @@ use crate::blocking::run_blocking;
 use crate::error::{Error, StorageError};
 use crate::storage::object::{BackupMetadata, Download, LIST_PAGE_SIZE, ListedObject, ObjectUpload, StoredBackup};
 
-/// The file that holds the metadata of the latest backup.
+/// The file that describes the latest backup, as in rqlite.
 const METADATA_FILE: &str = "METADATA.json";
+
+/// The directory that holds the metadata of each backup, as `NAME.json`.
+const METADATA_DIR: &str = ".metadata";
 
 /// The suffix of temporary files that are still being written.
 const TEMP_SUFFIX: &str = ".unfinished";
@@ -33,6 +36,7 @@ const TEMP_FILE_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// ```text
 ///  DIR/main.sqlite        the backup: written to a temporary file, fsynced and renamed
 ///  DIR/METADATA.json      {"id":"INDEX","timestamp":UNIX_MS,"name":"/full/path/of/latest","revision":"…"}
+///  DIR/.metadata/NAME.json   the same for each backup, in place of the object metadata of a bucket
 ///  DIR/.….unfinished      temporary files, including files destined for a subdirectory
 /// ```
 #[derive(Debug)]
@@ -95,30 +99,28 @@ impl Directory {
         })))
     }
 
-    /// Reads the metadata of the latest backup. Fails if the backup file no longer exists.
-    pub fn read_metadata(&self) -> Result<StoredBackup, Error> {
-        let path = self.dir.join(METADATA_FILE);
-        let text = fs::read_to_string(&path).map_err(Error::file(format!("read {}", path.display())))?;
-        let metadata: Value = serde_json::from_str(&text).unwrap_or_default();
-        let field = |name: &str| metadata[name].as_str().unwrap_or_default().to_owned();
-        let latest = field("name");
-        let modified = fs::metadata(&latest).and_then(|file| file.modified());
-        let time = modified.map_err(Error::file(format!("find the latest backup file {latest}")))?;
-        let index = field("id").parse();
+    fn metadata_path(&self, name: &str) -> PathBuf {
+        self.dir.join(METADATA_DIR).join(format!("{name}.json"))
+    }
+
+    /// Reads the metadata of the backup called `name`, which is empty if another program stored the file.
+    pub fn read_metadata(&self, name: &str) -> Result<StoredBackup, Error> {
+        let path = self.dir.join(name);
+        let modified = fs::metadata(&path).and_then(|file| file.modified());
+        let time = modified.map_err(Error::file(format!("read {}", path.display())))?;
+        let path = self.metadata_path(name);
+        let bytes = ignore_not_found(fs::read(&path)).map_err(Error::file(format!("read {}", path.display())))?;
+        let metadata: Value = serde_json::from_slice(&bytes).unwrap_or_default();
+        let field = |name: &str| metadata[name].as_str().unwrap_or_default();
         let metadata = BackupMetadata {
-            index: index.map_err(|_| {
-                Error::Invalid(format!(
-                    "{} does not contain a valid log index in its \"id\" field",
-                    path.display()
-                ))
-            })?,
-            revision: field("revision"),
+            index: field("id").parse().unwrap_or(0),
+            revision: field("revision").to_owned(),
         };
         Ok(StoredBackup { metadata, time })
     }
 
     /// Writes the object to a temporary file, fsyncs it and renames it to `name`. For a backup, also replaces the
-    /// metadata file.
+    /// metadata files.
     pub async fn put(&self, name: &str, upload: ObjectUpload<'_>) -> Result<u64, Error> {
         let path = self.dir.join(name);
         let what = || format!("write {}", path.display());
@@ -149,12 +151,25 @@ impl Directory {
             })
         });
         let written = path.clone();
+        let metadata_path = self.metadata_path(name);
         let finished = run_blocking(move || {
+            let Some(metadata) = metadata else {
+                return persist_durably(file, &dir, &written);
+            };
+            // Remove the old metadata first. A crash then leaves a backup without a history, which is never
+            // overwritten or expired, instead of a backup with the history of its predecessor.
+            let metadata_dir = dir.join(METADATA_DIR);
+            DirBuilder::new().recursive(true).mode(0o755).create(&metadata_dir)?;
+            file.as_file().sync_all()?;
+            ignore_not_found(fs::remove_file(&metadata_path))?;
+            File::open(&metadata_dir)?.sync_all()?;
             persist_durably(file, &dir, &written)?;
-            let Some(metadata) = metadata else { return Ok(()) };
-            let mut file = create_temp_file(&dir)?;
-            file.write_all(metadata.to_string().as_bytes())?;
-            persist_durably(file, &dir, &dir.join(METADATA_FILE))
+            for (parent, path) in [(&metadata_dir, metadata_path), (&dir, dir.join(METADATA_FILE))] {
+                let mut file = create_temp_file(&dir)?;
+                file.write_all(metadata.to_string().as_bytes())?;
+                persist_durably(file, parent, &path)?;
+            }
+            Ok(())
         });
         finished.await.map_err(Error::file(what()))?;
         Ok(sent)
@@ -162,7 +177,15 @@ impl Directory {
 
     pub fn remove(&self, name: &str) -> Result<(), Error> {
         let path = self.dir.join(name);
-        fs::remove_file(&path).map_err(Error::file(format!("remove {}", path.display())))
+        let removed = fs::remove_file(&path).and_then(|()| ignore_not_found(fs::remove_file(self.metadata_path(name))));
+        removed.map_err(Error::file(format!("remove {}", path.display())))
+    }
+}
+
+fn ignore_not_found<T: Default>(result: io::Result<T>) -> io::Result<T> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(T::default()),
+        result => result,
     }
 }
 

@@ -138,9 +138,7 @@ impl GoogleBucket {
             .as_str()
             .and_then(|index| index.parse().ok());
         let metadata = BackupMetadata {
-            index: index.ok_or_else(|| {
-                StorageError::from_message(format!("metadata key {INDEX_METADATA_KEY} is missing from {path}"))
-            })?,
+            index: index.unwrap_or(0),
             revision: metadata[REVISION_METADATA_KEY].as_str().unwrap_or_default().to_owned(),
         };
         Ok(StoredBackup { metadata, time })

@@ -2,11 +2,12 @@
 //! an upload or a download.
 
 use std::pin::Pin;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use service::BodyStream;
+use store::history::Lineage;
 
 use crate::error::{Error, StorageError};
 
@@ -29,14 +30,52 @@ pub(crate) struct ListedObject {
     pub bytes: u64,
 }
 
-/// Metadata that is stored with a backup and used to determine whether the backup is up to date.
-#[derive(Clone, Debug, PartialEq, Eq)]
+impl ListedObject {
+    /// Returns when the object was stored.
+    pub fn time(&self) -> SystemTime {
+        SystemTime::UNIX_EPOCH + Duration::from_micros(self.modified_us.max(0).unsigned_abs())
+    }
+}
+
+/// Metadata that is stored with a backup and used to determine whether the backup is up to date, and whose it is.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BackupMetadata {
     /// The index of the last log entry in the backup. rqlite stores the same value.
     pub index: u64,
-    /// A tag that identifies the backup's content; see `Destination::revision_tag`. Empty if Quorlite did not create
-    /// the backup.
+    /// `TAG.TIME.LINEAGE`: the `Destination::revision_tag` that identifies the content, and the [`Stamp`], whose lineage
+    /// is in hexadecimal. Empty if Quorlite did not create the backup.
     pub revision: String,
+}
+
+/// What a backup descends from.
+pub(crate) struct Stamp {
+    /// When the backup was taken, in microseconds since the Unix epoch. Unlike the modification time, it survives a copy.
+    pub time_us: i64,
+    pub lineage: Lineage,
+}
+
+impl BackupMetadata {
+    pub fn new(index: u64, tag: &str, stamp: &Stamp) -> Self {
+        let lineage = Vec::from_iter(stamp.lineage.to_bytes().iter().map(|byte| format!("{byte:02x}")));
+        let revision = format!("{tag}.{}.{}", stamp.time_us, lineage.concat());
+        Self { index, revision }
+    }
+
+    /// Returns the tag that identifies the backup's content.
+    pub fn tag(&self) -> &str {
+        self.revision.split('.').next().unwrap_or_default()
+    }
+
+    /// Returns `None` if the backup has no valid stamp.
+    pub fn stamp(&self) -> Option<Stamp> {
+        let (time, digits) = self.revision.split_once('.')?.1.split_once('.')?;
+        let parse_byte = |start| u8::from_str_radix(digits.get(start..start + 2)?, 16).ok();
+        let bytes: Option<Vec<u8>> = (0..digits.len()).step_by(2).map(parse_byte).collect();
+        Some(Stamp {
+            time_us: time.parse().ok()?,
+            lineage: Lineage::from_bytes(&bytes?)?,
+        })
+    }
 }
 
 /// A backup at the destination.

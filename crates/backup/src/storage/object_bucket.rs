@@ -200,11 +200,7 @@ impl ObjectBucket {
         let [index_key, revision] = self.metadata_keys;
         let index = value(index_key).and_then(|index| index.parse().ok());
         let metadata = BackupMetadata {
-            index: index.ok_or_else(|| {
-                StorageError::from_message(format!(
-                    "metadata key {index_key} is missing or does not contain a log index"
-                ))
-            })?,
+            index: index.unwrap_or(0),
             revision: value(revision).map(|revision| revision.to_string()).unwrap_or_default(),
         };
         Ok(StoredBackup { metadata, time })

@@ -53,8 +53,7 @@ impl Schedule {
     /// is missing from the latest backup can have been made, or `None` if there is no such change.
     pub fn observe_revision(&mut self, revision: &Revision, tag: &str, now: SystemTime) -> Option<SystemTime> {
         // A follower can be behind the backup.
-        let is_stored =
-            |latest: &StoredBackup| latest.metadata.revision == tag || latest.metadata.index > revision.index;
+        let is_stored = |latest: &StoredBackup| latest.metadata.tag() == tag || latest.metadata.index > revision.index;
         if revision.is_pristine || self.latest.as_ref().is_some_and(is_stored) {
             self.unchanged_at = Some(now);
             return None;

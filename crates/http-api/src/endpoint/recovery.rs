@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | `GET /quorlite/backups` | Lists the automatic backups. |
 //! | `POST /quorlite/backups` | Takes an automatic backup now. |
-//! | `POST /quorlite/backups/verify` | Checks that a backup can be restored. |
+//! | `POST /quorlite/backups/verify` | Checks that a backup and the log archive can be restored. |
 //! | `POST /quorlite/restore/backup` | Replaces the database with a backup. |
 //! | `GET`, `POST /quorlite/restore/tables` | Previews or performs the restore of tables to a point in time. |
 //!
@@ -17,12 +17,12 @@ use bytes::Bytes;
 use futures_util::stream;
 use hyper::StatusCode;
 use serde_json::{Value, json};
-use service::backup_storage::{ListedBackup, Progress, Stage};
-use service::recovery::{TableChange, TableRestoreReport, TableRestoreRequest};
+use service::backup_storage::{ListedBackup, Progress, Relation, Stage};
+use service::recovery::{DrillPlan, DrillReport, TableChange, TableRestoreReport, TableRestoreRequest};
 use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, ResponseBody, authorize};
 
 use crate::endpoint::PathMatch::Exactly;
-use crate::endpoint::transfer::parse_tables;
+use crate::endpoint::transfer::{parse_recovery_options, parse_tables};
 use crate::endpoint::{ApiRoute, GET, HandlerResult, POST, json_route};
 use crate::failure;
 use crate::json::writer::format_time;
@@ -58,9 +58,13 @@ fn reject(request: &ApiRequest) -> impl FnOnce(Error) -> Box<ApiResponse> {
 
 async fn list_backups(request: &mut ApiRequest) -> HandlerResult {
     let catalog = request.service().backup_catalog().map_err(reject(request))?;
-    let backups = catalog.list().await.map_err(reject(request))?;
-    let backups: Vec<Value> = backups.iter().map(format_backup).collect();
-    let tree = json!({"destination": catalog.describe(), "backups": backups});
+    let listing = catalog.list().await.map_err(reject(request))?;
+    let tree = json!({
+        "destination": catalog.describe(),
+        "backups": Value::from_iter(listing.backups.iter().map(format_backup)),
+        "default": listing.default.as_ref().ok(),
+        "no_default_reason": listing.default.as_ref().err(),
+    });
     Ok(ApiResponse::json_value(&tree, request.params.has_flag("pretty")))
 }
 
@@ -74,12 +78,16 @@ async fn take_backup(request: &mut ApiRequest) -> HandlerResult {
 }
 
 async fn verify_backup(request: &mut ApiRequest) -> HandlerResult {
-    let backup = find_backup(request).await?;
+    let name = request.params.text("name");
+    let plan = request.service().plan_drill(&request.caller, name.as_deref()).await;
+    let plan = plan.map_err(reject(request))?;
     let service = request.service().clone();
     let caller = request.caller.clone();
     Ok(stream_task(move |progress| async move {
-        let problem = service.verify_backup(&caller, &backup, &progress).await?;
-        Ok(json!({"backup": format_backup(&backup), "is_valid": problem.is_none(), "problem": problem}))
+        Ok(format_drill(
+            &plan,
+            &service.run_drill(&caller, &plan, &progress).await?,
+        ))
     }))
 }
 
@@ -100,7 +108,7 @@ async fn restore_backup(request: &mut ApiRequest) -> HandlerResult {
     }))
 }
 
-/// Returns the backup that the `name` parameter selects. The default is the latest backup.
+/// Returns the backup that the `name` parameter selects. The default is the latest backup of this database.
 async fn find_backup(request: &mut ApiRequest) -> Result<ListedBackup, Box<ApiResponse>> {
     let name = request.params.text("name");
     let found = request.service().find_backup(&request.caller, name.as_deref()).await;
@@ -113,7 +121,7 @@ async fn restore_tables(request: &mut ApiRequest) -> HandlerResult {
         tables: parse_tables(&request.params),
         at: request.params.text("at").unwrap_or_default().into_owned(),
         is_preview: GET.contains(&request.method),
-        allows_other_cluster: request.params.has_flag("force"),
+        options: parse_recovery_options(&request.params),
     };
     if restore.tables.is_empty() || restore.at.is_empty() {
         let text = "the tables and at parameters are required, e.g. ?tables=customers,orders&at=48212";
@@ -178,11 +186,38 @@ fn format_stage(stage: Stage) -> Value {
 }
 
 fn format_backup(backup: &ListedBackup) -> Value {
+    let relation = match backup.relation {
+        Relation::Own => "own",
+        Relation::Ancestor => "ancestor",
+        Relation::Branch => "branch",
+        Relation::Foreign => "foreign",
+    };
     json!({
         "name": backup.name,
         "time": format_time(backup.time),
         "bytes": backup.bytes,
         "is_regular": backup.is_regular,
+        "cluster_id": backup.cluster_id.map(|id| format!("{id:016x}")),
+        "relation": relation,
+        "is_suspect": backup.is_suspect,
+    })
+}
+
+fn format_drill(plan: &DrillPlan, report: &DrillReport) -> Value {
+    let archive = report.archive.as_ref().map(|archive| match archive {
+        Ok(reached) => json!({
+            "index": reached.index,
+            "time": format_time(reached.time),
+            "matched_hashes": reached.matched_hashes,
+        }),
+        Err(problem) => json!({"problem": problem}),
+    });
+    json!({
+        "backup": plan.backup.as_ref().map(format_backup),
+        "is_valid": report.backup_problem.is_none() && !matches!(report.archive, Some(Err(_))),
+        "problem": report.backup_problem,
+        "archive": archive,
+        "seconds": report.duration.as_secs_f64(),
     })
 }
 

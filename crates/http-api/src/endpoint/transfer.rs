@@ -16,7 +16,7 @@ use protocol::entry::LoadFormat;
 use protocol::request::{IdempotencyKey, WriteReply};
 use serde_json::json;
 use service::activity::{Event, EventKind};
-use service::backup_storage::{ArchiveFilter, ArchivedEntrySummary};
+use service::backup_storage::{ArchiveFilter, ArchivedEntrySummary, RecoveryOptions};
 use service::message::{BackupFormat, BackupRequest};
 use service::transfer::BackupSource;
 use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, is_database};
@@ -89,9 +89,10 @@ async fn handle_backup(request: &mut ApiRequest) -> HandlerResult {
     let at = request.params.text("at");
     let started = match &at {
         Some(at) => {
+            let recovery = parse_recovery_options(&request.params);
             let past = request
                 .service()
-                .point_in_time_backup(&request.caller, options, at)
+                .point_in_time_backup(&request.caller, options, at, &recovery)
                 .await;
             past.map(|body| (body, 0))
         }
@@ -122,10 +123,12 @@ async fn handle_archive(request: &mut ApiRequest) -> HandlerResult {
     let since = text("since");
     let at = text("at");
     let contains = text("contains");
+    let cluster = text("cluster");
     let filter = ArchiveFilter {
         since: &since,
         at: &at,
         contains: &contains,
+        cluster: &cluster,
         count_max: ARCHIVE_ENTRIES_MAX,
     };
     let listed = request.service().list_archived_entries(&request.caller, filter);
@@ -143,13 +146,25 @@ async fn handle_archive(request: &mut ApiRequest) -> HandlerResult {
     };
     let entry = |entry: &ArchivedEntrySummary| {
         let time = writer::format_time(entry.time);
-        json!({"index": entry.index, "time": time, "text": entry.text, "has_error": entry.has_error})
+        let mut json = json!({"index": entry.index, "time": time, "text": entry.text, "has_error": entry.has_error});
+        if let Some(history) = entry.history {
+            json["history"] = format!("{history:016x}").into();
+        }
+        json
     };
     let tree = json!({
         "entries": entries.iter().map(entry).collect::<Vec<_>>(),
         "has_more": entries.len() == ARCHIVE_ENTRIES_MAX,
     });
     Ok(ApiResponse::json_value(&tree, request.params.has_flag("pretty")))
+}
+
+/// Parses the `cluster` and `force` parameters of a point-in-time recovery.
+pub(super) fn parse_recovery_options(params: &Params) -> RecoveryOptions {
+    RecoveryOptions {
+        cluster: params.text("cluster").unwrap_or_default().into_owned(),
+        is_forced: params.has_flag("force"),
+    }
 }
 
 /// Parses the backup options from the query string.

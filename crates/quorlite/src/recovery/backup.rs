@@ -16,7 +16,7 @@ use crate::recovery::task::{
 #[derive(clap::Args)]
 #[command(
     after_help = "Exit status: 0 on success, 1 on failure, 2 for invalid arguments, 3 if list finds no backup or
-verify finds that the backup cannot be restored."
+verify finds that the backup or the log archive cannot be restored."
 )]
 pub struct BackupArguments {
     #[command(subcommand)]
@@ -29,11 +29,11 @@ enum BackupCommand {
     Download(DownloadArguments),
     /// Upload an automatic backup now, and wait until it is stored.
     Now(CommonArguments),
-    /// List the automatic backups, oldest first.
+    /// List the automatic backups and whose they are, oldest first.
     List(CommonArguments),
-    /// Make a node download an automatic backup and check that it can be restored.
+    /// Make a node restore a backup and the log archive in a temporary directory, and check the results.
     Verify {
-        /// The backup's name, as printed by list (default: the latest backup).
+        /// Check only this backup, as printed by list (default: the latest backup and the log archive).
         name: Option<String>,
         #[command(flatten)]
         common: CommonArguments,
@@ -61,6 +61,9 @@ struct DownloadArguments {
     local: bool,
     #[command(flatten)]
     point: PointArguments,
+    /// Use the history of this cluster or history ID, instead of the history of this database.
+    #[arg(long, value_name = "ID", requires = "point")]
+    cluster: Option<String>,
     #[command(flatten)]
     common: CommonArguments,
 }
@@ -84,6 +87,7 @@ fn download_backup(client: &ApiClient, arguments: &DownloadArguments) -> anyhow:
         ("compress", arguments.gzip.then_some("")),
         ("noleader", arguments.local.then_some("")),
         ("at", at.as_deref()),
+        ("cluster", arguments.cluster.as_deref()),
     ];
     // Ctrl-C then removes the partial file.
     client.catch_interrupts();
@@ -117,8 +121,9 @@ fn list_backups(client: &ApiClient) -> anyhow::Result<Report> {
     let format_backup = |backup: &Value| {
         let size = format_bytes(backup["bytes"].as_u64().unwrap_or(0));
         format!(
-            "{}  {size:>9}  {}",
+            "{}  {size:>9}  {:<42}  {}",
             format_time(&backup["time"]),
+            describe_owner(backup),
             as_text(&backup["name"])
         )
     };
@@ -134,18 +139,46 @@ fn list_backups(client: &ApiClient) -> anyhow::Result<Report> {
     })
 }
 
+/// Describes whose a listed backup is.
+pub fn describe_owner(backup: &Value) -> String {
+    let cluster = as_text(&backup["cluster_id"]);
+    let owner = match as_text(&backup["relation"]) {
+        "own" => "this cluster".to_owned(),
+        "ancestor" => format!("ancestor cluster {cluster}"),
+        "branch" => "clone or rolled-back history".to_owned(),
+        _ if cluster.is_empty() => "unknown cluster".to_owned(),
+        _ => format!("other cluster {cluster}"),
+    };
+    if backup["is_suspect"] == true {
+        format!("{owner}, suspect")
+    } else {
+        owner
+    }
+}
+
 fn verify_backup(client: &ApiClient, name: Option<&str>) -> anyhow::Result<Report> {
     let path = build_path("quorlite/backups/verify", &[("name", name)]);
     let json = run_task(client, TaskKind::Maintenance, &path)?;
-    let name = as_text(&json["backup"]["name"]);
-    let is_valid = json["is_valid"] == true;
-    let line = if is_valid {
-        format!("ok: {name} can be restored")
-    } else {
-        format!("{name} cannot be restored: {}", as_text(&json["problem"]))
-    };
+    let mut lines = vec![match (json["backup"]["name"].as_str(), json["problem"].as_str()) {
+        (Some(name), None) => format!("ok: {name} can be restored"),
+        (Some(name), Some(problem)) => format!("{name} cannot be restored: {problem}"),
+        (None, _) => "this database has no automatic backup yet".to_owned(),
+    }];
+    let archive = &json["archive"];
+    if let Some(problem) = archive["problem"].as_str() {
+        lines.push(format!("the log archive cannot be restored: {problem}"));
+    } else if archive.is_object() {
+        lines.push(format!(
+            "ok: the log archive can be restored up to entry {} at {}; recorded hashes matched: {}",
+            archive["index"],
+            format_time(&archive["time"]),
+            archive["matched_hashes"]
+        ));
+    }
+    lines.push(format!("took {:.1} s", json["seconds"].as_f64().unwrap_or(0.0)));
     Ok(Report {
-        needs_attention: !is_valid,
-        ..Report::new(json, line)
+        needs_attention: json["is_valid"] != true,
+        json,
+        lines,
     })
 }

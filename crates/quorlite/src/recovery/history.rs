@@ -29,6 +29,9 @@ pub struct HistoryArguments {
     /// End at this time or log entry.
     #[arg(long, value_name = "TIME|INDEX")]
     until: Option<String>,
+    /// Search the history of this cluster or history ID, instead of the history of this database.
+    #[arg(long, value_name = "ID")]
+    cluster: Option<String>,
     #[command(flatten)]
     common: CommonArguments,
 }
@@ -44,6 +47,7 @@ fn search_history(client: &ApiClient, arguments: &HistoryArguments) -> anyhow::R
         ("contains", Some(text.as_str())),
         ("since", arguments.since.as_deref()),
         ("at", arguments.until.as_deref()),
+        ("cluster", arguments.cluster.as_deref()),
         ("timeout", Some(SEARCH_TIMEOUT)),
     ];
     let path = build_path("quorlite/archive", &parameters);
@@ -75,5 +79,12 @@ fn format_entry(entry: &Value) -> String {
         ""
     };
     let text = as_text(&entry["text"]).replace(['\n', '\r'], " ");
-    format!("{}  {}  {mark}{text}", entry["index"], format_time(&entry["time"]))
+    // Log indexes start over after a restore, so an earlier index is meaningful only together with its history.
+    let history = entry["history"].as_str();
+    let history = history.map_or_else(String::new, |id| format!("(with --cluster {id}) "));
+    format!(
+        "{}  {}  {history}{mark}{text}",
+        entry["index"],
+        format_time(&entry["time"])
+    )
 }

@@ -14,7 +14,7 @@ use crate::client::files::inspect_file;
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit};
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::output::text::format_row_count;
-use crate::recovery::backup::fetch_backups;
+use crate::recovery::backup::{describe_owner, fetch_backups};
 use crate::recovery::task::{
     CommonArguments, OutcomeUnknown, PointArguments, Report, StatusLine, TaskKind, as_list, as_text, build_path,
     format_time, print_lines, run_task,
@@ -50,7 +50,7 @@ enum RestoreCommand {
     },
     /// Replace the database with an automatic backup.
     Backup {
-        /// The backup's name, as printed by quorlite backup list (default: the latest backup).
+        /// The backup's name, as printed by quorlite backup list (default: the latest backup of this database).
         name: Option<String>,
         #[command(flatten)]
         options: ReplaceArguments,
@@ -78,7 +78,10 @@ struct TablesArguments {
     /// Only show what would change.
     #[arg(long)]
     dry_run: bool,
-    /// Restore even if the past state belongs to another cluster.
+    /// Restore from the history of this cluster or history ID, instead of the history of this database.
+    #[arg(long, value_name = "ID")]
+    cluster: Option<String>,
+    /// Restore without comparing the recorded hashes, and even from a suspect base backup.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -209,13 +212,23 @@ fn decompress_if_needed(path: &Path) -> anyhow::Result<Option<NamedTempFile>> {
 fn restore_backup(client: &ApiClient, name: Option<&str>, options: &ReplaceArguments) -> anyhow::Result<Report> {
     // Select the backup here, so that a backup that is taken during the prompt is not restored in its place.
     let listing = fetch_backups(client)?;
-    let is_wanted = |backup: &&Value| name.map_or(backup["is_regular"] == true, |name| backup["name"] == name);
-    let Some(backup) = as_list(&listing["backups"]).iter().rfind(is_wanted) else {
-        let called = name.map(|name| format!(" called {name:?}")).unwrap_or_default();
-        bail!("there is no backup{called} at {}", as_text(&listing["destination"]));
+    let Some(name) = name.or(listing["default"].as_str()) else {
+        bail!("{}", as_text(&listing["no_default_reason"]));
     };
-    let name = as_text(&backup["name"]);
-    let description = format!("{name} from {}", format_time(&backup["time"]));
+    let Some(backup) = as_list(&listing["backups"])
+        .iter()
+        .find(|backup| backup["name"] == name)
+    else {
+        bail!(
+            "there is no backup called {name:?} at {}",
+            as_text(&listing["destination"])
+        );
+    };
+    let description = format!(
+        "{name} from {} ({})",
+        format_time(&backup["time"]),
+        describe_owner(backup)
+    );
     let question = format!("Replace the entire database at {} with {description}?", client.url());
     options.confirmation.confirm(&question)?;
     client.catch_interrupts();
@@ -226,8 +239,7 @@ fn restore_backup(client: &ApiClient, name: Option<&str>, options: &ReplaceArgum
         TaskKind::Restore,
         &build_path("quorlite/restore/backup", &parameters),
     )?;
-    let line = format!("restored {name} from {}", format_time(&result["backup"]["time"]));
-    Ok(Report::new(result, line))
+    Ok(Report::new(result, format!("restored {description}")))
 }
 
 fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Result<Report> {
@@ -238,6 +250,7 @@ fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Re
         &[
             ("tables", Some(&tables)),
             ("at", at.as_deref()),
+            ("cluster", arguments.cluster.as_deref()),
             ("force", arguments.force.then_some("")),
         ],
     );

@@ -140,6 +140,25 @@ fn backups_are_taken_verified_and_restored_through_a_follower() {
 }
 
 #[test]
+fn verify_replays_the_log_archive() {
+    let fixture = Fixture::start(1, &[]);
+    fixture.node().execute(SHOP);
+    let index = fixture.delete_customers();
+    let archive = fixture.run("backup verify", 0)["archive"].take();
+    assert!(
+        archive["index"].as_u64() >= Some(index) && archive["matched_hashes"] != 0,
+        "{archive}"
+    );
+
+    let list = |dir| std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+    let mut dirs = list(fixture.dir.path().join("bucket/main.gz.archive"));
+    let segments = dirs.find(|dir| !dir.ends_with("copies") && !dir.ends_with("timelines"));
+    std::fs::write(list(segments.unwrap()).min().unwrap(), "garbage").unwrap();
+    let report = fixture.run("backup verify", 3);
+    assert!(report["archive"]["problem"].is_string(), "{report}");
+}
+
+#[test]
 fn tables_are_previewed_and_restored_through_a_follower() {
     let fixture = Fixture::start(2, &[]);
     fixture.node().execute(SHOP);

@@ -9,11 +9,17 @@
 //! `quorlited recover --single-node DIR` writes this file for a single member, after printing a warning and prompting
 //! for confirmation. At the next startup, the store applies the new membership and the server renames the file to
 //! `raft/peers.info`.
+//!
+//! The lost nodes may have archived writes that the survivor never received. The server therefore records the path of its
+//! `-auto-backup` file in the data directory, and the command compares the survivor with the log archive.
 
+use std::ffi::OsString;
 use std::fs;
 use std::io::{self, BufRead, Write};
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 
+use backup::archive::{ArchiveEnd, fetch_archive_end, format_utc};
 use common::config_file::{ConfigObject, ConfigResult};
 use serde_json::{Value, json};
 use store::apply::Position;
@@ -42,21 +48,32 @@ pub struct RecoverArguments {
     /// have been applied yet.
     #[arg(long, value_name = "INDEX")]
     discard_from: Option<u64>,
+    /// The -auto-backup file whose log archive to compare with; defaults to the file that the node last used.
+    #[arg(long, value_name = "FILE")]
+    auto_backup: Option<PathBuf>,
     /// Skip the confirmation prompt.
     #[arg(long)]
     yes: bool,
 }
 
 /// Runs the command. On success, `peers.json` has been written and the node is ready to start.
-pub fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
-    let recovered = recover_single_node(&arguments.directory, arguments.discard_from, arguments.yes);
+pub async fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
+    let recovered = recover_single_node(arguments).await;
     recovered.map_err(|error| anyhow::anyhow!("nothing was changed: {error:#}"))
 }
 
-/// Prints the data loss warning, prompts for confirmation unless `is_confirmed` is true, and writes a `peers.json` that
-/// lists only this node.
-fn recover_single_node(dir: &Path, discard_from: Option<u64>, is_confirmed: bool) -> anyhow::Result<()> {
-    let RecoveryPreview { id, members, discarded } = new_membership::preview_recovery(dir, discard_from)?;
+/// Prints the data loss warning, prompts for confirmation, and writes a `peers.json` that lists only this node.
+async fn recover_single_node(arguments: &RecoverArguments) -> anyhow::Result<()> {
+    let dir = &arguments.directory;
+    let preview = new_membership::preview_recovery(dir, arguments.discard_from)?;
+    let config = arguments.auto_backup.clone().or_else(|| read_backup_config_path(dir));
+    let comparison = match config {
+        Some(config) => compare_with_archive(&config, &preview).await,
+        None => None,
+    };
+    let RecoveryPreview {
+        id, members, discarded, ..
+    } = preview;
     let me = members.iter().find(|member| member.peer.id == id);
     let me =
         me.ok_or_else(|| anyhow::anyhow!("the data directory does not list this node as a member of the cluster"))?;
@@ -69,7 +86,10 @@ fn recover_single_node(dir: &Path, discard_from: Option<u64>, is_confirmed: bool
             first.index, last.index
         )?;
     }
-    if !is_confirmed {
+    if let Some(comparison) = comparison {
+        writeln!(out, "\n{comparison}")?;
+    }
+    if !arguments.yes {
         write!(out, "\nType \"yes\" to continue: ")?;
         out.flush()?;
         let mut input = String::new();
@@ -85,6 +105,34 @@ fn recover_single_node(dir: &Path, discard_from: Option<u64>, is_confirmed: bool
         me.peer.address
     )?;
     Ok(())
+}
+
+/// Returns advice on whether the node or the log archive of the `-auto-backup` file `config` has more data, or `None` if
+/// that file does not enable archiving.
+async fn compare_with_archive(config: &Path, survivor: &RecoveryPreview) -> Option<String> {
+    let path = config.display();
+    let cluster = survivor.cluster_id;
+    let own = survivor.last.index;
+    let advice = match fetch_archive_end(config, cluster).await.transpose()? {
+        // Compare as Raft does. The node's log can be longer because it ends with entries that were never committed.
+        Ok(ArchiveEnd { position, time_us }) if position > survivor.last => format!(
+            "The log archive has more data than this node. It reaches entry {}, with a last write at {} UTC, and this \
+             node ends at entry {own}.\nRecommendation: do not recover this node. Restore the log archive instead:\n  \
+             quorlited restore --from {path} --cluster {cluster:016x} NEW-DIRECTORY",
+            position.index,
+            format_utc(time_us)
+        ),
+        Ok(ArchiveEnd { position, .. }) => format!(
+            "This node has everything that the log archive has. It ends at entry {own}, and the log archive at entry \
+             {}.\nRecommendation: recover this node.",
+            position.index
+        ),
+        Err(error) => format!(
+            "Warning: could not compare this node with the log archive, which may have more data: {error}\nThis node \
+             ends at entry {own}. Compare that with: quorlited restore --from {path} --list"
+        ),
+    };
+    Some(advice)
 }
 
 /// Lists the members that will be removed, and explains what data may be lost.
@@ -118,6 +166,26 @@ const RAFT_DIR: &str = "raft";
 const PEERS_FILE: &str = "peers.json";
 /// The name given to the peers file after it has been applied.
 const APPLIED_PEERS_FILE: &str = "peers.info";
+/// The file that contains the absolute path of the node's `-auto-backup` file.
+const BACKUP_CONFIG_PATH_FILE: &str = "auto-backup.path";
+
+/// Records in the data directory `dir` which `-auto-backup` file the node uses, if any.
+pub fn record_backup_config_path(dir: &Path, config: Option<&Path>) -> io::Result<()> {
+    let config = config.map(std::path::absolute).transpose()?;
+    if config == read_backup_config_path(dir) {
+        return Ok(());
+    }
+    let path = dir.join(RAFT_DIR).join(BACKUP_CONFIG_PATH_FILE);
+    match config {
+        Some(config) => fs::write(path, config.as_os_str().as_bytes()),
+        None => fs::remove_file(path),
+    }
+}
+
+fn read_backup_config_path(dir: &Path) -> Option<PathBuf> {
+    let bytes = fs::read(dir.join(RAFT_DIR).join(BACKUP_CONFIG_PATH_FILE)).ok()?;
+    Some(OsString::from_vec(bytes).into())
+}
 
 /// Reads the members from `raft/peers.json` in the data directory `dir`. Returns `None` if the file does not exist. An
 /// invalid file causes an error and is left in place, so that the operator can correct it.

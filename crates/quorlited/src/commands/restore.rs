@@ -69,9 +69,12 @@ pub struct RestoreArguments {
     /// Start the list at this time; defaults to one hour before the end of the list.
     #[arg(long = "since", value_name = "TIME", value_parser = parse_time)]
     since_us: Option<i64>,
-    /// Cluster to restore, if several clusters wrote to the archive at the same time.
+    /// Cluster or history to restore, if the archive contains several.
     #[arg(long, value_name = "ID")]
     cluster: Option<String>,
+    /// Restore without comparing the recorded hashes, and even from a suspect base backup.
+    #[arg(long, conflicts_with = "list")]
+    force: bool,
     /// Path to a SQLite extension that the cluster uses; can be repeated.
     #[arg(long, value_name = "PATH")]
     extensions_path: Vec<PathBuf>,
@@ -84,7 +87,10 @@ pub async fn run(arguments: RestoreArguments) -> anyhow::Result<()> {
         (None, Some(index)) => RecoveryTarget::Index(index),
         (None, None) => RecoveryTarget::End,
     };
-    let recovery = Recovery::open(&arguments.from, arguments.cluster.as_deref()).await?;
+    let mut recovery = Recovery::open(&arguments.from, arguments.cluster.as_deref()).await?;
+    if arguments.force {
+        recovery.skip_verification();
+    }
     let result = match arguments.directory {
         Some(dir) => restore_into_data_dir(&recovery, until, &dir, arguments.extensions_path).await,
         None => list_archived_entries(&recovery, arguments.since_us, until).await,
@@ -109,9 +115,12 @@ async fn list_archived_entries(
     let mut print_entry = |entry: ListedEntry| {
         let text = entry.text.replace(['\n', '\r'], " ");
         let mark = if entry.has_error { "(returned an error) " } else { "" };
+        let history = entry
+            .history
+            .map_or_else(String::new, |id| format!("(with --cluster {id:016x}) "));
         let written = writeln!(
             io::stdout(),
-            "{:>12}  {}  {mark}{text}",
+            "{:>12}  {}  {history}{mark}{text}",
             entry.index,
             format_utc(entry.time_us)
         );
@@ -147,6 +156,7 @@ async fn restore_into_data_dir(
         "restored: entry {index} at {time} UTC, content hash {:016x}",
         restored.hash
     )?;
+    writeln!(out, "source:    cluster {:016x}", restored.cluster_id)?;
     let mut flags = if restored.foreign_keys { " -fk" } else { "" }.to_owned();
     flags.push_str(&restored.extension_flags);
     writeln!(out, "start it:  quorlited{flags} {}", dir.display())?;
@@ -163,6 +173,8 @@ struct RestoreSummary {
     index: u64,
     /// The time of the last replayed log entry, in microseconds since the Unix epoch.
     time_us: i64,
+    /// The ID of the cluster that wrote that entry.
+    cluster_id: u64,
     /// The content hash of the restored database.
     hash: u64,
     foreign_keys: bool,
@@ -211,10 +223,13 @@ async fn restore_to_staging(
         machine: HostMachine::default(),
         crash_guard: Arc::default(),
     };
-    let hash = replay.create_cluster(&node_dir, environment).await;
+    let hash = replay
+        .create_cluster(&node_dir, environment, recovery.opened_us())
+        .await;
     Ok(RestoreSummary {
         index: revision.index,
         time_us: revision.clock_us,
+        cluster_id: revision.cluster_id,
         hash: hash.map_err(|error| anyhow::anyhow!(error_chain(&error)))?,
         foreign_keys,
         extension_flags: flags,

@@ -38,7 +38,10 @@ fn options_take_one_or_two_dashes_and_appear_anywhere() {
             r#"directory: "d", json: true, reindex: true"#,
         ),
         ("check -- -json", r#"directory: "-json", json: false"#),
-        ("recover d --single-node", "discard_from: None, yes: false"),
+        (
+            "recover d --single-node",
+            "discard_from: None, auto_backup: None, yes: false",
+        ),
         ("recover --discard-from 7 --single-node d", "discard_from: Some(7)"),
         ("recover --yes -single-node d", "yes: true"),
         ("restore d -from f --index 7", "at_us: None, index: Some(7)"),

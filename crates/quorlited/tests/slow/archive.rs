@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
@@ -119,6 +120,70 @@ async fn archive_recovers_from_an_accidental_delete() {
 
     let (code, _, error) = run_quorlited(&["restore", "--from", config.to_str().unwrap(), dir.to_str().unwrap()]);
     assert!(code == Some(1) && error.contains("empty directory"), "{error}");
+}
+
+/// Writes a row, waits until it is archived, and stops the node. Returns the history ID and the content hash.
+async fn write_and_stop(node: TestServer) -> (String, String) {
+    let statements = r#"["CREATE TABLE IF NOT EXISTS t(v)", "INSERT INTO t VALUES(random())"]"#;
+    node.post_text("/db/execute", statements).await;
+    wait_until_archived(&node).await;
+    let history = node.get("/status?key=auto_backups.archive.history").await.json();
+    let hash = node.get("/quorlite/hash").await.json()["hash"].take();
+    node.stop().await;
+    (history.as_str().unwrap().to_owned(), hash.as_str().unwrap().to_owned())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn old_volume_is_compared_with_the_archive_and_starts_another_history() {
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_archive_config(&temp_dir, "");
+    let config = config.to_str().unwrap();
+    let start = async |dir: &Path| TestServer::start(dir, &["-node-id", "n1", "-auto-backup", config]).await;
+    write_and_stop(start(&dir).await).await;
+    let old_dir = temp_dir.path().join("old");
+    let copied = Command::new("cp").arg("-a").args([&dir, &old_dir]).status();
+    assert!(copied.unwrap().success());
+    let newer = write_and_stop(start(&dir).await).await;
+
+    for (dir, advice) in [
+        (&dir, "Recommendation: recover this node"),
+        (&old_dir, "quorlited restore --from"),
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorlited"));
+        // Standard input is empty, so the recovery is not confirmed.
+        let output = command.args(["recover", "--single-node"]).arg(dir).output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stdout).contains(advice), "{output:?}");
+    }
+
+    let rolled_back = write_and_stop(start(&old_dir).await).await;
+    for (history, hash) in [newer, rolled_back] {
+        let target = temp_dir.path().join(&history);
+        let restore = ["restore", "--from", config, target.to_str().unwrap()];
+        let (code, _, error) = run_quorlited(&restore);
+        assert!(code == Some(1) && error.contains(&history), "{error}");
+        let (_, output, error) = run_quorlited(&[&restore[..], &["--cluster", &history]].concat());
+        assert!(output.contains(&hash), "{output}{error}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn search_follows_a_restored_cluster_into_its_ancestor() {
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_archive_config(&temp_dir, "");
+    let config = config.to_str().unwrap();
+    let (parent, _) = write_and_stop(TestServer::start(&dir, &["-auto-backup", config]).await).await;
+    let restored = temp_dir.path().join("restored");
+    let (code, _, error) = run_quorlited(&["restore", "--from", config, restored.to_str().unwrap()]);
+    assert_eq!(code, Some(0), "{error}");
+    let node = TestServer::start(&restored, &["-auto-backup", config]).await;
+    wait_until_archived(&node).await;
+    let found = node.get("/quorlite/archive?contains=random").await.json();
+    let entry = &found["entries"][0];
+    assert_eq!(entry["history"], parent, "{found}");
+    let dump = node
+        .get(&format!("/db/backup?fmt=sql&at={}&cluster={parent}", entry["index"]))
+        .await;
+    assert!(dump.body.contains("INSERT INTO"), "{dump:?}");
 }
 
 #[tokio::test]

@@ -313,10 +313,11 @@ impl Applier {
         if load.form() == LoadFormat::Restore {
             // An earlier leader may have suspended automatic backups because it could not download the backup. Resuming
             // them in an earlier entry would let an empty database overwrite the backup if the restore is interrupted.
-            self.apply_settings_change(&SettingsChange {
+            let change = SettingsChange {
                 auto_backups: Some(true),
                 ..SettingsChange::default()
-            })?;
+            };
+            self.apply_settings_change(entry, &change)?;
         }
         self.database().writer.delete_load(load.load_id)?;
         self.store_key(entry, load.key.as_ref(), &reply)?;

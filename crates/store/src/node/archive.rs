@@ -39,8 +39,10 @@ use crate::database::Databases;
 use crate::environment::{Environment, Runner};
 use crate::error::Error;
 use crate::health::verification::scan;
+use crate::history::Point;
 use crate::node::Node;
 use crate::node::backup::{self, BackupSnapshot, Revision};
+use crate::node::timeline::RestoreSource;
 use crate::raft::codec;
 use crate::raft::state_machine::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, to_apply_entry};
 
@@ -49,6 +51,9 @@ pub const SEGMENT_FORMAT_VERSION: u32 = 1;
 
 /// Maximum length of [`ArchiveSegment::clock_regressions`]. The oldest regressions are dropped first.
 const CLOCK_REGRESSIONS_MAX: usize = 100;
+
+/// No real log gets this long, so a higher index in a base backup is corrupt. The limit keeps indexes from overflowing.
+const INDEX_MAX: u64 = u64::MAX / 2;
 
 impl Node {
     /// Returns the next archive segment: about `bytes_max` bytes of the applied entries after `index`. Does not block
@@ -82,6 +87,9 @@ impl Node {
                 .filter(|state_hash| state_hash.kind == HashKind::Range);
             Ok(NextSegment::Segment(ArchiveSegment {
                 version: SEGMENT_FORMAT_VERSION,
+                timeline: revision.point().map_or(0, |point| point.timeline),
+                base_index: 0,
+                bytes_since_base: 0,
                 revision: if is_latest { revision.id } else { String::new() },
                 entries,
                 contiguous_after: 0,
@@ -117,7 +125,7 @@ impl Node {
                 applier.apply_prefix(&[first_entry.decode_entry()?], &mut Vec::new())?;
                 let initial =
                     backup::open_snapshot(&databases, &backup::BackupKind::Archive, &QueryCancelToken::new())?;
-                if !current.is_same_cluster(&initial.revision.id) {
+                if current.cluster_id != initial.revision.cluster_id {
                     return Ok(None);
                 }
                 let mut bytes = Vec::new();
@@ -128,20 +136,6 @@ impl Node {
                 Ok(Some(bytes))
             };
             runner.run_low_priority(build).await?
-        })
-    }
-
-    /// Returns whether this node's log contains an entry with the same index, term and body as `entry`.
-    pub fn contains_entry(&self, entry: ArchivedEntry) -> BoxFuture<'_, Result<bool, Error>> {
-        Box::pin(async move {
-            let log = self.inner.log.clone();
-            let read = self.inner.environment.runner.run_low_priority(move || {
-                let stored = log.read(entry.index..entry.index + 1, 0)?;
-                let is_match =
-                    |stored: &raft_log::LogRecord| stored.position.term == entry.term && stored.bytes == entry.body;
-                Ok(stored.first().is_some_and(is_match))
-            });
-            read.await?
         })
     }
 }
@@ -207,9 +201,33 @@ pub struct ArchiveSegment {
     /// with [`Self::record_clock_regressions`].
     #[prost(message, repeated, tag = "8")]
     pub clock_regressions: Vec<ClockRegression>,
+    /// The ID of the timeline that was open when the segment was exported, or 0 if there was none. The entries belong
+    /// to that timeline or to its ancestors.
+    #[prost(fixed64, tag = "9")]
+    pub timeline: u64,
+    /// The log index of the latest complete base backup. Set by the archiver.
+    #[prost(uint64, tag = "10")]
+    pub base_index: u64,
+    /// Total size of the entries that were archived since that base backup, including this segment. Set by the archiver.
+    #[prost(uint64, tag = "11")]
+    pub bytes_since_base: u64,
 }
 
 impl ArchiveSegment {
+    /// Removes the hashes that the leader recorded, so that a replay does not compare them.
+    pub fn discard_hashes(&mut self) {
+        self.revision.clear();
+        self.content_hashes.clear();
+    }
+
+    /// Removes the entries after `index`.
+    pub fn truncate_after(&mut self, index: u64) {
+        if self.range().1 > index {
+            self.entries.retain(|entry| entry.index <= index);
+            self.revision.clear();
+        }
+    }
+
     /// Encodes the segment for the archive.
     pub fn to_bytes(&self) -> Vec<u8> {
         self.encode_to_vec()
@@ -285,6 +303,22 @@ impl ArchivedEntry {
     /// Decodes the entry and returns a human-readable description.
     pub fn describe(&self) -> Result<EntryDescription, Error> {
         Ok(describe_entry(&self.decode_entry()?))
+    }
+
+    /// Checks that this entry can directly follow the entry at `index`, whose term is `term`.
+    fn check_follows(&self, index: u64, term: u64) -> Result<(), Error> {
+        let next = index + 1;
+        let problem = if self.index > next {
+            format!("entries {next} to {} are not in the archive", self.index - 1)
+        } else if self.index < next || self.term < term {
+            format!(
+                "archived entry {} of term {} cannot follow entry {index} of term {term}",
+                self.index, self.term
+            )
+        } else {
+            return Ok(());
+        };
+        Err(Error::Archive(problem))
     }
 
     fn decode_entry(&self) -> Result<Entry, Error> {
@@ -481,6 +515,10 @@ pub struct ArchiveReplay {
     last_valid_index: u64,
     /// The index at which the last pass began whose ranges all matched the cluster's.
     last_verified_index: u64,
+    /// The timeline of the base backup or the segment that provided the last entry.
+    timeline: u64,
+    /// Number of the cluster's hashes that the replay has matched.
+    matched_hashes: u64,
 }
 
 impl ArchiveReplay {
@@ -514,15 +552,20 @@ impl ArchiveReplay {
         let databases = Arc::new(Databases::open(&config, runner)?);
         let mut applier = Applier::open(&databases.path(), databases.options())?;
         applier.enable_loads(databases.clone());
-        let base_index = applier.applied().position.map_or(0, |at| at.index);
+        let base = Revision::from_applied(&applier.applied(), 0);
+        if applier.applied().position.is_none_or(|at| at.index > INDEX_MAX) {
+            return Err(Error::Archive("base backup has no valid log position".to_owned()));
+        }
         Ok(Self {
             databases,
             applier,
             config,
             hashed_ranges: BTreeMap::new(),
             matched_ranges: BTreeSet::new(),
-            last_valid_index: base_index,
-            last_verified_index: base_index,
+            last_valid_index: base.index,
+            last_verified_index: base.index,
+            timeline: base.point().map_or(0, |point| point.timeline),
+            matched_hashes: 0,
         })
     }
 
@@ -531,19 +574,25 @@ impl ArchiveReplay {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Archive`] if entries are missing before the segment, or if the result diverges from the
-    /// cluster.
+    /// Returns [`Error::Archive`] if the segment does not continue the replayed log, and [`Error::ArchiveMismatch`] if
+    /// the result diverges from the cluster.
     pub fn apply(&mut self, segment: &ArchiveSegment, target: RecoveryTarget) -> Result<ReplayStop, Error> {
         let mut batch = Vec::new();
         let mut bytes = 0;
         let first = self.index() + 1;
+        let mut term = self.applier.applied().position.map_or(0, |at| at.term);
         let remaining = segment.entries.iter().skip_while(|entry| entry.index < first);
         for (next, archived) in (first..).zip(remaining) {
-            if archived.index != next {
-                self.last_valid_index = self.index();
-                let what = format!("entries {next} to {} are not in the archive", archived.index - 1);
-                return Err(Error::Archive(what));
+            // A gap after the target does not matter.
+            if matches!(target, RecoveryTarget::Index(last) if next > last) {
+                self.apply_batch(&mut batch)?;
+                return Ok(ReplayStop::TargetReached);
             }
+            if let Err(error) = archived.check_follows(next - 1, term) {
+                self.last_valid_index = self.index();
+                return Err(error);
+            }
+            term = archived.term;
             let entry = archived.decode_entry()?;
             if target.is_before_entry(&entry) {
                 self.apply_batch(&mut batch)?;
@@ -553,6 +602,7 @@ impl ArchiveReplay {
                 Some(CommandAction::Verify(verify)) => Some(verify.clone()),
                 _ => None,
             };
+            self.timeline = segment.timeline;
             batch.push(entry);
             bytes += archived.body.len();
             if let Some(verify) = verify {
@@ -587,8 +637,9 @@ impl ArchiveReplay {
         self.hashed_ranges = self.hashed_ranges.split_off(&verified.index);
         if range.hash != verified.hash {
             self.last_valid_index = self.last_verified_index;
-            return Err(divergence_error(verified.index));
+            return Err(Error::ArchiveMismatch(verified.index));
         }
+        self.matched_hashes += 1;
         if entry.pass_index == 0 {
             self.matched_ranges.clear();
         }
@@ -616,9 +667,10 @@ impl ArchiveReplay {
         // for the segment.
         let is_comparable = segment.range().1 == revision.index && !segment.revision.is_empty();
         if is_comparable && segment.revision != revision.id {
-            return Err(divergence_error(revision.index));
+            return Err(Error::ArchiveMismatch(revision.index));
         }
         if is_comparable {
+            self.matched_hashes += 1;
             self.last_valid_index = revision.index;
         }
         Ok(())
@@ -633,6 +685,19 @@ impl ArchiveReplay {
     /// Returns the index of the last applied entry.
     pub fn index(&self) -> u64 {
         self.applier.applied().position.map_or(0, |at| at.index)
+    }
+
+    /// Returns the point that identifies the replayed state in the log archive.
+    pub fn point(&self) -> Point {
+        Point {
+            timeline: self.timeline,
+            index: self.index(),
+        }
+    }
+
+    /// Returns how many of the cluster's recorded hashes the replay has compared and matched.
+    pub fn matched_hashes(&self) -> u64 {
+        self.matched_hashes
     }
 
     pub(crate) fn databases(&self) -> &Databases {
@@ -661,24 +726,29 @@ impl ArchiveReplay {
     }
 
     /// Creates a single-node cluster with the replayed content in the empty directory `dir`, and returns the content
-    /// hash. The node can then be started with any name and address.
+    /// hash. The node can then be started with any name and address. `opened_us` is when the restore began to read
+    /// the archive, in microseconds since the Unix epoch.
     ///
     /// # Errors
     ///
     /// Returns [`Error::Archive`] if the new node's content does not match the replay.
-    pub async fn create_cluster(self, dir: &Path, environment: Environment) -> Result<u64, Error> {
+    pub async fn create_cluster(self, dir: &Path, environment: Environment, opened_us: i64) -> Result<u64, Error> {
         let config = Config {
             foreign_keys: self.enforces_foreign_keys(),
             extensions: self.extensions(),
             ..Config::new(dir.to_owned(), RESTORED_NAME.to_owned(), RESTORED_ADDRESS.to_owned())
         };
         let node = Node::open(config, environment).await?;
-        let result = self.boot_node(&node).await;
+        let source = RestoreSource {
+            point: self.point(),
+            time_us: opened_us,
+        };
+        let result = self.boot_node(&node, source).await;
         node.shutdown().await;
         result
     }
 
-    async fn boot_node(self, node: &Node) -> Result<u64, Error> {
+    async fn boot_node(self, node: &Node, source: RestoreSource) -> Result<u64, Error> {
         node.initialize(vec![node.peer().clone()]).await?;
         node.wait_ready(READY_TIMEOUT).await?;
         let mut boot = node.begin_boot()?;
@@ -690,6 +760,7 @@ impl ArchiveReplay {
         });
         let (hash, boot) = written.await??;
         node.boot(boot, BOOT_TIMEOUT).await?;
+        node.record_restore(source).await?;
         let actual = node.content_hash().await?.hash;
         if actual == hash {
             Ok(hash)
@@ -738,13 +809,6 @@ impl ArchiveReplay {
             None => Ok(written?),
         }
     }
-}
-
-fn divergence_error(index: u64) -> Error {
-    Error::Archive(format!(
-        "replaying the entries up to {index} produced different content from what the cluster had at that index; \
-         restore with the release that the cluster was running"
-    ))
 }
 
 /// The point at which a replay stops.

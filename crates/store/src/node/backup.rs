@@ -16,6 +16,7 @@ use bytes::Bytes;
 use net::BoxFuture;
 use parking_lot::Mutex;
 use protocol::Position;
+use protocol::entry::ClusterSettings;
 use sqlite::{DatabaseStream, Dump, Generation, JournalMode, QueryCancelToken, SnapshotLimits};
 use tokio::time::Instant;
 use tracing::debug;
@@ -25,6 +26,7 @@ use crate::database::Databases;
 use crate::database::budget::DiskClaim;
 use crate::database::spill::SpillFile;
 use crate::error::Error;
+use crate::history::{Lineage, Point};
 use crate::metrics::jobs::{Job, JobKind, JobPhase};
 use crate::node::Node;
 use crate::raft::{codec, membership};
@@ -397,6 +399,10 @@ pub struct Revision {
     pub is_pristine: bool,
     /// Timestamp of the latest write or load, in microseconds since the Unix epoch.
     pub clock_us: i64,
+    /// The ID of the cluster as of `index`.
+    pub cluster_id: u64,
+    /// What the database descends from.
+    pub lineage: Lineage,
 }
 
 impl Revision {
@@ -406,10 +412,12 @@ impl Revision {
         self.id == other.id && self.generation == other.generation
     }
 
-    /// Returns whether the revision ID `id` belongs to the same cluster as this revision.
-    pub fn is_same_cluster(&self, id: &str) -> bool {
-        let cluster = |id: &str| id.split('-').next().map(str::to_owned);
-        cluster(&self.id) == cluster(id)
+    /// Returns the point that identifies this state in a storage location, or `None` if no timeline is open.
+    pub fn point(&self) -> Option<Point> {
+        Some(Point {
+            timeline: self.lineage.open_timeline()?.id,
+            index: self.index,
+        })
     }
 
     pub(crate) fn from_applied(applied: &LastApplied, generation: u64) -> Self {
@@ -418,8 +426,9 @@ impl Revision {
             membership: applied.membership.as_deref().unwrap_or_default(),
             effect: applied.effect,
             clock_us: applied.clock_us,
+            settings: applied.settings.clone(),
         };
-        Self::new(&state, generation)
+        Self::new(state, generation)
     }
 
     fn from_state(state: &sqlite::ReplicaState, generation: u64) -> Self {
@@ -428,21 +437,17 @@ impl Revision {
             membership: &state.membership,
             effect: state.effect,
             clock_us: state.clock_us,
+            settings: ClusterSettings::decode_stored(&state.settings),
         };
-        Self::new(&state, generation)
+        Self::new(state, generation)
     }
 
-    fn new(state: &AppliedState<'_>, generation: u64) -> Self {
+    fn new(state: AppliedState<'_>, generation: u64) -> Self {
         let stored = codec::decode_stored_membership(state.membership).unwrap_or_default();
+        let cluster_id = membership::cluster_id(stored.membership());
         let mut id = String::with_capacity(50);
         // Writing to a string cannot fail.
-        let _ = write!(
-            id,
-            "{:016x}-{:016x}-{:016x}",
-            membership::cluster_id(stored.membership()),
-            state.effect,
-            state.clock_us
-        );
+        let _ = write!(id, "{cluster_id:016x}-{:016x}-{:016x}", state.effect, state.clock_us);
         Self {
             index: state.applied.map_or(0, |at| at.index),
             id,
@@ -450,6 +455,8 @@ impl Revision {
             // `clock_us` starts at 0, and every write or load advances it.
             is_pristine: state.clock_us == 0,
             clock_us: state.clock_us,
+            cluster_id,
+            lineage: state.settings.and_then(|settings| settings.lineage).unwrap_or_default(),
         }
     }
 }
@@ -460,4 +467,5 @@ struct AppliedState<'a> {
     membership: &'a [u8],
     effect: u64,
     clock_us: i64,
+    settings: Option<ClusterSettings>,
 }

@@ -173,7 +173,7 @@ async fn handle_request(
             ControlResponseKind::StateHashes(to_state_hashes_response(report, clock_us))
         }
         ControlRequestKind::ResetFeed(message) => {
-            propose_feed_reset(raft_node).await?;
+            propose_feed_reset(raft_node, message.node).await?;
             ControlResponseKind::ResetFeed(message)
         }
     })
@@ -224,36 +224,27 @@ async fn handle_transfer(raft_node: &RaftNode, message: TransferRequest) -> io::
 ///
 /// Before it entered quarantine, this node may have sent incorrect rows to change feed consumers, which may have failed
 /// over to other nodes since. No node can identify those consumers, so all consumers must rebuild their copies.
+/// The node may also have stored incorrect backups and hashes, so the same entry records the repair in the lineage.
 pub(crate) async fn request_feed_reset(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> {
     let reset = async {
         if leader.id == raft_node.id() {
-            return propose_feed_reset(raft_node).await;
+            return propose_feed_reset(raft_node, leader.id.0).await;
         }
-        let request = ControlRequestKind::ResetFeed(ResetFeed {});
+        let request = ControlRequestKind::ResetFeed(ResetFeed { node: raft_node.id().0 });
         raft_node.links.link_to(leader).call(request).await.map(drop)
     };
     tokio::time::timeout(raft_node.timeouts.stall, reset).await?
 }
 
-/// Commits an entry that resets the change feed. Does nothing if change capture is disabled.
+/// Commits an entry that resets the change feed and records the repair of `node`.
 ///
 /// # Errors
 ///
-/// Fails if this node is not the leader, or if it cannot apply the committed entries in time.
-pub(super) async fn propose_feed_reset(raft_node: &RaftNode) -> io::Result<()> {
-    let captures_changes = &raft_node.state.captures_changes;
-    if !captures_changes.load(Ordering::Relaxed) {
-        // Read the setting linearizably, because a committed entry that this node has not applied may enable capture.
-        // The requesting node cannot supply the index to wait for, because it may have lost its database.
-        let index = raft_node.confirm_read_index().await.map_err(io::Error::other)?;
-        let applied = raft_node.wait_applied(index, raft_node.timeouts.stall).await;
-        applied.map_err(io::Error::other)?;
-        if !captures_changes.load(Ordering::Relaxed) {
-            return Ok(());
-        }
-    }
+/// Fails if this node is not the leader.
+pub(super) async fn propose_feed_reset(raft_node: &RaftNode, node: u64) -> io::Result<()> {
     let command = Command::new(Some(CommandAction::ChangeSettings(SettingsChange {
         resets_change_feed: true,
+        repaired_node: Some(node),
         ..SettingsChange::default()
     })));
     let proposal = Proposal::new(Arc::new(command), Instant::now());

@@ -166,7 +166,7 @@ pub(crate) enum ControlRequestKind {
     /// Requests the receiver's health report, including its state hashes.
     #[prost(message, tag = "6")]
     StateHashes(StateHashesRequest),
-    /// Requests that the leader commit an entry that resets the change feed.
+    /// Requests that the leader commit an entry that records a repair and resets the change feed.
     #[prost(message, tag = "7")]
     ResetFeed(ResetFeed),
     #[prost(message, tag = "8")]
@@ -174,7 +174,11 @@ pub(crate) enum ControlRequestKind {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct ResetFeed {}
+pub(crate) struct ResetFeed {
+    /// The identity of the node whose database is being repaired.
+    #[prost(fixed64, tag = "1")]
+    pub node: u64,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct ReadIndexRequest {}

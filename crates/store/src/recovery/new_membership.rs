@@ -263,6 +263,10 @@ pub struct RecoveryPreview {
     pub members: Vec<ClusterMember>,
     /// The first and last of the log entries that the recovery would discard, or `None` if it would discard nothing.
     pub discarded: Option<(Position, Position)>,
+    /// The ID of the node's cluster.
+    pub cluster_id: u64,
+    /// The last entry that the node has, in its log or in its database.
+    pub last: Position,
 }
 
 /// Inspects a stopped node and reports what a recovery would start from. If `discard_from` is set, also reports the log
@@ -293,9 +297,13 @@ pub fn preview_recovery(dir: &Path, discard_from: Option<u64>) -> Result<Recover
         let discarded = log.position_at(index).zip(log.status().last);
         discarded.ok_or_else(|| invalid_data_dir(dir, format!("the log has no entry {index}")))
     };
+    let last = last.ok_or_else(no_member)?;
+    let end = log.status().last.max(applier.applied().position);
     Ok(RecoveryPreview {
         id: identity.id(),
-        members: membership::members(&last.ok_or_else(no_member)?),
+        members: membership::members(&last),
+        cluster_id: membership::cluster_id(&last),
+        last: end.unwrap_or_default(),
         discarded: discard_from.map(find_discarded).transpose()?,
     })
 }

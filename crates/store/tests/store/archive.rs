@@ -155,15 +155,24 @@ async fn replay_stops_at_gap_or_divergence() {
         matches!(&failed, Err(Error::Archive(message)) if message.contains("not in the archive")),
         "{failed:?}"
     );
+    // Entries from another history can have an earlier term, or repeat an index.
+    let mut earlier_term = complete.clone();
+    earlier_term.entries[0].term = 0;
+    let mut repeated = complete.clone();
+    repeated.entries.insert(1, complete.entries[0].clone());
+    for mixed in [earlier_term, repeated] {
+        let failed = replay.apply(&mixed, RecoveryTarget::End);
+        assert!(
+            matches!(&failed, Err(Error::Archive(message)) if message.contains("cannot follow")),
+            "{failed:?}"
+        );
+    }
     let other = ArchiveSegment {
         revision: "another".to_owned(),
         ..complete
     };
     let failed = replay.apply(&other, RecoveryTarget::End);
-    assert!(
-        matches!(&failed, Err(Error::Archive(message)) if message.contains("different content")),
-        "{failed:?}"
-    );
+    assert!(matches!(&failed, Err(Error::ArchiveMismatch(_))), "{failed:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -205,7 +214,7 @@ async fn replay_is_checked_against_verified_content_hashes() {
         .find_map(|segment| replay.apply(segment, RecoveryTarget::End).err());
     let expected = format!("the entries up to {} produced different content", verified[1]);
     assert!(
-        matches!(&failed, Some(Error::Archive(message)) if message.contains(&expected)),
+        matches!(&failed, Some(error @ Error::ArchiveMismatch(_)) if error.to_string().contains(&expected)),
         "{failed:?}"
     );
     assert_eq!(replay.last_valid_index(), verified[0]);

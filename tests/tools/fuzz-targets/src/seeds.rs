@@ -632,6 +632,7 @@ fn sample_settings() -> ClusterSettings {
         }],
         auto_backups_off: true,
         captures_changes: true,
+        lineage: None,
     }
 }
 

@@ -40,14 +40,14 @@ async fn backup_atomically_replaces_the_previous_backup() {
     let root = tempfile::tempdir().unwrap();
     let dir = root.path().join("new/folder");
     let directory = open_directory(&dir, "main.sqlite").unwrap();
-    assert!(directory.read_metadata().unwrap_err().is_not_found());
+    assert!(directory.read_metadata("main.sqlite").unwrap_err().is_not_found());
     let two = || Ok(Bytes::from_static(b"two"));
     assert_eq!(directory.put("main.sqlite", make_upload(1, two())).await.unwrap(), 7);
     let failing = make_upload(2, Err(TruncatedBody("gone".to_owned())));
     directory.put("main.sqlite", failing).await.unwrap_err();
     let mut names = listed_names(directory.list());
     names.sort();
-    assert_eq!(names, ["METADATA.json", "main.sqlite"]);
+    assert_eq!(names, [".metadata", "METADATA.json", "main.sqlite"]);
     let path = dir.join("main.sqlite");
     assert_eq!(fs::read(&path).unwrap(), b"one two");
     assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
@@ -55,13 +55,14 @@ async fn backup_atomically_replaces_the_previous_backup() {
     assert_eq!((&metadata["id"], &metadata["name"]), (&json!("1"), &json!(path)));
     assert!(metadata["timestamp"].as_i64().unwrap() > 1_600_000_000_000);
 
-    let backup_metadata = directory.read_metadata().unwrap().metadata;
+    let backup_metadata = directory.read_metadata("main.sqlite").unwrap().metadata;
     assert_eq!((backup_metadata.index, backup_metadata.revision.as_str()), (1, "r1"));
     directory.put("other.sqlite", make_upload(3, two())).await.unwrap();
-    assert_eq!(directory.read_metadata().unwrap().metadata.index, 3);
+    assert_eq!(directory.read_metadata("other.sqlite").unwrap().metadata.index, 3);
+    assert_eq!(directory.read_metadata("main.sqlite").unwrap().metadata.index, 1);
     directory.remove("other.sqlite").unwrap();
     assert!(
-        directory.read_metadata().unwrap_err().is_not_found(),
+        directory.read_metadata("other.sqlite").unwrap_err().is_not_found(),
         "a deleted backup must be reported as missing"
     );
 }
@@ -80,7 +81,7 @@ async fn archive_objects_use_subdirectories_and_write_no_metadata() {
     }
     assert_eq!(listed_names(directory.list_page("more", "")), ["a", "b", "c"]);
     assert_eq!(listed_names(directory.list_page("more", "a")), ["b", "c"]);
-    assert!(directory.read_metadata().unwrap_err().is_not_found());
+    assert_eq!(listed_names(directory.list()), ["more"]);
     let chunks: Vec<Bytes> = directory.get("more/a").unwrap().try_collect().await.unwrap();
     assert_eq!(chunks.concat(), b"one two");
     assert!(directory.get("more/d").is_err_and(|error| error.is_not_found()));

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use store::history::Lineage;
 use store::node::backup::Revision;
 
 use crate::storage::object::{BackupMetadata, StoredBackup};
@@ -52,6 +53,8 @@ fn idle_time_does_not_count_as_time_without_a_backup() {
             generation: 1,
             is_pristine: false,
             clock_us: 1,
+            cluster_id: 1,
+            lineage: Lineage::default(),
         };
         schedule.observe_revision(&revision, tag, at_minute(minute))
     };

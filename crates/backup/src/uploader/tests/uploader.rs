@@ -46,6 +46,7 @@ impl Fixture {
         std::fs::write(file.path(), text).unwrap();
         let uploader = Uploader::new(
             AutoBackup::read(file.path()).unwrap(),
+            self.node.node.clone(),
             self.node.service.clone(),
             formed_at,
         );
@@ -107,7 +108,7 @@ impl Fixture {
     }
 }
 
-/// Returns a backup from another cluster, whose ID is 1.
+/// Returns a backup that records no history.
 fn make_foreign_backup() -> Object {
     Object {
         bytes: b"another database".to_vec(),
@@ -194,25 +195,52 @@ async fn rqlite_backup_with_the_same_index_is_replaced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn backup_from_another_running_cluster_is_reported_and_suspends_retention() {
+async fn clusters_that_share_a_name_keep_each_others_backups_and_both_report_it() {
+    for fields in ["", r#""timestamp": true, "keep_last": 1,"#] {
+        let first = Fixture::new().await;
+        let second = Fixture {
+            bucket: first.bucket.clone(),
+            ..Fixture::new().await
+        };
+        let mut running = Vec::new();
+        for fixture in [&first, &second] {
+            fixture.execute_write("CREATE TABLE t(v)").await;
+            running.push(fixture.start_uploader(fields));
+            fixture.wait_until(|| fixture.read_counter("num_uploads_ok") > 0).await;
+        }
+        // Neither cluster is written to any more.
+        for fixture in [&first, &second] {
+            let error = || fixture.node.service.auto_backup().current_state().unwrap().error;
+            let is_reported = || error().is_some_and(|error| error.contains("a different backup name"));
+            fixture.wait_until(is_reported).await;
+        }
+        for running in running {
+            running.stop().await;
+        }
+        let names = first.bucket.object_names();
+        let metadata = Vec::from_iter(names.iter().map(|name| first.bucket.object(name).unwrap().metadata));
+        for fixture in [&first, &second] {
+            let cluster = format!("{:016x}", fixture.node.node.status().cluster_id);
+            let mut values = metadata.iter().flatten();
+            assert!(values.any(|(_, value)| value.starts_with(&cluster)), "{names:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_that_cannot_be_checked_is_not_overwritten() {
     let fixture = Fixture::new().await;
+    fixture.bucket.put("db/main.sqlite", make_foreign_backup());
+    fixture.bucket.fail_reads(Some(403));
     fixture.execute_write("CREATE TABLE t(v)").await;
-    let running = fixture.start_uploader(r#""timestamp": true, "keep_last": 1,"#);
-    // The uploader starts its next check only after it has deleted expired backups, so this also waits for the
-    // deletion.
-    fixture.wait_for_tick("num_uploads_skipped").await;
-    let name = "db/99990101000000_main.sqlite";
-    fixture.bucket.put(name, make_foreign_backup());
+    let running = fixture.start_uploader("");
     let error = || fixture.node.service.auto_backup().current_state().unwrap().error;
-    assert_eq!(error(), None);
-    fixture.execute_write("INSERT INTO t VALUES(1)").await;
-    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 2).await;
     fixture
-        .wait_until(|| error().is_some_and(|error| error.contains("a different backup name")))
+        .wait_until(|| error().is_some_and(|error| error.contains("was stored as")))
         .await;
     running.stop().await;
-    // Retention is suspended, because the backups could belong to either cluster.
-    assert_eq!(fixture.read_counter("num_removed"), 0);
+    assert_eq!(fixture.stored_backup(), Some(make_foreign_backup()));
+    assert_eq!(fixture.bucket.object_names().len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -253,14 +281,20 @@ async fn upload_that_times_out_is_aborted_and_retried() {
 #[tokio::test(flavor = "multi_thread")]
 async fn timestamped_backups_follow_the_retention_policy() {
     let fixture = Fixture::new().await;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    let running = fixture.start_uploader("");
+    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
+    running.stop().await;
+    let own = fixture.stored_backup().unwrap();
+    fixture.bucket.remove("db/main.sqlite");
     for name in [
         "20200101000000_main.sqlite",
         "20200102000000_main.sqlite",
         "20200101000000_mine",
     ] {
-        fixture.bucket.put(&format!("db/{name}"), Object::default());
+        fixture.bucket.put(&format!("db/{name}"), own.clone());
     }
-    fixture.execute_write("CREATE TABLE t(v)").await;
+    fixture.execute_write("INSERT INTO t VALUES(1)").await;
     let running = fixture.start_uploader(r#""timestamp": true, "keep_last": 2, "vacuum": true,"#);
     fixture.wait_until(|| fixture.read_counter("num_removed") == 1).await;
     running.stop().await;

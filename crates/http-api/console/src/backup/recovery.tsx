@@ -14,6 +14,8 @@ interface Entry {
   text: string;
   /** The write or one of its statements returned an error. */
   has_error: boolean;
+  /** Present if the entry precedes a restore, so that its index refers to another log. */
+  history?: string;
 }
 
 interface Listing {
@@ -233,7 +235,9 @@ export function PointInTimeRecovery() {
     const parameters = new URLSearchParams({ contains });
     if (until) parameters.set("at", new Date(until).toISOString());
     try {
-      setListing(await fetchJson<Listing>(`/quorlite/archive?${parameters}`));
+      const found = await fetchJson<Listing>(`/quorlite/archive?${parameters}`);
+      // This page selects an entry by its index in the current log.
+      setListing({ ...found, entries: found.entries.filter((entry) => !entry.history) });
       setError("");
     } catch (cause) {
       setListing(null);

@@ -56,6 +56,7 @@ fn membership_and_settings_are_stored_and_survive_a_restart() {
         }],
         auto_backups_off: false,
         captures_changes: true,
+        lineage: None,
     };
     let membership = Bytes::from_static(b"members");
     let replies = fixture.applier().apply(&[

@@ -517,17 +517,17 @@ d.currentTarget.value)}),r("datalist",{id:"past-tables",children:(B.value?.table
 n",{class:"plain",disabled:!t.trim()||!!p,onClick:l,children:"Preview"}),L("load")&&r("button",{class:"plain",disabled:!f||m||!!p,onClick:()=>f&&c(f),children:"\
 Restore\u2026"})]}),r("div",{role:"status",children:[p&&r("p",{class:"soft",children:p}),f&&r("p",{class:"soft",children:m?"The restore made these changes:":"Th\
 e restore would make these changes:"}),f&&r(rl,{plan:f,addTable:d=>n(`${t}, ${d}`)})]}),u&&r("p",{class:"error",role:"alert",children:u})]})}function xs(){let[e,
-t]=b(null),[n,o]=b(""),[a,s]=b(""),[i,l]=b(""),[c,p]=b(null),u=async()=>{let d=new URLSearchParams({contains:a});i&&d.set("at",new Date(i).toISOString());try{t(
-await te(`/quorlite/archive?${d}`)),o("")}catch(h){t(null),o(h.message)}};N(()=>{u()},[]);let f=d=>{p(d),l(tl(d.time))},m=e?.entries??[];return r("section",{class:"\
-archive",children:[r("h2",{children:"Point-in-time recovery"}),r("form",{onSubmit:d=>{d.preventDefault(),u()},children:[r("label",{children:["Statements contain\
-ing ",r("input",{placeholder:"DELETE FROM customers",value:a,onInput:d=>s(d.currentTarget.value)})]}),r("label",{children:["in the hour before ",r("input",{type:"\
-datetime-local",step:"1",value:i,onInput:d=>l(d.currentTarget.value)})]}),r("button",{class:"plain",children:"Find"}),r("button",{type:"button",class:"plain",disabled:!i,
-onClick:()=>p(ws(Date.parse(i))),children:"Use this time"})]}),n&&r("p",{class:"error",role:"alert",children:n}),!e&&!n&&r("p",{class:"soft delayed",children:"L\
-oading\u2026"}),e&&m.length===0&&r("p",{class:"soft",children:"No matching statements in that hour."}),m.length>1&&r(nl,{entries:m,restorePoint:c,setRestorePoint:f}),
-m.length>0&&r("ol",{class:"entries",tabIndex:0,"aria-label":"Log entries, newest first",children:[m.toReversed().map(d=>r("li",{children:[r("span",{class:"num",
-children:Ze(Date.parse(d.time))}),r("code",{children:[d.has_error&&r("b",{class:"failed",children:"Returned an error"})," ",d.text]}),r("button",{"aria-pressed":c?.
-at===_s(d).at,onClick:()=>p(_s(d)),children:"Before this\u2026"})]})),e?.has_more&&r("li",{class:"soft",children:"There are older entries. Narrow the search or \
-choose an earlier time."})]}),c&&r(ol,{restorePoint:c})]})}async function Ss(e){let t=new Uint8Array(await e.slice(0,16).arrayBuffer());if(t.length===0)throw new Error("The file is empty.");if(t[0]===31&&t[1]===139)throw new Error(
+t]=b(null),[n,o]=b(""),[a,s]=b(""),[i,l]=b(""),[c,p]=b(null),u=async()=>{let d=new URLSearchParams({contains:a});i&&d.set("at",new Date(i).toISOString());try{let h=await te(
+`/quorlite/archive?${d}`);t({...h,entries:h.entries.filter(g=>!g.history)}),o("")}catch(h){t(null),o(h.message)}};N(()=>{u()},[]);let f=d=>{p(d),l(tl(d.time))},
+m=e?.entries??[];return r("section",{class:"archive",children:[r("h2",{children:"Point-in-time recovery"}),r("form",{onSubmit:d=>{d.preventDefault(),u()},children:[
+r("label",{children:["Statements containing ",r("input",{placeholder:"DELETE FROM customers",value:a,onInput:d=>s(d.currentTarget.value)})]}),r("label",{children:[
+"in the hour before ",r("input",{type:"datetime-local",step:"1",value:i,onInput:d=>l(d.currentTarget.value)})]}),r("button",{class:"plain",children:"Find"}),r("\
+button",{type:"button",class:"plain",disabled:!i,onClick:()=>p(ws(Date.parse(i))),children:"Use this time"})]}),n&&r("p",{class:"error",role:"alert",children:n}),
+!e&&!n&&r("p",{class:"soft delayed",children:"Loading\u2026"}),e&&m.length===0&&r("p",{class:"soft",children:"No matching statements in that hour."}),m.length>1&&
+r(nl,{entries:m,restorePoint:c,setRestorePoint:f}),m.length>0&&r("ol",{class:"entries",tabIndex:0,"aria-label":"Log entries, newest first",children:[m.toReversed().
+map(d=>r("li",{children:[r("span",{class:"num",children:Ze(Date.parse(d.time))}),r("code",{children:[d.has_error&&r("b",{class:"failed",children:"Returned an er\
+ror"})," ",d.text]}),r("button",{"aria-pressed":c?.at===_s(d).at,onClick:()=>p(_s(d)),children:"Before this\u2026"})]})),e?.has_more&&r("li",{class:"soft",children:"\
+There are older entries. Narrow the search or choose an earlier time."})]}),c&&r(ol,{restorePoint:c})]})}async function Ss(e){let t=new Uint8Array(await e.slice(0,16).arrayBuffer());if(t.length===0)throw new Error("The file is empty.");if(t[0]===31&&t[1]===139)throw new Error(
 "This file is compressed with gzip. Decompress it first.");if(new TextDecoder().decode(t)==="SQLite format 3\0")return"SQLite file";if(t.includes(0))throw new Error(
 "This is neither a SQLite file nor SQL text.");return"SQL text"}var Sr=(e,t)=>e==="SQLite file"&&t===1?"/boot":"/db/load";function ks(e,t,n,o,a){return new Promise(
 (s,i)=>{let l=new XMLHttpRequest;l.open("POST",n),l.setRequestHeader("content-type",t==="SQLite file"?"application/octet-stream":"text/plain"),l.setRequestHeader(

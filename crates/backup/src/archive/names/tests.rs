@@ -1,11 +1,13 @@
 //! Tests that object names round-trip and sort in log order.
 
-use crate::archive::names::{BaseBackup, LogSegment, listing_offset_after};
+use store::history::{Origin, Point, Repair, Timeline};
+
+use crate::archive::names::{BaseBackup, LogSegment, Record, listing_offset_after};
 
 #[test]
 fn names_round_trip_and_unrelated_names_are_rejected() {
     let base = BaseBackup {
-        cluster: 0x00c0_ffee,
+        timeline: 0x00c0_ffee,
         index: 100,
         time_us: 1_798_230_000_000_001,
     };
@@ -15,6 +17,7 @@ fn names_round_trip_and_unrelated_names_are_rejected() {
     );
     assert_eq!(BaseBackup::parse(&base.name()), Some(base));
     let segment = LogSegment {
+        timeline: 1,
         last: 230,
         first: 101,
         time_us: 0,
@@ -23,7 +26,7 @@ fn names_round_trip_and_unrelated_names_are_rejected() {
         segment.name(),
         "00000000000000000230-00000000000000000101-19700101T000000000000.gz"
     );
-    assert_eq!(LogSegment::parse(&segment.name()), Some(segment));
+    assert_eq!(LogSegment::parse(1, &segment.name()), Some(segment));
     for name in [
         "",
         "main.sqlite",
@@ -32,7 +35,7 @@ fn names_round_trip_and_unrelated_names_are_rejected() {
         "1-2-19700101T000000000000-4.gz",
         "x-2-19700101T000000000000.gz",
     ] {
-        assert_eq!(LogSegment::parse(name), None, "{name}");
+        assert_eq!(LogSegment::parse(1, name), None, "{name}");
     }
 }
 
@@ -40,6 +43,7 @@ fn names_round_trip_and_unrelated_names_are_rejected() {
 fn listing_offset_sorts_between_segments() {
     let segment = |last| {
         LogSegment {
+            timeline: 1,
             last,
             first: 1,
             time_us: 7,
@@ -51,4 +55,37 @@ fn listing_offset_sorts_between_segments() {
             && listing_offset_after(99) < segment(100)
             && segment(100) < segment(1000)
     );
+}
+
+#[test]
+fn record_names_round_trip() {
+    let after = Point { timeline: 7, index: 40 };
+    let founding = Timeline {
+        id: u64::MAX,
+        cluster: 2,
+        node: 3,
+        term: u64::MAX,
+        origin: Origin::Founding.into(),
+        parent: None,
+        started_us: 1_798_230_000_000_001,
+    };
+    let restore = Timeline {
+        origin: Origin::Restore.into(),
+        parent: Some(after),
+        ..founding
+    };
+    let repair = Repair {
+        node: 3,
+        after,
+        index: 50,
+    };
+    for record in [
+        Record::Timeline(founding),
+        Record::Timeline(restore),
+        Record::Repair(repair),
+        Record::Heartbeat(7),
+    ] {
+        assert_eq!(Record::parse(&record.name()), Some(record));
+    }
+    assert_eq!(Record::parse("7-repair-3-x-50"), None);
 }

@@ -3,15 +3,18 @@
 use std::time::Duration;
 
 use fake_bucket::{Fault, Object, StoppableTask, TestBucket};
+use protocol::entry::SettingsChange;
 use protocol::request::{RequestKind, Statement};
 use service::Service;
 use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
+use store::history::{Origin, Timeline};
 use store::node::archive::{ArchiveReplay, RecoveryTarget};
 use tempfile::{NamedTempFile, TempDir};
 use tokio::time::Instant;
 
 use crate::archive::archiver::Archiver;
+use crate::archive::names::Record;
 use crate::archive::recovery::{ListedEntry, Recovery};
 use crate::config::AutoBackup;
 use crate::uploader::Uploader;
@@ -67,6 +70,7 @@ impl Fixture {
         // also updates.
         drop(Uploader::new(
             config,
+            self.node.node.clone(),
             self.node.service.clone(),
             std::time::SystemTime::now(),
         ));
@@ -139,14 +143,28 @@ impl Fixture {
         format!("{:016x}", self.node.node.status().cluster_id)
     }
 
-    /// Records in the bucket that this cluster has been archiving from `since` until now.
-    fn record_span_since(&self, since: &str) {
-        let now = chrono::Utc::now().format("%Y%m%dT%H%M%S%6f");
-        let name = format!(
-            "db/main.sqlite.archive/clusters/{}-{since}-{now}.gz",
-            self.cluster_id_hex()
-        );
-        self.bucket.put(&name, Object::default());
+    async fn timeline(&self) -> Timeline {
+        let lineage = self.node.node.fetch_revision().await.unwrap().lineage;
+        *lineage.open_timeline().unwrap()
+    }
+
+    /// Commits the entry that reports a resync of this node.
+    async fn report_repair(&self) {
+        let node = &self.node.node;
+        let change = SettingsChange {
+            repaired_node: Some(node.peer().id.0),
+            ..SettingsChange::default()
+        };
+        node.change_settings(change, TEST_TIMEOUT).await.unwrap();
+    }
+
+    /// Restores up to `until` without verification, and returns the content hash.
+    async fn force_recovery_to(&self, until: RecoveryTarget) -> u64 {
+        let dir = tempfile::tempdir().unwrap();
+        let mut recovery = Recovery::open(self.config.path(), None).await.unwrap();
+        recovery.skip_verification();
+        let built = recovery.build(until, dir.path(), Vec::new(), &mut |_, _| ()).await;
+        built.unwrap().content_hash().unwrap()
     }
 
     async fn content_hash(&self) -> u64 {
@@ -304,6 +322,8 @@ async fn log_gap_triggers_a_base_backup() {
     // The state before the gap is still restorable.
     let (_dir, before) = fixture.recover_to(RecoveryTarget::Index(lost - 1)).await.unwrap();
     assert_eq!(before.index(), lost - 1);
+    let error = fixture.recover_to(RecoveryTarget::Index(lost)).await.err().unwrap();
+    assert!(error.contains("not in the archive"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -320,8 +340,8 @@ async fn next_leader_uploads_missing_entries_that_precede_a_base_backup() {
     let copied = fixture.execute_write("INSERT INTO t VALUES(3)").await;
     let now = chrono::Utc::now().format("%Y%m%dT%H%M%S%6f");
     let name = format!(
-        "db/main.sqlite.archive/copies/{}-{copied:020}-{now}.gz",
-        fixture.cluster_id_hex()
+        "db/main.sqlite.archive/copies/{:016x}-{copied:020}-{now}.gz",
+        fixture.timeline().await.id
     );
     fixture.bucket.put(&name, Object::default());
     fixture.execute_write("INSERT INTO t VALUES(4)").await;
@@ -345,18 +365,24 @@ async fn sqlite_upgrade_triggers_a_base_backup() {
 
     // Rewrite the last segment as if a leader with another SQLite version had uploaded it.
     let archive = fixture.create_archiver().archive;
-    let cluster = fixture.node.node.status().cluster_id;
-    let object = archive.list_segments(cluster, 0).await.unwrap().pop().unwrap();
-    let mut segment = archive.fetch_segment(cluster, &object).await.unwrap();
+    let timeline = fixture.timeline().await.id;
+    let object = archive.list_segments(timeline, 0).await.unwrap().pop().unwrap().object;
+    let mut segment = archive.fetch_segment(&object).await.unwrap();
     segment.release = segment.release.replace(service::node::sqlite_version(), "3.0.0");
-    archive.put_segment(cluster, &object, segment).await.unwrap();
+    archive.put_segment(&object, segment).await.unwrap();
 
     let mut archiver = fixture.create_archiver();
     let mut archive_one_write = async || {
         let index = fixture.execute_write("INSERT INTO t VALUES(1)").await;
         archiver.tick().await.unwrap();
-        let object = archive.list_segments(cluster, index - 1).await.unwrap().pop().unwrap();
-        archive.fetch_segment(cluster, &object).await.unwrap().release
+        let object = archive
+            .list_segments(timeline, index - 1)
+            .await
+            .unwrap()
+            .pop()
+            .unwrap()
+            .object;
+        archive.fetch_segment(&object).await.unwrap().release
     };
     // Until the base backup is complete, a new leader must still see the old version.
     assert!(archive_one_write().await.contains("3.0.0"));
@@ -367,35 +393,103 @@ async fn sqlite_upgrade_triggers_a_base_backup() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn archive_with_a_diverged_history_is_not_continued() {
+async fn hashes_of_a_repaired_node_are_ignored_and_a_mismatch_can_be_overridden() {
+    let fixture = Fixture::new("").await;
+    let index = fixture.execute_write("CREATE TABLE t(v)").await;
+    let hash = fixture.content_hash().await;
+    fixture.start_archiver().stop().await;
+    let archive = fixture.create_archiver().archive;
+    let timeline = fixture.timeline().await.id;
+    let object = archive
+        .list_segments(timeline, index)
+        .await
+        .unwrap()
+        .pop()
+        .unwrap()
+        .object;
+    let mut segment = archive.fetch_segment(&object).await.unwrap();
+    segment.revision = "diverged".to_owned();
+    archive.put_segment(&object, segment).await.unwrap();
+    let error = fixture.recover_to(RecoveryTarget::End).await.err().unwrap();
+    assert!(
+        error.contains("different content") && error.contains("--force"),
+        "{error}"
+    );
+    assert_eq!(fixture.force_recovery_to(RecoveryTarget::End).await, hash);
+
+    fixture.report_repair().await;
+    let running = fixture.start_archiver();
+    fixture.wait_until(|_| fixture.base_backup_count() == 2).await;
+    running.stop().await;
+    let (_dir, replay) = fixture.recover_to(RecoveryTarget::Index(object.last)).await.unwrap();
+    assert_eq!(replay.content_hash().unwrap(), hash);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn base_backup_of_a_repaired_node_is_kept_but_used_only_on_request() {
+    let fixture = Fixture::new(r#""keep_last": 1,"#).await;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    fixture.purge_log().await;
+    let running = fixture.start_archiver();
+    fixture.wait_until_archived().await;
+    running.stop().await;
+    let before = RecoveryTarget::Index(fixture.execute_write("INSERT INTO t VALUES(1)").await);
+    let hash = fixture.content_hash().await;
+    fixture.report_repair().await;
+    let running = fixture.start_archiver();
+    fixture.wait_until(|_| fixture.base_backup_count() == 2).await;
+    running.stop().await;
+
+    fixture.assert_archive_matches_node().await;
+    let error = fixture.recover_to(before).await.err().unwrap();
+    assert!(error.contains("suspect") && error.contains("--force"), "{error}");
+    assert_eq!(fixture.force_recovery_to(before).await, hash);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn objects_of_another_history_are_rejected() {
     let fixture = Fixture::new("").await;
     let other = Fixture::new("").await;
-    let running = fixture.start_archiver();
-    fixture.execute_write("CREATE TABLE t(v)").await;
-    fixture.wait_until_archived().await;
-    fixture.execute_write("INSERT INTO t VALUES(1)").await;
-    fixture.wait_until_archived().await;
-    running.stop().await;
-    // Copy this cluster's objects under the other cluster's ID, as if the other cluster had been rolled back.
-    let cluster = fixture.node.node.status().cluster_id;
-    let other_id = other.node.node.status().cluster_id;
-    for name in fixture.bucket.object_names() {
-        let renamed = name.replace(&format!("{cluster:016x}"), &format!("{other_id:016x}"));
-        other.bucket.put(&renamed, fixture.bucket.object(&name).unwrap());
+    for fixture in [&fixture, &other] {
+        fixture.execute_write("CREATE TABLE t AS SELECT random()").await;
+        fixture.purge_log().await;
+        let running = fixture.start_archiver();
+        fixture.wait_until_archived().await;
+        fixture.execute_write("INSERT INTO t VALUES(1)").await;
+        running.stop().await;
     }
-    other.execute_write("CREATE TABLE u(v)").await;
-    let before = other.bucket.object_names();
-    let running = other.start_archiver();
-    other
-        .wait_until(|status| {
-            status
-                .error
-                .as_ref()
-                .is_some_and(|error| error.contains("was rolled back"))
-        })
-        .await;
+    let list_data = |fixture: &Fixture| {
+        fixture
+            .bucket
+            .object_names()
+            .into_iter()
+            .filter(|name| name.ends_with(".gz"))
+    };
+    for name in list_data(&fixture) {
+        let original = fixture.bucket.object(&name).unwrap();
+        let foreign = list_data(&other).map(|name| other.bucket.object(&name).unwrap());
+        for replacement in foreign.chain([Object::default()]) {
+            fixture.bucket.put(&name, replacement);
+            assert!(fixture.recover_to(RecoveryTarget::End).await.is_err(), "{name}");
+        }
+        fixture.bucket.put(&name, original);
+    }
+    fixture.assert_archive_matches_node().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restart_does_not_reset_the_log_size_that_triggers_a_base_backup() {
+    let fixture = Fixture::new("").await;
+    let long = format!("CREATE TABLE IF NOT EXISTS t(v) -- {}", "x".repeat(6 << 20));
+    for _ in 0..2 {
+        fixture.execute_write(&long).await;
+        fixture.start_archiver().stop().await;
+    }
+    assert_eq!(fixture.base_backup_count(), 1);
+    fixture.execute_write(&long).await;
+    let running = fixture.start_archiver();
+    fixture.wait_until(|_| fixture.base_backup_count() == 2).await;
     running.stop().await;
-    assert_eq!(other.bucket.object_names(), before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -406,7 +500,8 @@ async fn long_log_triggers_a_base_backup_and_deletes_expired_objects() {
     fixture.purge_log().await;
     let running = fixture.start_archiver();
     fixture.wait_until_archived().await;
-    let cluster = fixture.cluster_id_hex();
+    let own = fixture.timeline().await;
+    let timeline = format!("{:016x}", own.id);
     let put_from_2020 = |first, name: String| {
         let path = format!("db/main.sqlite.archive/{name}-20200{first}01T000000000000.gz");
         let time = format!("2020-0{first}-01T00:00:00Z");
@@ -415,22 +510,36 @@ async fn long_log_triggers_a_base_backup_and_deletes_expired_objects() {
     };
     let number = |index: u64| format!("{index:020}");
     let bases: Vec<String> = (1..3)
-        .map(|index| put_from_2020(index, format!("copies/{cluster}-{}", number(index))))
+        .map(|index| put_from_2020(index, format!("copies/{timeline}-{}", number(index))))
         .collect();
     let segments: Vec<String> = (1..4)
-        .map(|index| put_from_2020(index, format!("{cluster}/{0}-{0}", number(index))))
+        .map(|index| put_from_2020(index, format!("{timeline}/{0}-{0}", number(index))))
         .collect();
     // Add a cluster that no longer exists, and a cluster that is still running but has written nothing since 2020.
-    let [gone_cluster, idle_cluster] = ["1".repeat(16), "2".repeat(16)];
+    let put_record = |record: Record, time: &str| {
+        let path = format!("db/main.sqlite.archive/timelines/{}", record.name());
+        fixture.bucket.put_with_modified_time(&path, Object::default(), time);
+        path
+    };
+    let found_cluster = |id| {
+        let timeline = Timeline {
+            id,
+            cluster: id,
+            origin: Origin::Founding.into(),
+            ..Timeline::default()
+        };
+        put_record(Record::Timeline(timeline), "2020-01-01T00:00:00Z")
+    };
     let before = [
-        put_from_2020(1, format!("copies/{gone_cluster}-{}", number(1))),
-        put_from_2020(1, format!("{gone_cluster}/{0}-{0}", number(2))),
-        put_from_2020(2, format!("clusters/{gone_cluster}-20200101T000000000000")),
+        put_from_2020(1, format!("copies/{:016x}-{}", 1, number(1))),
+        put_from_2020(1, format!("{:016x}/{1}-{1}", 1, number(2))),
+        found_cluster(1),
     ];
-    let now = chrono::Utc::now().format("%Y%m%dT%H%M%S%6f");
-    let idle_span = format!("db/main.sqlite.archive/clusters/{idle_cluster}-20200101T000000000000-{now}.gz");
-    fixture.bucket.put(&idle_span, Object::default());
-    let idle = put_from_2020(1, format!("copies/{idle_cluster}-{}", number(1)));
+    found_cluster(2);
+    let idle_heartbeat = put_record(Record::Heartbeat(2), &chrono::Utc::now().to_rfc3339());
+    // The retention policy of this cluster does not apply to the idle cluster's base backups.
+    let idle = put_from_2020(1, format!("copies/{:016x}-{}", 2, number(1)));
+    put_from_2020(2, format!("copies/{:016x}-{}", 2, number(2)));
     for _ in 0..3 {
         let long = "x".repeat(6 << 20);
         fixture
@@ -442,10 +551,10 @@ async fn long_log_triggers_a_base_backup_and_deletes_expired_objects() {
     fixture.wait_until(|_| gone.clone().all(is_gone)).await;
     running.stop().await;
     let names = fixture.bucket.object_names();
-    let kept = [&bases[1], &segments[2], &idle, &idle_span];
-    // Four base backups remain: the two that this cluster took during the test, its second fake backup from 2020, and
-    // the idle cluster's backup.
-    assert_eq!(fixture.base_backup_count(), 4, "{names:#?}");
+    let kept = [&bases[1], &segments[2], &idle, &idle_heartbeat];
+    // Five base backups remain: the two that this cluster took during the test, its second fake backup from 2020, and
+    // the idle cluster's backups.
+    assert_eq!(fixture.base_backup_count(), 5, "{names:#?}");
     assert!(kept.iter().all(|name| names.contains(name)), "{names:#?}");
 }
 
@@ -454,7 +563,6 @@ async fn clusters_sharing_a_location_are_restored_separately() {
     let fixture = Fixture::new("").await;
     let other = Fixture::with_bucket(fixture.bucket.clone(), "").await;
     for (fixture, table) in [(&fixture, "one"), (&other, "another")] {
-        fixture.record_span_since("20200101T000000000000");
         fixture.execute_write(&format!("CREATE TABLE {table}(v)")).await;
     }
     let running = [fixture.start_archiver(), other.start_archiver()];
@@ -524,7 +632,9 @@ async fn writes_before_the_first_upload_are_listed_and_restorable() {
     for (entry, (index, hash)) in listed.iter().zip(states) {
         for until in [RecoveryTarget::Index(index), RecoveryTarget::Time(entry.time_us)] {
             let (_dir, replay) = fixture.recover_to(until).await.unwrap();
-            assert_eq!((replay.index(), replay.content_hash().unwrap()), (index, hash));
+            // A time also includes the following entries that change nothing, such as the start of a timeline.
+            assert!(replay.index() == index || until.time_us().is_some() && replay.index() > index);
+            assert_eq!(replay.content_hash().unwrap(), hash);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Tests when base backups and the archives of earlier clusters expire.
 
-use crate::archive::archiver::ArchiveRetention;
+use crate::archive::expiry::ArchiveRetention;
 use crate::retention::{Retention, days_to_us};
 use crate::storage::clock::ClockSource;
 
