@@ -7,20 +7,23 @@
 //! ```
 //!
 //! The archive must stay valid across leader crashes and failovers. Object storage is tested separately, in the
-//! `backup` crate. The check stops once corruption or divergence has been injected, because the expected content is
-//! then ambiguous.
+//! `backup` crate. Once corruption or divergence has been injected, the content at earlier indexes is ambiguous, but
+//! archiving continues. At the end of every run, the archive must restore the content of the healed cluster.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::time::Duration;
 
 use sqlite::QueryCancelToken;
-use store::Node;
 use store::environment::Runner;
+use store::history::{Histories, Point};
 use store::node::archive::{
     ArchiveReplay, ArchiveSegment, ArchivedEntry, ClockRegression, MonotonicRange, NextSegment, RecoveryTarget,
     ReplayStop,
 };
 use store::node::backup::BackupKind;
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
 
 use crate::clock::true_time_us;
 use crate::machine::RunningNode;
@@ -35,49 +38,81 @@ const SEGMENT_BYTES: usize = 8 * 1024;
 /// each one replays the archive from its base backup.
 const RESTORE_ONE_IN: u64 = 12;
 
-/// An in-memory log archive: a base backup and the log entries that follow it.
-struct Archive {
-    cluster_id: u64,
-    /// The log index of the last entry that the base backup includes, and the contents of the backup's database file.
-    base_backup: (u64, Vec<u8>),
+/// How long one poll waits for the leader to begin a timeline or to discard a load.
+const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Delay between attempts to complete the archive at the end of a run.
+const FINAL_POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// An in-memory log archive: base backups, and the log entries that follow the first one without a gap.
+#[derive(Default)]
+pub struct Archive {
+    histories: Histories,
+    /// The contents of the database files, oldest first.
+    base_backups: Vec<Upload<Vec<u8>>>,
     /// The highest write timestamp since timestamps last jumped backward (a clock regression), in microseconds since
     /// the Unix epoch.
     latest_us: i64,
-    segments: Vec<ArchiveSegment>,
+    segments: Vec<Upload<ArchiveSegment>>,
     /// Sampled pairs of a log index and a node's content hash at that index.
     samples: Vec<(u64, u64)>,
 }
 
-/// Maintains and checks a log archive until the task is aborted.
-pub async fn run(world: Arc<World>) {
+/// An object in the archive.
+struct Upload<T> {
+    content: T,
+    /// The state after the object's last entry.
+    point: Point,
+    /// If corruption or divergence had been injected by the time of the upload, the identity of the uploading node and
+    /// its number of resyncs.
+    exposure: Option<(u64, u64)>,
+}
+
+impl<T> Upload<T> {
+    fn new(content: T, point: Point, world: &World, leader: &RunningNode) -> Self {
+        let status = leader.node.status();
+        let exposure = world
+            .was_corrupted()
+            .then_some((status.peer.id.0, status.health.resyncs));
+        Self {
+            content,
+            point,
+            exposure,
+        }
+    }
+}
+
+/// Which uploads a restore does not rely on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Distrust {
+    /// The uploads that the cluster has marked as suspect, as in an unattended restore.
+    Marked,
+    /// Also the uploads that may contain a divergence which the cluster never detected, e.g. because the node lost its
+    /// disk first. An operator has to override the mismatch in that case. This excuses no node that has resynced since.
+    Undetected,
+}
+
+/// Maintains and checks a log archive until the fault phase ends. Returns `None` if the run does not archive.
+pub async fn run(world: Arc<World>) -> Option<Archive> {
     // Skip mutation runs, in which the history checkers must detect the bug without this check. Also skip oracle runs,
     // because the oracle already replays the whole log.
     if !world.plan.has_all_safeguards || world.plan.workload == SimWorkload::Oracle {
-        return;
+        return None;
     }
     let mut rng = SeededRng::new(world.plan.seed, "archive");
-    let mut archive = None;
-    let mut is_first_archive = true;
+    let mut archive = Archive::default();
     loop {
-        tokio::time::sleep(rng.millis(100, 1_500)).await;
-        if world.was_corrupted() {
-            return;
+        sleep(rng.millis(100, 1_500)).await;
+        if !world.is_fault_phase() {
+            return Some(archive);
         }
         let Some((_, leader)) = world.leader() else { continue };
-        let current = match archive.take() {
-            Some(current) => Some(current),
-            None if std::mem::take(&mut is_first_archive) => start_from_initial_backup(&world, &leader).await,
-            None => start_from_backup(&leader),
-        };
-        archive = match current {
-            Some(current) => archive_new_entries(current, &leader).await,
-            None => None,
-        };
-        if let Some(archive) = &archive
-            && rng.one_in(RESTORE_ONE_IN)
-            && !archive.samples.is_empty()
-            && !world.was_corrupted()
-        {
+        let sample = archive.catch_up(&world, &leader).await;
+        if world.was_corrupted() {
+            continue;
+        }
+        archive.samples.extend(sample);
+        if rng.one_in(RESTORE_ONE_IN) && !archive.samples.is_empty() {
             let (index, hash) = *rng.pick(&archive.samples);
             match archive.restore(&world, RecoveryTarget::Index(index)) {
                 Ok(restored) if restored == (index, hash) => world.counts.add("point-in-time restores by index"),
@@ -92,90 +127,176 @@ pub async fn run(world: Arc<World>) {
     }
 }
 
-/// Starts an archive at entry 0, as the archiver of a new cluster does, so that replays cover the entire log. Returns
-/// `None` if the log has been compacted or the node is crashing.
-async fn start_from_initial_backup(world: &World, leader: &RunningNode) -> Option<Archive> {
-    let scratch = world.scratch.join("initial-backup");
-    std::fs::create_dir_all(&scratch).ok()?;
-    let cluster_id = leader.node.status().cluster_id;
-    let database = leader.node.build_initial_backup(scratch).await.ok()??;
-    leader.process.is_alive().then_some(Archive {
-        cluster_id,
-        base_backup: (0, database),
-        latest_us: 0,
-        segments: Vec::new(),
-        samples: Vec::new(),
-    })
-}
-
-/// Starts an archive from a new base backup. Returns `None` if a load is in progress or the node is crashing.
-fn start_from_backup(leader: &RunningNode) -> Option<Archive> {
-    let mut bytes = Vec::new();
-    let cancel = QueryCancelToken::new();
-    let cluster_id = leader.node.status().cluster_id;
-    let begun = leader.node.begin_backup(&BackupKind::Archive, &cancel).ok()?;
-    let index = begun.revision.index;
-    let latest_us = begun.revision.clock_us;
-    let written = begun.write(&mut |chunk| {
-        bytes.extend_from_slice(chunk.as_ref());
-        ControlFlow::Continue(())
-    });
-    written.ok().filter(|()| leader.process.is_alive())?;
-    Some(Archive {
-        cluster_id,
-        base_backup: (index, bytes),
-        latest_us,
-        segments: Vec::new(),
-        samples: Vec::new(),
-    })
-}
-
-/// Archives the leader's newly applied entries. Returns `None` if the archive cannot be continued, e.g. because the
-/// leader belongs to a different cluster or there is a gap between the archive and the leader's log.
-async fn archive_new_entries(mut archive: Archive, leader: &RunningNode) -> Option<Archive> {
-    let node: &Node = &leader.node;
-    if node.status().cluster_id != archive.cluster_id {
-        return None;
+/// Completes the archive that the task `archiver` returns, and checks that it restores the content of the healed cluster.
+pub async fn check_final_restore(world: &World, archiver: JoinHandle<Option<Archive>>) {
+    let mut archive = match archiver.await {
+        Ok(Some(archive)) => archive,
+        Ok(None) => return,
+        Err(error) => return world.fail(format!("the archiver task failed: {error}")),
+    };
+    if world.is_all_corrupt() {
+        return world.counts.add("final restores skipped because no copy is intact");
     }
-    loop {
-        let last = archive
-            .segments
-            .last()
-            .map_or(archive.base_backup.0, |segment| segment.range().1);
-        let following = node.read_segment_after(last, SEGMENT_BYTES).await;
-        if !leader.process.is_alive() {
-            return Some(archive);
-        }
-        match following {
-            Ok(NextSegment::Segment(mut segment)) => {
-                archive.latest_us = segment
-                    .record_clock_regressions(archive.clock_regressions(), archive.latest_us)
-                    .ok()?;
-                archive.segments.push(segment);
+    let expected = loop {
+        if let Some((_, leader)) = world.leader() {
+            if let Some(sample) = archive.catch_up(world, &leader).await {
+                break sample;
             }
-            Ok(NextSegment::Gap) => return None,
-            // There are no new entries to archive, or the leader could not read its log. A later poll continues from
-            // the same point.
-            Ok(NextSegment::UpToDate) | Err(_) => break,
+            // An abandoned load blocks base backups. A failure is retried by the next attempt.
+            let discarded = leader
+                .node
+                .discard_abandoned_loads(leader.node.applied(), PROPOSAL_TIMEOUT);
+            discarded.await.ok();
         }
+        sleep(FINAL_POLL_INTERVAL).await;
+    };
+    let Err(problem) = archive.check_trusted_base_backups(world, expected, Distrust::Marked) else {
+        return world.counts.add("final restores");
+    };
+    match archive.check_trusted_base_backups(world, expected, Distrust::Undetected) {
+        Ok(()) => world.counts.add("final restores that needed an override"),
+        Err(_) => world.fail(format!(
+            "could not restore the archive at the end of the run: {problem}"
+        )),
     }
-    let last = archive
-        .segments
-        .last()
-        .map_or(archive.base_backup.0, |segment| segment.range().1);
-    if let Ok(content) = node.content_hash().await
-        && leader.process.is_alive()
-        && (archive.base_backup.0..=last).contains(&content.index)
-    {
-        archive.samples.push((content.index, content.hash));
-    }
-    Some(archive)
 }
 
 impl Archive {
+    /// Archives the leader's newly applied entries, and takes a base backup if one is needed. Returns a log index that
+    /// can be restored and the leader's content hash at that index, or `None` if a later poll has to continue.
+    async fn catch_up(&mut self, world: &World, leader: &RunningNode) -> Option<(u64, u64)> {
+        let node = &leader.node;
+        let lineage = timeout(PROPOSAL_TIMEOUT, node.ensure_timeline()).await.ok()?.ok()?;
+        if !leader.process.is_alive() {
+            return None;
+        }
+        let head = lineage.head()?;
+        let is_first = self.histories.timeline(lineage.timelines.first()?.id).is_none();
+        self.histories.add_lineage(&lineage);
+        // A recovery from quorum loss can discard archived entries.
+        if self.end().is_some_and(|end| !self.histories.log(head).contains(end)) {
+            self.start_over();
+        }
+        if is_first && self.base_backups.is_empty() {
+            self.base_backups
+                .extend(build_initial_backup(world, leader, head).await);
+        }
+        if self.base_backups.is_empty() {
+            self.take_base_backup(world, leader)?;
+        }
+        self.archive_new_entries(world, leader).await?;
+        if self.base_backups.last()?.point.index < lineage.last_repair_index() {
+            self.take_base_backup(world, leader)?;
+        }
+        let content = node.content_hash().await.ok()?;
+        let archived = self.base_backups.last()?.point.index..=self.end()?.index;
+        (leader.process.is_alive() && archived.contains(&content.index)).then_some((content.index, content.hash))
+    }
+
+    /// Returns the state up to which the log is archived.
+    fn end(&self) -> Option<Point> {
+        let last = self.segments.last().map(|segment| segment.point);
+        last.or(self.base_backups.first().map(|base| base.point))
+    }
+
+    fn start_over(&mut self) {
+        *self = Self {
+            histories: std::mem::take(&mut self.histories),
+            ..Self::default()
+        };
+    }
+
+    /// Returns `None` if a load is in progress or the node is crashing.
+    fn take_base_backup(&mut self, world: &World, leader: &RunningNode) -> Option<()> {
+        let begun = leader
+            .node
+            .begin_backup(&BackupKind::Archive, &QueryCancelToken::new())
+            .ok()?;
+        let point = begun.revision.point()?;
+        let clock_us = begun.revision.clock_us;
+        let mut bytes = Vec::new();
+        let written = begun.write(&mut |chunk| {
+            bytes.extend_from_slice(chunk.as_ref());
+            ControlFlow::Continue(())
+        });
+        if written.is_err() || !leader.process.is_alive() {
+            return None;
+        }
+        if self.base_backups.is_empty() {
+            self.latest_us = clock_us;
+        }
+        self.base_backups.push(Upload::new(bytes, point, world, leader));
+        Some(())
+    }
+
+    /// Returns `None` unless all applied entries have been archived.
+    async fn archive_new_entries(&mut self, world: &World, leader: &RunningNode) -> Option<()> {
+        loop {
+            let following = leader.node.read_segment_after(self.end()?.index, SEGMENT_BYTES).await;
+            if !leader.process.is_alive() {
+                return None;
+            }
+            match following.ok()? {
+                NextSegment::UpToDate => return Some(()),
+                NextSegment::Segment(mut segment) => {
+                    let point = Point {
+                        timeline: self.histories.timeline(segment.timeline)?.id,
+                        index: segment.range().1,
+                    };
+                    let latest_us = segment.record_clock_regressions(self.clock_regressions(), self.latest_us);
+                    self.latest_us = latest_us.ok()?;
+                    self.segments.push(Upload::new(segment, point, world, leader));
+                }
+                NextSegment::Gap => {
+                    self.start_over();
+                    return None;
+                }
+            }
+        }
+    }
+
+    fn is_trusted<T>(&self, world: &World, upload: &Upload<T>, distrust: Distrust) -> bool {
+        let has_resynced = |(node, resyncs)| {
+            let mut statuses = world.machines.iter().filter_map(|it| Some(it.running()?.node.status()));
+            statuses.any(|status| status.peer.id.0 == node && status.health.resyncs > resyncs)
+        };
+        let may_be_wrong = distrust == Distrust::Undetected && upload.exposure.is_some_and(|it| !has_resynced(it));
+        !self.histories.is_suspect(upload.point) && !may_be_wrong
+    }
+
+    /// Checks that replays from the first and from the last trusted base backup produce `expected`, which is a log index
+    /// and a content hash.
+    fn check_trusted_base_backups(
+        &self,
+        world: &World,
+        expected: (u64, u64),
+        distrust: Distrust,
+    ) -> Result<(), String> {
+        let mut trusted = self
+            .base_backups
+            .iter()
+            .filter(|base| self.is_trusted(world, base, distrust));
+        let ends = [trusted.next(), trusted.next_back()];
+        if distrust == Distrust::Marked && ends[0].is_none() {
+            return Err("every base backup is suspect".to_owned());
+        }
+        for base in ends.into_iter().flatten() {
+            let restored = self.replay(world, base, RecoveryTarget::Index(expected.0), distrust);
+            if restored.as_ref().ok() != Some(&expected) {
+                let index = base.point.index;
+                return Err(format!(
+                    "the replay from entry {index} gave {restored:x?}, expected {expected:x?}"
+                ));
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the clock regressions: the log positions at which write timestamps jump backward.
     fn clock_regressions(&self) -> &[ClockRegression] {
-        self.segments.last().map_or(&[], |segment| &segment.clock_regressions)
+        self.segments
+            .last()
+            .map_or(&[], |segment| &segment.content.clock_regressions)
     }
 
     /// Picks a time at which `index` was the last entry, restores the archive to that time, and checks that the content
@@ -220,7 +341,7 @@ impl Archive {
         let regressions = self.clock_regressions();
         let first = regressions.iter().map(|step| step.index).rfind(|first| *first <= index);
         let proposed = |entry: &ArchivedEntry| Some((entry.index, entry.describe().ok()?.time_us?));
-        let entries = self.segments.iter().flat_map(|segment| &segment.entries);
+        let entries = self.segments.iter().flat_map(|segment| &segment.content.entries);
         let (before, after): (Vec<_>, Vec<_>) = entries.filter_map(proposed).partition(|(at, _)| *at <= index);
         let since = before.iter().filter(|(at, _)| Some(*at) >= first);
         let time_us = since.map(|(_, time_us)| *time_us).max()?;
@@ -230,8 +351,19 @@ impl Archive {
         is_last.then_some(time_us)
     }
 
-    /// Restores the archive up to `until`, and returns the last applied index and the content hash.
+    /// Replays the archive from its first base backup up to `until`.
     fn restore(&self, world: &World, until: RecoveryTarget) -> Result<(u64, u64), store::Error> {
+        self.replay(world, &self.base_backups[0], until, Distrust::Marked)
+    }
+
+    /// Replays the archive from `base` up to `until`, and returns the last applied index and the content hash.
+    fn replay(
+        &self,
+        world: &World,
+        base: &Upload<Vec<u8>>,
+        until: RecoveryTarget,
+        distrust: Distrust,
+    ) -> Result<(u64, u64), store::Error> {
         let dir = world.scratch.join("archive");
         // Remove the files of the previous restore, if any.
         std::fs::remove_dir_all(&dir).ok();
@@ -240,12 +372,31 @@ impl Archive {
             what: "create a directory".to_owned(),
             source,
         })?;
-        let mut replay = ArchiveReplay::begin(&dir, Vec::new(), Runner::Inline, &mut self.base_backup.1.as_slice())?;
-        for segment in &self.segments {
-            if replay.apply(segment, until)? == ReplayStop::TargetReached {
+        let mut replay = ArchiveReplay::begin(&dir, Vec::new(), Runner::Inline, &mut base.content.as_slice())?;
+        for upload in &self.segments {
+            let mut segment = upload.content.clone();
+            if !self.is_trusted(world, upload, distrust) {
+                segment.discard_hashes();
+            }
+            if replay.apply(&segment, until)? == ReplayStop::TargetReached {
                 break;
             }
         }
         Ok((replay.index(), replay.content_hash()?))
     }
+}
+
+/// Builds the base backup at entry 0, as the archiver of a new cluster does, so that replays cover the entire log.
+/// Returns `None` if the log has been compacted or the node is crashing.
+async fn build_initial_backup(world: &World, leader: &RunningNode, head: Point) -> Option<Upload<Vec<u8>>> {
+    let scratch = world.scratch.join("initial-backup");
+    // Remove the files of an earlier attempt, if any.
+    std::fs::remove_dir_all(&scratch).ok();
+    std::fs::create_dir_all(&scratch).ok()?;
+    let content = leader.node.build_initial_backup(scratch).await.ok()??;
+    leader.process.is_alive().then_some(Upload {
+        content,
+        point: Point { index: 0, ..head },
+        exposure: None,
+    })
 }

@@ -197,9 +197,16 @@ impl World {
         }
         match timeout(CLUSTER_FORMATION_TIMEOUT, self.form_cluster()).await {
             Ok(()) => {
+                let archiver = tokio::spawn(archive::run(self.clone()));
                 let (administrator, consumer) = self.run_fault_phase().await;
                 if self.heal_and_check(administrator).await {
                     consumer.finish();
+                    if timeout(RECOVERY_TIMEOUT, archive::check_final_restore(self, archiver))
+                        .await
+                        .is_err()
+                    {
+                        self.fail("the log archive did not catch up after all faults were healed".to_owned());
+                    }
                 }
             }
             Err(_) => self.fail("could not form a cluster".to_owned()),
@@ -227,6 +234,11 @@ impl World {
     /// scheduled.
     pub fn was_corrupted(&self) -> bool {
         self.last_corruption_us.load(Ordering::Relaxed) != 0 || self.machines.iter().any(Machine::may_become_suspect)
+    }
+
+    /// Returns whether every copy of the database has been corrupted, so that the cluster's content is undefined.
+    pub fn is_all_corrupt(&self) -> bool {
+        self.is_all_corrupt.load(Ordering::Relaxed)
     }
 
     /// Returns whether a process on a cloned data directory is running or pending.
@@ -384,7 +396,6 @@ impl World {
         let monitors = [
             tokio::spawn(run_operator(self.clone())),
             tokio::spawn(run_auditor(self.clone())),
-            tokio::spawn(archive::run(self.clone())),
         ];
         sleep(self.plan.fault_phase).await;
         self.is_fault_phase.store(false, Ordering::Relaxed);
@@ -462,8 +473,7 @@ impl World {
             contents.extend(self.wait_for_final_content(machine, index).await);
         }
         if contents.len() == self.machines.len() {
-            let is_all_corrupt = self.is_all_corrupt.load(Ordering::Relaxed);
-            let check = if is_all_corrupt {
+            let check = if self.is_all_corrupt() {
                 checker::check_convergence
             } else {
                 checker::check_history
