@@ -121,9 +121,9 @@ fn uses_the_http_proxy_except_for_loopback() {
 #[test]
 fn generates_man_pages_and_completion_scripts() {
     for (line, parts) in [
-        ("bash", ["--alternatives", "--dry-run", "--metrics"]),
-        ("zsh", ["--alternatives", "--dry-run", "--metrics"]),
-        ("fish", ["-l alternatives", "-l dry-run", "-l metrics"]),
+        ("bash", ["--alternatives", "--dry-run", "--retry-timeout"]),
+        ("zsh", ["--alternatives", "--dry-run", "--retry-timeout"]),
+        ("fish", ["-l alternatives", "-l dry-run", "-l retry-timeout"]),
     ] {
         let text = String::from_utf8(run_quorlite(&format!("generate {line}")).stdout).unwrap();
         assert!(parts.iter().all(|part| text.contains(part)), "{line}: {text}");
