@@ -17,8 +17,8 @@ const ENDLESS_QUERY: &str =
 const LARGE_WRITE: &str = "INSERT INTO filler VALUES(zeroblob(900000))";
 
 fn run(db: &mut Fixture, statements: &[&str]) -> Result<AttemptOutcome, Error> {
-    let write = make_write_request(RequestKind::Request, false, statements);
-    db.writer.run(&write, SavepointPolicy::Always, RetryState::default())
+    let write = make_write_request(RequestKind::Request, true, statements);
+    db.writer.run(&write, SavepointPolicy::AsNeeded, RetryState::default())
 }
 
 /// Makes `soundex()` call `sqlite3_interrupt` while its statement is running, as a timer would.
@@ -56,8 +56,8 @@ fn rollback_after_an_interrupt_keeps_pending_commits() {
         while !db.writer.is_large_transaction() {
             run(&mut db, &[LARGE_WRITE]).unwrap();
         }
-        run(&mut db, &[&insert]).unwrap();
-        assert!(run(&mut db, &[ENDLESS_QUERY]).is_err());
+        // Both statements are in one atomic request, because a savepoint between them would close the BLOB handle.
+        assert!(run(&mut db, &[&insert, ENDLESS_QUERY]).is_err());
         db.writer.interrupt_handle().clear();
         db.writer.rollback().unwrap();
         assert_eq!(Arc::strong_count(db.writer.head()), head_users, "a connection leaked");
