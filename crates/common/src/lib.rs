@@ -4,6 +4,7 @@
 pub mod cli_docs;
 pub mod config_file;
 pub mod duration;
+pub mod sqlite_header;
 pub mod state_file;
 
 use std::error::Error;

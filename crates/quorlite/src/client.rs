@@ -14,6 +14,7 @@
 //! the request was sent, the client cannot know whether the request took effect, and a retry could run an `INSERT`
 //! twice.
 
+pub mod completeness;
 mod error;
 pub mod files;
 pub mod upload;

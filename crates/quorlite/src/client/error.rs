@@ -44,6 +44,9 @@ pub enum ClientError {
     /// the complete error message.
     #[error("{0}")]
     Request(String),
+    /// A response ended normally, but the backup in it is not provably complete. Contains the reason.
+    #[error("the downloaded backup is incomplete: {0}; check the node and any proxy in front of it, and try again")]
+    IncompleteBackup(String),
     /// The response is not the expected JSON.
     #[error("invalid response from the server: {0}")]
     Json(serde_json::Error),

@@ -1,14 +1,14 @@
 //! The local files of backups and restores.
 
-use std::fs::File;
-use std::io::{Read as _, Write as _};
+use std::fs::{File, TryLockError};
+use std::io::{ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
+use common::sqlite_header;
+
+use crate::client::completeness::read_complete_backup;
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit};
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout};
-
-/// The magic string at the start of every SQLite database file.
-const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
 
 /// A completed download.
 pub struct Download {
@@ -18,25 +18,27 @@ pub struct Download {
     pub index: Option<u64>,
 }
 
-/// Saves the response to a GET request for `path` in `file`, and shows the progress. An existing file is replaced only
-/// when the new content is complete and durable.
+/// Saves the backup at the URL `path` in `file`, and shows the progress. An existing file is replaced only when the
+/// backup is provably complete and durable. Fails if SQLite would apply an old WAL or journal to the new file.
 pub fn download_to_file(client: &ApiClient, path: &str, file: &Path) -> Result<Download, ClientError> {
+    check_output_has_no_journal(file)?;
     let counter = ProgressCounter::new(None, ProgressUnit::Bytes);
     let _progress = ProgressBar::show(&counter);
-    let mut response = client.fetch(&OutgoingRequest::get(path).with_timeout(RequestTimeout::None))?;
+    let response = client.fetch(&OutgoingRequest::get(path).with_timeout(RequestTimeout::None))?;
     let index = response.header("x-quorlite-index").and_then(|index| index.parse().ok());
     write_atomically(file, |path| {
-        let mut file = File::create(path).map_err(ClientError::file(path))?;
-        let mut chunk = vec![0; 256 * 1024];
+        let mut output = File::create(path).map_err(ClientError::file(path))?;
         let mut bytes = 0;
-        while let count @ 1.. = response.read(&mut chunk)? {
-            file.write_all(&chunk[..count]).map_err(ClientError::file(path))?;
-            counter.add(count as u64);
-            bytes += count as u64;
-        }
+        read_complete_backup(response, |chunk| {
+            counter.add(chunk.len() as u64);
+            bytes += chunk.len() as u64;
+            output.write_all(chunk).map_err(ClientError::file(path))
+        })?;
         if path.is_file() {
-            file.sync_all().map_err(ClientError::file(path))?;
+            output.sync_all().map_err(ClientError::file(path))?;
         }
+        // An application may have written to the old file during the download.
+        check_output_has_no_journal(file)?;
         Ok(Download { bytes, index })
     })
 }
@@ -51,9 +53,8 @@ pub fn write_atomically<T>(path: &Path, write: impl FnOnce(&Path) -> Result<T, C
     }
     // Replace the target of a symbolic link, not the link. For example, /dev/stdout is a link to a redirected output.
     let path = &path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    let mut temp_path = path.as_os_str().to_owned();
-    temp_path.push(".part");
-    let temp_path = PathBuf::from(temp_path);
+    let temp_path = append_suffix(path, ".part");
+    let _lock = lock_temp_file(&temp_path)?;
     let result = write(&temp_path).and_then(|value| {
         std::fs::rename(&temp_path, path).map_err(ClientError::file(path))?;
         Ok(value)
@@ -64,13 +65,98 @@ pub fn write_atomically<T>(path: &Path, write: impl FnOnce(&Path) -> Result<T, C
     result
 }
 
+/// Creates and locks the file at `path`, so that overlapping runs of a cron job cannot mix their output.
+fn lock_temp_file(path: &Path) -> Result<File, ClientError> {
+    let opened = File::options().create(true).append(true).open(path);
+    let file = opened.map_err(ClientError::file(path))?;
+    match file.try_lock() {
+        Err(TryLockError::WouldBlock) => Err(ClientError::Usage(format!(
+            "another command is writing {}; wait for it to finish, or choose another file name",
+            path.display()
+        ))),
+        // Some network file systems do not support locks.
+        Ok(()) | Err(TryLockError::Error(_)) => Ok(file),
+    }
+}
+
 /// Returns whether the file at `path` is a SQLite database, and the file's length in bytes.
+///
+/// # Errors
+///
+/// Fails for a database whose content depends on a WAL or a hot journal.
 pub fn inspect_file(path: &Path) -> Result<(bool, u64), ClientError> {
     let file = File::open(path).map_err(ClientError::file(path))?;
     let length = file.metadata().map_err(ClientError::file(path))?.len();
     let mut head = Vec::new();
-    file.take(SQLITE_MAGIC.len() as u64)
+    file.take(sqlite_header::MAGIC.len() as u64)
         .read_to_end(&mut head)
         .map_err(ClientError::file(path))?;
-    Ok((head == SQLITE_MAGIC, length))
+    let is_sqlite = head == sqlite_header::MAGIC;
+    if is_sqlite && let Some(journal) = find_journal(path, "")? {
+        return Err(ClientError::Usage(format!(
+            "{0} is incomplete without {1}; make a complete copy with: sqlite3 {0} \".backup copy.sqlite\", and \
+             restore that copy",
+            path.display(),
+            journal.display()
+        )));
+    }
+    Ok((is_sqlite, length))
+}
+
+/// Fails if the gzip file at `path`, e.g. `app.db.gz`, was compressed without its WAL or hot journal.
+pub fn check_gzip_has_no_journal(path: &Path) -> Result<(), ClientError> {
+    let original = path.with_extension("");
+    let journal = match find_journal(&original, ".gz")? {
+        Some(compressed) => Some(compressed),
+        // An uncompressed journal belongs to the original file if that file still exists.
+        None if original.exists() => None,
+        None => find_journal(&original, "")?,
+    };
+    journal.map_or(Ok(()), |journal| {
+        Err(ClientError::Usage(format!(
+            "{} is incomplete without {}; decompress the files, make a complete copy with: sqlite3 {} \".backup \
+             copy.sqlite\", and restore that copy",
+            path.display(),
+            journal.display(),
+            original.display()
+        )))
+    })
+}
+
+fn check_output_has_no_journal(path: &Path) -> Result<(), ClientError> {
+    find_journal(path, "")?.map_or(Ok(()), |journal| {
+        Err(ClientError::Usage(format!(
+            "SQLite would apply {1} to the new {0} and corrupt it; choose another file name, or close the programs that \
+             use {0} and delete {1}",
+            path.display(),
+            journal.display()
+        )))
+    })
+}
+
+/// Returns the WAL or hot journal that SQLite would apply when it opens `database`, if there is one. `extension` is
+/// appended to the journal's name.
+///
+/// Source: <https://sqlite.org/howtocorrupt.html#_mispairing_database_files_and_hot_journals>
+fn find_journal(database: &Path, extension: &str) -> Result<Option<PathBuf>, ClientError> {
+    // SQLite follows symbolic links before it derives the names.
+    let database = database.canonicalize().unwrap_or_else(|_| database.to_owned());
+    for suffix in ["-wal", "-journal"] {
+        let path = append_suffix(&database, &format!("{suffix}{extension}"));
+        let mut first_byte = [0];
+        match File::open(&path).and_then(|mut file| file.read(&mut first_byte)) {
+            // Both files start with a magic number. SQLite empties a file, or zeroes its header, to invalidate it.
+            Ok(_) if first_byte != [0] => return Ok(Some(path)),
+            Ok(_) => {}
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            Err(error) => return Err(ClientError::file(path)(error)),
+        }
+    }
+    Ok(None)
+}
+
+fn append_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(suffix);
+    name.into()
 }

@@ -10,7 +10,8 @@ use flate2::read::MultiGzDecoder;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
-use crate::client::files::inspect_file;
+use crate::client::completeness::GZIP_MAGIC;
+use crate::client::files::{check_gzip_has_no_journal, inspect_file};
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit};
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::output::text::format_row_count;
@@ -20,7 +21,6 @@ use crate::recovery::task::{
     format_time, print_lines, run_task,
 };
 
-const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 const AGE_MAGIC: &[u8] = b"age-encryption.org/";
 
 /// The text with which `/db/load` introduces the reason for rejecting a SQLite file. As in rqlite, that response has
@@ -193,6 +193,7 @@ fn decompress_if_needed(path: &Path) -> anyhow::Result<Option<NamedTempFile>> {
     if !head.starts_with(GZIP_MAGIC) {
         return Ok(None);
     }
+    check_gzip_has_no_journal(path)?;
     let mut decoder = MultiGzDecoder::new(BufReader::new(open()?));
     let copy = StatusLine::show_during("decompressing", || {
         let mut copy = NamedTempFile::new()?;

@@ -5,6 +5,7 @@ use std::io::{self, BufWriter, Write as _};
 use std::path::Path;
 use std::rc::Rc;
 
+use crate::client::completeness::read_complete_backup;
 use crate::client::files::{download_to_file, inspect_file, write_atomically};
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
@@ -31,9 +32,9 @@ pub fn dump_database(session: &mut Session, argument: &str) -> Result<(), Client
     let mut path = "db/backup?fmt=sql".to_owned();
     if argument.is_empty() {
         let client = Rc::clone(&session.client);
-        let mut response = client.fetch(&OutgoingRequest::get(&path).with_timeout(RequestTimeout::None))?;
+        let response = client.fetch(&OutgoingRequest::get(&path).with_timeout(RequestTimeout::None))?;
         let mut out = session.result_writer();
-        io::copy(&mut response, &mut out)?;
+        read_complete_backup(response, |chunk| Ok(out.write_all(chunk)?))?;
         return out.flush().map_err(ClientError::Output);
     }
     let (file, tables) = split_first_word(argument);

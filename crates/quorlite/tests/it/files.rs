@@ -1,6 +1,10 @@
 //! Tests imports and exports against a real node. Exported data must match the imported data, and a failed command must
 //! not leave partial tables or files behind.
 
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::process::Command;
+
 use crate::node::{Node, run_with_stdin};
 
 /// Runs `line` with `quorlite -e`. Returns the exit code, and stdout followed by stderr.
@@ -252,4 +256,112 @@ fn read_command_runs_multi_line_statements() {
     let (code, printed) = run_shell(&node, &format!(".read {file}"));
     assert_eq!(code, 0, "{printed}");
     assert_eq!(node.execute("SELECT nick FROM pet"), "nick\nmomo\n");
+}
+
+/// Runs `quorlite` with the words of `line` against `port`. Returns the exit code and stderr.
+fn run_command(port: u16, line: &[&str]) -> (i32, String) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+    command.args(line).args(["-p", &port.to_string()]);
+    let output = command.env_remove("RQLITE_HOST").output().unwrap();
+    (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
+}
+
+/// Starts a proxy that speaks HTTP/1.0 to the node at `port`, and drops the length and the last 3 bytes of every backup.
+fn start_truncating_proxy(port: u16) -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let proxy_port = listener.local_addr().unwrap().port();
+    std::thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            let mut lines = BufReader::new(&client).lines().map_while(Result::ok);
+            let Some(request) = lines.next() else { continue };
+            lines.find(String::is_empty);
+            let mut node = TcpStream::connect(("127.0.0.1", port)).unwrap();
+            write!(node, "{}\r\n\r\n", request.replace("HTTP/1.1", "HTTP/1.0")).unwrap();
+            let mut response = Vec::new();
+            node.read_to_end(&mut response).unwrap();
+            if request.contains("/db/backup") {
+                response.truncate(response.len() - 3);
+                if let Some(at) = response
+                    .windows(14)
+                    .position(|name| name.eq_ignore_ascii_case(b"content-length"))
+                {
+                    response[at] = b'x';
+                }
+            }
+            client.write_all(&response).unwrap();
+        }
+    });
+    proxy_port
+}
+
+#[test]
+fn truncated_download_preserves_the_existing_file() {
+    let node = Node::start();
+    node.execute("CREATE TABLE pet(nick TEXT)");
+    let proxy_port = start_truncating_proxy(node.port);
+    let file = node.path("backup");
+    for line in [
+        &["backup", "download", &file][..],
+        &["backup", "download", &file, "--vacuum"],
+        &["backup", "download", &file, "--gzip"],
+        &["backup", "download", &file, "--sql"],
+        &["backup", "download", &file, "--sql", "--gzip"],
+        &["-e", &format!(".backup {file}")],
+        &["-e", &format!(".dump {file}")],
+        &["-e", ".dump"],
+    ] {
+        node.write_file("backup", "precious");
+        let (code, printed) = run_command(proxy_port, line);
+        assert_eq!((code, printed.contains("is incomplete")), (1, true), "{printed}");
+        assert_eq!(std::fs::read(&file).unwrap(), b"precious", "{line:?}");
+        assert_eq!(run_command(node.port, line).0, 0, "{line:?}");
+    }
+}
+
+#[test]
+fn concurrent_download_to_the_same_file_is_rejected() {
+    let node = Node::start();
+    let partial = std::fs::File::create(node.path("backup.part")).unwrap();
+    partial.lock().unwrap();
+    let (code, printed) = run_command(node.port, &["backup", "download", &node.path("backup")]);
+    assert_eq!((code, printed.contains("another command")), (1, true), "{printed}");
+}
+
+#[test]
+fn file_with_a_wal_or_a_hot_journal_is_neither_restored_nor_replaced() {
+    let node = Node::start();
+    node.execute("CREATE TABLE pet(nick TEXT)");
+    let file = node.path("app.db");
+    let link = node.path("link.db");
+    std::os::unix::fs::symlink(&file, &link).unwrap();
+    assert_eq!(run_command(node.port, &["backup", "download", &file]).0, 0);
+    for (name, active, inactive) in [
+        ("app.db-wal", &b"\x37\x7f\x06\x82"[..], &b""[..]),
+        ("app.db-journal", b"\xd9\xd5\x05\xf9", &[0; 28]),
+    ] {
+        for line in [
+            &["restore", "file", &file][..],
+            &["restore", "file", &link],
+            &["-e", &format!(".restore {file}")],
+            &["-e", &format!(".boot {file}")],
+            &["backup", "download", &file],
+            &["-e", &format!(".backup {link}")],
+        ] {
+            node.write_file(name, active);
+            let (code, printed) = run_command(node.port, line);
+            assert_eq!((code, printed.contains(name)), (1, true), "{line:?}: {printed}");
+            node.write_file(name, inactive);
+            assert_eq!(run_command(node.port, line).0, 0, "{line:?}");
+        }
+    }
+    let compressed = node.path("old.db.gz");
+    assert_eq!(
+        run_command(node.port, &["backup", "download", &compressed, "--gzip"]).0,
+        0
+    );
+    for name in ["old.db-wal", "old.db-wal.gz"] {
+        node.write_file(name, "frames");
+        let (code, printed) = run_command(node.port, &["restore", "file", &compressed]);
+        assert_eq!((code, printed.contains(name)), (1, true), "{printed}");
+    }
 }

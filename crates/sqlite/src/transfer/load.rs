@@ -23,6 +23,7 @@ use std::io::ErrorKind;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use common::sqlite_header::{self, HEADER_BYTES};
 use rusqlite::types::Value;
 use rusqlite::{Connection, ErrorCode};
 
@@ -47,8 +48,6 @@ mod tests;
 
 /// The prefix that identifies a request body as a SQLite file.
 const SQLITE_MAGIC_PREFIX: &[u8] = b"SQLite format";
-const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
-const DATABASE_HEADER_BYTES: usize = 100;
 /// Offset of the text encoding in the database header: 1 for UTF-8, 2 or 3 for UTF-16, or 0 if it is not set yet.
 const TEXT_ENCODING_OFFSET: usize = 56;
 
@@ -443,11 +442,11 @@ fn copy_preserved_tables(from: &Connection, to: &Connection) -> Result<(), Error
     })
 }
 
-/// Rejects files that SQLite would reject with a less helpful message, or only on the first write.
+/// Rejects a truncated file, and files that SQLite would reject with a less helpful message, or only on the first write.
 fn check_header(path: &Path) -> Result<(), Error> {
     let file = File::open(path).map_err(Error::io(format!("open {}", path.display())))?;
-    let mut header = [0; DATABASE_HEADER_BYTES];
-    if file.read_exact_at(&mut header, 0).is_err() || !header.starts_with(SQLITE_MAGIC) {
+    let mut header = [0; HEADER_BYTES];
+    if file.read_exact_at(&mut header, 0).is_err() || !header.starts_with(sqlite_header::MAGIC) {
         return Err(Error::InvalidDatabase("not a SQLite database".to_owned()));
     }
     if header[FORMAT_VERSIONS_OFFSET..FORMAT_VERSIONS_OFFSET + 2]
@@ -463,7 +462,18 @@ fn check_header(path: &Path) -> Result<(), Error> {
             "its text encoding is neither UTF-8 nor UTF-16".to_owned(),
         ));
     }
-    Ok(())
+    let metadata = file.metadata().map_err(Error::io(format!("read {}", path.display())))?;
+    let bytes = metadata.len();
+    // If the header contains no size, the file must at least consist of whole pages.
+    let needed_bytes = sqlite_header::declared_bytes(&header)
+        .or_else(|| sqlite_header::page_bytes(&header).map(|page_bytes| bytes.next_multiple_of(page_bytes)));
+    match needed_bytes {
+        Some(needed_bytes) if bytes < needed_bytes => Err(Error::InvalidDatabase(format!(
+            "the file is truncated: it has {bytes} bytes, but its header requires {needed_bytes}; copy or download \
+             the file again"
+        ))),
+        Some(_) | None => Ok(()),
+    }
 }
 
 /// Sets the journal mode in the header of the file at `path`, and deletes any old journal files.

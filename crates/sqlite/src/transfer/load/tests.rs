@@ -219,7 +219,7 @@ fn corruption_is_detected_before_anything_is_replaced() {
         fixture.expect_rejection(&file)
     );
     file.truncate(4096 * 5);
-    assert!(fixture.expect_rejection(&file).contains("malformed"));
+    assert!(fixture.expect_rejection(&file).contains("truncated"));
     assert_eq!(fixture.generations.current().number(), before);
 }
 
@@ -269,6 +269,24 @@ fn invalid_header_is_rejected_with_a_reason() {
         fixture.expect_rejection(&unknown_encoding),
         "its text encoding is neither UTF-8 nor UTF-16"
     );
+}
+
+#[test]
+fn truncated_file_is_rejected() {
+    let mut fixture = Fixture::new();
+    for page_bytes in [512, 65_536] {
+        let file = fixture.make_file(&format!(
+            "PRAGMA page_size={page_bytes}; CREATE TABLE account(balance); INSERT INTO account VALUES(1000000)"
+        ));
+        // Before version 3.7.0, SQLite did not store the size in the header.
+        let mut legacy = file.clone();
+        legacy[28..32].fill(0);
+        for truncated in [&file[..file.len() - 3], &file[..page_bytes], &legacy[..file.len() - 3]] {
+            let reason = fixture.expect_rejection(truncated);
+            assert!(reason.starts_with("the file is truncated"), "{reason}");
+        }
+        fixture.load_and_switch(&legacy).unwrap();
+    }
 }
 
 #[test]
