@@ -340,6 +340,8 @@ pub enum LoadFormat {
     /// A SQLite file, validated by the proposer, that replaces the database only if it has never been written to. Used
     /// to restore a new cluster from a backup.
     Restore = 4,
+    /// The script of a table restore. It is executed like [`Self::Sql`], but its values are binary.
+    Tables = 5,
 }
 
 /// The payload of [`CommandAction::ChangeSettings`]. A field that is `None` leaves its setting unchanged.

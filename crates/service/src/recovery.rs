@@ -225,7 +225,7 @@ impl Service {
             // Move all of `past`, so that its directory is removed on this thread, and only afterward.
             let past: RecoveredDatabase = past;
             let _memory = memory;
-            let restore = node.prepare_table_restore(&past.replay, tables, &token)?;
+            let restore = node.prepare_table_restore(&past.replay, &tables, &token)?;
             let script = (!is_preview).then(|| restore.write_script(&past.replay, &token));
             Ok((restore.plan().clone(), script.transpose()?))
         });
@@ -242,7 +242,7 @@ impl Service {
         let index = match script {
             Some(script) => {
                 let file = script.try_clone().map_err(to_read_error)?;
-                Some(self.load_file(caller, file, LoadFormat::Sql, progress).await?)
+                Some(self.load_file(caller, file, LoadFormat::Tables, progress).await?)
             }
             None => None,
         };

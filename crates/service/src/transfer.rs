@@ -646,7 +646,7 @@ impl Operation for FinishLoadRequest {
 
     fn policy(&self) -> Policy {
         let resend = match self.form() {
-            entry::LoadFormat::Sql => Resend::Once,
+            entry::LoadFormat::Sql | entry::LoadFormat::Tables => Resend::Once,
             _ => Resend::Always,
         };
         Policy {

@@ -7,12 +7,14 @@
 //! | `open_head_writer` | apply | commits to the head (`ffi::head`), with the log entry's clock |
 //! | `open_fork` | interactive transactions | writes go to a private copy |
 //! | `open_private` | loads, backups | exclusive access to the file |
+//! | `create_private`, `open_in_memory` | table restores | a new, temporary database |
 //! | `open_for_inspection` | offline checks | read-only, without locks |
 //!
 //! All connections have the same SQL functions, so a read computes the same values as a write. The `limits` module
 //! explains which limits differ and why.
 
 use std::ffi::CStr;
+use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -126,6 +128,23 @@ pub(crate) fn open_fork(
 /// fsynced, so an operating system crash or power loss can corrupt the file.
 pub(crate) fn open_private(path: &Path, options: &DatabaseOptions) -> Result<Connection, Error> {
     open_exclusive(path, options, &vfs::ensure_registered(path, VfsClock::Wall)?)
+}
+
+/// Like [`open_private`], but creates an empty database whose `PRAGMA encoding` is `encoding`.
+pub(crate) fn create_private(path: &Path, options: &DatabaseOptions, encoding: &str) -> Result<Connection, Error> {
+    File::create_new(path).map_err(Error::io(format!("create {}", path.display())))?;
+    let connection = open_private(path, options)?;
+    set_pragma(&connection, "encoding", &format!("'{encoding}'"))?;
+    Ok(connection)
+}
+
+/// Opens an empty in-memory database for compiling statements. It does not enforce foreign keys.
+pub(crate) fn open_in_memory(options: &DatabaseOptions) -> Result<Connection, Error> {
+    let connection = open_private(Path::new(":memory:"), options)?;
+    // Every table and index occupies at least one page.
+    set_pragma(&connection, "page_size", "512")?;
+    set_pragma(&connection, "foreign_keys", "OFF")?;
+    Ok(connection)
 }
 
 /// Opens a database that is not in use, including its WAL. The connection cannot modify any of its files.

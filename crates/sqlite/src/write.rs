@@ -13,6 +13,7 @@ mod dump_parser;
 pub(crate) mod engine;
 pub(crate) mod execute;
 pub(crate) mod idempotency;
+pub(crate) mod restore_script;
 mod schema_summary;
 mod schema_update;
 pub(crate) mod script;

@@ -350,7 +350,7 @@ fn make_load_error_response(request: &ApiRequest, form: LoadFormat, error: &Erro
         LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot => {
             failure::operation_error(request, REMOTE_ERROR_PREFIX, error)
         }
-        LoadFormat::Sql | LoadFormat::Cancel => failure::sql_error(request, error),
+        LoadFormat::Sql | LoadFormat::Tables | LoadFormat::Cancel => failure::sql_error(request, error),
     }
 }
 

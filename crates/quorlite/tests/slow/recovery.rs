@@ -191,6 +191,36 @@ fn tables_are_previewed_and_restored_through_a_follower() {
 }
 
 #[test]
+fn table_with_a_value_beyond_the_memory_limit_of_a_write_is_restored() {
+    let fixture = Fixture::start(2, &["-memory-limit", "134217728"]);
+    // An ordinary write has 23 MiB on these nodes, and needs two copies of a value unless it comes from `zeroblob()`.
+    fixture.node().execute(&format!(
+        "{SHOP}; CREATE TABLE files(data); INSERT INTO files VALUES(randomblob(9 << 20)), (zeroblob(16 << 20))"
+    ));
+    let sql = "SELECT length(data), hex(substr(data, -8)) FROM files";
+    let expected = fixture.node().execute(sql);
+    let index = fixture.delete_customers();
+    fixture.node().execute("DROP TABLE files");
+    fixture.run(&format!("restore tables files --before {index}"), 0);
+    assert_eq!(fixture.node().execute(sql), expected);
+}
+
+#[test]
+fn table_restore_that_breaks_a_view_needs_attention() {
+    let fixture = Fixture::start(1, &[]);
+    fixture.node().execute(SHOP);
+    let index = fixture.delete_customers();
+    fixture
+        .node()
+        .execute("ALTER TABLE customers ADD COLUMN email; CREATE VIEW emails AS SELECT email FROM customers");
+    for options in [" --dry-run", ""] {
+        let report = fixture.run(&format!("restore tables customers --before {index}{options}"), 3);
+        let warning = report["warnings"][0].as_str().unwrap();
+        assert!(warning.contains("no such column: email"), "{report}");
+    }
+}
+
+#[test]
 fn failed_table_restore_changes_nothing() {
     let fixture = Fixture::start(1, &[]);
     fixture

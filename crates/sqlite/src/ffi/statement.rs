@@ -559,7 +559,13 @@ impl<'a> Execution<'a> {
     ///
     /// `SQLITE_NOMEM` if SQLite runs out of memory while producing a text value.
     pub fn row(&mut self) -> Result<&[CellRef<'_>], SqlError> {
-        self.raw.row()
+        self.raw.row(read_value)
+    }
+
+    /// Like [`Self::row`], but a text cell contains the stored bytes, which may be UTF-16. Call this only once per row,
+    /// because SQLite may report such a cell as a BLOB afterward.
+    pub(crate) fn row_in_database_encoding(&mut self) -> Result<&[CellRef<'_>], SqlError> {
+        self.raw.row(read_stored_value)
     }
 
     /// Returns the column names and types. The same `Arc` is returned until the schema changes.
@@ -683,14 +689,18 @@ impl RawStatement {
         unsafe { last_error(ffi::sqlite3_db_handle(self.pointer()), code) }
     }
 
-    fn row(&mut self) -> Result<&[CellRef<'_>], SqlError> {
+    #[inline]
+    fn row(&mut self, read: ValueReader) -> Result<&[CellRef<'_>], SqlError> {
         self.cells.clear();
         // SAFETY: the statement is alive.
         let count = unsafe { ffi::sqlite3_data_count(self.pointer()) };
         for column in 0..count {
             // SAFETY: the column exists in the current row. Its bytes stay valid until the next step or reset. Stepping
             // and resetting both need `&mut self`, so neither can happen while the returned slice borrows `self`.
-            let cell = unsafe { read_cell(self.pointer(), column) };
+            // `sqlite3_column_value` returns an "unprotected" value, which means that the connection's mutex is not
+            // locked. Quorlite opens its connections without a mutex (`crate::open`), so such a value is as safe to use
+            // as a protected value.
+            let cell = unsafe { read(ffi::sqlite3_column_value(self.pointer(), column)) };
             let Some(cell) = cell else {
                 return Err(self.last_error(ffi::SQLITE_NOMEM));
             };
@@ -762,17 +772,24 @@ impl Drop for RawStatement {
     }
 }
 
-/// Reads one cell. Returns `None` if SQLite runs out of memory for a text value.
+/// Signature of [`read_value`] and [`read_stored_value`].
+type ValueReader = unsafe fn(*mut ffi::sqlite3_value) -> Option<CellRef<'static>>;
+
+/// Like [`read_value`], but does not convert text to UTF-8.
 ///
 /// # Safety
 ///
-/// `statement` must be alive and have a current row that includes `column`. The cell must be dropped before the next
-/// step or reset.
-unsafe fn read_cell(statement: *mut ffi::sqlite3_stmt, column: c_int) -> Option<CellRef<'static>> {
-    // SAFETY: guaranteed by the caller. `sqlite3_column_value` returns an "unprotected" value, which means that the
-    // connection's mutex is not locked. Quorlite opens its connections without a mutex (`crate::open`), so such a value
-    // is as safe to use as a protected value.
-    unsafe { read_value(ffi::sqlite3_column_value(statement, column)) }
+/// See [`read_value`].
+unsafe fn read_stored_value(value: *mut ffi::sqlite3_value) -> Option<CellRef<'static>> {
+    // SAFETY: guaranteed by the caller. After `sqlite3_value_blob`, `sqlite3_value_bytes` returns the length of that
+    // BLOB, and converts nothing (sqlite.org/c3ref/column_blob.html).
+    unsafe {
+        if ffi::sqlite3_value_type(value) != ffi::SQLITE_TEXT {
+            return read_value(value);
+        }
+        let text = ffi::sqlite3_value_blob(value).cast::<u8>();
+        Some(CellRef::Text(borrow_bytes(text, ffi::sqlite3_value_bytes(value))))
+    }
 }
 
 /// Borrows a value as a cell. Returns `None` if SQLite runs out of memory for a text value.

@@ -68,12 +68,6 @@ const SELECT_TABLES_AND_VIEWS: &str =
 
 const SELECT_HAS_ROWID: &str = "SELECT NOT wr FROM pragma_table_list(?1) WHERE schema='main'";
 
-/// Query that returns a row if a rowid table has no INTEGER PRIMARY KEY. Any other primary key has an index.
-const SELECT_HAS_IMPLICIT_ROWID: &str = "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM pragma_table_xinfo(?1, 'main') WHERE pk) \
-     OR EXISTS (SELECT 1 FROM pragma_index_list(?1, 'main') WHERE origin='pk')";
-
-const SELECT_ALL_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, 'main')";
-
 const SELECT_HAS_SEQUENCE: &str = "SELECT 1 FROM sqlite_schema WHERE name='sqlite_sequence'";
 
 const SELECT_SEQUENCE: &str = "SELECT name, seq FROM sqlite_sequence";
@@ -87,8 +81,6 @@ pub struct Dump {
     /// The requested tables and views. Empty means all.
     requested: Vec<String>,
     progress: Arc<DumpProgress>,
-    /// Whether rowids are dumped even if no column is an alias for them.
-    keeps_rowids: bool,
 }
 
 /// How much of the database a [`Dump`] has read. The size of the output is not known in advance.
@@ -133,19 +125,12 @@ impl Dump {
             snapshot_guard,
             requested: tables.to_vec(),
             progress: Arc::new(progress),
-            keeps_rowids: false,
         })
     }
 
     /// Returns the progress, which [`Self::write`] updates before each call to its sink.
     pub fn progress(&self) -> Arc<DumpProgress> {
         self.progress.clone()
-    }
-
-    /// Makes the dump preserve all rowids, to which other tables such as a full-text index may refer.
-    pub(crate) fn with_rowids(mut self) -> Self {
-        self.keeps_rowids = true;
-        self
     }
 
     /// Returns the replica state stored in this snapshot.
@@ -300,19 +285,10 @@ impl Dump {
         })?;
         // NOT INDEXED makes SQLite scan the table in key order, rather than use a covering index.
         let not_indexed = if has_rowid { " NOT INDEXED" } else { "" };
-        let rowid = if self.keeps_rowids && has_rowid {
-            self.find_implicit_rowid(table)?
-        } else {
-            None
-        };
-        columns.extend(rowid.map(str::to_owned));
         let columns = columns.join(",");
         let name = quote_identifier(&table.name);
         let select = format!("SELECT {columns} FROM main.{name}{not_indexed}");
-        let insert = match rowid {
-            Some(_) => format!("INSERT INTO {name}({columns}) VALUES("),
-            None => format!("INSERT INTO {name} VALUES("),
-        };
+        let insert = format!("INSERT INTO {name} VALUES(");
         let (Some(mut quote), _) = self.snapshot_guard.cached_connection().prepare(SELECT_QUOTED_VALUE)? else {
             return Ok(());
         };
@@ -321,23 +297,6 @@ impl Dump {
             writer.write_cells(cells, &mut quote)?;
             writer.push(b");\n")
         })
-    }
-
-    /// Returns a name for the rowid of `table`, unless the rowid is an INTEGER PRIMARY KEY or cannot be named.
-    fn find_implicit_rowid(&self, table: &Table) -> Result<Option<&'static str>, DumpError> {
-        let mut is_implicit = false;
-        let mut columns = Vec::new();
-        self.for_each_row(SELECT_HAS_IMPLICIT_ROWID, Some(&table.name), |_| {
-            is_implicit = true;
-            Ok(())
-        })?;
-        self.for_each_row(SELECT_ALL_COLUMNS, Some(&table.name), |cells| {
-            if let [CellRef::Text(column)] = cells {
-                columns.push(lossy_string(column));
-            }
-            Ok(())
-        })?;
-        Ok(if is_implicit { find_rowid_name(&columns) } else { None })
     }
 
     /// Calls [`SnapshotGuard::for_each_row`] with [`DumpError`] as the error type.
@@ -534,12 +493,6 @@ impl DumpWriter<'_> {
         }
         self.push(b"'")
     }
-}
-
-/// Returns a name of the rowid that none of `columns` hides.
-pub(crate) fn find_rowid_name(columns: &[String]) -> Option<&'static str> {
-    let is_hidden = |name: &str| columns.iter().any(|column| column.eq_ignore_ascii_case(name));
-    ["rowid", "_rowid_", "oid"].into_iter().find(|name| !is_hidden(name))
 }
 
 fn lossy_string(bytes: &[u8]) -> String {

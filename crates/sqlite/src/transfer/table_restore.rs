@@ -1,35 +1,51 @@
-//! Plans the restore of some tables from a past state of the database, and writes the SQL script that performs it.
+//! Plans the restore of some tables from a past state of the database, and writes the script that performs it.
 //!
 //! For example, this script restores `customers` after an accidental DELETE:
 //!
 //! ```text
-//!  PRAGMA foreign_keys=OFF;
-//!  DROP TABLE IF EXISTS "customers";
-//!  CREATE TABLE customers(…);  INSERT …;  CREATE INDEX …;  CREATE TRIGGER …;     a dump of the past table
+//!  PRAGMA foreign_keys=OFF
+//!  DROP TABLE IF EXISTS "customers"
+//!  CREATE TABLE customers(…)
+//!  INSERT … VALUES(?, ?)               once per row, with the stored values as parameters
+//!  CREATE INDEX …,  CREATE TRIGGER …
 //! ```
 //!
-//! The script is loaded like any other dump, and is therefore atomic. It runs no foreign key action, because
-//! enforcement is off. It runs no trigger, because DROP TABLE fires none, and a dump creates the triggers after the
-//! rows. The resulting tables are the same no matter what was written to them after the plan was made.
+//! The script is loaded like a SQL dump, and is therefore atomic. It runs no foreign key action, because enforcement is
+//! off. It runs no trigger, because DROP TABLE fires none, and the triggers are created after the rows. The resulting
+//! tables are the same no matter what was written to them after the plan was made.
 //!
 //! The plan compares the two states on one read connection, to which the past state is attached. It is only a report.
 
-use std::ops::ControlFlow;
-use std::path::Path;
+mod copy;
+mod schema;
+mod schema_check;
 
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use protocol::rows::CellRef;
+use rusqlite::Connection;
 use rusqlite::limits::Limit;
 use rusqlite::types::ValueRef;
-use rusqlite::{Connection, Params};
 
 use crate::accounting;
 use crate::clock::MonotonicClock;
+use crate::disk::ScratchDir;
 use crate::error::Error;
-use crate::ffi::statement::to_sql_error;
+use crate::ffi::connection::use_placeholder_collations;
+use crate::ffi::statement::{CachedConnection, to_sql_error};
 use crate::generations::Generation;
 use crate::identifier::quote_identifier;
-use crate::open::DatabaseOptions;
+use crate::open::{self, DatabaseOptions};
+use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
-use crate::transfer::dump::{Dump, find_rowid_name};
+use crate::transfer::table_restore::copy::{TextForm, copy_table};
+use crate::transfer::table_restore::schema::{
+    ObjectKind, SELECT_COLUMNS, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, contains_name, find_rowid_name,
+    list_objects, query_names, query_rows, quote_string, read_encoding,
+};
+use crate::transfer::table_restore::schema_check::check_schema;
+use crate::write::restore_script::RestoreScriptWriter;
 
 #[cfg(test)]
 mod tests;
@@ -42,19 +58,17 @@ const PAST: &str = "past";
 /// exceed SQLite's limit on the depth of an expression.
 const COMPARED_COLUMNS_PER_GROUP: usize = 50;
 
+const DISABLE_FOREIGN_KEYS: &str = "PRAGMA foreign_keys=OFF";
+/// The past rows may have been stored while CHECK constraints were ignored.
+const IGNORE_CHECK_CONSTRAINTS: &str = "PRAGMA ignore_check_constraints=ON";
+
 const SELECT_TABLES: &str = "SELECT name, type FROM pragma_table_list \
                              WHERE schema=?1 AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY name";
-const SELECT_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, ?2) ORDER BY cid";
-const SELECT_STORED_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1, ?2) WHERE hidden=0 ORDER BY cid";
-const SELECT_PRIMARY_KEY: &str = "SELECT name FROM pragma_table_xinfo(?1, ?2) WHERE pk>0 ORDER BY pk";
 const SELECT_FOREIGN_KEYS: &str =
     "SELECT \"table\", \"from\", \"to\", CAST(seq AS TEXT) FROM pragma_foreign_key_list(?1, ?2) ORDER BY id, seq";
 const SELECT_UNIQUE_INDEXES: &str =
     "SELECT name, origin FROM pragma_index_list(?1, ?2) WHERE \"unique\" AND NOT partial";
 const SELECT_INDEX_COLUMNS: &str = "SELECT name, coll FROM pragma_index_xinfo(?1, ?2) WHERE \"key\"";
-const SELECT_VIEWS: &str = "SELECT name, sql FROM main.sqlite_schema WHERE type='view'";
-const SELECT_VIRTUAL_TABLES: &str =
-    "SELECT name, sql FROM main.sqlite_schema WHERE type='table' AND rootpage=0 ORDER BY name";
 const SELECT_INTERNAL_TABLE: &str = "SELECT name FROM main.sqlite_schema WHERE name=?1";
 const SELECT_STATISTICS: &str = "SELECT tbl FROM main.sqlite_stat1 WHERE tbl=?1 COLLATE NOCASE";
 
@@ -68,8 +82,8 @@ pub struct TableRestorePlan {
     /// The tables that are not restored, although they directly or indirectly reference a restored table, and have rows
     /// that were deleted or updated. A foreign key action may have done that.
     pub child_tables: Vec<TableChange>,
-    /// Other problems that remain after the restore: foreign keys without a unique parent key, and stale full-text
-    /// indexes. Each message includes a remedy.
+    /// Other problems that remain after the restore: foreign keys without a parent key, statements that no longer
+    /// compile, and stale tables that triggers maintain. Each message includes a remedy.
     pub warnings: Vec<String>,
 }
 
@@ -103,9 +117,10 @@ pub struct ForeignKeyViolations {
 pub struct TableRestore {
     /// What the restore changes, as of the time of the comparison.
     pub plan: TableRestorePlan,
-    /// The statements before and after the dump of the past tables.
-    prologue: String,
-    epilogue: String,
+    past: PastDatabase,
+    /// The statements before and after the copy of the past tables.
+    prologue: Vec<String>,
+    epilogue: Vec<String>,
 }
 
 impl TableRestore {
@@ -124,35 +139,120 @@ impl TableRestore {
         past: &Path,
         names: &[String],
     ) -> Result<Self, Error> {
+        let cancel = limits.cancel.clone();
         let snapshot = SnapshotGuard::take(current, options, clock, limits)?;
+        let connection = snapshot.connection();
         let convert = |error| snapshot.convert_error(to_sql_error(error));
         accounting::run_scan("comparing the tables", || {
-            let mut comparison = Comparison::open(snapshot.connection(), past).map_err(convert)?;
+            let encoding = read_encoding(connection).map_err(convert)?;
+            let past = PastDatabase::open(past, encoding, options, current.db_dir(), &cancel)?;
+            let mut comparison = Comparison::open(connection, &past.path).map_err(convert)?;
             comparison.select_tables(names)?;
             let (prologue, epilogue) = comparison.build_statements().map_err(convert)?;
+            let mut plan = comparison.build_plan().map_err(convert)?;
+            let restored: Vec<String> = plan.tables.iter().map(|table| table.name.clone()).collect();
+            let current_objects = list_objects(connection, CURRENT).map_err(convert)?;
+            let past_objects = list_objects(connection, PAST).map_err(convert)?;
+            plan.warnings
+                .extend(check_schema(options, &current_objects, &past_objects, &restored)?);
             Ok(Self {
-                plan: comparison.build_plan().map_err(convert)?,
+                plan,
+                past,
                 prologue,
                 epilogue,
             })
         })
     }
 
-    /// Writes the script to `sink`. `past` must be a dump of the same tables in the same past state.
+    /// Writes the script to `output`, for [`crate::DatabaseWriter::run_restore_script`]. The past state must not have
+    /// changed. Blocks while it reads the tables.
     ///
     /// # Errors
     ///
-    /// See [`Dump::write`].
-    pub fn write_script(&self, past: Dump, sink: &mut dyn FnMut(&[u8]) -> ControlFlow<()>) -> Result<(), Error> {
-        if sink(self.prologue.as_bytes()).is_break() {
+    /// Returns [`Error::Interrupted`] if `cancel` is triggered, and [`Error::Io`] if `output` fails.
+    pub fn write_script(&self, output: &mut dyn Write, cancel: &QueryCancelToken) -> Result<(), Error> {
+        let to_error = |error| Error::io("write the script of a table restore")(error);
+        let mut script = RestoreScriptWriter::begin(output, &self.past.encoding).map_err(to_error)?;
+        let mut sink = |sql: &str, values: &[CellRef<'_>]| {
+            if cancel.is_cancelled() {
+                return Err(Error::Interrupted);
+            }
+            script.write_statement(sql, values).map_err(to_error)
+        };
+        accounting::run_scan("copying the tables", || {
+            self.prologue.iter().try_for_each(|sql| sink(sql, &[]))?;
+            for table in &self.plan.tables {
+                copy_table(&self.past.connection, &table.name, TextForm::Stored, &mut sink)?;
+            }
+            self.epilogue.iter().try_for_each(|sql| sink(sql, &[]))
+        })
+    }
+}
+
+/// The past state, in the text encoding of the current database.
+struct PastDatabase {
+    path: PathBuf,
+    encoding: String,
+    connection: CachedConnection,
+    /// The directory of a converted copy. Declared after `connection`, so that it is removed afterward.
+    _scratch: Option<ScratchDir>,
+}
+
+impl PastDatabase {
+    /// Opens the database at `path`. A load may have changed the cluster's text encoding to `encoding` since then, and
+    /// SQLite cannot attach a database with another encoding. In that case, the tables are converted to a file in `dir`.
+    fn open(
+        path: &Path,
+        encoding: String,
+        options: &DatabaseOptions,
+        dir: &Path,
+        cancel: &QueryCancelToken,
+    ) -> Result<Self, Error> {
+        let open_file = |path: &Path| {
+            let connection = open::open_reader(path, options)?;
+            use_placeholder_collations(&connection);
+            Ok::<_, Error>(CachedConnection::new(connection, 1))
+        };
+        let mut path = path.to_owned();
+        let mut connection = open_file(&path)?;
+        let mut scratch = None;
+        if read_encoding(connection.connection()).map_err(Error::sqlite("read the text encoding"))? != encoding {
+            path = scratch.insert(ScratchDir::new(dir)?).file_path("converted.sqlite");
+            convert_tables(&connection, open::create_private(&path, options, &encoding)?, cancel)?;
+            connection = open_file(&path)?;
+        }
+        Ok(Self {
+            path,
+            encoding,
+            connection,
+            _scratch: scratch,
+        })
+    }
+}
+
+/// Copies all ordinary tables to the empty database `destination`, which has another text encoding.
+fn convert_tables(source: &CachedConnection, destination: Connection, cancel: &QueryCancelToken) -> Result<(), Error> {
+    use_placeholder_collations(&destination);
+    let destination = CachedConnection::new(destination, 1);
+    let mut execute = |sql: &str, values: &[CellRef<'_>]| {
+        if cancel.is_cancelled() {
             return Err(Error::Interrupted);
         }
-        past.with_rowids().write(sink)?;
-        match sink(self.epilogue.as_bytes()) {
-            ControlFlow::Continue(()) => Ok(()),
-            ControlFlow::Break(()) => Err(Error::Interrupted),
-        }
+        destination
+            .run_statement(sql, values)
+            .map_err(|error| Error::NodeFailure {
+                what: "convert the past state to the current text encoding".to_owned(),
+                message: error.message,
+            })
+    };
+    for sql in [DISABLE_FOREIGN_KEYS, IGNORE_CHECK_CONSTRAINTS, "BEGIN"] {
+        execute(sql, &[])?;
     }
+    let objects = list_objects(source.connection(), "main").map_err(Error::sqlite("read the past schema"))?;
+    for table in objects.iter().filter(|object| object.kind == ObjectKind::Table) {
+        copy_table(source, &table.name, TextForm::Utf8, &mut execute)?;
+    }
+    execute("COMMIT", &[])
 }
 
 /// A table in one of the two states.
@@ -229,11 +329,10 @@ impl<'c> Comparison<'c> {
         Ok(())
     }
 
-    /// Returns the statements that go before and after the dump.
-    fn build_statements(&self) -> rusqlite::Result<(String, String)> {
-        // The past rows may have been stored while CHECK constraints were ignored.
-        let mut prologue = "PRAGMA foreign_keys=OFF;\nPRAGMA ignore_check_constraints=ON;\n".to_owned();
-        let mut epilogue = String::new();
+    /// Returns the statements that go before and after the copy of the tables.
+    fn build_statements(&self) -> rusqlite::Result<(Vec<String>, Vec<String>)> {
+        let mut prologue = vec![DISABLE_FOREIGN_KEYS.to_owned(), IGNORE_CHECK_CONSTRAINTS.to_owned()];
+        let mut epilogue = Vec::new();
         let has_row = |sql, name: &str| query_rows::<1>(self.connection, sql, [name]).map(|rows| !rows.is_empty());
         let has_counters = has_row(SELECT_INTERNAL_TABLE, "sqlite_sequence")?;
         let has_statistics = has_row(SELECT_INTERNAL_TABLE, "sqlite_stat1")?;
@@ -245,18 +344,20 @@ impl<'c> Comparison<'c> {
                 // from DROP TABLE under a name that no table can have, and afterward keep the larger counter.
                 let name = quote_string(&table.name);
                 let hidden = quote_string(&format!("sqlite_restored_{}", table.name));
-                prologue += &format!("UPDATE sqlite_sequence SET name={hidden} WHERE name={name} COLLATE NOCASE;\n");
-                epilogue += &format!(
-                    "UPDATE sqlite_sequence SET name={name} WHERE name={hidden};\n\
-                     DELETE FROM sqlite_sequence WHERE name={name} AND rowid<>\
-                     (SELECT rowid FROM sqlite_sequence WHERE name={name} ORDER BY seq DESC, rowid LIMIT 1);\n"
-                );
+                prologue.push(format!(
+                    "UPDATE sqlite_sequence SET name={hidden} WHERE name={name} COLLATE NOCASE"
+                ));
+                epilogue.push(format!("UPDATE sqlite_sequence SET name={name} WHERE name={hidden}"));
+                epilogue.push(format!(
+                    "DELETE FROM sqlite_sequence WHERE name={name} AND rowid<>\
+                     (SELECT rowid FROM sqlite_sequence WHERE name={name} ORDER BY seq DESC, rowid LIMIT 1)"
+                ));
             }
             let name = quote_identifier(&table.name);
-            prologue += &format!("DROP TABLE IF EXISTS {name};\n");
+            prologue.push(format!("DROP TABLE IF EXISTS {name}"));
             // DROP TABLE deletes the query planner's statistics.
             if has_statistics && has_row(SELECT_STATISTICS, &table.name)? {
-                epilogue += &format!("ANALYZE main.{name};\n");
+                epilogue.push(format!("ANALYZE main.{name}"));
             }
         }
         Ok((prologue, epilogue))
@@ -274,7 +375,6 @@ impl<'c> Comparison<'c> {
             }
         }
         self.check_foreign_keys(&mut plan)?;
-        self.check_full_text_indexes(&mut plan)?;
         Ok(plan)
     }
 
@@ -359,27 +459,6 @@ impl<'c> Comparison<'c> {
         Ok(changes)
     }
 
-    /// Warns about each full-text index whose external content comes from a restored table, directly or through views.
-    /// The restore runs no trigger, so it does not update such an index.
-    fn check_full_text_indexes(&self, plan: &mut TableRestorePlan) -> rusqlite::Result<()> {
-        let mut sources: Vec<String> = self.restored.iter().map(|table| table.name.clone()).collect();
-        let mut views = query_rows::<2>(self.connection, SELECT_VIEWS, ())?;
-        while let Some(position) = views.iter().position(|[_, sql]| mentions_any(sql, &sources)) {
-            let [name, _] = views.swap_remove(position);
-            sources.push(name);
-        }
-        for [name, sql] in query_rows::<2>(self.connection, SELECT_VIRTUAL_TABLES, ())? {
-            if find_content_table(&sql).is_some_and(|content| contains_name(&sources, &content)) {
-                let quoted = quote_identifier(&name);
-                plan.warnings.push(format!(
-                    "the restore does not update the full-text index {name}; rebuild it afterward with \
-                     INSERT INTO {quoted}({quoted}) VALUES('rebuild')"
-                ));
-            }
-        }
-        Ok(())
-    }
-
     /// Adds to `plan` what `PRAGMA foreign_key_check` would report after the restore, by reading each restored table
     /// from the past state and all other tables from the current state.
     fn check_foreign_keys(&self, plan: &mut TableRestorePlan) -> rusqlite::Result<()> {
@@ -404,6 +483,13 @@ impl<'c> Comparison<'c> {
                         table.name, parent.name
                     ));
                 }
+                if parent.is_none() && !self.has_current_reference(&table.name, &key.parent)? {
+                    plan.warnings.push(format!(
+                        "the restore leaves a foreign key of {} without its parent table {}, so writes can fail; \
+                         restore that table too, or change the foreign key",
+                        table.name, key.parent
+                    ));
+                }
                 let rows = self.count_orphans(table, &key, parent)?;
                 if rows > 0 {
                     let table = table.name.clone();
@@ -413,6 +499,15 @@ impl<'c> Comparison<'c> {
             }
         }
         Ok(())
+    }
+
+    /// Returns whether `table` has a foreign key to `parent` in the current state.
+    fn has_current_reference(&self, table: &str, parent: &str) -> rusqlite::Result<bool> {
+        let Some(table) = find_table(&self.current, table) else {
+            return Ok(false);
+        };
+        let keys = self.list_foreign_keys(table)?;
+        Ok(keys.iter().any(|key| key.parent.eq_ignore_ascii_case(parent)))
     }
 
     /// Returns whether `parent` has the primary key or the unique index that `key` requires.
@@ -509,8 +604,7 @@ impl<'c> Comparison<'c> {
     }
 
     fn list_names(&self, sql: &str, table: &Table) -> rusqlite::Result<Vec<String>> {
-        let rows = query_rows(self.connection, sql, (&table.name, table.schema))?;
-        Ok(rows.into_iter().map(|[name]| name).collect())
+        query_names(self.connection, sql, (&table.name, table.schema))
     }
 
     fn count_rows(&self, source: &str) -> rusqlite::Result<u64> {
@@ -518,22 +612,6 @@ impl<'c> Comparison<'c> {
         let count: i64 = self.connection.query_row(&sql, [], |row| row.get(0))?;
         Ok(count.unsigned_abs())
     }
-}
-
-/// Runs a query that returns `N` text columns. NULL becomes an empty string.
-fn query_rows<const N: usize>(
-    connection: &Connection,
-    sql: &str,
-    params: impl Params,
-) -> rusqlite::Result<Vec<[String; N]>> {
-    let mut statement = connection.prepare(sql)?;
-    let rows = statement.query_map(params, |row| {
-        Ok(std::array::from_fn(|column| match row.get_ref(column) {
-            Ok(ValueRef::Text(text)) => String::from_utf8_lossy(text).into_owned(),
-            _ => String::new(),
-        }))
-    })?;
-    rows.collect()
 }
 
 /// Returns the conjunction of one term per column. `format_term` receives the quoted column name.
@@ -547,43 +625,6 @@ fn join_terms(columns: &[String], format_term: impl Fn(&str) -> String) -> Strin
         .unwrap_or_else(|| "1".to_owned())
 }
 
-/// Returns the value of the `content` option if `sql` defines an FTS4 or FTS5 table.
-fn find_content_table(sql: &str) -> Option<String> {
-    let mut tokens = sql_syntax::tokenize(sql);
-    tokens.find(|token| token.eq_ignore_ascii_case("USING"))?;
-    if !tokens.accept("fts4") && !tokens.accept("fts5") {
-        return None;
-    }
-    while let Some(token) = tokens.next() {
-        if token.eq_ignore_ascii_case("content") && tokens.accept("=") {
-            return tokens.next().map(unquote_name);
-        }
-    }
-    None
-}
-
-/// Returns whether any token of `sql` is one of `names`.
-fn mentions_any(sql: &str, names: &[String]) -> bool {
-    sql_syntax::tokenize(sql).any(|token| contains_name(names, &unquote_name(token)))
-}
-
-fn unquote_name(token: &str) -> String {
-    for quote in ["\"", "'", "`"] {
-        if let Some(name) = token.strip_prefix(quote).and_then(|rest| rest.strip_suffix(quote)) {
-            return name.replace(&quote.repeat(2), quote);
-        }
-    }
-    sql_syntax::unquoted(token).to_owned()
-}
-
 fn find_table<'t>(tables: &'t [Table], name: &str) -> Option<&'t Table> {
     tables.iter().find(|table| table.name.eq_ignore_ascii_case(name))
-}
-
-fn contains_name(names: &[String], name: &str) -> bool {
-    names.iter().any(|other| other.eq_ignore_ascii_case(name))
-}
-
-fn quote_string(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
 }

@@ -1,6 +1,7 @@
 //! Loads an SQL dump atomically, and emulates BEGIN, COMMIT and ROLLBACK inside a log entry.
 //!
-//! The whole dump runs inside one savepoint. Each statement runs like an ordinary write.
+//! The whole dump runs inside one savepoint. Each statement runs like an ordinary write. The same applies to the
+//! [script of a table restore](super::restore_script).
 //!
 //! Virtual tables need special handling. SQLite's shell dumps an FTS5 table by enabling `PRAGMA writable_schema`,
 //! inserting the table's row directly into `sqlite_schema`, and then creating its shadow tables as ordinary tables. The
@@ -22,7 +23,7 @@ use rusqlite::ffi::{SQLITE_ERROR, SQLITE_TOOBIG};
 
 use crate::accounting::MemoryCharge;
 use crate::error::Error;
-use crate::ffi::statement::{SqlError, StepStatus};
+use crate::ffi::statement::{SqlError, StepStatus, to_sql_error};
 use crate::limits::{SQLITE_LENGTH_MAX, SqlLimits};
 use crate::system_tables::ReplicaState;
 use crate::write::context::StatementFlags;
@@ -32,6 +33,7 @@ use crate::write::execute::{
     DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, ReloadPoint, Savepoint,
     SavepointPolicy, UnitOutcome,
 };
+use crate::write::restore_script::{RestoreScriptError, RestoreScriptReader};
 
 #[cfg(test)]
 mod tests;
@@ -46,6 +48,8 @@ const CORRUPT_DUMP_MESSAGE: &str = "this dump was taken from a corrupt database 
      last line with COMMIT";
 const SCHEMA_NOT_WRITABLE_MESSAGE: &str = "table sqlite_master may not be modified";
 const INVALID_SCHEMA_ROW_MESSAGE: &str = "only virtual table definitions can be inserted into sqlite_schema";
+const MALFORMED_RESTORE_SCRIPT_MESSAGE: &str = "the script of the table restore is malformed";
+const ENCODING_CHANGED_MESSAGE: &str = "the database was replaced during the table restore; repeat the restore";
 
 // These three messages match SQLite's.
 pub(super) const NESTED_BEGIN_MESSAGE: &str = "cannot start a transaction within a transaction";
@@ -63,6 +67,13 @@ pub enum ScriptOutcome {
     Done(ExecutedEntry),
     /// The dump failed, and SQLite rolled back the writer's whole transaction.
     RolledBack(ExecutedEntry),
+}
+
+/// The format of a script.
+#[derive(Clone, Copy)]
+pub(crate) enum ScriptFormat {
+    Sql,
+    TableRestore,
 }
 
 /// The state of a dump that is being loaded.
@@ -110,11 +121,18 @@ impl<'a> ScriptRun<'a> {
         }
     }
 
-    /// Executes all of `text` inside the writer's transaction.
-    pub(crate) fn run(mut self, text: &mut dyn Read) -> Result<ScriptOutcome, Error> {
+    /// Executes all of `script` inside the writer's transaction.
+    pub(crate) fn run(mut self, script: &mut dyn Read, format: ScriptFormat) -> Result<ScriptOutcome, Error> {
         self.engine.run_internal(ENTRY_SAVEPOINT.open)?;
         let length_guard = self.engine.allow_long_values()?;
-        let result = self.run_statements(text)?;
+        let result = match format {
+            ScriptFormat::Sql => self.run_statements(script)?,
+            ScriptFormat::TableRestore => match self.run_restore_statements(script) {
+                Ok(result) => result,
+                Err(RestoreScriptError::Malformed) => Err(SqlError::new(MALFORMED_RESTORE_SCRIPT_MESSAGE)),
+                Err(RestoreScriptError::Local(error)) => return Err(error),
+            },
+        };
         drop(length_guard);
         let result = match result {
             Ok(()) => self.validate_and_release()?,
@@ -161,7 +179,11 @@ impl<'a> ScriptRun<'a> {
             };
             self.seed = self.seed.wrapping_add(1);
             let result = match DumpDirective::parse(sql) {
-                None => self.run_statement(sql)?,
+                None => {
+                    let mut copy_memory = MemoryCharge::default();
+                    copy_memory.grow(sql.len())?;
+                    self.run_statement(Text::new(sql))?
+                }
                 Some(directive) => {
                     self.last_result = Some(StatementResult::new(self.current_counters_outcome()));
                     self.run_directive(directive)?
@@ -178,19 +200,45 @@ impl<'a> ScriptRun<'a> {
         self.restore_virtual_tables()
     }
 
+    fn run_restore_statements(&mut self, script: &mut dyn Read) -> Result<Result<(), SqlError>, RestoreScriptError> {
+        let (mut reader, encoding) = RestoreScriptReader::begin(script)?;
+        if !self.has_encoding(&encoding).map_err(RestoreScriptError::Local)? {
+            return Ok(Err(SqlError::new(ENCODING_CHANGED_MESSAGE)));
+        }
+        while let Some(statement) = reader.next_statement()? {
+            self.seed = self.seed.wrapping_add(1);
+            if let Err(error) = self.run_statement(statement).map_err(RestoreScriptError::Local)? {
+                return Ok(Err(error));
+            }
+        }
+        if self.is_in_transaction {
+            return Err(RestoreScriptError::Malformed);
+        }
+        Ok(Ok(()))
+    }
+
+    fn has_encoding(&self, encoding: &str) -> Result<bool, Error> {
+        self.engine
+            .run_internal_operation("read the text encoding", |cached_connection| {
+                let is_same = |row: &rusqlite::Row<'_>| Ok(row.get::<_, String>(0)? == encoding);
+                let connection = cached_connection.connection();
+                connection
+                    .query_row("PRAGMA encoding", [], is_same)
+                    .map_err(to_sql_error)
+            })
+    }
+
     /// Executes one statement as an ordinary write.
-    fn run_statement(&mut self, sql: &str) -> DumpStepResult {
-        let mut copy_memory = MemoryCharge::default();
-        copy_memory.grow(sql.len())?;
+    fn run_statement(&mut self, statement: Text) -> DumpStepResult {
+        if sql_syntax::begins_with(&statement.sql, &["ROLLBACK"]) {
+            self.pending_virtual_tables.clear();
+        }
         let request = WriteRequest {
-            statements: vec![Text::new(sql)],
+            statements: vec![statement],
             kind: RequestKind::Execute.into(),
             seed: self.seed,
             ..WriteRequest::default()
         };
-        if sql_syntax::begins_with(sql, &["ROLLBACK"]) {
-            self.pending_virtual_tables.clear();
-        }
         let mut executor = EntryExecutor::new(
             self.engine,
             self.state,

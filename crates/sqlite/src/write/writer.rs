@@ -55,7 +55,7 @@ use crate::write::checkpoint::WalFile;
 use crate::write::context::{EnabledSettings, StatementFlags, WriterContext};
 use crate::write::engine::Engine;
 use crate::write::execute::{AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy};
-use crate::write::script::{ScriptOutcome, ScriptRun};
+use crate::write::script::{ScriptFormat, ScriptOutcome, ScriptRun};
 
 #[cfg(test)]
 mod tests;
@@ -432,6 +432,26 @@ impl DatabaseWriter {
     /// Returns [`Error::NodeFailure`], or [`Error::Io`] if `text` cannot be read. The caller must stop applying
     /// entries.
     pub fn run_script(&mut self, text: &mut dyn Read, clock_us: i64, seed: u64) -> Result<ScriptOutcome, Error> {
+        self.run_script_in_format(text, ScriptFormat::Sql, clock_us, seed)
+    }
+
+    /// Like [`Self::run_script`], but for the script of a [table restore](crate::transfer::table_restore).
+    pub fn run_restore_script(
+        &mut self,
+        script: &mut dyn Read,
+        clock_us: i64,
+        seed: u64,
+    ) -> Result<ScriptOutcome, Error> {
+        self.run_script_in_format(script, ScriptFormat::TableRestore, clock_us, seed)
+    }
+
+    fn run_script_in_format(
+        &mut self,
+        script: &mut dyn Read,
+        format: ScriptFormat,
+        clock_us: i64,
+        seed: u64,
+    ) -> Result<ScriptOutcome, Error> {
         self.state.advance_clock(clock_us);
         let _clock = vfs::ClockGuard::bind(self.state.clock_us);
         let engine = Engine {
@@ -439,7 +459,7 @@ impl DatabaseWriter {
             context: &self.context,
         };
         engine.apply_settings(self.settings)?;
-        let run = || ScriptRun::new(engine, &mut self.state, &self.limits, seed).run(text);
+        let run = || ScriptRun::new(engine, &mut self.state, &self.limits, seed).run(script, format);
         let outcome = self
             .cached_connection
             .with_memory_limit(self.limits.entry_memory_max, run);

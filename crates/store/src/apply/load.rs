@@ -8,7 +8,7 @@
 //!
 //! ```text
 //!  Chunk ──► written to the staging file ──► the file's valid length commits with the batch
-//!  Load  ──► SQL text: executed in its own transaction
+//!  Load  ──► SQL text or table restore: executed in its own transaction
 //!            database file: replicated state is copied in, then the file becomes the current database
 //! ```
 //!
@@ -247,7 +247,7 @@ impl Applier {
             LoadFormat::Restore if self.database().writer.committed().clock_us != 0 => {
                 WriteReply::failed(DATABASE_NOT_EMPTY_MESSAGE, LOAD_REJECTED_CODE)
             }
-            LoadFormat::File | LoadFormat::Restore | LoadFormat::Sql
+            LoadFormat::File | LoadFormat::Restore | LoadFormat::Sql | LoadFormat::Tables
                 if self.staged_bytes(load.load_id)? != Some(load.bytes) =>
             {
                 WriteReply::failed(LOAD_INCOMPLETE_MESSAGE, LOAD_REJECTED_CODE)
@@ -255,7 +255,7 @@ impl Applier {
             LoadFormat::Boot if !self.is_single_node() => {
                 WriteReply::failed(NOT_SINGLE_NODE_MESSAGE, LOAD_REJECTED_CODE)
             }
-            LoadFormat::Sql => self.run_sql_dump(load)?,
+            LoadFormat::Sql | LoadFormat::Tables => self.run_script(load)?,
             LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot => match self.swap_database(entry, load)? {
                 replaced @ LoadOutcome::Replaced(_) => return Ok(replaced),
                 LoadOutcome::InTransaction(reply) => reply,
@@ -273,11 +273,16 @@ impl Applier {
         Ok(LoadOutcome::InTransaction(reply))
     }
 
-    fn run_sql_dump(&mut self, load: &LoadEntry) -> Result<WriteReply, Error> {
+    fn run_script(&mut self, load: &LoadEntry) -> Result<WriteReply, Error> {
         let path = self.staging_path(load);
         let file = File::open(&path).map_err(Error::io(format!("open {}", path.display())))?;
         let writer = &mut self.database_mut().writer;
-        let executed = match writer.run_script(&mut file.take(load.bytes), load.clock_us, load.seed)? {
+        let script = &mut file.take(load.bytes);
+        let outcome = match load.form() {
+            LoadFormat::Tables => writer.run_restore_script(script, load.clock_us, load.seed)?,
+            _ => writer.run_script(script, load.clock_us, load.seed)?,
+        };
+        let executed = match outcome {
             ScriptOutcome::Done(executed) => executed,
             ScriptOutcome::RolledBack(executed) => {
                 self.rollback()?;

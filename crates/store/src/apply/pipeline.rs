@@ -70,7 +70,9 @@ pub(crate) enum BatchStep {
 impl Batching {
     pub(crate) fn for_command(command: &Command) -> Self {
         match &command.action {
-            Some(CommandAction::Load(load)) if load.form() == LoadFormat::Sql => Self::Alone,
+            Some(CommandAction::Load(load)) if matches!(load.form(), LoadFormat::Sql | LoadFormat::Tables) => {
+                Self::Alone
+            }
             Some(CommandAction::Load(_) | CommandAction::Chunk(_) | CommandAction::Verify(_)) => Self::Unexecuted,
             Some(CommandAction::Write(write)) if DatabaseWriter::runs_outside_transaction(write) => Self::Unexecuted,
             Some(action) if reconfigures_connection(action) => Self::Unexecuted,
@@ -171,8 +173,14 @@ impl Applier {
         let writer = &mut self.database_mut().writer;
         // The memory budget for apply (`Share::Apply`) limits only writes that can still be discarded. A committed
         // entry must be applied, so it may exceed that budget.
-        let share_bytes = i64::try_from(Share::Apply.limit()).unwrap_or(i64::MAX);
-        writer.set_memory_limit(memory_bytes_max.min(own_limit).min(share_bytes));
+        let committed_limit = memory_bytes_max.min(own_limit);
+        let budget_bytes = match entry.action() {
+            // A table restore must also write values that exceed the budget, e.g. from a loaded file. The margin covers
+            // followers that need slightly more memory, e.g. because their caches are cold.
+            Some(CommandAction::Load(load)) if load.form() == LoadFormat::Tables => committed_limit / 8 * 7,
+            _ => i64::try_from(Share::Apply.limit()).unwrap_or(i64::MAX),
+        };
+        writer.set_memory_limit(committed_limit.min(budget_bytes));
         writer.set_tentative(true);
         let started_at = Instant::now();
         let reply = self.execute_with_retries(&mut entry);

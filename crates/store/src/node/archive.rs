@@ -339,6 +339,7 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
                 LoadFormat::Cancel => return EntryDescription::default(),
                 LoadFormat::File => "(a SQLite file replaced the database)",
                 LoadFormat::Sql => "(a SQL dump was loaded)",
+                LoadFormat::Tables => "(tables were restored)",
                 LoadFormat::Boot => "(a SQLite file replaced the database through /boot)",
                 LoadFormat::Restore => "(the cluster was restored from a backup)",
             };

@@ -1,14 +1,13 @@
 //! The database work behind restores on a running node: preparing a table restore, and checking a stored backup.
 
-use std::io::{Seek as _, Write as _};
-use std::ops::ControlFlow;
+use std::io::{BufWriter, Seek as _, Write as _};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use net::BoxFuture;
 use sqlite::transfer::load;
 use sqlite::transfer::table_restore::{TableRestore, TableRestorePlan};
-use sqlite::{Dump, QueryCancelToken, SnapshotLimits, TemporaryFile};
+use sqlite::{QueryCancelToken, SnapshotLimits, TemporaryFile};
 
 use crate::error::Error;
 use crate::node::Node;
@@ -17,7 +16,6 @@ use crate::node::archive::ArchiveReplay;
 /// A table restore that is ready to be loaded.
 pub struct PreparedTableRestore {
     restore: TableRestore,
-    tables: Vec<String>,
 }
 
 impl Node {
@@ -29,7 +27,7 @@ impl Node {
     pub fn prepare_table_restore(
         &self,
         past: &ArchiveReplay,
-        tables: Vec<String>,
+        tables: &[String],
         cancel: &QueryCancelToken,
     ) -> Result<PreparedTableRestore, Error> {
         self.check_quarantine()?;
@@ -42,8 +40,8 @@ impl Node {
             cancel: cancel.clone(),
         };
         let past = past.databases().path();
-        let restore = TableRestore::prepare(&current, databases.options(), databases.clock(), limits, &past, &tables)?;
-        Ok(PreparedTableRestore { restore, tables })
+        let restore = TableRestore::prepare(&current, databases.options(), databases.clock(), limits, &past, tables)?;
+        Ok(PreparedTableRestore { restore })
     }
 
     /// Runs the checks that precede a load on the SQLite file at `path`, which may change the file's journal mode.
@@ -66,35 +64,16 @@ impl PreparedTableRestore {
         &self.restore.plan
     }
 
-    /// Returns a temporary file with the SQL script that performs the restore. `past` must be the state with which the
+    /// Returns a temporary file with the script that performs the restore. `past` must be the state with which the
     /// restore was prepared. This call blocks.
     pub fn write_script(&self, past: &ArchiveReplay, cancel: &QueryCancelToken) -> Result<TemporaryFile, Error> {
-        let databases = past.databases();
-        let generation = databases.current();
-        // Nothing writes to the past state, so its snapshot can stay open indefinitely.
-        let limits = SnapshotLimits {
-            age_max: Duration::MAX,
-            cancel: cancel.clone(),
-        };
-        let dump = Dump::pin(
-            &generation,
-            databases.options(),
-            databases.clock(),
-            limits,
-            &self.tables,
-        )?;
         let to_error = || Error::io("could not write the restore script to a temporary file");
-        let mut file = sqlite::create_unlinked_file(generation.db_dir()).map_err(to_error())?;
-        let mut written = Ok(());
-        let dumped = self.restore.write_script(dump, &mut |chunk| {
-            written = file.write_all(chunk);
-            match written {
-                Ok(()) => ControlFlow::Continue(()),
-                Err(_) => ControlFlow::Break(()),
-            }
-        });
-        written.and_then(|()| file.rewind()).map_err(to_error())?;
-        dumped?;
+        let mut file = sqlite::create_unlinked_file(past.databases().current().db_dir()).map_err(to_error())?;
+        let mut output = BufWriter::new(&mut *file);
+        self.restore.write_script(&mut output, cancel)?;
+        output.flush().map_err(to_error())?;
+        drop(output);
+        file.rewind().map_err(to_error())?;
         Ok(file)
     }
 }

@@ -1,10 +1,10 @@
 //! Tests the plans of table restores, and runs their scripts on a writer that enforces foreign keys.
 
-use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rusqlite::Connection;
+use rusqlite::config::DbConfig::SQLITE_DBCONFIG_DEFENSIVE;
 
 use crate::error::Error;
 use crate::generations::GenerationStore;
@@ -12,7 +12,6 @@ use crate::open::DatabaseOptions;
 use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::SnapshotLimits;
 use crate::system_tables::{self, ReplicaState};
-use crate::transfer::dump::Dump;
 use crate::transfer::table_restore::{TableChange, TableRestore, TableRestorePlan};
 use crate::write::script::ScriptOutcome;
 use crate::write::writer::DatabaseWriter;
@@ -46,13 +45,15 @@ struct Database {
 }
 
 impl Database {
-    fn new(sql: &str) -> Self {
+    fn new(encoding: &str, sql: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let generations = GenerationStore::open(dir.path()).unwrap();
         let connection = Connection::open(generations.current().database()).unwrap();
+        connection.pragma_update(None, "encoding", encoding).unwrap();
         connection.execute_batch("PRAGMA journal_mode=WAL").unwrap();
         system_tables::create(&connection, &ReplicaState::default()).unwrap();
         connection.execute_batch("PRAGMA foreign_keys=ON").unwrap();
+        connection.set_db_config(SQLITE_DBCONFIG_DEFENSIVE, false).unwrap();
         connection.execute_batch(sql).unwrap();
         Self {
             _dir: dir,
@@ -76,45 +77,58 @@ struct Fixture {
 impl Fixture {
     fn new(setup: &str, later: &str) -> Self {
         Self {
-            past: Database::new(setup),
-            current: Database::new(&format!("{setup}{later}")),
+            past: Database::new("UTF-8", setup),
+            current: Database::new("UTF-8", &format!("{setup}{later}")),
         }
     }
 
-    fn restore(&self, names: &[&str]) -> Result<TableRestorePlan, Error> {
+    /// Returns the plan and the script.
+    fn prepare(&self, names: &[&str]) -> Result<(TableRestorePlan, Vec<u8>), Error> {
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
         let limits = SnapshotLimits {
             age_max: Duration::from_secs(60),
             cancel: QueryCancelToken::new(),
         };
-        let options = DatabaseOptions {
-            foreign_keys: true,
-            ..DatabaseOptions::default()
-        };
-        let past = self.past.generations.current();
+        let past = self.past.generations.current().database();
         let current = self.current.generations.current();
-        let clock = Arc::new(Instant::now);
-        let restore = TableRestore::prepare(
-            current,
-            &options,
-            clock.clone(),
-            limits.clone(),
-            &past.database(),
-            &names,
-        )?;
+        let restore = TableRestore::prepare(current, &options(), Arc::new(Instant::now), limits, &past, &names)?;
         let mut script = Vec::new();
-        restore.write_script(Dump::pin(past, &options, clock, limits, &names)?, &mut |chunk| {
-            script.extend_from_slice(chunk);
-            ControlFlow::Continue(())
-        })?;
-        let mut writer = DatabaseWriter::open(&current.database(), &options).unwrap();
+        restore.write_script(&mut script, &QueryCancelToken::new())?;
+        Ok((restore.plan, script))
+    }
+
+    /// Runs `script` on the current database, and returns its error message.
+    fn run_script(&self, mut script: &[u8]) -> Option<String> {
+        let mut writer = DatabaseWriter::open(&self.current.generations.current().database(), &options()).unwrap();
         writer.begin().unwrap();
-        let ScriptOutcome::Done(executed) = writer.run_script(&mut script.as_slice(), 0, 0).unwrap() else {
+        let ScriptOutcome::Done(executed) = writer.run_restore_script(&mut script, 0, 0).unwrap() else {
             panic!("the script was rolled back");
         };
-        assert_eq!(executed.reply.outcomes[0].error(), None);
         writer.commit().unwrap().unwrap();
-        Ok(restore.plan)
+        executed.reply.outcomes[0].error().map(|error| error.message.clone())
+    }
+
+    fn restore(&self, names: &[&str]) -> Result<TableRestorePlan, Error> {
+        let (plan, script) = self.prepare(names)?;
+        assert_eq!(self.run_script(&script), None);
+        Ok(plan)
+    }
+
+    /// Restores `table`, and checks that there is one warning for each element of `expected`, which it contains.
+    #[track_caller]
+    fn assert_warnings(&self, table: &str, expected: &[&str]) {
+        let warnings = self.restore(&[table]).unwrap().warnings;
+        assert_eq!(warnings.len(), expected.len(), "{warnings:#?}");
+        for (warning, text) in warnings.iter().zip(expected) {
+            assert!(warning.contains(text), "{text}: {warnings:#?}");
+        }
+    }
+}
+
+fn options() -> DatabaseOptions {
+    DatabaseOptions {
+        foreign_keys: true,
+        ..DatabaseOptions::default()
     }
 }
 
@@ -290,4 +304,150 @@ fn parent_key_that_is_not_unique_in_the_past_is_reported() {
         let warnings = fixture.restore(&["p"]).unwrap().warnings;
         assert_eq!(warnings.len(), count, "{parent}: {warnings:?}");
     }
+}
+
+const VALUES: &str = r"
+    CREATE TABLE t(a, b TEXT, c REAL); CREATE INDEX i ON t(b) -- comment
+    ;
+    WITH v(x) AS (VALUES (NULL), (''), (x''), ('é😀'), (1), ('1'), (NULL), (x'00ff'), (-0.0), (9e999), (5e-324),
+                         (0.30000000000000004), (-9223372036854775808), ('a' || char(0) || 'b'), ('\n' || char(10)))
+    INSERT INTO t SELECT x, x, x FROM v;";
+
+#[test]
+fn values_are_restored_bit_for_bit_in_every_encoding() {
+    // In UTF-16, these are byte order marks, unpaired surrogates and a noncharacter. None is valid UTF-8.
+    let invalid_text = "WITH v(x) AS (VALUES (x'fffe4141'), (x'feff4141'), (x'd8d84141'), (x'dcdc'), (x'ffff'))
+                        INSERT INTO t(a) SELECT CAST(x AS TEXT) FROM v";
+    for encoding in ["UTF-8", "UTF-16le", "UTF-16be"] {
+        let fixture = Fixture {
+            past: Database::new(encoding, VALUES),
+            current: Database::new(encoding, ""),
+        };
+        fixture.past.connection.execute_batch(invalid_text).unwrap();
+        fixture.assert_warnings("t", &[]);
+        for column in ["a", "b", "c"] {
+            // `atan2` distinguishes -0.0 from 0.0.
+            let value = format!("iif(typeof({column})='real', quote({column}) || atan2({column}, -1), hex({column}))");
+            let sql = format!("SELECT rowid || typeof({column}) || {value} FROM t ORDER BY rowid");
+            assert_eq!(fixture.current.query(&sql), fixture.past.query(&sql), "{encoding}");
+        }
+    }
+}
+
+#[test]
+fn text_is_converted_if_a_load_has_changed_the_encoding() {
+    for (past, current) in [("UTF-8", "UTF-16be"), ("UTF-16le", "UTF-8")] {
+        let mut fixture = Fixture {
+            past: Database::new(past, VALUES),
+            current: Database::new(current, &format!("{VALUES} DELETE FROM t WHERE rowid>3")),
+        };
+        assert_eq!(summarize(&fixture.restore(&["t"]).unwrap().tables), ["t +12 ~0 -0"]);
+        let sql = "SELECT rowid || quote(a) || quote(b) || quote(c) FROM t ORDER BY rowid";
+        assert_eq!(fixture.current.query(sql), fixture.past.query(sql));
+
+        let (_, script) = fixture.prepare(&["t"]).unwrap();
+        fixture.current = Database::new(past, "");
+        assert!(fixture.run_script(&script).unwrap().contains("was replaced"));
+    }
+}
+
+#[test]
+fn restore_that_cannot_be_exact_changes_nothing() {
+    let fixture = Fixture::new(
+        "CREATE TABLE t(a); INSERT INTO t VALUES(NULL), (1); CREATE TABLE u(a); PRAGMA writable_schema=ON;
+         UPDATE sqlite_schema SET sql='CREATE TABLE t(a NOT NULL ON CONFLICT IGNORE)' WHERE name='t';",
+        "INSERT INTO u VALUES(1)",
+    );
+    let (_, script) = fixture.prepare(&["u", "t"]).unwrap();
+    assert_eq!(fixture.run_script(&script).unwrap(), "NOT NULL constraint failed: t.a");
+    let (_, script) = fixture.prepare(&["u"]).unwrap();
+    assert!(
+        fixture
+            .run_script(&script[..script.len() - 1])
+            .unwrap()
+            .contains("malformed")
+    );
+    assert_eq!(fixture.current.query("SELECT a FROM u"), "1");
+}
+
+#[test]
+fn statements_that_the_restore_breaks_are_reported() {
+    let setup = "CREATE TABLE t(a); CREATE TABLE log(a); CREATE VIEW broken AS SELECT missing FROM t;";
+    for (later, expected) in [
+        ("", &[][..]),
+        (
+            "CREATE VIEW v AS SELECT b FROM t",
+            &["SELECT statements on v fail with \"no such column: b\""],
+        ),
+        (
+            "CREATE VIEW v AS SELECT \"b\" FROM t",
+            &["view v treats the name of a missing column as a string"],
+        ),
+        (
+            "CREATE TRIGGER r AFTER UPDATE OF a ON log BEGIN UPDATE t SET b=1; END",
+            &["UPDATE statements on log fail"],
+        ),
+        (
+            "CREATE VIEW v AS SELECT a FROM t; CREATE TRIGGER r INSTEAD OF DELETE ON v BEGIN SELECT b FROM t; END",
+            &["DELETE statements on v fail"],
+        ),
+        (
+            "CREATE VIRTUAL TABLE f USING fts5(b, content=t)",
+            &["SELECT statements on f fail", "'rebuild'"],
+        ),
+    ] {
+        Fixture::new(setup, &format!("ALTER TABLE t ADD COLUMN b; {later}")).assert_warnings("t", expected);
+    }
+    let setup = format!("{setup} CREATE TRIGGER r AFTER INSERT ON t BEGIN INSERT INTO log VALUES(new.a); END;");
+    Fixture::new(&setup, "DROP VIEW broken; ALTER TABLE log RENAME TO events").assert_warnings(
+        "t",
+        &[
+            "INSERT statements on t fail with \"no such table: main.log\"",
+            "does not update events, which trigger r maintains; update its rows",
+        ],
+    );
+    Fixture::new(
+        "CREATE TABLE p(a UNIQUE); CREATE TABLE t(a REFERENCES p(a));",
+        "ALTER TABLE p RENAME TO q",
+    )
+    .assert_warnings("t", &["without its parent table p"]);
+}
+
+#[test]
+fn preview_reports_a_name_that_is_in_use() {
+    let fixture = Fixture::new(
+        "CREATE TABLE t(a); CREATE INDEX i ON t(a);",
+        "ALTER TABLE t RENAME TO u",
+    );
+    let (plan, script) = fixture.prepare(&["t"]).unwrap();
+    let error = fixture.run_script(&script).unwrap();
+    assert!(plan.warnings[0].contains(&error), "{error}: {plan:?}");
+}
+
+#[test]
+fn tables_that_triggers_maintain_are_reported_with_a_remedy() {
+    let fixture = Fixture::new(
+        "CREATE TABLE t(a); CREATE TABLE totals(n); CREATE TABLE indirect(n); CREATE TABLE only_read(n);
+         CREATE VIRTUAL TABLE internal USING fts5(a); CREATE VIRTUAL TABLE contentless USING fts5(a, content='');
+         CREATE VIRTUAL TABLE external USING fts5(a, content=t); CREATE VIRTUAL TABLE boxes USING rtree(id, x, y);
+         CREATE TRIGGER counted AFTER DELETE ON t BEGIN UPDATE TOTALS SET n=(SELECT n FROM only_read); END;
+         CREATE TRIGGER nested AFTER UPDATE ON totals BEGIN DELETE FROM indirect; END;
+         CREATE TRIGGER searched AFTER INSERT ON t BEGIN
+           INSERT INTO internal VALUES(new.a); INSERT INTO contentless VALUES(new.a); INSERT INTO external VALUES(new.a);
+         END;",
+        "DROP TRIGGER counted; CREATE TRIGGER later AFTER UPDATE OF a ON t BEGIN DELETE FROM boxes; END;",
+    );
+    fixture.assert_warnings(
+        "t",
+        &[
+            "totals, which trigger counted maintains; restore that table too",
+            "indirect, which trigger nested maintains",
+            "internal, which trigger searched maintains; run DELETE FROM \"internal\"",
+            "contentless, which trigger searched maintains; drop that table",
+            "index external; rebuild it",
+            "boxes, which trigger later maintains",
+        ],
+    );
+    let warnings = fixture.restore(&["totals", "indirect"]).unwrap().warnings;
+    assert_eq!(warnings, [""; 0]);
 }

@@ -1,0 +1,138 @@
+//! Copies tables as a sequence of statements, which recreate their definitions, rows, rowids, indexes and triggers.
+
+use protocol::rows::CellRef;
+use rusqlite::Connection;
+
+use crate::error::Error;
+use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
+use crate::identifier::quote_identifier;
+use crate::transfer::table_restore::schema::{
+    SELECT_COLUMNS, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, find_rowid_name, query_names, query_rows, quote_string,
+};
+
+/// Query for a table's definition, followed by its indexes and triggers. Their order determines the order in which the
+/// triggers run.
+const SELECT_DEFINITIONS: &str =
+    "SELECT sql FROM sqlite_schema WHERE tbl_name=?1 COLLATE NOCASE AND sql IS NOT NULL ORDER BY type<>'table', rowid";
+const SELECT_HAS_ROWID: &str = "SELECT name FROM pragma_table_list(?1) WHERE schema='main' AND NOT wr";
+const SELECT_PRIMARY_INDEX: &str = "SELECT name FROM pragma_index_list(?1, 'main') WHERE origin='pk'";
+const SELECT_HAS_COUNTERS: &str = "SELECT name FROM sqlite_schema WHERE name='sqlite_sequence'";
+const SELECT_COUNTER: &str = "SELECT quote(seq) FROM sqlite_sequence WHERE name=?1 AND typeof(seq)='integer'";
+
+/// The form in which a copy passes on text values.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum TextForm {
+    /// The stored bytes, which must be bound as a BLOB. The destination must have the source's text encoding.
+    Stored,
+    /// UTF-8, which must be bound as text. SQLite converts it to the destination's encoding.
+    Utf8,
+}
+
+/// Receives each statement and the values for its parameters.
+pub(super) type StatementSink<'s> = &'s mut dyn FnMut(&str, &[CellRef<'_>]) -> Result<(), Error>;
+
+/// Copies the ordinary table `table` from the main database of `source` to `sink`.
+pub(super) fn copy_table(
+    source: &CachedConnection,
+    table: &str,
+    text_form: TextForm,
+    sink: StatementSink<'_>,
+) -> Result<(), Error> {
+    let connection = source.connection();
+    let definitions = list_definitions(connection, table).map_err(to_read_error)?;
+    let Some((create_table, indexes_and_triggers)) = definitions.split_first() else {
+        return Ok(());
+    };
+    sink(create_table, &[])?;
+    copy_rows(source, table, text_form, sink)?;
+    if let Some([counter]) = read_counter(connection, table).map_err(to_read_error)? {
+        let name = quote_string(table);
+        sink(&format!("DELETE FROM sqlite_sequence WHERE name={name}"), &[])?;
+        sink(&format!("INSERT INTO sqlite_sequence VALUES({name}, {counter})"), &[])?;
+    }
+    indexes_and_triggers.iter().try_for_each(|sql| sink(sql, &[]))
+}
+
+fn copy_rows(
+    source: &CachedConnection,
+    table: &str,
+    text_form: TextForm,
+    sink: StatementSink<'_>,
+) -> Result<(), Error> {
+    let columns = list_columns(source.connection(), table).map_err(to_read_error)?;
+    let columns: Vec<String> = columns.iter().map(|name| quote_identifier(name)).collect();
+    let columns = columns.join(",");
+    let table = quote_identifier(table);
+    let select = format!("SELECT {columns} FROM main.{table} NOT INDEXED");
+    let (Some(mut select), _) = source.prepare(&select).map_err(to_read_failure)? else {
+        return Ok(());
+    };
+    // The columns whose last value, not counting NULL, was text. The INSERT changes only when this list changes.
+    let mut is_cast = vec![false; select.column_count()];
+    let mut insert = format_insert(&table, &columns, &is_cast);
+    let mut rows = select.begin();
+    while rows.step().map_err(to_read_failure)? == StepStatus::Row {
+        if text_form == TextForm::Utf8 {
+            sink(&insert, rows.row().map_err(to_read_failure)?)?;
+            continue;
+        }
+        let cells = rows.row_in_database_encoding().map_err(to_read_failure)?;
+        let mut has_changed = false;
+        for (is_cast, cell) in is_cast.iter_mut().zip(cells) {
+            if *cell != CellRef::Null && *is_cast != matches!(cell, CellRef::Text(_)) {
+                *is_cast = !*is_cast;
+                has_changed = true;
+            }
+        }
+        if has_changed {
+            insert = format_insert(&table, &columns, &is_cast);
+        }
+        sink(&insert, cells)?;
+    }
+    Ok(())
+}
+
+fn format_insert(table: &str, columns: &str, is_cast: &[bool]) -> String {
+    let format_value = |is_cast: &bool| if *is_cast { "CAST(? AS TEXT)" } else { "?" };
+    let values: Vec<&str> = is_cast.iter().map(format_value).collect();
+    // OR ABORT overrides the table's conflict clauses, which could skip or change a row without an error.
+    format!("INSERT OR ABORT INTO {table}({columns}) VALUES({})", values.join(","))
+}
+
+/// Fails for a definition that is not valid UTF-8, instead of changing it.
+fn list_definitions(connection: &Connection, table: &str) -> rusqlite::Result<Vec<String>> {
+    let mut statement = connection.prepare(SELECT_DEFINITIONS)?;
+    statement.query_map([table], |row| row.get(0))?.collect()
+}
+
+/// Returns the columns to copy. They include the rowid, to which e.g. a full-text index may refer.
+fn list_columns(connection: &Connection, table: &str) -> rusqlite::Result<Vec<String>> {
+    let list = |sql| query_names(connection, sql, [table, "main"]);
+    let has_row = |sql| query_names(connection, sql, [table]).map(|rows| !rows.is_empty());
+    let mut columns = list(SELECT_STORED_COLUMNS)?;
+    // An INTEGER PRIMARY KEY, which is an alias for the rowid, is the only primary key without an index.
+    let has_rowid_alias = !list(SELECT_PRIMARY_KEY)?.is_empty() && !has_row(SELECT_PRIMARY_INDEX)?;
+    if has_row(SELECT_HAS_ROWID)? && !has_rowid_alias {
+        columns.extend(find_rowid_name(&list(SELECT_COLUMNS)?).map(str::to_owned));
+    }
+    Ok(columns)
+}
+
+/// Returns the table's AUTOINCREMENT counter as SQL.
+fn read_counter(connection: &Connection, table: &str) -> rusqlite::Result<Option<[String; 1]>> {
+    if query_names(connection, SELECT_HAS_COUNTERS, ())?.is_empty() {
+        return Ok(None);
+    }
+    Ok(query_rows(connection, SELECT_COUNTER, [table])?.pop())
+}
+
+fn to_read_error(error: rusqlite::Error) -> Error {
+    to_read_failure(to_sql_error(error))
+}
+
+fn to_read_failure(error: SqlError) -> Error {
+    Error::NodeFailure {
+        what: "read the past state of a table".to_owned(),
+        message: error.message,
+    }
+}

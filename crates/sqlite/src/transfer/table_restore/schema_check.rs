@@ -1,0 +1,282 @@
+//! Finds what a table restore breaks in the rest of the schema, and which other tables it leaves out of date.
+//!
+//! SQLite checks a trigger or a view only when a statement uses it. For example, a restored trigger may write to a table
+//! that has been renamed since. The restore then succeeds, but every later INSERT fails.
+//!
+//! This module creates the schemas before and after the restore in two empty in-memory databases. In each, it compiles
+//! an INSERT, an UPDATE and a DELETE for every table and view, and a query for every view. Compiling a write also
+//! compiles its triggers, and SQLite's authorizer reports the tables that they write to.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use rusqlite::Connection;
+use rusqlite::config::DbConfig;
+use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
+
+use crate::error::Error;
+use crate::ffi::statement::{CachedConnection, SqlError, to_sql_error};
+use crate::identifier::quote_identifier;
+use crate::open::{self, DatabaseOptions};
+use crate::transfer::table_restore::schema::{
+    ObjectKind, SELECT_STORED_COLUMNS, SchemaObject, contains_name, find_content_table, query_names, unquote_name,
+};
+
+/// Returns the warnings for restoring the tables `restored` from the schema `past` into the schema `current`.
+pub(super) fn check_schema(
+    options: &DatabaseOptions,
+    current: &[SchemaObject],
+    past: &[SchemaObject],
+    restored: &[String],
+) -> Result<Vec<String>, Error> {
+    let is_restored = |object: &SchemaObject| contains_name(restored, &object.table);
+    let before = CompiledSchema::build(options, current.iter().collect(), restored)?;
+    let kept = current.iter().filter(|object| !is_restored(object));
+    let recreated = past.iter().filter(|object| is_restored(object));
+    let after = CompiledSchema::build(options, kept.chain(recreated).collect(), restored)?;
+
+    let mut warnings = Vec::new();
+    for (object, error) in &after.invalid_objects {
+        // An object that only this check cannot create, e.g. one with an unknown collation, is not affected.
+        let was_invalid = before.invalid_objects.iter().any(|(other, _)| other == object);
+        if is_restored(object) || !was_invalid && object.kind != ObjectKind::VirtualTable {
+            warnings.push(format!(
+                "the restore will fail because of {}: {error}; rename or drop any conflicting object first",
+                object.name
+            ));
+        }
+    }
+    warnings.extend(describe_new_failures(&before, &after));
+    // The triggers that the restore drops have maintained their tables until now.
+    let mut maintained = before.maintained_tables;
+    maintained.extend(after.maintained_tables);
+    let sources = list_dependent_views(current, restored);
+    for table in current.iter().filter(|object| !is_restored(object)) {
+        let trigger = maintained.get(&table.name).map(String::as_str);
+        warnings.extend(describe_stale_table(table, trigger, &sources, past));
+    }
+    Ok(warnings)
+}
+
+/// A kind of statement that is compiled for a table or a view.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Probe {
+    Select,
+    /// A query for which a missing column in double quotes is an error. SQLite normally reads such a name as a string.
+    StrictSelect,
+    Insert,
+    Update,
+    Delete,
+}
+
+impl Probe {
+    fn list_for(object: &SchemaObject) -> &'static [Self] {
+        match object.kind {
+            ObjectKind::Table => &[Self::Insert, Self::Update, Self::Delete],
+            ObjectKind::View => &[
+                Self::Select,
+                Self::StrictSelect,
+                Self::Insert,
+                Self::Update,
+                Self::Delete,
+            ],
+            ObjectKind::VirtualTable if find_content_table(&object.sql).is_some() => &[Self::Select],
+            ObjectKind::VirtualTable | ObjectKind::Index | ObjectKind::Trigger => &[],
+        }
+    }
+
+    fn keyword(self) -> &'static str {
+        match self {
+            Self::Select | Self::StrictSelect => "SELECT",
+            Self::Insert => "INSERT",
+            Self::Update => "UPDATE",
+            Self::Delete => "DELETE",
+        }
+    }
+
+    fn run(self, database: &CachedConnection, object: &SchemaObject) -> Result<(), SqlError> {
+        let connection = database.connection();
+        let name = quote_identifier(&object.name);
+        let sql = match self {
+            Self::Select | Self::StrictSelect => format!("SELECT * FROM {name}"),
+            Self::Insert => format!("INSERT INTO {name} DEFAULT VALUES"),
+            Self::Update => {
+                // Assign every column, so that the statement includes each UPDATE OF trigger.
+                let columns = query_names(connection, SELECT_STORED_COLUMNS, [&object.name, "main"]);
+                let assign = |column: &String| format!("{}=NULL", quote_identifier(column));
+                let assignments: Vec<String> = columns.map_err(to_sql_error)?.iter().map(assign).collect();
+                format!("UPDATE {name} SET {}", assignments.join(","))
+            }
+            Self::Delete => format!("DELETE FROM {name}"),
+        };
+        let allowed = connection.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, self != Self::StrictSelect);
+        allowed.map_err(to_sql_error)?;
+        if object.kind == ObjectKind::VirtualTable {
+            // A full-text table compiles the query for its external content only when it is read.
+            return database.run_statement(&sql, &[]);
+        }
+        connection.prepare(&sql).map(drop).map_err(to_sql_error)
+    }
+}
+
+/// The results of compiling statements against one schema.
+#[derive(Default)]
+struct CompiledSchema<'s> {
+    /// The objects that could not be created, with their errors.
+    invalid_objects: Vec<(&'s SchemaObject, String)>,
+    /// The results for each table and view, by its name in lower case.
+    results: BTreeMap<String, ProbeResults<'s>>,
+    /// The tables that a write to a restored table changes through triggers, each with the name of one such trigger.
+    maintained_tables: BTreeMap<String, String>,
+}
+
+struct ProbeResults<'s> {
+    object: &'s SchemaObject,
+    errors: BTreeMap<Probe, String>,
+}
+
+impl<'s> CompiledSchema<'s> {
+    fn build(
+        options: &DatabaseOptions,
+        mut objects: Vec<&'s SchemaObject>,
+        restored: &[String],
+    ) -> Result<Self, Error> {
+        let mut connection = open::open_in_memory(options)?;
+        let trigger_writes = record_trigger_writes(&mut connection)?;
+        let database = CachedConnection::new(connection, 1);
+        let mut schema = Self::default();
+        objects.sort_by_key(|object| object.kind);
+        for object in &objects {
+            if let Err(error) = database.run_statement(&object.sql, &[]) {
+                schema.invalid_objects.push((object, error.message));
+            }
+        }
+        for object in objects {
+            let probes = Probe::list_for(object);
+            if probes.is_empty() {
+                continue;
+            }
+            let find_error = |probe: &Probe| Some((*probe, probe.run(&database, object).err()?.message));
+            let errors = probes.iter().filter_map(find_error).collect();
+            let results = ProbeResults { object, errors };
+            schema.results.insert(object.name.to_ascii_lowercase(), results);
+            let written = std::mem::take(&mut *trigger_writes.lock());
+            if contains_name(restored, &object.name) {
+                schema.maintained_tables.extend(written);
+            }
+        }
+        Ok(schema)
+    }
+}
+
+/// Returns a map to which `connection` adds the table and the trigger whenever it compiles a write in a trigger.
+fn record_trigger_writes(connection: &mut Connection) -> Result<Arc<Mutex<BTreeMap<String, String>>>, Error> {
+    let writes = Arc::new(Mutex::new(BTreeMap::new()));
+    let recorded = Arc::clone(&writes);
+    let record = move |context: AuthContext<'_>| {
+        if let AuthAction::Insert { table_name }
+        | AuthAction::Update { table_name, .. }
+        | AuthAction::Delete { table_name } = context.action
+            && let Some(trigger) = context.accessor
+        {
+            let mut recorded = recorded.lock();
+            recorded
+                .entry(table_name.to_owned())
+                .or_insert_with(|| trigger.to_owned());
+        }
+        Authorization::Allow
+    };
+    let installed = connection.authorizer(Some(record));
+    installed.map_err(Error::sqlite("set the authorizer"))?;
+    Ok(writes)
+}
+
+/// Returns one warning for each table or view and each error that the restore causes.
+fn describe_new_failures(before: &CompiledSchema<'_>, after: &CompiledSchema<'_>) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (key, ProbeResults { object, errors }) in &after.results {
+        let name = &object.name;
+        let is_new = |(probe, error): &(&Probe, &String)| {
+            let old_error = before.results.get(key).and_then(|old| old.errors.get(probe));
+            // A write to a view normally fails, with an error that depends on whether the view can be read.
+            old_error.is_none_or(|old_error| object.kind == ObjectKind::Table && old_error != *error)
+        };
+        let mut keywords_by_error = BTreeMap::<&String, Vec<&str>>::new();
+        for (probe, error) in errors.iter().filter(is_new) {
+            match probe {
+                Probe::StrictSelect if errors.contains_key(&Probe::Select) => {}
+                Probe::StrictSelect => warnings.push(format!(
+                    "after the restore, view {name} treats the name of a missing column as a string ({error}); drop \
+                     the view and create it again"
+                )),
+                _ => keywords_by_error.entry(error).or_default().push(probe.keyword()),
+            }
+        }
+        let remedy = match object.kind {
+            ObjectKind::View => "drop the view and create it again",
+            ObjectKind::VirtualTable => "drop the full-text index and create it again",
+            ObjectKind::Table | ObjectKind::Index | ObjectKind::Trigger => {
+                "drop the trigger that causes the error and create it again"
+            }
+        };
+        for (error, keywords) in keywords_by_error {
+            warnings.push(format!(
+                "after the restore, {} statements on {name} fail with \"{error}\"; {remedy}, with a definition that \
+                 matches the schema",
+                keywords.join(", ")
+            ));
+        }
+    }
+    warnings
+}
+
+/// Returns `tables`, and the views that mention them directly or through other views.
+fn list_dependent_views(schema: &[SchemaObject], tables: &[String]) -> Vec<String> {
+    let mut sources = tables.to_vec();
+    let mut views: Vec<&SchemaObject> = schema.iter().filter(|it| it.kind == ObjectKind::View).collect();
+    let mentions_any =
+        |sql: &str, names: &[String]| sql_syntax::tokenize(sql).any(|token| contains_name(names, &unquote_name(token)));
+    while let Some(position) = views.iter().position(|view| mentions_any(&view.sql, &sources)) {
+        sources.push(views.swap_remove(position).name.clone());
+    }
+    sources
+}
+
+/// Returns a warning if `table` is maintained by `trigger`, or is a full-text index whose external content is one of
+/// `sources`. The restore runs no trigger, so it does not update such a table.
+fn describe_stale_table(
+    table: &SchemaObject,
+    trigger: Option<&str>,
+    sources: &[String],
+    past: &[SchemaObject],
+) -> Option<String> {
+    let name = &table.name;
+    let quoted = quote_identifier(name);
+    let refill = "and then insert the restored rows as the trigger does";
+    let is_past_table = |it: &SchemaObject| it.kind == ObjectKind::Table && it.name.eq_ignore_ascii_case(name);
+    let remedy = match table.kind {
+        ObjectKind::Table if past.iter().any(is_past_table) => {
+            "restore that table too, or update its rows to match the restored rows".to_owned()
+        }
+        ObjectKind::Table => "update its rows to match the restored rows".to_owned(),
+        ObjectKind::VirtualTable => match find_content_table(&table.sql) {
+            // The `rebuild` command would only index the table's own outdated copy of the rows.
+            None => format!("run DELETE FROM {quoted}, {refill}"),
+            // A contentless full-text table supports neither `rebuild` nor, by default, DELETE.
+            Some(content) if content.is_empty() => format!("drop that table, create it again, {refill}"),
+            Some(content) if trigger.is_some() || contains_name(sources, &content) => {
+                return Some(format!(
+                    "the restore does not update the full-text index {name}; rebuild it afterward with \
+                     INSERT INTO {quoted}({quoted}) VALUES('rebuild')"
+                ));
+            }
+            Some(_) => return None,
+        },
+        ObjectKind::View | ObjectKind::Index | ObjectKind::Trigger => return None,
+    };
+    Some(format!(
+        "the restore does not update {name}, which trigger {} maintains; {remedy}",
+        trigger?
+    ))
+}
