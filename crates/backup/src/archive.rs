@@ -15,10 +15,12 @@
 //! * The archive starts at the cluster's first write, unless the log was compacted before the first upload.
 
 mod archiver;
+mod gaps;
 mod heartbeat;
 mod names;
 mod objects;
 mod recovery;
+mod text_filter;
 mod timestamp;
 
 pub use crate::archive::archiver::Archiver;

@@ -565,7 +565,7 @@ paths:
           schema: { type: string }
         - name: contains
           in: query
-          description: List only statements that contain this string, ignoring case, identifier quotes and repeated whitespace.
+          description: List only statements that contain this string, ignoring case, identifier quotes, schema names and spacing.
           schema: { type: string }
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/pretty"
@@ -576,9 +576,20 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [entries, has_more]
+                required: [entries, has_more, gaps]
                 properties:
                   has_more: { type: boolean }
+                  gaps:
+                    type: array
+                    description: The parts of the requested range that could not be searched.
+                    items:
+                      type: object
+                      required: [kind, first_index, last_index, message]
+                      properties:
+                        kind: { type: string, enum: [before_archive, missing, not_archived_yet, sql_dump] }
+                        first_index: { type: integer }
+                        last_index: { type: integer }
+                        message: { type: string }
                   entries:
                     type: array
                     items:

@@ -156,7 +156,7 @@ pub trait LogArchiveReader: Send + Sync + 'static {
     fn build<'a>(&'a self, at: &'a str, progress: &'a Progress) -> BoxFuture<'a, Result<RecoveredDatabase, Error>>;
 
     /// Lists matching entries, oldest first.
-    fn list<'a>(&'a self, filter: ArchiveFilter<'a>) -> BoxFuture<'a, Result<Vec<ArchivedEntrySummary>, Error>>;
+    fn list<'a>(&'a self, filter: ArchiveFilter<'a>) -> BoxFuture<'a, Result<ArchiveListing, Error>>;
 }
 
 /// A database rebuilt as of a past point in time.
@@ -176,7 +176,7 @@ pub struct ArchiveFilter<'a> {
     pub since: &'a str,
     /// The time or log index of the last entry to list. If empty, defaults to the latest archived entry.
     pub at: &'a str,
-    /// A substring that the statements must contain, ignoring case, identifier quotes and repeated whitespace.
+    /// A substring that the statements must contain, ignoring case, identifier quotes, schema names and spacing.
     pub contains: &'a str,
     /// Maximum number of entries. If more match, the latest are returned.
     pub count_max: usize,
@@ -193,4 +193,39 @@ pub struct ArchivedEntrySummary {
     pub text: String,
     /// Whether the entry or any of its statements returned an error. Other statements may still have taken effect.
     pub has_error: bool,
+}
+
+/// The result of a search of the log archive.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ArchiveListing {
+    /// The matching entries, oldest first.
+    pub entries: Vec<ArchivedEntrySummary>,
+    /// The parts of the requested range that could not be searched.
+    pub gaps: Vec<SearchGap>,
+}
+
+/// A range of entries whose statements could not be searched.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SearchGap {
+    /// Why the entries could not be searched.
+    pub kind: SearchGapKind,
+    /// The index of the first entry.
+    pub first_index: u64,
+    /// The index of the last entry.
+    pub last_index: u64,
+    /// A description for the user.
+    pub message: String,
+}
+
+/// Why a range of entries could not be searched.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SearchGapKind {
+    /// The entries precede the oldest base backup, e.g. because they have expired.
+    BeforeArchive,
+    /// The archive contains earlier and later states, but not these entries.
+    Missing,
+    /// The cluster has applied the entries, but has not uploaded them.
+    NotArchivedYet,
+    /// The first and the last entry, and possibly others between them, executed SQL dumps.
+    SqlDump,
 }

@@ -35,7 +35,7 @@ use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::{mpsc, oneshot};
 use tracing::{info, warn};
 
-use crate::backup_storage::{ArchiveFilter, ArchivedEntrySummary, LogArchiveReader, Progress, RecoveredDatabase};
+use crate::backup_storage::{ArchiveFilter, ArchiveListing, LogArchiveReader, Progress, RecoveredDatabase};
 use crate::body::{BodyChunk, BodyReceiver, CHUNKS_MAX, CancelOnDrop, ResponseBody, TruncatedBody};
 use crate::caller::{Caller, NonLeaderPolicy, Served, authorize};
 use crate::error::{Error, FailureKind, RouteError};
@@ -431,7 +431,7 @@ impl Service {
         &self,
         caller: &Caller,
         filter: ArchiveFilter<'_>,
-    ) -> Result<Vec<ArchivedEntrySummary>, Error> {
+    ) -> Result<ArchiveListing, Error> {
         authorize(caller, Permission::Backup)?;
         self.require_log_archive()?.list(filter).await
     }

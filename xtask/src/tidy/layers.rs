@@ -27,7 +27,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("service", &["auth", "store", "sqlite", "protocol", "sql-syntax", "net"]),
     ("cluster", &["service", "store", "protocol", "net"]),
-    ("backup", &["service", "store", "protocol"]),
+    ("backup", &["service", "store", "protocol", "sql-syntax"]),
     ("discovery", &["cluster", "service", "net"]),
     ("http-api", &["service", "protocol", "sql-syntax", "net"]),
     ("cdc", &["http-api", "service", "store", "net"]),

@@ -14,7 +14,7 @@ use std::time::{Duration, SystemTime};
 use flate2::read::MultiGzDecoder;
 use futures_util::{Stream, StreamExt, stream};
 use service::backup_storage::{ArchiveFilter, ArchivedEntrySummary, LogArchiveReader, RecoveredDatabase};
-use service::backup_storage::{Progress, Stage};
+use service::backup_storage::{ArchiveListing, Progress, SearchGap, Stage};
 use store::environment::{BoxFuture, Runner};
 use store::node::archive::{
     ArchiveReplay, ArchiveSegment, ClockRegression, MonotonicRange, RecoveryTarget, ReplayStop,
@@ -24,9 +24,11 @@ use store::{LocalExtension, Node};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
+use crate::archive::gaps::{GapFinder, LogPoint, describe_sql_dumps};
 use crate::archive::heartbeat::describe_spans;
 use crate::archive::names::{BaseBackup, ClusterSpan, LogSegment};
 use crate::archive::objects::Archive;
+use crate::archive::text_filter::TextFilter;
 use crate::archive::timestamp::{format_utc, parse_time};
 use crate::blocking::run_blocking;
 use crate::cluster_selector::{ClusterSelector, parse_cluster_id};
@@ -67,6 +69,8 @@ pub struct ListedEntry {
     pub text: String,
     /// Whether the entry or any of its statements returned an error. Other statements may still have taken effect.
     pub has_error: bool,
+    /// Whether the entry executed a SQL dump, whose statements are not in `text`.
+    pub is_sql_dump: bool,
 }
 
 /// A progress callback that receives the index of the last replayed entry and its time in microseconds since the Unix
@@ -219,11 +223,36 @@ impl Recovery {
                         time_us,
                         text: described.text,
                         has_error: described.has_error,
+                        is_sql_dump: described.is_sql_dump,
                     });
                 }
             }
         }
         Ok(())
+    }
+
+    /// Returns the entries that [`Self::list`] omits from the same range, because the archive does not contain them.
+    /// `current` is the revision of the running cluster, if there is one.
+    pub async fn find_gaps(
+        &self,
+        since_us: i64,
+        until: RecoveryTarget,
+        current: Option<&Revision>,
+    ) -> Result<Vec<SearchGap>, Error> {
+        let cluster = self.select_cluster(until)?;
+        let point = |index, time_us| LogPoint { index, time_us };
+        let bases = self.base_backups_of(cluster);
+        let bases: Vec<LogPoint> = bases.iter().map(|base| point(base.index, base.time_us)).collect();
+        let mut finder = GapFinder::new(&bases, since_us, until);
+        loop {
+            let after = finder.end_index();
+            for segment in self.archive.list_segments(cluster, after).await? {
+                finder.add_segment(segment.first, point(segment.last, segment.time_us));
+            }
+            if finder.end_index() == after {
+                return Ok(finder.finish(current.map(|current| point(current.index, current.clock_us))));
+            }
+        }
     }
 
     /// Returns the time of the last archived write, in microseconds since the Unix epoch. If `until` is a log index,
@@ -517,9 +546,10 @@ impl PastStateBuilder {
         since_us: Option<i64>,
         until: RecoveryTarget,
         filter: ArchiveFilter<'_>,
-    ) -> Result<Vec<ArchivedEntrySummary>, Error> {
+    ) -> Result<ArchiveListing, Error> {
         let _permit = self.list_lock.acquire().await.map_err(|_| Error::Stopped)?;
-        let recovery = self.open_recovery(&self.node.fetch_revision().await?).await?;
+        let current = self.node.fetch_revision().await?;
+        let recovery = self.open_recovery(&current).await?;
         let since_us = match since_us {
             Some(since_us) => since_us,
             None => recovery
@@ -527,10 +557,14 @@ impl PastStateBuilder {
                 .await?
                 .saturating_sub(DEFAULT_LIST_WINDOW_US),
         };
-        let needle = normalize_for_search(filter.contains);
+        // Look for gaps first. A segment that is uploaded in the meantime is then searched, or reported, or both.
+        let mut gaps = recovery.find_gaps(since_us, until, Some(&current)).await?;
+        let text_filter = TextFilter::new(filter.contains);
+        let mut sql_dumps = Vec::new();
         let mut found = VecDeque::new();
         let mut add = |entry: ListedEntry| {
-            if !normalize_for_search(&entry.text).contains(&needle) {
+            if !text_filter.matches(&entry.text) {
+                sql_dumps.extend(entry.is_sql_dump.then_some(entry.index));
                 return;
             }
             if found.len() >= filter.count_max {
@@ -545,23 +579,10 @@ impl PastStateBuilder {
             });
         };
         recovery.list(since_us, until, &mut add).await?;
-        Ok(found.into())
+        gaps.extend(describe_sql_dumps(&sql_dumps));
+        let entries = found.into();
+        Ok(ArchiveListing { entries, gaps })
     }
-}
-
-/// Converts SQL to lower case, removes identifier quotes and collapses whitespace, so that a search for
-/// `DELETE FROM customers` finds an ORM's `delete from "customers"`.
-fn normalize_for_search(sql: &str) -> String {
-    let mut normalized = String::with_capacity(sql.len());
-    for character in sql.chars() {
-        match character {
-            '"' | '`' | '[' | ']' => {}
-            _ if !character.is_whitespace() => normalized.extend(character.to_lowercase()),
-            _ if !normalized.ends_with(' ') => normalized.push(' '),
-            _ => {}
-        }
-    }
-    normalized
 }
 
 /// Parses a recovery target, which is a log index or a timestamp.
@@ -585,10 +606,7 @@ impl LogArchiveReader for PastStateBuilder {
         Box::pin(async move { self.build(parse_target(at)?, progress).await.map_err(to_rejected_error) })
     }
 
-    fn list<'a>(
-        &'a self,
-        filter: ArchiveFilter<'a>,
-    ) -> BoxFuture<'a, Result<Vec<ArchivedEntrySummary>, service::Error>> {
+    fn list<'a>(&'a self, filter: ArchiveFilter<'a>) -> BoxFuture<'a, Result<ArchiveListing, service::Error>> {
         Box::pin(async move {
             let since = Some(filter.since).filter(|since| !since.is_empty());
             let since_us = since.map(parse_time).transpose().map_err(to_rejected_error)?;

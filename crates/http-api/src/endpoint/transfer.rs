@@ -16,7 +16,7 @@ use protocol::entry::LoadFormat;
 use protocol::request::{IdempotencyKey, WriteReply};
 use serde_json::json;
 use service::activity::{Event, EventKind};
-use service::backup_storage::{ArchiveFilter, ArchivedEntrySummary};
+use service::backup_storage::{ArchiveFilter, ArchiveListing, ArchivedEntrySummary, SearchGap, SearchGapKind};
 use service::message::{BackupFormat, BackupRequest};
 use service::transfer::BackupSource;
 use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, is_database};
@@ -129,8 +129,8 @@ async fn handle_archive(request: &mut ApiRequest) -> HandlerResult {
         count_max: ARCHIVE_ENTRIES_MAX,
     };
     let listed = request.service().list_archived_entries(&request.caller, filter);
-    let entries = match tokio::time::timeout(request.caller.timeout, listed).await {
-        Ok(Ok(entries)) => entries,
+    let ArchiveListing { entries, gaps } = match tokio::time::timeout(request.caller.timeout, listed).await {
+        Ok(Ok(listing)) => listing,
         Ok(Err(error)) if error.kind() == FailureKind::Rejected => {
             return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, error).into());
         }
@@ -148,8 +148,19 @@ async fn handle_archive(request: &mut ApiRequest) -> HandlerResult {
     let tree = json!({
         "entries": entries.iter().map(entry).collect::<Vec<_>>(),
         "has_more": entries.len() == ARCHIVE_ENTRIES_MAX,
+        "gaps": gaps.iter().map(format_gap).collect::<Vec<_>>(),
     });
     Ok(ApiResponse::json_value(&tree, request.params.has_flag("pretty")))
+}
+
+fn format_gap(gap: &SearchGap) -> serde_json::Value {
+    let kind = match gap.kind {
+        SearchGapKind::BeforeArchive => "before_archive",
+        SearchGapKind::Missing => "missing",
+        SearchGapKind::NotArchivedYet => "not_archived_yet",
+        SearchGapKind::SqlDump => "sql_dump",
+    };
+    json!({"kind": kind, "first_index": gap.first_index, "last_index": gap.last_index, "message": gap.message})
 }
 
 /// Parses the backup options from the query string.

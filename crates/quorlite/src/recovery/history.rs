@@ -17,10 +17,11 @@ const SEARCH_TIMEOUT: &str = "24h";
 #[derive(clap::Args)]
 #[command(
     after_help = "Prints the log index, the time and the SQL of each write. Requires log archiving.
-Exit status: 0 if a write matches, 1 on failure, 2 for invalid arguments, 3 if no write matches."
+Exit status: 0 if a write matches, 1 on failure, 2 for invalid arguments, 3 if no write matches or
+writes are missing from the log archive."
 )]
 pub struct HistoryArguments {
-    /// List only writes that contain this text, ignoring case, identifier quotes and repeated whitespace.
+    /// List only writes that contain this text, ignoring case, identifier quotes, schema names and spacing.
     text: Vec<String>,
     /// Start at this time, e.g. "2026-12-01 10:00"; UTC unless it has an offset (default: one hour before the last
     /// write).
@@ -61,9 +62,14 @@ fn search_history(client: &ApiClient, arguments: &HistoryArguments) -> anyhow::R
         Some(_) => None,
     };
     print_lines(io::stderr(), note)?;
+    let gaps = as_list(&json["gaps"]);
+    let warnings = gaps.iter().map(|gap| format!("warning: {}", as_text(&gap["message"])));
+    print_lines(io::stderr(), warnings)?;
+    // The other kinds also occur in a healthy archive.
+    let is_incomplete = |gap: &Value| matches!(as_text(&gap["kind"]), "missing" | "not_archived_yet");
     Ok(Report {
         lines: entries.iter().map(format_entry).collect(),
-        needs_attention: entries.is_empty(),
+        needs_attention: entries.is_empty() || gaps.iter().any(is_incomplete),
         json,
     })
 }

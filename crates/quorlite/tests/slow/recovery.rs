@@ -140,6 +140,37 @@ fn backups_are_taken_verified_and_restored_through_a_follower() {
 }
 
 #[test]
+fn history_reports_what_it_could_not_search() {
+    let fixture = Fixture::start(1, &[]);
+    let list_gaps = |line, code| {
+        let report = fixture.run(line, code);
+        let gaps = report["gaps"].as_array().unwrap().iter();
+        gaps.map(|gap| gap["kind"].clone()).collect::<Value>()
+    };
+    fixture.node().execute(SHOP);
+    fixture.node().execute("DELETE FROM `main`.`orders`");
+    assert_eq!(list_gaps("history DELETE FROM orders", 0), json!([]));
+
+    std::fs::write(fixture.dir.path().join("script.sql"), "DELETE FROM customers;").unwrap();
+    fixture.run("restore file script.sql", 0);
+    assert_eq!(list_gaps("history DELETE FROM customers", 3), json!(["sql_dump"]));
+
+    // The log does not contain a file that was imported with /boot.
+    fixture.run("backup download copy.sqlite", 0);
+    let copy = fixture.dir.path().join("copy.sqlite");
+    fixture.node().execute(&format!(".boot {}", copy.display()));
+    assert_eq!(
+        list_gaps("history DELETE FROM orders", 3),
+        json!(["missing", "sql_dump"])
+    );
+    let output = fixture.command("history DELETE FROM orders").output().unwrap();
+    assert!(
+        String::from_utf8_lossy(&output.stderr).contains("has a gap"),
+        "{output:?}"
+    );
+}
+
+#[test]
 fn tables_are_previewed_and_restored_through_a_follower() {
     let fixture = Fixture::start(2, &[]);
     fixture.node().execute(SHOP);
@@ -194,10 +225,11 @@ fn tables_are_previewed_and_restored_through_a_follower() {
 fn table_with_a_value_beyond_the_memory_limit_of_a_write_is_restored() {
     let fixture = Fixture::start(2, &["-memory-limit", "134217728"]);
     // An ordinary write has 23 MiB on these nodes, and needs two copies of a value unless it comes from `zeroblob()`.
-    fixture.node().execute(&format!(
-        "{SHOP}; CREATE TABLE files(data); INSERT INTO files VALUES(randomblob(9 << 20)), (zeroblob(16 << 20))"
-    ));
-    let sql = "SELECT length(data), hex(substr(data, -8)) FROM files";
+    fixture.node().execute(&format!("{SHOP}; CREATE TABLE files(data)"));
+    for value in ["randomblob(9 << 20)", "zeroblob(16 << 20)"] {
+        fixture.node().execute(&format!("INSERT INTO files VALUES({value})"));
+    }
+    let sql = "SELECT length(data), iif(rowid=1, hex(substr(data, -8)), '') FROM files";
     let expected = fixture.node().execute(sql);
     let index = fixture.delete_customers();
     fixture.node().execute("DROP TABLE files");

@@ -117,7 +117,11 @@ async fn list_archived_entries(
         );
         write_error = write_error.take().or(written.err());
     };
+    let gaps = recovery.find_gaps(since_us, until, None).await?;
     recovery.list(since_us, until, &mut print_entry).await?;
+    for gap in gaps {
+        writeln!(io::stderr(), "warning: {}", gap.message)?;
+    }
     // Ignore a broken pipe: a reader such as `head` may exit early.
     let failed = write_error.filter(|error| error.kind() != io::ErrorKind::BrokenPipe);
     failed.map_or(Ok(()), |error| Err(error.into()))

@@ -320,6 +320,8 @@ pub struct EntryDescription {
     pub text: String,
     /// Whether the entry replaces the database with a file that is not in the log (`/boot`).
     pub is_boot: bool,
+    /// Whether the entry executes a SQL dump, whose statements are not in `text`.
+    pub is_sql_dump: bool,
     /// Whether the entry or any of its statements returned an error. Other statements may still have taken effect.
     pub has_error: bool,
 }
@@ -366,6 +368,7 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
         time_us: Some(time_us),
         text,
         is_boot: is_boot(entry),
+        is_sql_dump: matches!(entry.action(), Some(CommandAction::Load(load)) if load.form() == LoadFormat::Sql),
         has_error: matches!(&entry.body, EntryBody::Command(command) if command.has_error),
     }
 }

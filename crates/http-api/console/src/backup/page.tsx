@@ -178,6 +178,7 @@ function Restore() {
         title: kind === "SQL text" ? `Run ${file.name}?` : `Replace the database with ${file.name}?`,
         lines: [
           kind === "SQL text" ? `The script runs atomically on ${scope}. The tables that it creates must not exist yet.` : `All current data will be overwritten on ${scope}.`,
+          ...(kind === "SQLite file" ? ["If there is a -wal or -journal file next to this file, upload a copy made with the .backup command of sqlite3 instead."] : []),
           <>
             <a href="/db/backup" download="before.sqlite3">
               Download a backup of the current data

@@ -20,6 +20,8 @@ interface Listing {
   entries: Entry[];
   /** There are older matching entries. */
   has_more: boolean;
+  /** The parts of the range that could not be searched. */
+  gaps: { message: string }[];
 }
 
 /** An earlier state of the database. `at` is either the index of the last entry to include or a timestamp. */
@@ -273,6 +275,9 @@ export function PointInTimeRecovery() {
       )}
       {!listing && !error && <p class="soft delayed">Loading…</p>}
       {listing && entries.length === 0 && <p class="soft">No matching statements in that hour.</p>}
+      {listing?.gaps.map(({ message }) => (
+        <p class="warn">Warning: {message}</p>
+      ))}
       {entries.length > 1 && <Timeline entries={entries} restorePoint={restorePoint} setRestorePoint={selectPoint} />}
       {entries.length > 0 && (
         <ol class="entries" tabIndex={0} aria-label="Log entries, newest first">

@@ -523,11 +523,11 @@ archive",children:[r("h2",{children:"Point-in-time recovery"}),r("form",{onSubmi
 ing ",r("input",{placeholder:"DELETE FROM customers",value:a,onInput:d=>s(d.currentTarget.value)})]}),r("label",{children:["in the hour before ",r("input",{type:"\
 datetime-local",step:"1",value:i,onInput:d=>l(d.currentTarget.value)})]}),r("button",{class:"plain",children:"Find"}),r("button",{type:"button",class:"plain",disabled:!i,
 onClick:()=>p(ws(Date.parse(i))),children:"Use this time"})]}),n&&r("p",{class:"error",role:"alert",children:n}),!e&&!n&&r("p",{class:"soft delayed",children:"L\
-oading\u2026"}),e&&m.length===0&&r("p",{class:"soft",children:"No matching statements in that hour."}),m.length>1&&r(nl,{entries:m,restorePoint:c,setRestorePoint:f}),
-m.length>0&&r("ol",{class:"entries",tabIndex:0,"aria-label":"Log entries, newest first",children:[m.toReversed().map(d=>r("li",{children:[r("span",{class:"num",
-children:Ze(Date.parse(d.time))}),r("code",{children:[d.has_error&&r("b",{class:"failed",children:"Returned an error"})," ",d.text]}),r("button",{"aria-pressed":c?.
-at===_s(d).at,onClick:()=>p(_s(d)),children:"Before this\u2026"})]})),e?.has_more&&r("li",{class:"soft",children:"There are older entries. Narrow the search or \
-choose an earlier time."})]}),c&&r(ol,{restorePoint:c})]})}async function Ss(e){let t=new Uint8Array(await e.slice(0,16).arrayBuffer());if(t.length===0)throw new Error("The file is empty.");if(t[0]===31&&t[1]===139)throw new Error(
+oading\u2026"}),e&&m.length===0&&r("p",{class:"soft",children:"No matching statements in that hour."}),e?.gaps.map(({message:d})=>r("p",{class:"warn",children:[
+"Warning: ",d]})),m.length>1&&r(nl,{entries:m,restorePoint:c,setRestorePoint:f}),m.length>0&&r("ol",{class:"entries",tabIndex:0,"aria-label":"Log entries, newes\
+t first",children:[m.toReversed().map(d=>r("li",{children:[r("span",{class:"num",children:Ze(Date.parse(d.time))}),r("code",{children:[d.has_error&&r("b",{class:"\
+failed",children:"Returned an error"})," ",d.text]}),r("button",{"aria-pressed":c?.at===_s(d).at,onClick:()=>p(_s(d)),children:"Before this\u2026"})]})),e?.has_more&&
+r("li",{class:"soft",children:"There are older entries. Narrow the search or choose an earlier time."})]}),c&&r(ol,{restorePoint:c})]})}async function Ss(e){let t=new Uint8Array(await e.slice(0,16).arrayBuffer());if(t.length===0)throw new Error("The file is empty.");if(t[0]===31&&t[1]===139)throw new Error(
 "This file is compressed with gzip. Decompress it first.");if(new TextDecoder().decode(t)==="SQLite format 3\0")return"SQLite file";if(t.includes(0))throw new Error(
 "This is neither a SQLite file nor SQL text.");return"SQL text"}var Sr=(e,t)=>e==="SQLite file"&&t===1?"/boot":"/db/load";function ks(e,t,n,o,a){return new Promise(
 (s,i)=>{let l=new XMLHttpRequest;l.open("POST",n),l.setRequestHeader("content-type",t==="SQLite file"?"application/octet-stream":"text/plain"),l.setRequestHeader(
@@ -564,20 +564,20 @@ let{file:n,kind:o,startedAt:a,progress:s}=e,i=(Date.now()-a)/1e3,l=s.sent>0?i*(s
 l.current=new AbortController;let g=v=>t({file:m,kind:d,startedAt:h,progress:v});g({sent:0,total:m.size,isSent:!1});try{await ks(m,d,Sr(d,c),g,l.current.signal),
 Q(d==="SQL text"?`Executed ${m.name}.`:`Restored the database from ${m.name}.`),location.hash="data"}catch(v){o(v.message)}t(null)},u=async m=>{if(o(""),!!m)try{
 let d=await Ss(m),h=c===1?"this node":c?`all ${c} nodes`:"all nodes";Z.value={title:d==="SQL text"?`Run ${m.name}?`:`Replace the database with ${m.name}?`,lines:[
-d==="SQL text"?`The script runs atomically on ${h}. The tables that it creates must not exist yet.`:`All current data will be overwritten on ${h}.`,r(w,{children:[
-r("a",{href:"/db/backup",download:"before.sqlite3",children:"Download a backup of the current data"})," ","first."]})],request:{method:"POST",path:Sr(d,c),body:`\
-@${m.name}`},confirmLabel:d==="SQL text"?"Run script":"Replace",kind:"danger",permission:"load",run:async()=>{p(m,d)}}}catch(d){o(d.message)}};return r("section",
-{children:[r("h2",{children:"Restore from a file"}),e?r(ll,{upload:e,cancel:()=>l.current?.abort()}):r("div",{class:`upload drop ${a?"over":""}`,onDragOver:m=>(m.
-preventDefault(),s(!0)),onDragLeave:()=>s(!1),onDrop:m=>{m.preventDefault(),s(!1),u(m.dataTransfer?.files[0])},children:[r("p",{children:[r("span",{class:"soft",
-children:"Drop a SQLite file or SQL text here."}),r("button",{class:"plain",onClick:()=>i.current?.click(),children:"Choose a file\u2026"})]}),r("input",{ref:i,
-type:"file",hidden:!0,"aria-label":"File to load",onChange:m=>{u(m.currentTarget.files?.[0]),m.currentTarget.value=""}})]}),n&&r("p",{class:"error",role:"alert",
-children:n}),r("p",{class:"soft",children:["Nothing changes until the file is fully uploaded and validated. It then replaces the database on ",c===1?"this node":
-c?`all ${S(c)} nodes`:"all nodes","."]})]})}function Cs(){N(()=>{se()},[]);let e=al(R.value?.auto_backups),t=`quorlite backup download backup.sqlite3 --host ${location.
-origin}`;return r("section",{class:"page backup",children:[r("div",{class:`headline ${e.level}`,children:r("div",{role:"status",children:[r("h1",{children:R.value?
-e.title:"Backup"}),r("p",{children:R.value&&e.text}),R.value&&!R.value.auto_backups&&r("p",{class:"command",children:[r("code",{children:t}),r("button",{onClick:()=>W(
-t),children:"Copy"})]})]})}),!P.value&&R.value?.auto_backups&&L("backup")&&r(xs,{}),!P.value&&r("div",{class:"pair",children:[L("backup")?r(il,{}):r("p",{class:"\
-soft",children:"Downloading backups requires the backup permission."}),L("load")?r(cl,{}):r("p",{class:"soft",children:"Restoring the database requires the load\
- permission."})]})]})}var kr=y(null),ul=40,Ts=6;function dl(e){let t=10**Math.floor(Math.log10(e));return[1,1.5,2,3,4,5,6,8,10].map(n=>n*t).find(n=>n>=e*1.02)??t*10}function pl(e,t,n){
+d==="SQL text"?`The script runs atomically on ${h}. The tables that it creates must not exist yet.`:`All current data will be overwritten on ${h}.`,...d==="SQLi\
+te file"?["If there is a -wal or -journal file next to this file, upload a copy made with the .backup command of sqlite3 instead."]:[],r(w,{children:[r("a",{href:"\
+/db/backup",download:"before.sqlite3",children:"Download a backup of the current data"})," ","first."]})],request:{method:"POST",path:Sr(d,c),body:`@${m.name}`},
+confirmLabel:d==="SQL text"?"Run script":"Replace",kind:"danger",permission:"load",run:async()=>{p(m,d)}}}catch(d){o(d.message)}};return r("section",{children:[
+r("h2",{children:"Restore from a file"}),e?r(ll,{upload:e,cancel:()=>l.current?.abort()}):r("div",{class:`upload drop ${a?"over":""}`,onDragOver:m=>(m.preventDefault(),
+s(!0)),onDragLeave:()=>s(!1),onDrop:m=>{m.preventDefault(),s(!1),u(m.dataTransfer?.files[0])},children:[r("p",{children:[r("span",{class:"soft",children:"Drop a\
+ SQLite file or SQL text here."}),r("button",{class:"plain",onClick:()=>i.current?.click(),children:"Choose a file\u2026"})]}),r("input",{ref:i,type:"file",hidden:!0,
+"aria-label":"File to load",onChange:m=>{u(m.currentTarget.files?.[0]),m.currentTarget.value=""}})]}),n&&r("p",{class:"error",role:"alert",children:n}),r("p",{class:"\
+soft",children:["Nothing changes until the file is fully uploaded and validated. It then replaces the database on ",c===1?"this node":c?`all ${S(c)} nodes`:"all\
+ nodes","."]})]})}function Cs(){N(()=>{se()},[]);let e=al(R.value?.auto_backups),t=`quorlite backup download backup.sqlite3 --host ${location.origin}`;return r(
+"section",{class:"page backup",children:[r("div",{class:`headline ${e.level}`,children:r("div",{role:"status",children:[r("h1",{children:R.value?e.title:"Backup"}),
+r("p",{children:R.value&&e.text}),R.value&&!R.value.auto_backups&&r("p",{class:"command",children:[r("code",{children:t}),r("button",{onClick:()=>W(t),children:"\
+Copy"})]})]})}),!P.value&&R.value?.auto_backups&&L("backup")&&r(xs,{}),!P.value&&r("div",{class:"pair",children:[L("backup")?r(il,{}):r("p",{class:"soft",children:"\
+Downloading backups requires the backup permission."}),L("load")?r(cl,{}):r("p",{class:"soft",children:"Restoring the database requires the load permission."})]})]})}var kr=y(null),ul=40,Ts=6;function dl(e){let t=10**Math.floor(Math.log10(e));return[1,1.5,2,3,4,5,6,8,10].map(n=>n*t).find(n=>n>=e*1.02)??t*10}function pl(e,t,n){
 let o=fe-e.length;return e.map((a,s)=>{if(Number.isNaN(a))return"";let i=s>0&&!Number.isNaN(e[s-1]);return`${i?"L":"M"}${t(o+s).toFixed(1)} ${n(a).toFixed(1)}${i?
 "":"h.1"}`}).join("")}function at({title:e,unit:t,lines:n,format:o=S,minScale:a=1,placeholder:s}){let i=I(null),[l,c]=b({width:400,height:116});le(()=>{let C=()=>{
 let ne=i.current?.querySelector("svg")?.getBoundingClientRect();ne?.width&&c({width:ne.width,height:ne.height})},j=new ResizeObserver(C);return i.current&&j.observe(
