@@ -11,7 +11,10 @@ use std::fmt::Display;
 use std::time::SystemTime;
 
 use bytes::Bytes;
+use common::sqlite_header;
+use futures_util::{StreamExt as _, stream};
 use hyper::StatusCode;
+use hyper::header::{CONTENT_LENGTH, HeaderMap};
 use protocol::entry::LoadFormat;
 use protocol::request::{IdempotencyKey, WriteReply};
 use serde_json::json;
@@ -19,7 +22,7 @@ use service::activity::{Event, EventKind};
 use service::backup_storage::{ArchiveFilter, ArchiveListing, ArchivedEntrySummary, SearchGap, SearchGapKind};
 use service::message::{BackupFormat, BackupRequest};
 use service::transfer::BackupSource;
-use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, is_database};
+use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, ResponseBody, is_database};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};
@@ -105,8 +108,7 @@ async fn handle_backup(request: &mut ApiRequest) -> HandlerResult {
             Ok(ApiResponse {
                 content_type,
                 index,
-                payload: body.into(),
-                ..ApiResponse::empty(StatusCode::OK)
+                ..make_backup_response(body).await
             })
         }
         Err(error) if at.is_some() && error.kind() == FailureKind::Rejected => {
@@ -114,6 +116,27 @@ async fn handle_backup(request: &mut ApiRequest) -> HandlerResult {
         }
         Err(error) => Err(failure::operation_error(request, "", &error).into()),
     }
+}
+
+/// Builds a response that has a `Content-Length` if `body` is a SQLite file. Any HTTP client can then detect a truncated
+/// download, even through a proxy that uses HTTP/1.0. The length of other formats is not known in advance.
+async fn make_backup_response(mut body: ResponseBody) -> ApiResponse {
+    let mut headers = HeaderMap::new();
+    if let ResponseBody::Stream(mut chunks) = body {
+        let first = chunks.next().await;
+        if let Some(Ok(chunk)) = &first
+            && is_database(chunk)
+            && let Some(bytes) = chunk.first_chunk().and_then(sqlite_header::declared_bytes)
+        {
+            headers.insert(CONTENT_LENGTH, bytes.into());
+        }
+        body = ResponseBody::Stream(Box::pin(stream::iter(first).chain(chunks)));
+    }
+    let response = ApiResponse {
+        payload: body.into(),
+        ..ApiResponse::empty(StatusCode::OK)
+    };
+    response.with_headers(headers)
 }
 
 /// Lists the entries in the log archive, with their timestamps.

@@ -33,6 +33,8 @@ async fn each_format_has_its_content_type() {
         assert_eq!(response.status, 200, "{query}");
         assert_eq!(response.header("content-type"), Some(content_type), "{query}");
         assert!(response.bytes.starts_with(prefix.as_bytes()), "{query}");
+        let length = (query != "?fmt=sql").then(|| response.bytes.len().to_string());
+        assert_eq!(response.header("content-length"), length.as_deref(), "{query}");
     }
     let text = server.get("/db/backup?fmt=sql&tables=a,%20,").await.body;
     assert!(text.contains("INSERT INTO") && !text.contains("TABLE b"), "{text}");
