@@ -518,8 +518,8 @@ paths:
         "200":
           description: >-
             The result has the `restore_point`, the changes to the `tables`, the `foreign_key_violations` that would
-            remain, the `child_tables` that may need a restore too, and `warnings` about stale full-text indexes and
-            parent keys that are not unique. See docs/reference/http-api.md.
+            remain, the `child_tables` that may need a restore too, `warnings` about statements that no longer compile,
+            missing parent keys and outdated tables, and `notes` about audit logs. See docs/reference/http-api.md.
           content:
             application/x-ndjson:
               schema: { $ref: "#/components/schemas/TaskLines" }

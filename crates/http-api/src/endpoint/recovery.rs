@@ -205,6 +205,7 @@ fn format_report(report: &TableRestoreReport) -> Value {
         "foreign_key_violations": Value::from_iter(violations),
         "child_tables": Value::from_iter(plan.child_tables.iter().map(format_change)),
         "warnings": plan.warnings,
+        "notes": plan.notes,
         "index": report.index,
     })
 }

@@ -303,6 +303,9 @@ fn format_plan(plan: &Value) -> Vec<String> {
     for warning in as_list(&plan["warnings"]) {
         lines.push(format!("warning: {}", as_text(warning)));
     }
+    for note in as_list(&plan["notes"]) {
+        lines.push(format!("note: {}", as_text(note)));
+    }
     for child in as_list(&plan["child_tables"]) {
         lines.push(format!(
             "child table {} may need a restore too: {} missing, {} changed",

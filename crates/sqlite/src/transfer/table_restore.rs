@@ -85,6 +85,9 @@ pub struct TableRestorePlan {
     /// Other problems that remain after the restore: foreign keys without a parent key, statements that no longer
     /// compile, and stale tables that triggers maintain. Each message includes a remedy.
     pub warnings: Vec<String>,
+    /// A message for each table that a restored table's triggers maintain, and that has at most gained rows since the
+    /// past state, like an audit log. Each message includes a remedy.
+    pub notes: Vec<String>,
 }
 
 /// What restoring one table changes.
@@ -153,8 +156,10 @@ impl TableRestore {
             let restored: Vec<String> = plan.tables.iter().map(|table| table.name.clone()).collect();
             let current_objects = list_objects(connection, CURRENT).map_err(convert)?;
             let past_objects = list_objects(connection, PAST).map_err(convert)?;
-            plan.warnings
-                .extend(check_schema(options, &current_objects, &past_objects, &restored)?);
+            let has_all_past_rows = |name: &str| comparison.has_all_past_rows(name).map_err(convert);
+            let report = check_schema(options, &current_objects, &past_objects, &restored, has_all_past_rows)?;
+            plan.warnings.extend(report.warnings);
+            plan.notes = report.notes;
             Ok(Self {
                 plan,
                 past,
@@ -398,6 +403,19 @@ impl<'c> Comparison<'c> {
             }
         }
         Ok(children)
+    }
+
+    /// Returns whether `name` is an ordinary table in which no row has been updated or deleted since the past state.
+    fn has_all_past_rows(&self, name: &str) -> rusqlite::Result<bool> {
+        let find_ordinary = |tables| find_table(tables, name).filter(|table| table.is_ordinary);
+        let (Some(current), Some(past)) = (find_ordinary(&self.current), find_ordinary(&self.past)) else {
+            return Ok(false);
+        };
+        if self.list_names(SELECT_COLUMNS, current)? != self.list_names(SELECT_COLUMNS, past)? {
+            return Ok(false);
+        }
+        let change = self.compare_table(past)?;
+        Ok(change.rows_inserted + change.rows_updated == 0)
     }
 
     fn compare_table(&self, past: &Table) -> rusqlite::Result<TableChange> {

@@ -46,6 +46,7 @@ interface RestorePlan {
   foreign_key_violations: { table: string; parent: string; rows: number }[];
   child_tables: TableChange[];
   warnings: string[];
+  notes: string[];
 }
 
 /** A line of that endpoint's response. */
@@ -127,6 +128,9 @@ function PlanSummary({ plan, addTable }: { plan: RestorePlan; addTable: (name: s
       ))}
       {plan.warnings.map((warning) => (
         <p class="warn">Warning: {warning}</p>
+      ))}
+      {plan.notes.map((note) => (
+        <p class="soft">Note: {note}</p>
       ))}
       {plan.child_tables.map((child) => (
         <p>

@@ -23,13 +23,21 @@ use crate::transfer::table_restore::schema::{
     ObjectKind, SELECT_STORED_COLUMNS, SchemaObject, contains_name, find_content_table, query_names, unquote_name,
 };
 
-/// Returns the warnings for restoring the tables `restored` from the schema `past` into the schema `current`.
+/// Messages about a table restore; see the fields of the same names in its plan.
+pub(super) struct SchemaReport {
+    pub warnings: Vec<String>,
+    pub notes: Vec<String>,
+}
+
+/// Checks the restore of the tables `restored` from the schema `past` into the schema `current`. `has_all_past_rows`
+/// returns whether a table is an ordinary table in which no row has been updated or deleted since the past state.
 pub(super) fn check_schema(
     options: &DatabaseOptions,
     current: &[SchemaObject],
     past: &[SchemaObject],
     restored: &[String],
-) -> Result<Vec<String>, Error> {
+    has_all_past_rows: impl Fn(&str) -> Result<bool, Error>,
+) -> Result<SchemaReport, Error> {
     let is_restored = |object: &SchemaObject| contains_name(restored, &object.table);
     let before = CompiledSchema::build(options, current.iter().collect(), restored)?;
     let kept = current.iter().filter(|object| !is_restored(object));
@@ -52,11 +60,16 @@ pub(super) fn check_schema(
     let mut maintained = before.maintained_tables;
     maintained.extend(after.maintained_tables);
     let sources = list_dependent_views(current, restored);
+    let mut notes = Vec::new();
     for table in current.iter().filter(|object| !is_restored(object)) {
         let trigger = maintained.get(&table.name).map(String::as_str);
-        warnings.extend(describe_stale_table(table, trigger, &sources, past));
+        match describe_stale_table(table, trigger, &sources, past) {
+            // A table that only grows is typically an audit log, which should keep its later rows.
+            Some(message) if has_all_past_rows(&table.name)? => notes.push(message),
+            message => warnings.extend(message),
+        }
     }
-    Ok(warnings)
+    Ok(SchemaReport { warnings, notes })
 }
 
 /// A kind of statement that is compiled for a table or a view.
@@ -243,7 +256,7 @@ fn list_dependent_views(schema: &[SchemaObject], tables: &[String]) -> Vec<Strin
     sources
 }
 
-/// Returns a warning if `table` is maintained by `trigger`, or is a full-text index whose external content is one of
+/// Returns a message if `table` is maintained by `trigger`, or is a full-text index whose external content is one of
 /// `sources`. The restore runs no trigger, so it does not update such a table.
 fn describe_stale_table(
     table: &SchemaObject,

@@ -428,6 +428,7 @@ fn preview_reports_a_name_that_is_in_use() {
 fn tables_that_triggers_maintain_are_reported_with_a_remedy() {
     let fixture = Fixture::new(
         "CREATE TABLE t(a); CREATE TABLE totals(n); CREATE TABLE indirect(n); CREATE TABLE only_read(n);
+         INSERT INTO totals VALUES(1); INSERT INTO indirect VALUES(1);
          CREATE VIRTUAL TABLE internal USING fts5(a); CREATE VIRTUAL TABLE contentless USING fts5(a, content='');
          CREATE VIRTUAL TABLE external USING fts5(a, content=t); CREATE VIRTUAL TABLE boxes USING rtree(id, x, y);
          CREATE TRIGGER counted AFTER DELETE ON t BEGIN UPDATE TOTALS SET n=(SELECT n FROM only_read); END;
@@ -435,7 +436,8 @@ fn tables_that_triggers_maintain_are_reported_with_a_remedy() {
          CREATE TRIGGER searched AFTER INSERT ON t BEGIN
            INSERT INTO internal VALUES(new.a); INSERT INTO contentless VALUES(new.a); INSERT INTO external VALUES(new.a);
          END;",
-        "DROP TRIGGER counted; CREATE TRIGGER later AFTER UPDATE OF a ON t BEGIN DELETE FROM boxes; END;",
+        "UPDATE totals SET n=2;
+         DROP TRIGGER counted; CREATE TRIGGER later AFTER UPDATE OF a ON t BEGIN DELETE FROM boxes; END;",
     );
     fixture.assert_warnings(
         "t",
@@ -448,6 +450,14 @@ fn tables_that_triggers_maintain_are_reported_with_a_remedy() {
             "boxes, which trigger later maintains",
         ],
     );
-    let warnings = fixture.restore(&["totals", "indirect"]).unwrap().warnings;
-    assert_eq!(warnings, [""; 0]);
+    let plan = fixture.restore(&["totals", "indirect"]).unwrap();
+    assert_eq!((plan.warnings, plan.notes), (vec![], vec![]));
+    fixture
+        .current
+        .connection
+        .execute_batch("INSERT INTO indirect VALUES(2)")
+        .unwrap();
+    let plan = fixture.restore(&["totals"]).unwrap();
+    assert_eq!(plan.warnings, [""; 0]);
+    assert!(plan.notes[0].contains("indirect, which trigger nested"), "{plan:?}");
 }

@@ -503,31 +503,32 @@ return a.result;let s=e==="POST"&&(!a.error||a.code==="outcome_unknown");throw n
 ${s?Zi:"No changes were made."}`)}function rl({plan:e,addTable:t}){return r(w,{children:[e.tables.map(n=>r("p",{children:[r("b",{children:n.name}),[`insert ${D(
 n.rows_inserted,"row")}`,`update ${S(n.rows_updated)}`,`delete ${S(n.rows_deleted)}`,...n.schema_changes].join(", ")]})),e.foreign_key_violations.map(({table:n,
 parent:o,rows:a})=>r("p",{class:"warn",children:["The restore leaves ",D(a,"row")," in ",n," without a parent row in ",o,"."]})),e.warnings.map(n=>r("p",{class:"\
-warn",children:["Warning: ",n]})),e.child_tables.map(n=>r("p",{children:["Child table ",n.name," may need a restore too: ",D(n.rows_inserted,"row")," missing, ",
-S(n.rows_updated)," changed.",r("button",{class:"plain",onClick:()=>t(n.name),children:["Add ",n.name]})]}))]})}function ol({restorePoint:e}){let[t,n]=b(""),[o,
-a]=b({}),s=I(null),i=el(e,t);le(()=>(a({}),()=>s.current?.abort()),[i]);let l=async()=>{let{signal:d}=s.current=new AbortController,h=g=>d.aborted||a(g);h({progress:"\
-Reconstructing the database\u2026"});try{h({plan:await ys("GET",i,g=>h({progress:g}),d)})}catch(g){h({error:g.message})}},c=d=>{let h=d.tables.map(g=>g.name).join(
-", ");Z.value={title:`Restore ${h}?`,lines:[`This restores the state ${e.description}. All later changes to ${h} are lost.`,"The restore is atomic. It runs no c\
-ascade and no trigger, so other tables are not affected."],request:{method:"POST",path:i},confirmLabel:"Restore",kind:"danger",permission:"load",run:async()=>{try{
-a({plan:await ys("POST",i,g=>a({plan:d,progress:g})),isRestored:!0})}catch(g){throw a({plan:d}),g}Q(`Restored ${h} to the state ${e.description}.`),await se()}}},
-{progress:p,error:u,plan:f,isRestored:m}=o;return r("section",{class:"restore-point","aria-label":"Restore point",children:[r("h3",{children:["The database ",e.
-description]}),r("p",{children:[r("a",{class:"button",href:`/db/backup?at=${encodeURIComponent(e.at)}`,download:"before.sqlite3",children:"Download database"}),
-r("span",{class:"soft",children:"or restore tables:"}),r("input",{"aria-label":"Tables",list:"past-tables",placeholder:"customers, orders",value:t,onInput:d=>n(
-d.currentTarget.value)}),r("datalist",{id:"past-tables",children:(B.value?.tables??[]).filter(d=>d.type==="table").map(d=>r("option",{value:d.name}))}),r("butto\
-n",{class:"plain",disabled:!t.trim()||!!p,onClick:l,children:"Preview"}),L("load")&&r("button",{class:"plain",disabled:!f||m||!!p,onClick:()=>f&&c(f),children:"\
-Restore\u2026"})]}),r("div",{role:"status",children:[p&&r("p",{class:"soft",children:p}),f&&r("p",{class:"soft",children:m?"The restore made these changes:":"Th\
-e restore would make these changes:"}),f&&r(rl,{plan:f,addTable:d=>n(`${t}, ${d}`)})]}),u&&r("p",{class:"error",role:"alert",children:u})]})}function xs(){let[e,
-t]=b(null),[n,o]=b(""),[a,s]=b(""),[i,l]=b(""),[c,p]=b(null),u=async()=>{let d=new URLSearchParams({contains:a});i&&d.set("at",new Date(i).toISOString());try{t(
-await te(`/quorlite/archive?${d}`)),o("")}catch(h){t(null),o(h.message)}};N(()=>{u()},[]);let f=d=>{p(d),l(tl(d.time))},m=e?.entries??[];return r("section",{class:"\
-archive",children:[r("h2",{children:"Point-in-time recovery"}),r("form",{onSubmit:d=>{d.preventDefault(),u()},children:[r("label",{children:["Statements contain\
-ing ",r("input",{placeholder:"DELETE FROM customers",value:a,onInput:d=>s(d.currentTarget.value)})]}),r("label",{children:["in the hour before ",r("input",{type:"\
-datetime-local",step:"1",value:i,onInput:d=>l(d.currentTarget.value)})]}),r("button",{class:"plain",children:"Find"}),r("button",{type:"button",class:"plain",disabled:!i,
-onClick:()=>p(ws(Date.parse(i))),children:"Use this time"})]}),n&&r("p",{class:"error",role:"alert",children:n}),!e&&!n&&r("p",{class:"soft delayed",children:"L\
-oading\u2026"}),e&&m.length===0&&r("p",{class:"soft",children:"No matching statements in that hour."}),e?.gaps.map(({message:d})=>r("p",{class:"warn",children:[
-"Warning: ",d]})),m.length>1&&r(nl,{entries:m,restorePoint:c,setRestorePoint:f}),m.length>0&&r("ol",{class:"entries",tabIndex:0,"aria-label":"Log entries, newes\
-t first",children:[m.toReversed().map(d=>r("li",{children:[r("span",{class:"num",children:Ze(Date.parse(d.time))}),r("code",{children:[d.has_error&&r("b",{class:"\
-failed",children:"Returned an error"})," ",d.text]}),r("button",{"aria-pressed":c?.at===_s(d).at,onClick:()=>p(_s(d)),children:"Before this\u2026"})]})),e?.has_more&&
-r("li",{class:"soft",children:"There are older entries. Narrow the search or choose an earlier time."})]}),c&&r(ol,{restorePoint:c})]})}async function Ss(e){let t=new Uint8Array(await e.slice(0,16).arrayBuffer());if(t.length===0)throw new Error("The file is empty.");if(t[0]===31&&t[1]===139)throw new Error(
+warn",children:["Warning: ",n]})),e.notes.map(n=>r("p",{class:"soft",children:["Note: ",n]})),e.child_tables.map(n=>r("p",{children:["Child table ",n.name," may\
+ need a restore too: ",D(n.rows_inserted,"row")," missing, ",S(n.rows_updated)," changed.",r("button",{class:"plain",onClick:()=>t(n.name),children:["Add ",n.name]})]}))]})}
+function ol({restorePoint:e}){let[t,n]=b(""),[o,a]=b({}),s=I(null),i=el(e,t);le(()=>(a({}),()=>s.current?.abort()),[i]);let l=async()=>{let{signal:d}=s.current=
+new AbortController,h=g=>d.aborted||a(g);h({progress:"Reconstructing the database\u2026"});try{h({plan:await ys("GET",i,g=>h({progress:g}),d)})}catch(g){h({error:g.
+message})}},c=d=>{let h=d.tables.map(g=>g.name).join(", ");Z.value={title:`Restore ${h}?`,lines:[`This restores the state ${e.description}. All later changes to\
+ ${h} are lost.`,"The restore is atomic. It runs no cascade and no trigger, so other tables are not affected."],request:{method:"POST",path:i},confirmLabel:"Res\
+tore",kind:"danger",permission:"load",run:async()=>{try{a({plan:await ys("POST",i,g=>a({plan:d,progress:g})),isRestored:!0})}catch(g){throw a({plan:d}),g}Q(`Res\
+tored ${h} to the state ${e.description}.`),await se()}}},{progress:p,error:u,plan:f,isRestored:m}=o;return r("section",{class:"restore-point","aria-label":"Res\
+tore point",children:[r("h3",{children:["The database ",e.description]}),r("p",{children:[r("a",{class:"button",href:`/db/backup?at=${encodeURIComponent(e.at)}`,
+download:"before.sqlite3",children:"Download database"}),r("span",{class:"soft",children:"or restore tables:"}),r("input",{"aria-label":"Tables",list:"past-tabl\
+es",placeholder:"customers, orders",value:t,onInput:d=>n(d.currentTarget.value)}),r("datalist",{id:"past-tables",children:(B.value?.tables??[]).filter(d=>d.type===
+"table").map(d=>r("option",{value:d.name}))}),r("button",{class:"plain",disabled:!t.trim()||!!p,onClick:l,children:"Preview"}),L("load")&&r("button",{class:"pla\
+in",disabled:!f||m||!!p,onClick:()=>f&&c(f),children:"Restore\u2026"})]}),r("div",{role:"status",children:[p&&r("p",{class:"soft",children:p}),f&&r("p",{class:"\
+soft",children:m?"The restore made these changes:":"The restore would make these changes:"}),f&&r(rl,{plan:f,addTable:d=>n(`${t}, ${d}`)})]}),u&&r("p",{class:"e\
+rror",role:"alert",children:u})]})}function xs(){let[e,t]=b(null),[n,o]=b(""),[a,s]=b(""),[i,l]=b(""),[c,p]=b(null),u=async()=>{let d=new URLSearchParams({contains:a});
+i&&d.set("at",new Date(i).toISOString());try{t(await te(`/quorlite/archive?${d}`)),o("")}catch(h){t(null),o(h.message)}};N(()=>{u()},[]);let f=d=>{p(d),l(tl(d.time))},
+m=e?.entries??[];return r("section",{class:"archive",children:[r("h2",{children:"Point-in-time recovery"}),r("form",{onSubmit:d=>{d.preventDefault(),u()},children:[
+r("label",{children:["Statements containing ",r("input",{placeholder:"DELETE FROM customers",value:a,onInput:d=>s(d.currentTarget.value)})]}),r("label",{children:[
+"in the hour before ",r("input",{type:"datetime-local",step:"1",value:i,onInput:d=>l(d.currentTarget.value)})]}),r("button",{class:"plain",children:"Find"}),r("\
+button",{type:"button",class:"plain",disabled:!i,onClick:()=>p(ws(Date.parse(i))),children:"Use this time"})]}),n&&r("p",{class:"error",role:"alert",children:n}),
+!e&&!n&&r("p",{class:"soft delayed",children:"Loading\u2026"}),e&&m.length===0&&r("p",{class:"soft",children:"No matching statements in that hour."}),e?.gaps.map(
+({message:d})=>r("p",{class:"warn",children:["Warning: ",d]})),m.length>1&&r(nl,{entries:m,restorePoint:c,setRestorePoint:f}),m.length>0&&r("ol",{class:"entries",
+tabIndex:0,"aria-label":"Log entries, newest first",children:[m.toReversed().map(d=>r("li",{children:[r("span",{class:"num",children:Ze(Date.parse(d.time))}),r(
+"code",{children:[d.has_error&&r("b",{class:"failed",children:"Returned an error"})," ",d.text]}),r("button",{"aria-pressed":c?.at===_s(d).at,onClick:()=>p(_s(d)),
+children:"Before this\u2026"})]})),e?.has_more&&r("li",{class:"soft",children:"There are older entries. Narrow the search or choose an earlier time."})]}),c&&r(
+ol,{restorePoint:c})]})}async function Ss(e){let t=new Uint8Array(await e.slice(0,16).arrayBuffer());if(t.length===0)throw new Error("The file is empty.");if(t[0]===31&&t[1]===139)throw new Error(
 "This file is compressed with gzip. Decompress it first.");if(new TextDecoder().decode(t)==="SQLite format 3\0")return"SQLite file";if(t.includes(0))throw new Error(
 "This is neither a SQLite file nor SQL text.");return"SQL text"}var Sr=(e,t)=>e==="SQLite file"&&t===1?"/boot":"/db/load";function ks(e,t,n,o,a){return new Promise(
 (s,i)=>{let l=new XMLHttpRequest;l.open("POST",n),l.setRequestHeader("content-type",t==="SQLite file"?"application/octet-stream":"text/plain"),l.setRequestHeader(
