@@ -4,6 +4,7 @@
 //!
 //! ```text
 //!  anonymous access, a valid token, or a previously accepted password ──► allowed immediately
+//!  a password that was recently rejected ──► denied after one second
 //!  any other password ──► waits for the address's lock ──┬─ correct: cached from now on
 //!                                                        ├─ wrong: denied, holding the lock for one second
 //!                                                        └─ no lock within one second: denied without checking
@@ -12,6 +13,9 @@
 //! For example, if a client sends 1,000 wrong passwords concurrently, at most one check per second acquires the lock
 //! and the rest time out. A previously accepted password bypasses the lock, unless the same address has just sent a
 //! wrong password for the same user. Other users behind the same proxy are therefore not delayed.
+//!
+//! Repeating a rejected password is not a new guess, so it delays no other request. After a password rotation, a worker
+//! with the old password therefore does not lock out the workers with the new one.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -453,9 +457,9 @@ impl UsersFile {
         from: Option<IpAddr>,
     ) -> Result<Grant, AccessDenied> {
         let delay = from.map_or(Duration::ZERO, |_| FAILED_LOGIN_DELAY);
-        if !credentials.token.is_empty() {
-            // The token is already known to be invalid. The login lock exists to limit guessing, and tokens are too
-            // long to guess, so delay the rejection without taking the lock.
+        if !credentials.token.is_empty() || users.was_rejected(&credentials) {
+            // The credentials are already known to be invalid. The login lock exists to limit guessing, but tokens are
+            // too long to guess, and a repeated password is not a guess. Delay the rejection without taking the lock.
             tokio::time::sleep(delay).await;
             return Err(AccessDenied::Unauthorized);
         }
@@ -471,11 +475,11 @@ impl UsersFile {
         checking.await.unwrap_or(Err(AccessDenied::Unauthorized))
     }
 
-    /// Checks a password, unless a concurrent request has already verified it. If the password is wrong, the login lock
-    /// is held until `delay` has elapsed.
+    /// Checks a password, unless a concurrent request has already done so. If the password is a new wrong guess, the login
+    /// lock is held until `delay` has elapsed.
     async fn check_password(
         &self,
-        _guard: OwnedMutexGuard<()>,
+        guard: OwnedMutexGuard<()>,
         delay: Duration,
         users: Arc<Users>,
         credentials: Credentials,
@@ -484,13 +488,25 @@ impl UsersFile {
         if let CredentialLookup::Valid(grant) = users.look_up(&credentials) {
             return Ok(grant);
         }
-        let granted = if users.uses_slow_hashes() {
+        if users.was_rejected(&credentials) {
+            drop(guard);
+            tokio::time::sleep(delay).await;
+            return Err(AccessDenied::Unauthorized);
+        }
+        let uses_slow_hashes = users.uses_slow_hashes();
+        let verify = move || {
+            let granted = users.verify_password(&credentials);
+            if granted.is_none() {
+                users.record_rejection(&credentials);
+            }
+            granted
+        };
+        let granted = if uses_slow_hashes {
             // Ignoring the result is safe: `acquire` fails only if the semaphore is closed, which never happens.
             let _permit = self.hash_permits.acquire().await;
-            let checked = tokio::task::spawn_blocking(move || users.verify_password(&credentials));
-            checked.await.unwrap_or(None)
+            tokio::task::spawn_blocking(verify).await.unwrap_or(None)
         } else {
-            users.verify_password(&credentials)
+            verify()
         };
         if granted.is_none() {
             tokio::time::sleep_until(start + delay).await;

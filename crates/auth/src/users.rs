@@ -19,7 +19,7 @@
 //!
 //! Passwords are chosen by people and need a slow hash. Tokens are random, so SHA-256 is sufficient.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::fmt::Write;
 use std::hint::black_box;
 use std::net::IpAddr;
@@ -60,6 +60,12 @@ const KNOWN_FIELDS: [&str; 7] = [
 /// address are not checked until this delay has elapsed, except for the cached passwords of other users.
 pub const FAILED_LOGIN_DELAY: Duration = Duration::from_secs(1);
 
+/// Number of rejected passwords that are remembered for each username.
+const REJECTED_PASSWORDS_MAX: usize = 4;
+
+/// All rejected passwords are forgotten when more usernames than this have one.
+const REJECTED_USERNAMES_MAX: usize = 1024;
+
 /// Number of random bytes in a token.
 const TOKEN_BYTES: usize = 32;
 
@@ -73,6 +79,9 @@ pub struct Users {
     decoy_hash: Option<String>,
     /// Tokens, keyed by their hash.
     tokens: HashMap<String, Token>,
+    /// The HMACs of the most recently rejected passwords, oldest first, by the HMAC of the username. Unknown usernames
+    /// are included, because the handling of a repeated password would otherwise reveal which users exist.
+    rejected_passwords: Mutex<HashMap<Vec<u8>, VecDeque<Tag>>>,
     /// Permission names in the file that this release does not recognize.
     pub unknown_permissions: Vec<String>,
     /// Field names in the file that this release does not recognize.
@@ -158,6 +167,7 @@ impl Users {
             users: HashMap::new(),
             decoy_hash: None,
             tokens: HashMap::new(),
+            rejected_passwords: Mutex::default(),
             unknown_permissions: Vec::new(),
             unknown_fields: BTreeSet::new(),
             empty_passwords: Vec::new(),
@@ -206,15 +216,16 @@ impl Users {
 
     /// Like [`Self::look_up`], but does not accept a cached password if `client` has sent a wrong password for the same
     /// user within [`FAILED_LOGIN_DELAY`]. Otherwise a client could send many guesses at once, and recognize the
-    /// correct guess by its immediate response.
+    /// correct guess by its immediate response. A password that has already been rejected does not count as a guess.
     pub(crate) fn look_up_throttled(&self, credentials: &Credentials, client: IpAddr) -> CredentialLookup {
         let is_cached = |user: &&User| credentials.token.is_empty() && user.cached_login.get().is_some();
         let Some(user) = self.users.get(&credentials.username).filter(is_cached) else {
             return self.look_up(credentials);
         };
         let found = self.look_up(credentials);
+        let is_guess = matches!(found, CredentialLookup::Unverified) && !self.was_rejected(credentials);
         let mut throttled_until = user.throttled_until.lock().unwrap_or_else(PoisonError::into_inner);
-        if matches!(found, CredentialLookup::Unverified) {
+        if is_guess {
             let now = Instant::now();
             throttled_until.retain(|_, until| *until > now);
             throttled_until.insert(client, now + FAILED_LOGIN_DELAY);
@@ -247,6 +258,28 @@ impl Users {
         user.cached_login
             .get_or_init(|| self.password_hmac(&credentials.password));
         Some(user.grant.clone())
+    }
+
+    /// Remembers a password that [`Self::verify_password`] has rejected.
+    pub(crate) fn record_rejection(&self, credentials: &Credentials) {
+        let username = self.password_hmac(&credentials.username).as_ref().to_vec();
+        let mut rejected = self.rejected_passwords.lock().unwrap_or_else(PoisonError::into_inner);
+        if rejected.len() == REJECTED_USERNAMES_MAX && !rejected.contains_key(&username) {
+            rejected.clear();
+        }
+        let passwords = rejected.entry(username).or_default();
+        if passwords.len() == REJECTED_PASSWORDS_MAX {
+            passwords.pop_front();
+        }
+        passwords.push_back(self.password_hmac(&credentials.password));
+    }
+
+    /// Returns whether [`Self::record_rejection`] was recently called with the same username and password.
+    pub(crate) fn was_rejected(&self, credentials: &Credentials) -> bool {
+        let username = self.password_hmac(&credentials.username);
+        let rejected = self.rejected_passwords.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut passwords = rejected.get(username.as_ref()).into_iter().flatten();
+        passwords.any(|tag| self.matches_hmac(tag, &credentials.password))
     }
 
     /// Returns the username of the entry that `credentials` refer to, and the hash of that entry's secret.

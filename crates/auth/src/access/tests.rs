@@ -146,6 +146,64 @@ async fn cached_password_cannot_be_found_by_concurrent_guessing() {
     assert_eq!(start.elapsed(), Duration::ZERO);
 }
 
+#[tokio::test(start_paused = true)]
+async fn repeating_a_wrong_password_delays_no_other_request() {
+    let access = Fixture::new(USERS_JSON).load_access_control();
+    let log_in =
+        |name: &str, password: &str| access.authorize(Some(Credentials::user(name, password)), Query, CLIENT_ADDRESS);
+    // An unknown user is treated alike, so that the responses do not reveal which users exist.
+    for name in ["ada", "eve"] {
+        assert_eq!(log_in(name, "old").await, Err(AccessDenied::Unauthorized));
+        let start = Instant::now();
+        let repeats: Vec<_> = (0..10).map(|_| tokio::spawn(log_in(name, "old"))).collect();
+        tokio::task::yield_now().await;
+        assert!(log_in("ada", "s3cret").await.is_ok());
+        assert_eq!(start.elapsed(), Duration::ZERO);
+        for repeat in repeats {
+            assert_eq!(repeat.await.unwrap(), Err(AccessDenied::Unauthorized));
+            assert_eq!(start.elapsed(), FAILED_LOGIN_DELAY);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_latest_checked_passwords_are_remembered() {
+    let access = Fixture::new(USERS_JSON).load_access_control();
+    let log_in = |password: &str| access.authorize(ada_credentials(password), Query, CLIENT_ADDRESS);
+    let was_rejected = |password: &str| {
+        let users = access.file.as_ref().unwrap().current_users();
+        users.was_rejected(&Credentials::user("ada", password))
+    };
+    let (first, .., last) = tokio::join!(biased; log_in("a"), log_in("b"), log_in("c"));
+    assert_eq!(first, Err(AccessDenied::Unauthorized));
+    assert_eq!(last, Err(AccessDenied::Throttled));
+    assert!(was_rejected("a") && !was_rejected("c"));
+    for password in ["1", "2", "3", "4"] {
+        assert_eq!(log_in(password).await, Err(AccessDenied::Unauthorized));
+    }
+    assert!(was_rejected("1") && !was_rejected("a"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn rejected_password_is_forgotten_when_the_file_changes() {
+    let fixture = Fixture::new(USERS_JSON);
+    let access = fixture.load_access_control();
+    assert!(
+        access
+            .authorize(ada_credentials("n3w"), Query, CLIENT_ADDRESS)
+            .await
+            .is_err()
+    );
+    std::fs::write(&fixture.path, USERS_JSON.replace("s3cret", "n3w")).unwrap();
+    tokio::time::advance(RELOAD_INTERVAL).await;
+    assert!(
+        access
+            .authorize(ada_credentials("n3w"), Query, CLIENT_ADDRESS)
+            .await
+            .is_ok()
+    );
+}
+
 #[tokio::test]
 async fn timing_does_not_reveal_usernames() {
     let hash = users::hash_password("s3cret").unwrap();
