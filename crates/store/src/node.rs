@@ -507,7 +507,8 @@ impl Node {
 
     /// Transfers leadership to the voter named `target`, or to the best voter if `target` is `None`, and waits for that
     /// voter to take over. The voters' priorities do not undo such a transfer. If the voter makes no progress, this node
-    /// steps down, and the other voters hold an election.
+    /// steps down, and the other voters hold an election. The transfer first waits briefly for the transaction that
+    /// holds the write lock.
     ///
     /// # Errors
     ///
@@ -519,7 +520,8 @@ impl Node {
         timeout: Duration,
     ) -> BoxFuture<'a, Result<(), Error>> {
         let raft_node = &self.inner.raft_node;
-        Box::pin(raft_node.transfer_leadership(target, TransferOrigin::Manual, timeout))
+        let transfer = raft_node.transfer_leadership(target, TransferOrigin::Manual, timeout);
+        Box::pin(self.inner.write_lock.pause_during(transfer))
     }
 
     /// Reports to the other nodes that this node is shutting down, so that they do not choose it as the next leader.
@@ -633,6 +635,11 @@ impl Node {
     /// Returns this node's applied index.
     pub fn applied(&self) -> u64 {
         *self.inner.state.applied.borrow()
+    }
+
+    /// Returns the range of idempotency keys that this node's database stores.
+    pub fn known_keys(&self) -> status::KnownKeys {
+        *self.inner.state.known_keys.lock()
     }
 
     /// Returns the highest log index that this node knows to be committed, which it may not have applied yet.

@@ -283,9 +283,11 @@ async fn give_way(inner: Arc<Inner>, successor: Peer, problem: Option<Problem>) 
         }
         let raft_node = &inner.raft_node;
         let timeout = inner.config.progress_timeout();
-        raft_node
-            .transfer_leadership(Some(to), TransferOrigin::Automatic(reason), timeout)
-            .await
+        let transfer = raft_node.transfer_leadership(Some(to), TransferOrigin::Automatic(reason), timeout);
+        match problem {
+            Some(_) => transfer.await,
+            None => inner.write_lock.pause_during(transfer).await,
+        }
     };
     if let Err(error) = transfer.await
         && inner.raft_node.is_active_leader()

@@ -18,6 +18,9 @@
 //! | is between two requests | [`TransactionLimits::write_lock_idle_max`] |
 //! | is in any state | [`TransactionLimits::write_lock_hold_max`] in total, unless the holder has raised that limit |
 //!
+//! A planned leadership transfer pauses the lock, so that the holder can commit on this node; see
+//! [`WriteLock::pause_during`].
+//!
 //! The lock exists only on the leader, and is not needed for correctness: a transaction commits only if its statements
 //! return the same results when they are replayed from the log. A conflict at COMMIT is the worst that losing the lock
 //! can cause.
@@ -30,7 +33,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{self, OwnedMutexGuard, OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::config::TransactionLimits;
 use crate::error::Error;
@@ -42,6 +45,12 @@ mod tests;
 /// because each abandoned BEGIN in the queue delays the later transactions by this long. Such a transaction has no
 /// snapshot yet, so it can reacquire the lock without a conflict.
 const UNUSED_LOCK_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// How long a planned leadership transfer waits for the holder of the lock.
+const HOLDER_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// The lock is granted again if a leadership transfer takes longer than this, e.g. because the successor is lagging.
+const TRANSFER_PAUSE_MAX: Duration = Duration::from_secs(3);
 
 /// The error for an ordinary write (a write outside an interactive transaction) that timed out waiting for the write
 /// lock to be released. The write was not appended, so it can be retried.
@@ -62,6 +71,8 @@ pub(crate) struct WriteLock {
     /// than one transaction.
     queue: Arc<sync::Mutex<()>>,
     gate: Arc<RwLock<()>>,
+    /// Locked while the lock is being granted, and while it is paused.
+    granting: sync::Mutex<()>,
     state: Mutex<State>,
 }
 
@@ -119,6 +130,7 @@ impl WriteLock {
             limits,
             queue: Arc::default(),
             gate: Arc::default(),
+            granting: sync::Mutex::default(),
             state: Mutex::default(),
         })
     }
@@ -145,6 +157,7 @@ impl WriteLock {
         let queue_position = self
             .wait_revoking_expired(self.queue.clone().lock_owned(), deadline)
             .await?;
+        let _granting = timeout_at(deadline, self.granting.lock()).await.ok()?;
         let closed_gate = timeout_at(deadline, self.gate.clone().write_owned()).await.ok()?;
         let mut state = self.state.lock();
         let now = Instant::now();
@@ -161,6 +174,21 @@ impl WriteLock {
             lock: self.clone(),
             grant_id: state.grants,
         })
+    }
+
+    /// Waits briefly for the holder, and then runs a leadership `transfer`. Grants the lock to no other transaction in
+    /// the meantime.
+    pub(crate) async fn pause_during<T>(&self, transfer: impl Future<Output = T>) -> T {
+        let deadline = Instant::now() + HOLDER_WAIT_MAX;
+        let paused = timeout_at(deadline, self.granting.lock()).await;
+        // The gate opens when the holder has finished.
+        drop(self.acquire_permit(deadline).await);
+        let mut transfer = pin!(transfer);
+        if let Ok(transferred) = timeout(TRANSFER_PAUSE_MAX, &mut transfer).await {
+            return transferred;
+        }
+        drop(paused);
+        transfer.await
     }
 
     /// Waits until `released` completes, and revokes the lock from each holder that expires in the meantime. Returns

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::WriteLock;
+use super::{HOLDER_WAIT_MAX, TRANSFER_PAUSE_MAX, WriteLock};
 use crate::config::TransactionLimits;
 
 fn deadline_in(seconds: u64) -> Instant {
@@ -129,4 +129,43 @@ async fn waiter_with_a_timeout_of_zero_revokes_an_expired_lock() {
     tokio::time::advance(Duration::from_secs(1)).await;
     assert!(lock.acquire_permit(deadline_in(0)).await.is_some());
     assert!(!guard.is_held());
+}
+
+#[tokio::test(start_paused = true)]
+async fn transfer_waits_for_the_holder_but_not_for_the_transactions_behind_it() {
+    let lock = WriteLock::new(TransactionLimits::default());
+    let guard = lock.acquire(deadline_in(1)).await.unwrap();
+    let running = guard.begin_request(Duration::ZERO);
+    let started = Instant::now();
+    let waiter = async {
+        lock.acquire(deadline_in(60)).await.unwrap();
+        started.elapsed()
+    };
+    let transfer = async {
+        let waited = started.elapsed();
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        waited
+    };
+    let commit = async {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        drop((running, guard));
+    };
+    let (granted_after, transfer_after, ()) = tokio::join!(waiter, lock.pause_during(transfer), commit);
+    assert_eq!(transfer_after, Duration::from_secs(1));
+    assert_eq!(granted_after, Duration::from_secs(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn neither_a_slow_holder_nor_a_slow_transfer_extends_the_pause() {
+    let lock = WriteLock::new(TransactionLimits::default());
+    let guard = lock.acquire(deadline_in(1)).await.unwrap();
+    let _running = guard.begin_request(Duration::ZERO);
+    let started = Instant::now();
+    let transfer = async {
+        assert_eq!(started.elapsed(), HOLDER_WAIT_MAX);
+        drop(guard);
+        lock.acquire(deadline_in(60)).await
+    };
+    assert!(lock.pause_during(transfer).await.is_some());
+    assert_eq!(started.elapsed(), HOLDER_WAIT_MAX + TRANSFER_PAUSE_MAX);
 }
