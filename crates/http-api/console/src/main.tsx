@@ -3,6 +3,7 @@
 import { effect, signal } from "@preact/signals";
 import { type ComponentChildren, render } from "preact";
 
+import { apiUrl } from "./api/request";
 import { EventsPage } from "./activity/events";
 import { StatementsPage } from "./activity/statements";
 import { BackupPage } from "./backup/page";
@@ -36,7 +37,7 @@ function NodeBadge() {
   const role = problem || (isLeader.value ? "leader" : isReplica ? "read replica" : "follower");
   const actions = () => [
     ...members.value.filter((member) => member.id !== localId.value && member.api_addr).map((member) => ({ name: `Open ${member.id}'s console`, href: consoleUrl(member, location.hash) })),
-    { name: `Version ${status.value?.build.version.replace(/^v/, "")}`, href: "/licenses" },
+    { name: `Version ${status.value?.build.version.replace(/^v/, "")}`, href: apiUrl("/licenses") },
     ...(currentUser.value.user ? [{ name: `Signed in as ${currentUser.value.user}`, run: () => {} }] : []),
   ];
   if (!localId.value) return null;

@@ -20,7 +20,7 @@ export class HttpError extends Error {
   }
 }
 
-/** No response was received, because the node is down or the network failed. */
+/** No response was received from a node, because the node is down or the network failed. */
 export class NetworkError extends Error {}
 
 export interface RequestOptions {
@@ -38,6 +38,9 @@ const DEFAULT_MESSAGES: Record<number, string> = {
   503: "The node is overloaded or has no leader.",
 };
 
+/** Returns the URL of an API path such as `/status`. A reverse proxy may serve the API and the console under a path prefix. */
+export const apiUrl = (path: string): string => new URL(`..${path}`, location.href).href;
+
 /** Returns the Authorization header for the override credentials. Without an override, the browser adds its own header. */
 export function authHeaders(): Record<string, string> {
   const override = credentials.value;
@@ -50,7 +53,7 @@ export function authHeaders(): Record<string, string> {
 export async function sendRequest(path: string, request: RequestOptions = {}): Promise<Response> {
   let response: Response;
   try {
-    response = await fetch(path, {
+    response = await fetch(apiUrl(path), {
       ...request,
       // With this header, a missing permission does not open the browser's login dialog. The console prompts for credentials
       // instead, and names the required permission.
@@ -63,6 +66,10 @@ export async function sendRequest(path: string, request: RequestOptions = {}): P
     throw new NetworkError("The node is unreachable.");
   }
   if (response.ok) return response;
+  // A gateway's error says nothing about a write, because the node may have committed it before the connection broke.
+  if ([502, 503, 504].includes(response.status) && !response.headers.has("x-rqlite-version")) {
+    throw new NetworkError(`The node is unreachable. A gateway returned HTTP ${response.status}.`);
+  }
   const text = (await response.text().catch(() => "")).trim();
   throw new HttpError(response.status, text || DEFAULT_MESSAGES[response.status] || `The node returned HTTP ${response.status}.`);
 }
@@ -91,5 +98,5 @@ export function curlCommand(path: string, request: { method?: string; type?: str
   if (request.method) args.push("-X", request.method);
   if (request.type) args.push("-H", shellQuote(`Content-Type: ${request.type}`));
   if (request.body !== undefined) args.push("--data-binary", shellQuote(request.body));
-  return [...args, shellQuote(new URL(path, location.href).href)].join(" ");
+  return [...args, shellQuote(apiUrl(path))].join(" ");
 }

@@ -1,6 +1,7 @@
 // The Backup page: the status of automatic backups, downloads and restores.
 
 import { useEffect, useRef, useState } from "preact/hooks";
+import { apiUrl } from "../api/request";
 import { isLeader, hasPermission, members, metrics, offlineSince, status } from "../cluster/state";
 import { parseDurationSeconds } from "../cluster/health";
 import { readSchema, schema } from "../data/schema";
@@ -114,7 +115,7 @@ function Download() {
         <span>bypasses the leader; may be missing the latest writes</span>
       </label>
       <p>
-        <a class="button" href={href} download={file}>
+        <a class="button" href={apiUrl(href)} download={file}>
           Download
         </a>
       </p>
@@ -179,7 +180,7 @@ function Restore() {
         lines: [
           kind === "SQL text" ? `The script runs atomically on ${scope}. The tables that it creates must not exist yet.` : `All current data will be overwritten on ${scope}.`,
           <>
-            <a href="/db/backup" download="before.sqlite3">
+            <a href={apiUrl("/db/backup")} download="before.sqlite3">
               Download a backup of the current data
             </a>{" "}
             first.
@@ -238,7 +239,7 @@ function Restore() {
 export function BackupPage() {
   useEffect(() => void readSchema(), []);
   const summary = summarizeBackups(status.value?.auto_backups as AutoBackups | undefined);
-  const example = `quorlite backup download backup.sqlite3 --host ${location.origin}`;
+  const example = `quorlite backup download backup.sqlite3 --host ${apiUrl("/").slice(0, -1)}`;
   return (
     <section class="page backup">
       <div class={`headline ${summary.level}`}>

@@ -1,7 +1,7 @@
 // Point-in-time recovery: search the log archive, download an earlier state of the database, or restore tables.
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { fetchJson, NetworkError, readLines, sendRequest } from "../api/request";
+import { apiUrl, fetchJson, NetworkError, readLines, sendRequest } from "../api/request";
 import { hasPermission } from "../cluster/state";
 import { readSchema, schema } from "../data/schema";
 import { formatBytes, formatCount, formatTimestamp, pluralize } from "../format";
@@ -192,7 +192,7 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
     <section class="restore-point" aria-label="Restore point">
       <h3>The database {restorePoint.description}</h3>
       <p>
-        <a class="button" href={`/db/backup?at=${encodeURIComponent(restorePoint.at)}`} download="before.sqlite3">
+        <a class="button" href={apiUrl(`/db/backup?at=${encodeURIComponent(restorePoint.at)}`)} download="before.sqlite3">
           Download database
         </a>
         <span class="soft">or restore tables:</span>

@@ -1,6 +1,6 @@
 // Uploads a file to restore the database from, and reports progress.
 
-import { authHeaders } from "../api/request";
+import { apiUrl, authHeaders } from "../api/request";
 
 export type FileKind = "SQLite file" | "SQL text";
 
@@ -29,7 +29,7 @@ export const uploadPath = (kind: FileKind, nodeCount: number): string => (kind =
 export function uploadFile(file: File, kind: FileKind, path: string, onProgress: (progress: Progress) => void, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const request = new XMLHttpRequest();
-    request.open("POST", path);
+    request.open("POST", apiUrl(path));
     request.setRequestHeader("content-type", kind === "SQLite file" ? "application/octet-stream" : "text/plain");
     request.setRequestHeader("x-quorlite-console", "1");
     for (const [name, value] of Object.entries(authHeaders())) request.setRequestHeader(name, value);
