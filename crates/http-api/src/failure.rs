@@ -30,6 +30,7 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
         | FailureKind::NotOpen
         | FailureKind::NotReady
         | FailureKind::Busy
+        | FailureKind::Stopping
         | FailureKind::Failed
         | FailureKind::Unauthorized => return operation_error(request, "", error),
         FailureKind::TooLarge => return ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, error),
@@ -42,7 +43,10 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
             return request_failed(style, message, Some(NOT_APPENDED));
         }
         // Use status 409, so that a client that checks only the status does not assume that its COMMIT succeeded.
-        FailureKind::TransactionConflict | FailureKind::TransactionAborted | FailureKind::TransactionCommitted => {
+        FailureKind::TransactionConflict
+        | FailureKind::TransactionAborted
+        | FailureKind::TransactionLost
+        | FailureKind::TransactionCommitted => {
             let code = match error.kind() {
                 FailureKind::TransactionConflict => "transaction_conflict",
                 FailureKind::TransactionCommitted => "transaction_committed",
@@ -74,7 +78,11 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
 /// line of text. If the error has no specific status and is therefore reported as 500, the line starts with `prefix`.
 pub fn operation_error(request: &ApiRequest, prefix: &str, error: &Error) -> ApiResponse {
     match error.kind() {
-        FailureKind::NoLeader | FailureKind::NotOpen | FailureKind::NotReady | FailureKind::Busy => retry_later(error),
+        FailureKind::NoLeader
+        | FailureKind::NotOpen
+        | FailureKind::NotReady
+        | FailureKind::Busy
+        | FailureKind::Stopping => retry_later(error),
         FailureKind::Redirect => {
             let url = format!("{}{}", error.address, request.target());
             ApiResponse::redirect(StatusCode::MOVED_PERMANENTLY, url)

@@ -26,17 +26,18 @@ use futures_util::{Stream, StreamExt};
 use hyper::StatusCode;
 use memory::OutputBuffer;
 use service::session::AttemptError;
-use service::{Caller, Permission, ResponseBody};
+use service::{Permission, ResponseBody};
 use tokio::sync::mpsc;
 
-use crate::ApiState;
 use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::{ApiRoute, GET, POST, json_route, plain_route};
 use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody, StreamRequest};
 use crate::libsql::plan::plan_request;
 use crate::libsql::results::{CursorChunk, ResultFormat, ResultWriter, ValueEncoding};
 use crate::libsql::stream::HranaStream;
-use crate::libsql::transport::{JSON_CONTENT_TYPE, Keyed, ok_response, protocol_error_response, serve_request};
+use crate::libsql::transport::{
+    JSON_CONTENT_TYPE, Keyed, ok_response, protocol_error_response, requested_consistency, serve_request,
+};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
 
@@ -101,7 +102,7 @@ fn requested_value_encoding(request: &ApiRequest) -> ValueEncoding {
 /// later requests.
 async fn handle_pipeline(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Result<ApiResponse, AttemptError> {
     let parsed = message::parse_message(body).and_then(|message: PipelineBody<'_>| {
-        let stream = HranaStream::open(request.service(), &request.caller, message.baton.as_deref())?;
+        let stream = HranaStream::open(request, message.baton.as_deref())?;
         let requests = message.into_requests()?;
         let keyed = plan_request(keyed, &stream, body.len(), |planner| planner.add_requests(&requests));
         Ok((stream.with_key(keyed), requests))
@@ -139,7 +140,7 @@ async fn handle_pipeline(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Res
 /// Handles `/v3/cursor`: runs a batch and responds with newline-delimited JSON, in which each row has its own line.
 async fn handle_cursor(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Result<ApiResponse, AttemptError> {
     let parsed = message::parse_message(body).and_then(|message: CursorBody<'_>| {
-        let mut stream = HranaStream::open(request.service(), &request.caller, message.baton.as_deref())?;
+        let mut stream = HranaStream::open(request, message.baton.as_deref())?;
         let mut steps = message.into_steps()?;
         let expanded = stream.expand_stored_sql(steps.iter_mut().map(|step| &mut step.statement.text));
         expanded.map_err(|error| HranaProtocolError(error.message))?;
@@ -149,17 +150,14 @@ async fn handle_cursor(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Resul
         Ok(parsed) => parsed,
         Err(error) => return Ok(protocol_error_response(&error)),
     };
-    let values = requested_value_encoding(request);
     if stream.is_unchanged_by(&steps) {
-        let state = Arc::clone(&request.state);
-        let caller = request.caller.clone();
-        return stream_cursor_response(state, caller, stream.into_state(), keyed, steps, values).await;
+        return stream_cursor_response(request, stream.into_state(), keyed, steps).await;
     }
     let keyed = plan_request(keyed, &stream, body.len(), |planner| planner.add_batch(&steps));
     let mut stream = stream.with_key(keyed);
     stream.use_version_3();
     let mut results = ResultWriter::new(ResultFormat::Cursor);
-    results.values = values;
+    results.values = requested_value_encoding(request);
     stream.run_batch(steps, &mut results).await;
     stream.finish().await?;
     let mut lines = cursor_first_line(&stream);
@@ -186,18 +184,19 @@ const BUFFERED_CHUNKS_MAX: usize = 2;
 /// Streams a cursor response while its rows are being read. The baton (the encoded state of the Hrana stream) is sent
 /// before any step has run, so `steps` must not change that state.
 async fn stream_cursor_response(
-    state: Arc<ApiState>,
-    caller: Caller,
+    request: &ApiRequest,
     stream: stream::StreamState,
     keyed: Keyed,
     steps: Vec<BatchStep>,
-    values: ValueEncoding,
 ) -> Result<ApiResponse, AttemptError> {
     let (sender, mut chunks) = mpsc::channel(BUFFERED_CHUNKS_MAX);
     let mut results = ResultWriter::streaming(sender.clone());
-    results.values = values;
+    results.values = requested_value_encoding(request);
+    let state = Arc::clone(&request.state);
+    let caller = request.caller.clone();
+    let consistency = requested_consistency(&request.params);
     let mut work = Box::pin(async move {
-        let mut stream = HranaStream::resume(&state.service, &caller, stream).with_key(keyed);
+        let mut stream = HranaStream::resume(&state.service, &caller, stream, consistency).with_key(keyed);
         results.json = cursor_first_line(&stream);
         stream.run_batch(steps, &mut results).await;
         results.json.extend_from_slice(CURSOR_LAST_LINE);

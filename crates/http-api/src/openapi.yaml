@@ -55,6 +55,7 @@ paths:
         "405": { $ref: "#/components/responses/NotAllowed" }
         "409": { $ref: "#/components/responses/Undone" }
         "408": { $ref: "#/components/responses/Text" }
+        "412": { $ref: "#/components/responses/StaleKeySince" }
         "413": { $ref: "#/components/responses/Text" }
         "422": { $ref: "#/components/responses/Results" }
         "500": { $ref: "#/components/responses/Text" }
@@ -332,6 +333,7 @@ paths:
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "409": { $ref: "#/components/responses/Undone" }
+        "412": { $ref: "#/components/responses/StaleKeySince" }
         "413": { $ref: "#/components/responses/Text" }
         "422": { $ref: "#/components/responses/Results" }
         "500": { $ref: "#/components/responses/Text" }
@@ -1203,8 +1205,13 @@ paths:
       tags: [libsql]
       summary: Run requests on a stream (protocol version 2)
       operationId: pipelineV2
-      parameters: [{ $ref: "#/components/parameters/exact_values" }]
-      parameters: &retry
+      parameters: &hrana
+        - $ref: "#/components/parameters/exact_values"
+        - $ref: "#/components/parameters/libsql_level"
+        - $ref: "#/components/parameters/min_index"
+        - $ref: "#/components/parameters/freshness"
+        - $ref: "#/components/parameters/freshness_strict"
+        - $ref: "#/components/parameters/linearizable_timeout"
         - $ref: "#/components/parameters/idempotency_key"
         - $ref: "#/components/parameters/key_since"
         - $ref: "#/components/parameters/attempt"
@@ -1221,6 +1228,7 @@ paths:
         "400": { $ref: "#/components/responses/HranaError" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
+        "412": { $ref: "#/components/responses/StaleKeySince" }
         "413": { $ref: "#/components/responses/Text" }
         "422": { $ref: "#/components/responses/HranaError" }
         "502": { $ref: "#/components/responses/HranaError" }
@@ -1231,8 +1239,7 @@ paths:
       tags: [libsql]
       summary: Run requests on a stream (protocol version 3)
       operationId: pipelineV3
-      parameters: [{ $ref: "#/components/parameters/exact_values" }]
-      parameters: *retry
+      parameters: *hrana
       requestBody: *pipeline
       responses: *pipelined
   /v3/cursor:
@@ -1240,8 +1247,7 @@ paths:
       tags: [libsql]
       summary: Run a batch and stream its results
       operationId: cursor
-      parameters: [{ $ref: "#/components/parameters/exact_values" }]
-      parameters: *retry
+      parameters: *hrana
       requestBody:
         required: true
         content:
@@ -1254,6 +1260,7 @@ paths:
         "400": { $ref: "#/components/responses/HranaError" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
+        "412": { $ref: "#/components/responses/StaleKeySince" }
         "413": { $ref: "#/components/responses/Text" }
         "422": { $ref: "#/components/responses/HranaError" }
         "502": { $ref: "#/components/responses/HranaError" }
@@ -1264,7 +1271,16 @@ paths:
       tags: [libsql]
       summary: Execute a statement (protocol version 1)
       operationId: executeV1
-      parameters: *retry
+      parameters: &legacy
+        - $ref: "#/components/parameters/libsql_level"
+        - $ref: "#/components/parameters/min_index"
+        - $ref: "#/components/parameters/freshness"
+        - $ref: "#/components/parameters/freshness_strict"
+        - $ref: "#/components/parameters/linearizable_timeout"
+        - $ref: "#/components/parameters/idempotency_key"
+        - $ref: "#/components/parameters/key_since"
+        - $ref: "#/components/parameters/attempt"
+        - $ref: "#/components/parameters/attempt_number"
       requestBody: &old
         required: true
         content:
@@ -1275,7 +1291,7 @@ paths:
       tags: [libsql]
       summary: Execute a batch (protocol version 1)
       operationId: batchV1
-      parameters: *retry
+      parameters: *legacy
       requestBody: *old
       responses: *pipelined
   /version:
@@ -1330,8 +1346,10 @@ components:
     noleader: { name: noleader, in: query, allowEmptyValue: true, description: Do not require a leader. Enabled when present., schema: { type: boolean } }
     atomic: { name: atomic, in: query, schema: { type: boolean } }
     level: { name: level, in: query, schema: { type: string, enum: [none, weak, linearizable, strong, auto] } }
+    libsql_level: { name: level, in: query, description: The consistency level of reads outside a transaction., schema: { type: string, default: linearizable, enum: [none, weak, linearizable, strong, auto] } }
     min_index: { name: min_index, in: query, description: Wait until the node has applied this log index., schema: { type: integer, minimum: 0, maximum: 9223372036854775807 } }
     freshness: { name: freshness, in: query, schema: { $ref: "#/components/schemas/Duration" } }
+    freshness_strict: { name: freshness_strict, in: query, allowEmptyValue: true, description: "With freshness, also reject the read if the node has lagged in applying writes for that long. Enabled when present.", schema: { type: boolean } }
     timeout: { name: timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     activity_node: { name: node, in: query, description: Query only the member with this node ID., schema: { type: string } }
     activity_limit: { name: limit, in: query, description: The maximum number of items., schema: { type: integer, default: 100, minimum: 0, maximum: 4294967295 } }
@@ -1358,6 +1376,12 @@ components:
       content:
         application/json: { schema: { $ref: "#/components/schemas/Statements" } }
   responses:
+    StaleKeySince:
+      description: The request is marked as a first attempt, and its X-Quorlite-Key-Since is too old. It was not executed.
+      headers:
+        X-Quorlite-Key-Since: { description: The value to send instead., schema: { type: integer } }
+      content:
+        application/json: { schema: { type: object, required: [error, code] } }
     HranaError:
       description: The request failed as a whole. With status 400, it is invalid and was not executed. Otherwise its outcome is unknown.
       content:
@@ -1457,7 +1481,7 @@ components:
       oneOf:
         - {"enum": ["not_appended"], "x-status": 200, "description": "The write was not appended to the Raft log, for example because the leader is unreachable or its disk is full.", "x-write-applied": "No", "x-retry": "Yes"}
         - {"enum": ["outcome_unknown"], "x-status": 200, "description": "The write may have been appended to the Raft log, but its commit was not confirmed, for example because of a timeout or a leader failure.", "x-write-applied": "Unknown", "x-retry": "Only with the same idempotency key. For a transaction, send the commit again."}
-        - {"enum": ["key_expired"], "x-status": 200, "description": "The request is older than the retained idempotency keys, so the cluster cannot determine whether an earlier attempt was applied. This attempt was not executed.", "x-write-applied": "Unknown", "x-retry": "No. Query the data to determine the outcome."}
+        - {"enum": ["key_expired"], "x-status": 200, "description": "The request is older than the retained idempotency keys, so the cluster cannot determine whether an earlier attempt was applied. This attempt was not executed. The status is 412 if a request that is marked as a first attempt needs a newer X-Quorlite-Key-Since.", "x-write-applied": "Unknown", "x-retry": "No. Query the data to determine the outcome."}
         - {"enum": ["reply_not_kept"], "x-status": 200, "description": "The request was executed, but its results are unavailable: they were not stored for a retry, or they exceed the available memory.", "x-write-applied": "Yes, unless a statement failed", "x-retry": "No"}
         - {"enum": ["key_reused"], "x-status": 422, "description": "The idempotency key was already used with a different request body.", "x-write-applied": "No", "x-retry": "Yes, with a new idempotency key"}
         - {"enum": ["condition_failed"], "x-status": 200, "description": "The number of rows that a statement changed did not satisfy its `rows` or `min_rows` condition. The entire request was rolled back.", "x-write-applied": "No", "x-retry": "Yes, after reading the data again"}

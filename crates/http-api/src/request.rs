@@ -18,7 +18,7 @@ use hyper::body::{Body as _, Incoming};
 use hyper::header::{AsHeaderName, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
 use hyper::{HeaderMap, Method, StatusCode, Uri, Version};
 use memory::{Exhausted, Reservation, Share};
-use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, Statement};
+use protocol::request::{ClientKey, IdempotencyKey, KEY_EXPIRED, KeyOrigin, Statement};
 use service::counters::{HttpRequestCounters, increment};
 use service::read::run_cpu_bound;
 use service::session::{Attempt, KeyedRequest};
@@ -30,7 +30,7 @@ use crate::ApiState;
 use crate::connection_limits::{BusyGuard, PROGRESS_BYTES_MIN};
 use crate::json::reader::count_items;
 use crate::json::results::ResponseStyle;
-use crate::response::ApiResponse;
+use crate::response::{self, ApiResponse};
 
 #[cfg(test)]
 mod tests {
@@ -573,8 +573,9 @@ async fn drain_body(mut incoming: Incoming, _busy: BusyGuard) {
 /// The header with the idempotency key, which makes a write safe to retry.
 static IDEMPOTENCY_KEY_HEADER: HeaderName = HeaderName::from_static("idempotency-key");
 
-/// The header with the latest log index that the client had seen before its first attempt to send the write.
-static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-since");
+/// The header with the latest log index that the client had seen before its first attempt to send the write. A
+/// response carries an index for the client's next write.
+pub static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-since");
 
 /// Replaces [`IDEMPOTENCY_KEY_HEADER`] if the write must be canceled when the client disconnects. `quorlite proxy` uses
 /// this header for a request that has no key.
@@ -597,6 +598,9 @@ const KEY_TIMESTAMP_MIN_MS: u64 = 1_451_606_400_000;
 const SINCE_WITHOUT_KEY_MESSAGE: &str = "X-Quorlite-Key-Since requires an Idempotency-Key header";
 
 const INVALID_SINCE_MESSAGE: &str = "X-Quorlite-Key-Since must be a log index, as returned in X-Quorlite-Index";
+
+const STALE_SINCE_MESSAGE: &str = "X-Quorlite-Key-Since is too old, so this attempt was not executed; if it is the first attempt, send it again with \
+     the X-Quorlite-Key-Since header of this response";
 
 /// Parses the `Idempotency-Key` header, or returns `None` if there is none. The result also contains the body's hash
 /// and, if known, when the client first sent the write. That lets a node detect a retry that is older than the keys it
@@ -652,20 +656,31 @@ pub fn parse_idempotency_key(
 ///
 /// # Errors
 ///
-/// Returns an error response if [`ATTEMPT_HEADER`] or [`ATTEMPT_NUMBER_HEADER`] is invalid.
+/// Returns an error response if [`ATTEMPT_HEADER`] or [`ATTEMPT_NUMBER_HEADER`] is invalid, or if a request that is
+/// marked as a first attempt needs a newer [`KEY_SINCE_HEADER`].
 pub fn start_keyed_request(
-    headers: &HeaderMap,
+    request: &ApiRequest,
     key: Option<IdempotencyKey>,
 ) -> Result<Option<Box<KeyedRequest>>, Box<ApiResponse>> {
     let Some(KeyOrigin::Client(key)) = key.and_then(|key| key.origin) else {
         return Ok(None);
     };
+    let headers = &request.headers;
     let reject = |text: &str| Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, text));
     let attempt =
         parse_attempt(headers).ok_or_else(|| reject("X-Quorlite-Attempt must be first, resend or resolve"))?;
     let number = headers.get(&ATTEMPT_NUMBER_HEADER);
     let number = number.map_or(Some(0), |value| value.to_str().ok()?.parse().ok());
     let number = number.ok_or_else(|| reject("X-Quorlite-Attempt-Number must be the number of earlier attempts"))?;
+    // The log would reject the write with an unknown outcome. Only the client can tell whether it has merely been idle,
+    // or whether this attempt was delayed and a later one has been applied. In the second case, it ignores the response.
+    let is_marked_first = attempt == Attempt::First && headers.contains_key(&ATTEMPT_HEADER);
+    if is_marked_first && key.since_index > 0 && request.service().may_have_evicted_keys_since(key.since_index) {
+        return Err(Box::new(ApiResponse {
+            status: StatusCode::PRECONDITION_FAILED,
+            ..response::request_failed(request.params.style(), STALE_SINCE_MESSAGE, Some(KEY_EXPIRED))
+        }));
+    }
     Ok(Some(KeyedRequest::new(key, attempt, number)))
 }
 

@@ -37,6 +37,9 @@ pub struct ApiResponse {
     /// The log index of a write or backup, or 0 if there is none. It is sent as `X-Quorlite-Index`, and a client can
     /// pass it as `min_index` to read its own writes.
     pub index: u64,
+    /// The log index that the client should send with its next idempotency key, or 0 for none. It is sent as
+    /// `X-Quorlite-Key-Since`.
+    pub key_since: u64,
     /// The value of `Retry-After` in seconds, or 0 for none. Set only if the request definitely was not appended to the
     /// log.
     pub retry_after_s: u32,
@@ -64,6 +67,7 @@ impl ApiResponse {
             content_type: "",
             payload: Bytes::new().into(),
             index: 0,
+            key_since: 0,
             retry_after_s: 0,
             served_by: None,
             location: None,

@@ -127,7 +127,7 @@ pub async fn dispatch(
         Ok(params) if socket::is_upgrade(&head) && dry_run::is_requested(&params) => {
             return dry_run::unsupported_response();
         }
-        _ if socket::is_upgrade(&head) => return socket::accept_upgrade(&state, &mut head, client),
+        Ok(params) if socket::is_upgrade(&head) => return socket::accept_upgrade(&state, &mut head, &params, client),
         Ok(params) => params,
         Err(invalid) => return ApiResponse::failure(StatusCode::BAD_REQUEST, invalid),
     };
@@ -183,7 +183,11 @@ pub async fn dispatch(
     if route.rejects_method(&request.method) {
         return route.method_not_allowed_response(&request.method);
     }
-    route.handle(&mut request).await.unwrap_or_else(|response| *response)
+    let mut response = route.handle(&mut request).await.unwrap_or_else(|response| *response);
+    if request.headers.contains_key(&crate::request::ATTEMPT_HEADER) {
+        response.key_since = request.service().fresh_key_since();
+    }
+    response
 }
 
 /// The value of `-http-allow-origin` that allows every origin.

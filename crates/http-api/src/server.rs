@@ -269,7 +269,8 @@ const CORS_REQUEST_HEADERS: &str = "Content-Type, Authorization, Idempotency-Key
      X-Quorlite-Key-Since, X-Quorlite-Proxy-Key, X-Quorlite-Session, X-Quorlite-Transaction";
 
 /// The response headers that scripts from an allowed origin may read.
-const CORS_RESPONSE_HEADERS: &str = "X-Quorlite-Durable, X-Quorlite-Index, X-Quorlite-Session, X-Quorlite-Transaction";
+const CORS_RESPONSE_HEADERS: &str = "X-Quorlite-Durable, X-Quorlite-Index, X-Quorlite-Key-Since, X-Quorlite-Session, X-Quorlite-Transaction, \
+     X-RQLITE-VERSION";
 
 /// Handles one request. The future is boxed because the compiler cannot otherwise prove that it is `Send`.
 fn handle_request(
@@ -379,6 +380,9 @@ fn into_http_response(state: &ApiState, response: ApiResponse, allow_origin: Opt
     }
     if response.index > 0 {
         headers.insert(X_QUORLITE_INDEX.clone(), HeaderValue::from(response.index));
+    }
+    if response.key_since > 0 {
+        headers.insert(request::KEY_SINCE_HEADER.clone(), HeaderValue::from(response.key_since));
     }
     if response.is_volatile {
         headers.insert("x-quorlite-durable", HeaderValue::from_static("false"));

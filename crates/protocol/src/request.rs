@@ -347,10 +347,15 @@ pub struct ClientKey {
     /// retry with it, so the write is canceled if the client disconnects.
     #[prost(bool, tag = "7")]
     pub is_from_proxy: bool,
-    /// Identifies the transaction, if each attempt of the request runs its own transaction and commits it with this
-    /// key; otherwise 0. An attempt can then distinguish its own COMMIT from the COMMIT of another attempt.
+    /// Identifies the attempt, if each attempt of the request runs its own transaction and commits it with this key, or
+    /// if [`Self::is_single_attempt`] is set; otherwise 0. An attempt can then distinguish its own entry from the entry
+    /// of another attempt.
     #[prost(fixed64, tag = "8")]
     pub attempt_id: u64,
+    /// Whether only the attempt that stored the key receives the stored reply. Any other attempt fails with
+    /// [`KEY_REUSED`]. This stops a request that would otherwise continue with further entries, which have no key.
+    #[prost(bool, tag = "9")]
+    pub is_single_attempt: bool,
 }
 
 /// The idempotency key that a node generates when it forwards a write to the leader, so that the node can safely resend

@@ -432,7 +432,7 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("http-max-reads", Int, "1024", "maximum number of running and waiting reads; additional reads are rejected with status 503"),
     supported_flag("http-stall-timeout", Duration, "30s", "disconnect a client that makes no progress for this long while sending its request or receiving the response"),
     supported_flag("slow-query-threshold", Duration, "0s", "log statements that run for at least this long; 0 disables the slow query log"),
-    supported_flag("drain-timeout", Duration, "5s", "maximum time to wait for in-flight requests and queued writes during graceful shutdown"),
+    supported_flag("drain-timeout", Duration, "5s", "maximum time to wait for open transactions, in-flight requests and queued writes during graceful shutdown"),
     supported_flag("stop-delay", Duration, "1s", "time to keep serving requests after SIGTERM while /readyz returns 503, so that load balancers can stop \
          routing to this node"),
     // Clustering.

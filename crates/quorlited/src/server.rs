@@ -4,8 +4,8 @@
 //!  startup   print banner ─► bind both ports ─► serve HTTP ("store not open") ─► open store
 //!            ─► respond to probes ─► download backup (new node only) ─► serve inter-node port
 //!            ─► join, bootstrap or resume ─► run
-//!  shutdown  cancel backup ─► leave cluster (optional) ─► transfer leadership ─► stop accepting HTTP and drain
-//!            ─► archive remaining entries ─► close inter-node port ─► close store
+//!  shutdown  cancel backup ─► drain transactions ─► leave cluster (optional) ─► transfer leadership
+//!            ─► stop accepting HTTP and drain ─► archive remaining entries ─► close inter-node port ─► close store
 //! ```
 //!
 //! `JoinMethod` determines how the node enters a cluster, and `BackupConfigs` starts automatic backups and restores.
@@ -16,8 +16,9 @@
 //!   (docs/reference/startup-and-shutdown.md, "Startup sequence").
 //! * Leadership is transferred while HTTP is still served, so requests that arrive during the transfer are forwarded to
 //!   the new leader.
-//! * Draining requests and closing the store both have timeouts, so neither can delay the exit indefinitely. With the
-//!   default flags, a healthy node exits within 8 seconds, before Docker kills it.
+//! * Open transactions finish before leadership is transferred, so they keep the write lock until they commit.
+//! * Draining and the transfer share one `DrainBudget`, and closing the store has its own timeout. With the default
+//!   flags, a node exits within 8 seconds, before Docker kills it.
 
 use std::convert::Infallible;
 use std::fmt::Display;
@@ -68,6 +69,9 @@ const STORE_CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The time that closing the store may take in addition to the unused part of `-drain-timeout`.
 const STORE_CLOSE_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+
+/// The time that a leadership transfer may take even if `-drain-timeout` is very short.
+const TRANSFER_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 /// Timeout for closing the store of an `-ephemeral` node, whose data is about to be deleted.
 const EPHEMERAL_CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
@@ -356,27 +360,34 @@ impl RunningServer {
         if name == SIGTERM {
             tokio::time::sleep(shutdown.delay).await;
         }
-        self.backups.stop_uploader().await;
+        let budget = DrainBudget::start(shutdown.drain_timeout);
+        let (is_drained, ()) = tokio::join!(
+            self.service.drain_transactions(budget.transactions_deadline()),
+            self.backups.stop_uploader()
+        );
+        if !is_drained {
+            warn!("timed out waiting for open transactions (-drain-timeout)");
+        }
         if shutdown.leaves_cluster {
             // A node that has left the cluster cannot submit writes.
             queue.close();
-            self.service.drain(async {}, shutdown.drain_timeout).await;
+            self.service.drain(async {}, budget.time_before_reserve()).await;
             join::leave(&self.node, &self.service, config.progress_timeout())
                 .await
                 .map_err(error_with_causes)?;
             info!("left the cluster");
         }
         if shutdown.transfers_leadership {
-            transfer_leadership_before_shutdown(&self.node).await;
+            let timeout = budget.time_before_reserve().max(TRANSFER_TIMEOUT_MIN);
+            transfer_leadership_before_shutdown(&self.node, timeout).await;
         }
         self.http_shutdown.stop();
-        let drain_started = Instant::now();
         let requests = async {
             if let Err(error) = (&mut self.http).await {
                 warn!(%error, "HTTP listener failed");
             }
         };
-        if !self.service.drain(requests, shutdown.drain_timeout).await {
+        if !self.service.drain(requests, budget.final_timeout()).await {
             warn!(after = ?shutdown.drain_timeout, "timed out waiting for in-flight requests and queued writes (-drain-timeout); canceling the \
                  remaining requests and writes");
         }
@@ -388,10 +399,9 @@ impl RunningServer {
             cdc.stop().await.ok();
         }
         self.inter_node.abort();
-        let unused_time = shutdown.drain_timeout.saturating_sub(drain_started.elapsed());
         close_store(
             &self.node,
-            STORE_CLOSE_TIMEOUT.min(STORE_CLOSE_TIMEOUT_MIN + unused_time),
+            STORE_CLOSE_TIMEOUT.min(STORE_CLOSE_TIMEOUT_MIN + budget.remaining()),
         )
         .await;
         info!("stopped");
@@ -401,6 +411,45 @@ impl RunningServer {
                 "could not apply {lost} of the queued writes before stopping; they may be lost; see the log for the reason"
             )),
         }
+    }
+}
+
+/// Divides `-drain-timeout` among the steps of a shutdown. A step that ends early leaves its time to the later steps.
+///
+/// ```text
+///  0 ── open transactions ── 3/5 ── leadership transfer ── 4/5 ── requests and queued writes ── 1
+/// ```
+struct DrainBudget {
+    started_at: Instant,
+    timeout: Duration,
+}
+
+impl DrainBudget {
+    fn start(timeout: Duration) -> Self {
+        let started_at = Instant::now();
+        Self { started_at, timeout }
+    }
+
+    fn transactions_deadline(&self) -> Instant {
+        self.started_at + self.timeout / 5 * 3
+    }
+
+    fn remaining(&self) -> Duration {
+        self.timeout.saturating_sub(self.started_at.elapsed())
+    }
+
+    /// Returns the time that is reserved for running requests and queued writes.
+    fn reserve(&self) -> Duration {
+        self.timeout / 5
+    }
+
+    fn time_before_reserve(&self) -> Duration {
+        self.remaining().saturating_sub(self.reserve())
+    }
+
+    /// Returns the timeout of the last step, which keeps its reserve even if leaving the cluster was slow.
+    fn final_timeout(&self) -> Duration {
+        self.remaining().max(self.reserve())
     }
 }
 
@@ -429,15 +478,16 @@ async fn wait_for_restore_failure(restore_task: Option<JoinHandle<Result<(), bac
 
 /// Transfers leadership to another voter, so that the cluster does not have to wait for an election timeout. Does
 /// nothing unless this node is the leader and the cluster has other voters. A failure is only logged.
-async fn transfer_leadership_before_shutdown(node: &Node) {
+async fn transfer_leadership_before_shutdown(node: &Node, timeout: Duration) {
     let me = node.peer().id;
     let has_others = node.members().iter().any(|member| member.voter && member.peer.id != me);
     if !node.is_elected() || !has_others {
         return;
     }
-    match node.hand_over_leadership().await {
-        Ok(()) => info!("transferred leadership"),
-        Err(error) => warn!(%error, "could not transfer leadership"),
+    match tokio::time::timeout(timeout, node.hand_over_leadership()).await {
+        Ok(Ok(())) => info!("transferred leadership"),
+        Ok(Err(error)) => warn!(%error, "could not transfer leadership"),
+        Err(_) => warn!(after = ?timeout, "timed out transferring leadership (-drain-timeout)"),
     }
 }
 

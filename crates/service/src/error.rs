@@ -92,6 +92,11 @@ pub enum FailureKind {
     WriteOutOfResources = 22,
     /// The write exceeded the leader's memory limit for one write, and had no effect.
     WriteExceedsMemoryLimit = 23,
+    /// Like [`Self::TransactionAborted`], but the cause is the failure of a node or a connection, or a leader change.
+    /// A driver can replay the transaction.
+    TransactionLost = 24,
+    /// The node is shutting down, and begins no new transaction. The operation had no effect.
+    Stopping = 25,
 }
 
 impl Error {
@@ -114,6 +119,7 @@ impl Error {
             | FailureKind::NotOpen
             | FailureKind::NotReady
             | FailureKind::Busy
+            | FailureKind::Stopping
             | FailureKind::DiskFull
             | FailureKind::NotAppended => WriteOutcome::NotAppended,
             FailureKind::Unknown => WriteOutcome::Unknown,
@@ -130,6 +136,7 @@ impl Error {
             | FailureKind::Unauthorized
             | FailureKind::TransactionConflict
             | FailureKind::TransactionAborted
+            | FailureKind::TransactionLost
             | FailureKind::TransactionCommitted => WriteOutcome::Rejected,
         }
     }
@@ -193,6 +200,7 @@ impl From<store::Error> for Error {
             E::TooLarge { .. } => FailureKind::TooLarge,
             E::TransactionConflict | E::TransactionBusy => FailureKind::TransactionConflict,
             E::TransactionAborted(_) => FailureKind::TransactionAborted,
+            E::TransactionLost(_) => FailureKind::TransactionLost,
             E::WriteTimeout => FailureKind::WriteTimeout,
             E::WriteExceedsMemoryLimit(_) => FailureKind::WriteExceedsMemoryLimit,
             E::WriteOutOfResources(_) => FailureKind::WriteOutOfResources,

@@ -1,4 +1,4 @@
-//! Opens the service once its store is open, and flushes the write queue when the node shuts down.
+//! Opens the service once its store is open, and drains transactions and the write queue when the node shuts down.
 //!
 //! A container runtime kills the process about 10 seconds after SIGTERM, but a write may run for a minute or longer.
 //! Three measures keep slow writes that are not in the log yet from delaying the shutdown:
@@ -50,6 +50,23 @@ impl Service {
                 flusher::run(Arc::downgrade(&self.0), batches),
             ));
         }
+    }
+
+    /// Makes this node reject new transactions, and waits until the open ones have ended. Returns false if `deadline`
+    /// passes first.
+    pub async fn drain_transactions(&self, deadline: Instant) -> bool {
+        let transactions = &self.0.transactions;
+        transactions.begin_drain();
+        let drained = async {
+            // Wait before the first check too, so that a BEGIN that was admitted a moment ago is counted.
+            loop {
+                sleep(POLL_INTERVAL).await;
+                if transactions.is_drained() {
+                    return;
+                }
+            }
+        };
+        timeout_at(deadline, drained).await.is_ok() || transactions.is_drained()
     }
 
     /// Waits until `requests` has completed and the write queue is empty, and interrupts slow writes as necessary.

@@ -4,11 +4,12 @@
 
 mod attempts;
 pub(crate) mod capacity;
+mod relayed;
 mod resends;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::mem;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
@@ -36,6 +37,9 @@ pub struct Transactions {
     /// [`TransactionCounts`].
     counts: [AtomicU64; 4],
     resends: resends::RecentResends,
+    pub(crate) relayed: relayed::RelayedTransactions,
+    /// Whether the node is shutting down, and begins no new transactions.
+    is_draining: AtomicBool,
 }
 
 #[derive(Default)]
@@ -107,7 +111,26 @@ pub(crate) fn aborted_error(reason: &str) -> Error {
     Error::new(FailureKind::TransactionAborted, text)
 }
 
+/// Returns the error for a transaction that ended because of a node failure, a lost response or a leader change.
+pub(crate) fn lost_error(reason: &str) -> Error {
+    Error::new(FailureKind::TransactionLost, aborted_error(reason).message)
+}
+
 impl Transactions {
+    /// Makes the node reject new transactions from now on.
+    pub(crate) fn begin_drain(&self) {
+        self.is_draining.store(true, Ordering::Release);
+    }
+
+    pub(crate) fn is_draining(&self) -> bool {
+        self.is_draining.load(Ordering::Acquire)
+    }
+
+    /// Returns whether no transaction is open on this node, or was begun through it on another node.
+    pub(crate) fn is_drained(&self) -> bool {
+        self.lock_table().open.is_empty() && self.relayed.is_empty()
+    }
+
     /// Returns the statistics for `/metrics`.
     pub fn counts(&self) -> TransactionCounts {
         let [committed, rolled_back, conflicts, aborted] = &self.counts;

@@ -213,6 +213,17 @@ impl Service {
         Ok(self.backend()?.node.status())
     }
 
+    /// Returns the log index that a client should send with a new idempotency key, or 0 if the store is not open.
+    pub fn fresh_key_since(&self) -> u64 {
+        self.backend().map_or(0, |backend| backend.node.applied())
+    }
+
+    /// Returns whether idempotency keys that were stored after the log index `since_index` may have been evicted.
+    pub fn may_have_evicted_keys_since(&self, since_index: u64) -> bool {
+        self.backend()
+            .is_ok_and(|backend| since_index < backend.node.known_keys().since_index)
+    }
+
     /// Returns the cluster members, or an empty list if the store is not open.
     pub fn members(&self) -> Vec<ClusterMember> {
         self.backend().map(|backend| backend.node.members()).unwrap_or_default()

@@ -41,6 +41,7 @@ use crate::error::{Error, FailureKind};
 use crate::message::SqlRequest;
 use crate::read::{ResultEncoder, run_cpu_bound};
 use crate::service::Service;
+use crate::session::retry::LatestTransaction;
 use crate::sql::make_rejected_reply;
 use crate::transaction::{
     BeginTransaction, TransactionMode, TransactionReply, TransactionStatements, TransactionToken,
@@ -99,13 +100,13 @@ impl<'r> Session<'r> {
     /// Returns whether the statements of the open transaction are skipped, because another attempt of the request has
     /// committed it; see [`KeyedRequest::skip_committed_transaction`].
     pub fn is_skipping_transaction(&self) -> bool {
-        self.state.transaction.is_some() && self.keyed.as_ref().is_some_and(|keyed| keyed.is_committed_earlier)
+        self.state.transaction.is_some() && self.keyed.as_ref().is_some_and(|keyed| keyed.is_committed_earlier())
     }
 
     /// Records that the front end has skipped a write because of its condition.
     pub fn record_skipped_write(&mut self) {
         // The condition was evaluated without the results of the attempt that committed, which may have run the write.
-        if let Some(keyed) = self.keyed.as_mut().filter(|keyed| keyed.is_committed_earlier) {
+        if let Some(keyed) = self.keyed.as_mut().filter(|keyed| keyed.is_committed_earlier()) {
             keyed.stop_undeterminable();
         }
     }
@@ -121,7 +122,7 @@ impl<'r> Session<'r> {
         };
         let finished = Box::pin(keyed.finish(self.service, self.caller, self.state.transaction)).await;
         // The client does not receive the token of a transaction that a failed attempt has begun.
-        if finished.is_err() && keyed.has_begun {
+        if finished.is_err() && keyed.transaction == LatestTransaction::Begun {
             Box::pin(self.close()).await;
         }
         finished
@@ -299,7 +300,7 @@ impl<'r> Session<'r> {
     /// Rolls back the open transaction, if there is one.
     pub async fn close(&mut self) {
         // A request that has stopped must leave its transaction to the resend.
-        let has_stopped = self.keyed.as_ref().is_some_and(|keyed| keyed.stopped_by.is_some());
+        let has_stopped = self.keyed.as_ref().is_some_and(|keyed| keyed.has_stopped());
         if let Some(token) = self.state.transaction
             && !has_stopped
         {
@@ -396,7 +397,7 @@ impl<'r> Session<'r> {
     }
 
     async fn begin(&mut self, mode: BeginMode) -> Result<Served<SqlResponse>, Error> {
-        if self.keyed.as_ref().is_some_and(|keyed| keyed.is_committed_earlier) {
+        if self.keyed.as_ref().is_some_and(|keyed| keyed.is_committed_earlier()) {
             // This placeholder is never sent to a node or to the client.
             self.state.transaction = Some(TransactionToken::default());
             return Ok(success_response(0, None));
@@ -416,9 +417,13 @@ impl<'r> Session<'r> {
         };
         let begun = self.service.begin(self.caller, begin).await;
         if let Some(keyed) = &mut self.keyed {
-            keyed.has_begun |= begun.is_ok();
-            keyed.has_lost_transaction |= begun.is_err();
+            keyed.transaction = match begun {
+                Ok(_) => LatestTransaction::Begun,
+                Err(_) => LatestTransaction::Lost,
+            };
         }
+        // This node still accepts writes, so the transaction's statements would otherwise be committed individually.
+        self.state.has_unseen_rollback = begun.as_ref().is_err_and(|error| error.kind() == FailureKind::Stopping);
         let served = begun?;
         self.state.transaction = served.response.token;
         self.state.has_unsent_settings = true;
@@ -491,15 +496,17 @@ impl<'r> Session<'r> {
         };
         let served = ran.inspect_err(|error| match error.kind() {
             FailureKind::TransactionCommitted => self.state.set_transaction(None),
-            FailureKind::TransactionAborted => self.state.is_aborted = true,
+            FailureKind::TransactionAborted | FailureKind::TransactionLost => self.state.is_aborted = true,
             _ => {}
         })?;
         self.state.has_unsent_settings = false;
         // The reply has no token if a statement such as `INSERT OR ROLLBACK` ended the transaction.
         self.state.set_transaction(served.response.token);
         self.state.has_unseen_rollback = served.response.token.is_none() && !self.can_report_autocommit;
-        if let Some(keyed) = &mut self.keyed {
-            keyed.has_lost_transaction |= served.response.token.is_none();
+        if let Some(keyed) = &mut self.keyed
+            && served.response.token.is_none()
+        {
+            keyed.transaction = LatestTransaction::Lost;
         }
         served.try_map(|mut reply: TransactionReply| {
             reply.results.drain(..settings_count.min(reply.results.len()));
@@ -515,7 +522,7 @@ impl<'r> Session<'r> {
 
     /// Commits the transaction. It stays open only if COMMIT was rejected, e.g. because of a deferred foreign key.
     async fn commit(&mut self, token: TransactionToken) -> Result<Served<SqlResponse>, Error> {
-        if let Some(keyed) = self.keyed.as_mut().filter(|keyed| keyed.is_committed_earlier) {
+        if let Some(keyed) = self.keyed.as_mut().filter(|keyed| keyed.is_committed_earlier()) {
             keyed.record_skipped_commit();
             self.state.set_transaction(None);
             return Ok(success_response(0, None));
@@ -543,7 +550,7 @@ impl<'r> Session<'r> {
     /// Rolls back the transaction. The session returns to autocommit mode even if the rollback fails, e.g. because
     /// there is no leader.
     async fn rollback(&mut self, token: TransactionToken) -> Result<Served<SqlResponse>, Error> {
-        if let Some(keyed) = self.keyed.as_mut().filter(|keyed| keyed.is_committed_earlier) {
+        if let Some(keyed) = self.keyed.as_mut().filter(|keyed| keyed.is_committed_earlier()) {
             return Err(keyed.stop_undeterminable());
         }
         self.state.set_transaction(None);

@@ -43,7 +43,7 @@ use crate::caller::{Caller, NonLeaderPolicy, Served, authorize};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::message::OperationMessage;
 use crate::message::transaction::is_read_only;
-use crate::open_transactions::{TransactionEnd, aborted_error, expire_idle_transactions, lock_transaction};
+use crate::open_transactions::{TransactionEnd, aborted_error, expire_idle_transactions, lock_transaction, lost_error};
 use crate::operation::{Operation, Policy, Resend, RunsOn};
 use crate::service::{Backend, Service};
 
@@ -73,18 +73,28 @@ impl Service {
     /// # Errors
     ///
     /// After an error, the client has nothing to clean up. If a transaction was started anyway, it is aborted after the
-    /// idle timeout.
+    /// idle timeout. Returns [`FailureKind::Stopping`] after [`Self::drain_transactions`].
     pub async fn begin(&self, caller: &Caller, mut begin: BeginTransaction) -> Result<Served<TransactionReply>, Error> {
         authorize_transaction(caller, begin.required_permission())?;
-        self.run(caller, &mut begin).await
+        if self.0.transactions.is_draining() {
+            return Err(stopping_error());
+        }
+        let served = self.run(caller, &mut begin).await?;
+        if let Some(token) = served.response.token
+            && served.served_by.is_some()
+        {
+            self.0.transactions.relayed.insert(token.id());
+        }
+        Ok(served)
     }
 
     /// Runs statements in a transaction, in order. A failed statement has no effect, and the transaction stays open.
     ///
     /// # Errors
     ///
-    /// [`FailureKind::TransactionConflict`] and [`FailureKind::TransactionAborted`] mean that the transaction has ended
-    /// and had no effect. After any other error it may still be open, and the statements may have run in it.
+    /// [`FailureKind::TransactionConflict`], [`FailureKind::TransactionAborted`] and [`FailureKind::TransactionLost`] mean
+    /// that the transaction has ended and had no effect. After any other error it may still be open, and the statements
+    /// may have run in it.
     pub async fn transact(
         &self,
         caller: &Caller,
@@ -128,7 +138,7 @@ impl Service {
         match self.run(caller, &mut request).await {
             Err(lost) if lost.kind() == FailureKind::Unknown => {
                 Err(match self.abort_through_log(caller, token).await {
-                    Ok(_) => aborted_error(&lost.message),
+                    Ok(_) => lost_error(&lost.message),
                     Err(committed) if committed.kind() == FailureKind::TransactionCommitted => committed,
                     Err(_) => lost,
                 })
@@ -142,7 +152,8 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// * [`FailureKind::TransactionConflict`], [`FailureKind::TransactionAborted`]: the transaction had no effect.
+    /// * [`FailureKind::TransactionConflict`], [`FailureKind::TransactionAborted`], [`FailureKind::TransactionLost`]: the
+    ///   transaction had no effect.
     /// * [`FailureKind::Unknown`]: retry the COMMIT to learn its outcome.
     /// * [`FailureKind::Rejected`]: a deferred foreign key constraint is violated, and the transaction is still open.
     pub async fn commit(&self, caller: &Caller, token: TransactionToken) -> Result<Served<TransactionReply>, Error> {
@@ -172,7 +183,9 @@ impl Service {
             timeout: caller.timeout / 2,
             ..caller.clone()
         };
-        match self.run(&owner_caller, &mut end).await {
+        let committed = self.run(&owner_caller, &mut end).await;
+        self.0.transactions.relayed.remove(token.id());
+        match committed {
             Err(error) if error.outcome() != WriteOutcome::Rejected => {
                 debug!(%error, "COMMIT outcome is unknown");
                 let reply = self.resolve_outcome(caller, token, request_key).await?;
@@ -187,7 +200,7 @@ impl Service {
     /// # Errors
     ///
     /// Returns [`FailureKind::TransactionCommitted`] if the transaction was committed, or [`FailureKind::Unknown`] if
-    /// its outcome cannot be determined yet. [`FailureKind::TransactionAborted`] means that the transaction was rolled
+    /// its outcome cannot be determined yet. [`FailureKind::TransactionLost`] means that the transaction was rolled
     /// back, but that the data that it read may have been out of date.
     pub async fn rollback(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
         authorize_token(caller, token)?;
@@ -197,7 +210,9 @@ impl Service {
             request_key: None,
             number: 0,
         };
-        match self.run(caller, &mut end).await {
+        let rolled_back = self.run(caller, &mut end).await;
+        self.0.transactions.relayed.remove(token.id());
+        match rolled_back {
             Err(error) if error.outcome() != WriteOutcome::Rejected => self.abort_through_log(caller, token).await,
             served => served.map(|served| served.response),
         }
@@ -214,7 +229,7 @@ impl Service {
         if is_read_only(token.id()) {
             // A read-only transaction has no COMMIT entry to resolve, and read-only users must not be able to append an
             // abort entry to the log.
-            return Err(aborted_error("the node that owned it is unavailable or has restarted"));
+            return Err(lost_error("the node that owned it is unavailable or has restarted"));
         }
         let caller = Caller {
             timeout: caller.timeout.min(RESOLVE_TIMEOUT),
@@ -230,6 +245,7 @@ impl Service {
         begin: BeginTransaction,
     ) -> Result<TransactionReply, RouteError> {
         let node = &backend.node;
+        self.check_not_draining(caller)?;
         if let Some(attempt) = begin.attempt {
             self.0.transactions.start_attempt(attempt, caller).await?;
         }
@@ -238,6 +254,7 @@ impl Service {
         let busy_timeout = begin.busy_timeout_ms.map(|ms| Duration::from_millis(ms.into()));
         let lock_timeout = caller.timeout.min(busy_timeout.unwrap_or(Duration::MAX));
         let mut transaction = node.begin_transaction(begin.mode(), counters, lock_timeout).await?;
+        self.check_not_draining(caller)?;
         if let Some(on) = begin.foreign_keys {
             transaction.enforce_foreign_keys(on);
         }
@@ -266,6 +283,18 @@ impl Service {
         })
     }
 
+    /// Rejects a BEGIN if this node is shutting down. A BEGIN that another node has forwarded waits for the next leader
+    /// instead, because its client has no better node to try.
+    fn check_not_draining(&self, caller: &Caller) -> Result<(), RouteError> {
+        if !self.0.transactions.is_draining() {
+            return Ok(());
+        }
+        Err(match caller.client {
+            Some(_) => stopping_error().into(),
+            None => RouteError::Transferring,
+        })
+    }
+
     async fn transact_locally(
         &self,
         backend: &Backend,
@@ -281,7 +310,7 @@ impl Service {
         let mut reply = TransactionReply::default();
         let last_number = open.last_number.fetch_max(request.number, Ordering::Relaxed);
         let ran = match &request.describe {
-            _ if (1..=last_number).contains(&request.number) => Err(aborted_error(
+            _ if (1..=last_number).contains(&request.number) => Err(lost_error(
                 "it was aborted and had no effect, because the response to one of its statements was lost",
             )),
             Some(statement) => match transaction.describe(statement.clone()).await {
@@ -302,6 +331,8 @@ impl Service {
         reply.counters = Some(transaction.counters());
         let end_error = match (&ran, transaction.abort_reason()) {
             (Err(error), _) if is_rolled_back(error) => error.clone(),
+            // The transaction needed a newer snapshot, but no leader could confirm one.
+            (Err(error), Some(reason)) if error.outcome() == WriteOutcome::NotAppended => lost_error(&reason),
             (_, Some(reason)) => aborted_error(&reason),
             (_, None) => {
                 reply.token = Some(TransactionToken {
@@ -594,7 +625,7 @@ fn user_tag(caller: &Caller, salt: u64) -> u64 {
 fn is_rolled_back(error: &Error) -> bool {
     matches!(
         error.kind(),
-        FailureKind::TransactionAborted | FailureKind::TransactionConflict
+        FailureKind::TransactionAborted | FailureKind::TransactionLost | FailureKind::TransactionConflict
     )
 }
 
@@ -620,6 +651,11 @@ fn not_open_error(end: Option<TransactionEnd>) -> Error {
     }
 }
 
+fn stopping_error() -> Error {
+    let text = "this node is stopping; begin the transaction on another node";
+    Error::new(FailureKind::Stopping, text)
+}
+
 fn conflict_error() -> Error {
     let text = "database is locked: another client changed data that this transaction read or wrote; the transaction was \
          rolled back and can be retried from BEGIN";
@@ -638,7 +674,7 @@ fn commit_outcome_to_reply(outcome: CommitOutcome) -> Result<TransactionReply, E
     match outcome {
         CommitOutcome::Committed(index) => Ok(committed_reply(index)),
         CommitOutcome::Conflict => Err(conflict_error()),
-        CommitOutcome::Aborted => Err(aborted_error("it was aborted before COMMIT and had no effect")),
+        CommitOutcome::Aborted => Err(lost_error("it was aborted before COMMIT and had no effect")),
         CommitOutcome::Unknown => Err(Error::new(
             FailureKind::Unknown,
             "the outcome of this COMMIT can no longer be determined because its idempotency key may have expired",

@@ -128,6 +128,10 @@ pub enum Error {
     /// The transaction was aborted for the given reason.
     #[error("transaction aborted: {0}")]
     TransactionAborted(String),
+    /// The transaction was aborted for the given reason, because this node lost leadership. It is likely to succeed if it
+    /// runs again on the new leader.
+    #[error("transaction aborted: {0}")]
+    TransactionLost(String),
     /// The transaction timed out waiting for the write lock, and is rolled back. This includes an ordinary write whose
     /// busy timeout has expired.
     #[error("database is locked: another transaction holds the write lock; try again")]
@@ -225,6 +229,7 @@ impl Error {
             | Self::WriteCrashes
             | Self::TransactionConflict
             | Self::TransactionAborted(_)
+            | Self::TransactionLost(_)
             | Self::TransactionBusy
             | Self::DataDirLocked(_)
             | Self::Archive(_)

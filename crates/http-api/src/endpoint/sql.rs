@@ -29,7 +29,7 @@ use crate::json::results::{
     ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter, VISIBLE_INDEX_QUERY,
 };
 use crate::json::writer::{JsonWriter, Pretty};
-use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
+use crate::request::{ApiRequest, Params, parse_idempotency_key, start_keyed_request};
 use crate::response::{self, ApiResponse};
 
 /// The routes handled by this module.
@@ -111,7 +111,7 @@ async fn run_in_session(
     if is_in_transaction && sql.key.is_some() && !has_session {
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, KEY_IN_TRANSACTION_MESSAGE).into());
     }
-    let mut keyed = start_keyed_request(&request.headers, sql.key.take())?;
+    let mut keyed = start_keyed_request(request, sql.key.take())?;
     if let Some(keyed) = &mut keyed {
         keyed.set_plan(PlannedEntries::for_whole_request(&state, &sql.statements));
     }
@@ -323,7 +323,7 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
         statements,
         atomic: false,
         key,
-        read: Some(parse_read_consistency(request)),
+        read: Some(parse_read_consistency(&request.params)),
         db_timeout_us: request.params.db_timeout().map_or(0, to_nonzero_micros),
         qualify_columns: request.params.has_flag("qualify_columns"),
         timings: request.params.has_flag("timings"),
@@ -365,8 +365,8 @@ fn empty_request_response(request: &ApiRequest) -> ApiResponse {
     response::without_results(request.params.style(), &tail)
 }
 
-fn parse_read_consistency(request: &ApiRequest) -> ReadConsistency {
-    let params = &request.params;
+/// Returns the read consistency that the query string selects.
+pub fn parse_read_consistency(params: &Params) -> ReadConsistency {
     let level = params.level();
     ReadConsistency {
         level: level.into(),
@@ -380,7 +380,8 @@ fn parse_read_consistency(request: &ApiRequest) -> ReadConsistency {
     }
 }
 
-pub(super) fn to_nonzero_micros(duration: Duration) -> u64 {
+/// Converts a duration for a request field.
+pub fn to_nonzero_micros(duration: Duration) -> u64 {
     // Return at least 1 microsecond, because the request fields that store these durations use 0 for "not set".
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX).max(1)
 }

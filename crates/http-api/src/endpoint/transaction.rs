@@ -58,7 +58,7 @@ struct BeginBody {
 async fn handle_begin(request: &mut ApiRequest) -> HandlerResult {
     let body = request.read_short_body().await?;
     let key = parse_idempotency_key(&request.headers, request.caller.identity.name(), || xxh3_64(&body))?;
-    let attempt = start_keyed_request(&request.headers, key)?.map(|keyed| keyed.begin_attempt());
+    let attempt = start_keyed_request(request, key)?.map(|keyed| keyed.begin_attempt());
     let options = match body.trim_ascii() {
         b"" => Some(BeginBody::default()),
         body => serde_json::from_slice(body).ok(),

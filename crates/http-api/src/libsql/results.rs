@@ -40,6 +40,10 @@ const TRUNCATED_ERROR_CHARS_MAX: usize = 100;
 /// transaction must start over on a newer snapshot.
 const RESTART_TRANSACTION_CODE: &str = "SQLITE_BUSY_SNAPSHOT";
 
+/// The reason code of a transaction that a driver can replay. `code` is `TRANSACTION_TIMEOUT` for every aborted
+/// transaction, because the retry loops of applications with other libSQL clients look for that code.
+const TRANSACTION_LOST_CODE: &str = "TRANSACTION_LOST";
+
 /// One chunk of a streaming response.
 pub type CursorChunk = Result<Bytes, TruncatedBody>;
 
@@ -52,6 +56,8 @@ pub struct HranaError {
     pub code: &'static str,
     /// The name of SQLite's extended result code if a statement failed, or [`RESTART_TRANSACTION_CODE`].
     pub extended_code: Option<&'static str>,
+    /// [`TRANSACTION_LOST_CODE`], if it applies.
+    pub reason_code: Option<&'static str>,
 }
 
 /// The change counters that are reported with a statement's result.
@@ -114,6 +120,7 @@ impl HranaError {
             message: message.into(),
             code,
             extended_code: None,
+            reason_code: None,
         }
     }
 
@@ -152,6 +159,10 @@ impl HranaError {
             out.extend_from_slice(b",\"extended_code\":");
             push_string(out, code.as_bytes());
         }
+        if let Some(code) = self.reason_code {
+            out.extend_from_slice(b",\"reason_code\":");
+            push_string(out, code.as_bytes());
+        }
         out.push(b'}');
     }
 }
@@ -182,6 +193,7 @@ impl From<Error> for HranaError {
             | FailureKind::NotOpen
             | FailureKind::NotReady
             | FailureKind::Busy
+            | FailureKind::Stopping
             | FailureKind::NotAppended => "SQLITE_BUSY",
             FailureKind::WriteTimeout
             | FailureKind::WriteDiscarded
@@ -192,16 +204,17 @@ impl From<Error> for HranaError {
             FailureKind::Unauthorized => "SQLITE_AUTH",
             // The transaction definitely had no effect and can be retried.
             FailureKind::TransactionConflict => "SQLITE_BUSY",
-            FailureKind::TransactionAborted => "TRANSACTION_TIMEOUT",
+            FailureKind::TransactionAborted | FailureKind::TransactionLost => "TRANSACTION_TIMEOUT",
             FailureKind::Unknown | FailureKind::Conflict => "TRANSACTION_UNKNOWN",
             _ => "SQLITE_UNKNOWN",
         };
         let is_rolled_back = matches!(
             error.kind(),
-            FailureKind::TransactionConflict | FailureKind::TransactionAborted
+            FailureKind::TransactionConflict | FailureKind::TransactionAborted | FailureKind::TransactionLost
         );
         Self {
             extended_code: is_rolled_back.then_some(RESTART_TRANSACTION_CODE),
+            reason_code: (error.kind() == FailureKind::TransactionLost).then_some(TRANSACTION_LOST_CODE),
             ..Self::new(code, error.to_string())
         }
     }

@@ -30,9 +30,10 @@ use hyper::upgrade::OnUpgrade;
 use hyper::{Method, StatusCode};
 use hyper_util::rt::TokioIo;
 use memory::{OutputBuffer, Reservation, Share};
-use service::{Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
+use service::{Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission, ReadConsistency};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::time::MissedTickBehavior;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::frame::Frame;
@@ -46,8 +47,8 @@ use crate::libsql::message::{SocketMessage, SocketRequest, StreamRequest};
 use crate::libsql::results::HranaError;
 use crate::libsql::stored_sql::StoredSql;
 use crate::libsql::stream::{self, HranaStream as Connected};
-use crate::request::DEFAULT_TIMEOUT;
-use crate::request::estimate_parsing_overhead;
+use crate::libsql::transport::requested_consistency;
+use crate::request::{DEFAULT_TIMEOUT, Params, estimate_parsing_overhead};
 use crate::response::ApiResponse;
 
 /// The supported WebSocket subprotocols, in order of preference.
@@ -89,7 +90,12 @@ pub fn is_upgrade(head: &Parts) -> bool {
 
 /// Accepts a WebSocket upgrade request. The client authenticates later, with the first message that it sends on the
 /// WebSocket.
-pub fn accept_upgrade(state: &Arc<ApiState>, head: &mut Parts, client: Option<SocketAddr>) -> ApiResponse {
+pub fn accept_upgrade(
+    state: &Arc<ApiState>,
+    head: &mut Parts,
+    params: &Params,
+    client: Option<SocketAddr>,
+) -> ApiResponse {
     let (Some(key), Some(upgrade)) = (
         head.headers.get(SEC_WEBSOCKET_KEY),
         head.extensions.remove::<OnUpgrade>(),
@@ -117,11 +123,12 @@ pub fn accept_upgrade(state: &Arc<ApiState>, head: &mut Parts, client: Option<So
         headers.insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(version));
     }
     let state = Arc::clone(state);
+    let consistency = requested_consistency(params);
     let busy = head.extensions.remove::<BusyGuard>();
     tokio::spawn(async move {
         let _busy = busy;
         match upgrade.await {
-            Ok(socket) => serve_websocket(state, TokioIo::new(socket), client).await,
+            Ok(socket) => serve_websocket(state, TokioIo::new(socket), client, consistency).await,
             Err(error) => tracing::debug!(%error, "WebSocket upgrade failed"),
         }
     });
@@ -181,15 +188,22 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for MeteredSocket<S> {
     }
 }
 
-/// How long the server waits for a message before it sends a ping. If nothing arrives for another interval, the server
-/// closes the connection.
-const PING_INTERVAL: Duration = Duration::from_secs(60);
+/// Time between two pings. Gateways close a connection without traffic, typically after 30 or 60 seconds, even while a
+/// statement is running.
+const PING_INTERVAL: Duration = Duration::from_secs(15);
+
+/// The server closes a connection on which nothing, not even a pong, has arrived for this long.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The server closes a connection that has a large read buffer and no streams after this long without a request.
+const LARGE_BUFFER_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Serves a socket until one side closes it.
 async fn serve_websocket(
     state: Arc<ApiState>,
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     client: Option<SocketAddr>,
+    consistency: ReadConsistency,
 ) {
     let meter = Arc::<SocketMeter>::default();
     let socket = MeteredSocket {
@@ -205,6 +219,7 @@ async fn serve_websocket(
     let connection = Connection {
         state,
         client,
+        consistency,
         identity: Err(HranaError::new(
             "AUTH_HEADER_NOT_FOUND",
             "not authenticated; the first message must be a hello message",
@@ -223,15 +238,23 @@ async fn serve_websocket(
     }
 }
 
-/// Sends responses until all streams have ended, the client disconnects, or sending a frame takes longer than
+/// Sends responses and pings until all streams have ended, the client disconnects, or sending a frame takes longer than
 /// `stall_timeout`.
 async fn write_responses(
     mut writer: impl Sink<Message> + Unpin,
     mut responses: mpsc::Receiver<Message>,
     stall_timeout: Duration,
 ) {
-    while let Some(response) = responses.recv().await {
-        for frame in split_into_frames(response) {
+    let mut pings = tokio::time::interval_at(tokio::time::Instant::now() + PING_INTERVAL, PING_INTERVAL);
+    pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        let message = tokio::select! {
+            biased;
+            _ = pings.tick() => Some(Message::Ping(Bytes::new())),
+            response = responses.recv() => response,
+        };
+        let Some(message) = message else { break };
+        for frame in split_into_frames(message) {
             if !matches!(
                 tokio::time::timeout(stall_timeout, writer.send(frame)).await,
                 Ok(Ok(()))
@@ -277,6 +300,7 @@ struct QueuedRequest {
 struct Connection {
     state: Arc<ApiState>,
     client: Option<SocketAddr>,
+    consistency: ReadConsistency,
     /// The authenticated client, or the authentication error.
     identity: Result<CallerIdentity, HranaError>,
     meter: Arc<SocketMeter>,
@@ -294,31 +318,22 @@ impl Connection {
     /// Reads messages until the client closes the socket, violates the protocol or times out.
     async fn read_messages(mut self, mut messages: impl Stream<Item = Result<Message, Error>> + Unpin) {
         let opened_at = tokio::time::Instant::now();
-        let mut is_ping_pending = false;
+        let mut last_request_at = opened_at;
         let mut has_large_buffer = false;
         loop {
             let is_logged_in = self.meter.is_logged_in.load(Ordering::Relaxed);
-            let timeout = if is_logged_in {
-                PING_INTERVAL
-            } else {
+            let timeout = if !is_logged_in {
                 LOGIN_TIMEOUT.saturating_sub(opened_at.elapsed())
+            } else if has_large_buffer && self.streams.is_empty() {
+                // Closing the socket is the only way to free its read buffer. The client has no open streams, so it
+                // can reconnect.
+                LARGE_BUFFER_IDLE_TIMEOUT.saturating_sub(last_request_at.elapsed())
+            } else {
+                SILENCE_TIMEOUT
             };
-            let message = match tokio::time::timeout(timeout, messages.next()).await {
-                Ok(Some(Ok(message))) => message,
-                Ok(Some(Err(_)) | None) => return,
-                Err(_) if is_ping_pending || !is_logged_in => return,
-                // The connection is idle and its read buffer has grown large. Close the socket, which is the only way
-                // to free the buffer. The client has no open streams, so it can reconnect.
-                Err(_) if has_large_buffer && self.streams.is_empty() => return,
-                Err(_) => {
-                    is_ping_pending = true;
-                    if self.responses.send(Message::Ping(Bytes::new())).await.is_err() {
-                        return;
-                    }
-                    continue;
-                }
+            let Ok(Some(Ok(message))) = tokio::time::timeout(timeout, messages.next()).await else {
+                return;
             };
-            is_ping_pending = false;
             if is_logged_in {
                 self.meter.bytes.store(0, Ordering::Relaxed);
             }
@@ -327,6 +342,7 @@ impl Connection {
                 Message::Close(_) => return,
                 _ => continue,
             };
+            last_request_at = tokio::time::Instant::now();
             has_large_buffer |= text.len() > QUEUED_BYTES_MAX as usize;
             let overhead = estimate_parsing_overhead(text.as_bytes());
             if overhead > Share::Requests.reservation_max() {
@@ -400,7 +416,15 @@ impl Connection {
                 self.streams.insert(target_id, requests);
                 let state = Arc::clone(&self.state);
                 let responses = self.responses.clone();
-                tokio::spawn(run_stream(state, identity, self.client, receiver, responses, memory));
+                tokio::spawn(run_stream(
+                    state,
+                    identity,
+                    self.client,
+                    self.consistency,
+                    receiver,
+                    responses,
+                    memory,
+                ));
                 "open_stream"
             }
             SocketRequest::StoreSql(target_id, text) => {
@@ -470,6 +494,7 @@ async fn run_stream(
     state: Arc<ApiState>,
     identity: CallerIdentity,
     client: Option<SocketAddr>,
+    consistency: ReadConsistency,
     mut requests: mpsc::Receiver<QueuedRequest>,
     responses: mpsc::Sender<Message>,
     _memory: Reservation,
@@ -487,7 +512,7 @@ async fn run_stream(
         let id = queued.id;
         let request = queued.request;
         let caller = caller(queued.identity);
-        let mut resumed = Connected::resume(&state.service, &caller, stream);
+        let mut resumed = Connected::resume(&state.service, &caller, stream, consistency);
         let prefix = format!("{{\"type\":\"response_ok\",\"request_id\":{id},\"response\":");
         let mut out = OutputBuffer::from(prefix.as_bytes());
         let response = match resumed.handle_request(request, &mut out).await {
@@ -503,7 +528,9 @@ async fn run_stream(
         }
     }
     let caller = caller(identity);
-    Connected::resume(&state.service, &caller, stream).close().await;
+    Connected::resume(&state.service, &caller, stream, consistency)
+        .close()
+        .await;
 }
 
 /// Returns the response for a failed request.

@@ -12,12 +12,12 @@ use std::collections::BTreeMap;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use memory::{OutputBuffer, Reservation, Share};
-use protocol::request::{ReadLevel, RequestKind, Statement};
+use protocol::request::{RequestKind, Statement};
 use protocol::rows::RowEncoder;
 use serde::{Deserialize, Serialize};
 use service::read::run_cpu_bound;
 use service::session::{AttemptError, KeyedRequest, Session, SessionState, SqlResponse, is_write};
-use service::{Caller, ReadConsistency, Service, SqlRequest};
+use service::{Caller, Error, FailureKind, ReadConsistency, Service, SqlRequest};
 use sql_syntax::{BeginMode, Control, Setting, StatementKind};
 use tokio::task::coop;
 
@@ -29,6 +29,8 @@ use crate::libsql::results::{
 };
 use crate::libsql::statement::ClassifiedStatement;
 use crate::libsql::stored_sql::StoredSql;
+use crate::libsql::transport::requested_consistency;
+use crate::request::ApiRequest;
 
 /// A Hrana stream, while one request is being handled.
 pub struct HranaStream<'r> {
@@ -36,6 +38,9 @@ pub struct HranaStream<'r> {
     stored_sql: StoredSql,
     /// How the values in the results of this HTTP request are encoded.
     pub values: ValueEncoding,
+    /// The consistency of reads outside a transaction.
+    consistency: ReadConsistency,
+    effects: RequestEffects,
     /// The memory reserved for the copies of stored SQL that the statements of this HTTP request refer to.
     expanded_sql_memory: Reservation,
     /// Set when a request is rejected for lack of memory. All later requests are rejected too: the first one may have
@@ -44,6 +49,14 @@ pub struct HranaStream<'r> {
     is_closed: bool,
     /// Whether the stream is closed directly after the current request.
     pub is_closed_next: bool,
+}
+
+/// Tracks whether an HTTP request can still be rejected as a whole, if its BEGIN finds that the node is stopping.
+enum RequestEffects {
+    None,
+    Possible,
+    /// A BEGIN failed with this error before any other statement could have an effect. No further statement runs.
+    Rejected(Error),
 }
 
 /// The state of a stream between requests.
@@ -87,14 +100,16 @@ impl StreamState {
 }
 
 impl<'r> HranaStream<'r> {
-    /// Resumes a stream of protocol version 1 or 2 from its state.
-    pub fn resume(service: &'r Service, caller: &'r Caller, state: StreamState) -> Self {
+    /// Resumes a stream of protocol version 1 or 2 from its state. `consistency` applies to reads outside a transaction.
+    pub fn resume(service: &'r Service, caller: &'r Caller, state: StreamState, consistency: ReadConsistency) -> Self {
         let mut session = Session::resume(service, caller, state.session);
         session.can_report_autocommit = false;
         Self {
             session,
             stored_sql: state.stored_sql,
             values: ValueEncoding::Standard,
+            consistency,
+            effects: RequestEffects::None,
             expanded_sql_memory: Reservation::new(Share::Requests),
             rejection: None,
             is_closed: false,
@@ -103,10 +118,16 @@ impl<'r> HranaStream<'r> {
     }
 
     /// Resumes the stream encoded in `baton`, or opens a new stream if there is no baton.
-    pub fn open(service: &'r Service, caller: &'r Caller, baton: Option<&str>) -> Result<Self, HranaProtocolError> {
+    pub fn open(request: &'r ApiRequest, baton: Option<&str>) -> Result<Self, HranaProtocolError> {
         let state = baton.map_or_else(|| Some(StreamState::default()), StreamState::from_baton);
         let invalid = || HranaProtocolError("invalid baton; open a new stream by omitting the baton".to_owned());
-        Ok(Self::resume(service, caller, state.ok_or_else(invalid)?))
+        let consistency = requested_consistency(&request.params);
+        Ok(Self::resume(
+            request.service(),
+            &request.caller,
+            state.ok_or_else(invalid)?,
+            consistency,
+        ))
     }
 
     /// Switches to version 3 of the protocol, in which the client can check whether its transaction is still open.
@@ -122,7 +143,11 @@ impl<'r> HranaStream<'r> {
 
     /// Ends the HTTP request. See [`Session::finish_keyed_request`] for the errors.
     pub async fn finish(&mut self) -> Result<(), AttemptError> {
-        self.session.finish_keyed_request().await
+        self.session.finish_keyed_request().await?;
+        match &self.effects {
+            RequestEffects::Rejected(error) => Err(AttemptError::NoEffect(error.clone())),
+            RequestEffects::None | RequestEffects::Possible => Ok(()),
+        }
     }
 
     /// Returns the state of the stream's session.
@@ -399,20 +424,32 @@ impl<'r> HranaStream<'r> {
         let sql = SqlRequest {
             atomic: statements.len() > 1,
             statements,
-            // Reads are linearizable, so they see every write acknowledged earlier by any node.
-            read: Some(ReadConsistency {
-                level: ReadLevel::Linearizable.into(),
-                ..ReadConsistency::default()
-            }),
+            read: Some(self.consistency),
             ..SqlRequest::default()
         };
+        if let RequestEffects::Rejected(error) = &self.effects {
+            return add_request_error(error.clone(), &kinds, results);
+        }
         let served = self.session.run(kind, sql, RowEncoder::default).await;
+        self.record_effects(&kinds, served.as_ref().err());
         match served.map(|served| served.response) {
             Ok(SqlResponse::Reply(reply)) => run_cpu_bound(service::reply_bytes(&reply) as u64, || {
                 add_reply(&reply, &kinds, results)
             }),
             Ok(SqlResponse::Rows(body)) => add_read_results(body, kinds.len(), results).await,
             Err(error) => add_request_error(error, &kinds, results),
+        }
+    }
+
+    /// Records that statements of `kinds` have run, or have failed as a whole with `error`.
+    fn record_effects(&mut self, kinds: &[StatementKind], error: Option<&Error>) {
+        let may_have_effect = |kind: &StatementKind| is_write(kind) || matches!(kind, StatementKind::Control(_));
+        match (&self.effects, error) {
+            (RequestEffects::None, Some(error)) if error.kind() == FailureKind::Stopping => {
+                self.effects = RequestEffects::Rejected(error.clone());
+            }
+            _ if kinds.iter().any(may_have_effect) => self.effects = RequestEffects::Possible,
+            _ => {}
         }
     }
 

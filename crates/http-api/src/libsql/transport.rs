@@ -3,12 +3,14 @@
 use hyper::StatusCode;
 use net::BoxFuture;
 use service::session::{AttemptError, KeyedRequest};
+use service::{ReadConsistency, ReadLevel};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::HandlerResult;
+use crate::endpoint::sql::{parse_read_consistency, to_nonzero_micros};
 use crate::libsql::message::HranaProtocolError;
 use crate::libsql::results::HranaError;
-use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request};
+use crate::request::{ApiRequest, Params, parse_idempotency_key, start_keyed_request};
 use crate::response::{ApiResponse, Payload};
 
 /// The JSON content type. `@libsql/client` parses an error response only if it has exactly this content type.
@@ -25,7 +27,7 @@ pub(super) type BodyHandler =
 pub(super) async fn serve_request(request: &mut ApiRequest, handler: BodyHandler) -> HandlerResult {
     let body = request.read_body().await?;
     let key = parse_idempotency_key(&request.headers, request.caller.identity.name(), || xxh3_64(&body))?;
-    let keyed = start_keyed_request(&request.headers, key)?;
+    let keyed = start_keyed_request(request, key)?;
     let handled = match (handler(request, &body, keyed.clone()).await, keyed) {
         // The results so far belong to a transaction that did not commit, so build the response again without them.
         (Err(AttemptError::CommittedEarlier), Some(mut keyed)) => {
@@ -35,6 +37,23 @@ pub(super) async fn serve_request(request: &mut ApiRequest, handler: BodyHandler
         (handled, _) => handled,
     };
     Ok(handled.unwrap_or_else(failed_attempt_response))
+}
+
+/// Returns the consistency of reads outside a transaction. The parameters are those of `/db/query`, but the default level
+/// is linearizable, so that a read sees every write that any node has acknowledged.
+pub(super) fn requested_consistency(params: &Params) -> ReadConsistency {
+    let is_set = |name: &str| params.bytes(name).is_some_and(|value| !value.is_empty());
+    let mut consistency = parse_read_consistency(params);
+    if !is_set("level") {
+        consistency.level = ReadLevel::Linearizable.into();
+    }
+    // By default, a read waits for an election as long as a write does.
+    consistency.wait_us = if is_set("linearizable_timeout") && consistency.level() == ReadLevel::Linearizable {
+        to_nonzero_micros(params.linearizable_timeout())
+    } else {
+        0
+    };
+    consistency
 }
 
 pub(super) fn ok_response(content_type: &'static str, body: impl Into<Payload>) -> ApiResponse {
@@ -53,7 +72,7 @@ pub(super) fn protocol_error_response(error: &HranaProtocolError) -> ApiResponse
     )
 }
 
-/// Returns the response for a request with an idempotency key that failed as a whole.
+/// Returns the response for an attempt that failed as a whole.
 fn failed_attempt_response(error: AttemptError) -> ApiResponse {
     let status = match error {
         AttemptError::NoEffect(_) => StatusCode::SERVICE_UNAVAILABLE,
@@ -70,6 +89,9 @@ pub(super) fn error_response(status: StatusCode, error: &HranaError) -> ApiRespo
     let mut body = serde_json::json!({ "error": error.message, "message": error.message, "code": error.code });
     if let Some(code) = error.extended_code {
         body["extended_code"] = code.into();
+    }
+    if let Some(code) = error.reason_code {
+        body["reason_code"] = code.into();
     }
     ApiResponse {
         status,

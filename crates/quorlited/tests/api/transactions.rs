@@ -173,3 +173,22 @@ async fn query_endpoint_cannot_write_inside_a_transaction() {
     let rows = node.post("/db/query", r#"["SELECT a FROM t"]"#).await;
     assert_eq!(rows.json()["results"][0]["values"], serde_json::json!([[1]]));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn libsql_error_shows_that_the_transaction_was_lost_with_its_node() {
+    let mut cluster = TestCluster::form().await;
+    cluster.nodes[0].post("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    let send = async |node: &TestServer, baton: &serde_json::Value, sql: &str| {
+        let body = serde_json::json!({ "baton": baton, "requests": [{ "type": "sequence", "sql": sql }] });
+        node.post("/v3/pipeline", &body.to_string()).await.json()
+    };
+    let script = "BEGIN CONCURRENT; INSERT INTO t VALUES(1)";
+    let open = send(&cluster.nodes[2], &serde_json::Value::Null, script).await;
+    drop(cluster.nodes.pop());
+    for sql in ["SELECT 1", "COMMIT"] {
+        let response = send(&cluster.nodes[0], &open["baton"], sql).await;
+        let error = &response["results"][0]["error"];
+        assert_eq!(error["code"], "TRANSACTION_TIMEOUT", "{response}");
+        assert_eq!(error["reason_code"], "TRANSACTION_LOST", "{response}");
+    }
+}

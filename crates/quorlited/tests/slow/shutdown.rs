@@ -1,4 +1,5 @@
-//! Tests that a node with the default shutdown flags flushes its queued writes after SIGTERM, despite slow writes.
+//! Tests that a node with the default shutdown flags finishes its open transactions and flushes its queued writes after
+//! SIGTERM, despite slow writes.
 
 use std::time::{Duration, Instant};
 
@@ -139,4 +140,53 @@ async fn node_flushes_its_queue_before_it_leaves_the_cluster() {
     let terminated_at = terminate(follower);
     assert_exits_in_time(follower, terminated_at, 0).await;
     assert_eq!(read_rows(&cluster.nodes[0]).await, json!([[1]]));
+}
+
+/// Waits until a node that has received SIGTERM rejects new transactions.
+async fn wait_until_draining(server: &TestServer) {
+    let script = r#"{"requests": [{"type": "sequence", "sql": "BEGIN READONLY; ROLLBACK"}]}"#;
+    while server.post("/v2/pipeline", script).await.status != 503 {}
+}
+
+#[tokio::test]
+async fn open_transaction_finishes_before_its_node_exits() {
+    // The leader owns the transaction, and the follower only forwards its requests.
+    for position in [0, 1] {
+        let mut cluster = TestCluster::form().await;
+        let mut stopping = cluster.nodes.remove(position);
+        let other = &cluster.nodes[1];
+        create_table(other).await;
+        let started = stopping.post("/db/transaction", r#"{"mode":"write"}"#).await.json();
+        let within = [("x-quorlite-transaction", started["transaction"].as_str().unwrap())];
+        let terminated_at = terminate(&stopping);
+        wait_until_draining(&stopping).await;
+        let finish = async {
+            for body in [r#"["INSERT INTO t VALUES(1)"]"#, r#"["COMMIT"]"#] {
+                let response = stopping.send(Method::POST, "/db/execute", &within, body).await;
+                assert!(
+                    response.status == 200 && !response.body.contains("error"),
+                    "{}",
+                    response.body
+                );
+            }
+        };
+        // A client of another node waits for the next leader, and sees no error.
+        let (begun, ()) = tokio::join!(other.post("/db/transaction", ""), finish);
+        assert_eq!(begun.status, 200, "{}", begun.body);
+        assert_exits_in_time(&mut stopping, terminated_at, 0).await;
+        assert!(!stopping.log().contains("timed out"), "{}", stopping.log());
+        assert_eq!(read_rows(other).await, json!([[1]]));
+    }
+}
+
+#[tokio::test]
+async fn leader_exits_in_time_if_the_other_nodes_stop_too() {
+    let mut cluster = TestCluster::form().await;
+    let terminated_at = Instant::now();
+    for node in cluster.nodes.iter().rev() {
+        terminate(node);
+    }
+    for node in &mut cluster.nodes {
+        assert_exits_in_time(node, terminated_at, 0).await;
+    }
 }

@@ -19,8 +19,6 @@
 //! * A request never appends an entry that its plan does not contain.
 //! * A temporary failure, such as a leader election, stops the request, so that the client can resend it.
 
-use std::mem;
-
 use auth::Permission;
 use protocol::error::{SQLITE_ABORT, SqlError};
 use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, ReadLevel, ReplyOutcome, RequestKind};
@@ -108,19 +106,83 @@ pub struct KeyedRequest {
     pub(super) attempt: Attempt,
     number: u32,
     plan: PlannedEntries,
-    /// Whether the leader must still be confirmed; see [`Self::prepare_statement`].
-    must_confirm_leader: bool,
-    /// Whether this attempt has begun a transaction.
-    pub(super) has_begun: bool,
-    /// Whether a BEGIN has failed, or a statement has rolled back its transaction.
-    pub(super) has_lost_transaction: bool,
-    /// Whether the key is no longer available for an entry.
-    has_used_key: bool,
-    /// Whether a write or COMMIT of this request is known to be in the log.
-    has_effects: bool,
-    /// Whether transactions are skipped, because another attempt has committed.
-    pub(super) is_committed_earlier: bool,
-    pub(super) stopped_by: Option<AttemptError>,
+    progress: Progress,
+    pub(super) transaction: LatestTransaction,
+}
+
+/// How far an attempt has come.
+///
+/// ```text
+///  LeaderUnconfirmed ─► KeyUnused ─┬─► KeyUsed ───────────┬─► Applied        any state ─► Stopped
+///                                  └─► AppliedWithoutKey ─┘
+///  SkippingTransaction ─► SkippedCommit
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Progress {
+    /// A resend has not used the leader yet; see [`KeyedRequest::prepare_statement`].
+    LeaderUnconfirmed,
+    /// The key is available, and the request is not known to have had an effect.
+    KeyUnused,
+    /// The key is no longer available for an entry, but the request is not known to have had an effect.
+    KeyUsed,
+    /// A COMMIT of this request is in the log, under the key of a transaction that an earlier request began.
+    AppliedWithoutKey,
+    /// A write or COMMIT of this request is in the log, and the key is no longer available.
+    Applied,
+    /// Transactions are skipped, because another attempt has committed.
+    SkippingTransaction,
+    /// Like [`Self::SkippingTransaction`], after the COMMIT was skipped.
+    SkippedCommit,
+    /// The remaining statements fail, and so does the attempt.
+    Stopped(AttemptError),
+}
+
+impl Progress {
+    fn is_key_available(&self) -> bool {
+        matches!(
+            self,
+            Self::LeaderUnconfirmed | Self::KeyUnused | Self::AppliedWithoutKey | Self::SkippingTransaction
+        )
+    }
+
+    fn has_effects(&self) -> bool {
+        matches!(
+            self,
+            Self::AppliedWithoutKey | Self::Applied | Self::SkippingTransaction | Self::SkippedCommit
+        )
+    }
+
+    fn use_key(&mut self) {
+        match self {
+            Self::LeaderUnconfirmed | Self::KeyUnused => *self = Self::KeyUsed,
+            Self::AppliedWithoutKey => *self = Self::Applied,
+            Self::SkippingTransaction => *self = Self::SkippedCommit,
+            Self::KeyUsed | Self::Applied | Self::SkippedCommit | Self::Stopped(_) => {}
+        }
+    }
+
+    fn record_effect(&mut self) {
+        match self {
+            Self::LeaderUnconfirmed | Self::KeyUnused => *self = Self::AppliedWithoutKey,
+            Self::KeyUsed => *self = Self::Applied,
+            Self::AppliedWithoutKey
+            | Self::Applied
+            | Self::SkippingTransaction
+            | Self::SkippedCommit
+            | Self::Stopped(_) => {}
+        }
+    }
+}
+
+/// The origin of the session's latest transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LatestTransaction {
+    /// An earlier request began it, if there is one.
+    Inherited,
+    /// This attempt began it, so the client does not have its token.
+    Begun,
+    /// Its BEGIN has failed, or a statement has rolled it back.
+    Lost,
 }
 
 impl KeyedRequest {
@@ -132,13 +194,11 @@ impl KeyedRequest {
             attempt,
             number: if attempt == Attempt::First { 0 } else { number.max(1) },
             plan: PlannedEntries::None,
-            must_confirm_leader: attempt == Attempt::Resend,
-            has_begun: false,
-            has_lost_transaction: false,
-            has_used_key: false,
-            has_effects: false,
-            is_committed_earlier: false,
-            stopped_by: None,
+            progress: match attempt {
+                Attempt::Resend => Progress::LeaderUnconfirmed,
+                Attempt::First | Attempt::Resolve => Progress::KeyUnused,
+            },
+            transaction: LatestTransaction::Inherited,
         })
     }
 
@@ -152,8 +212,16 @@ impl KeyedRequest {
 
     /// Makes the request report that its transaction has committed, without executing the transaction's statements.
     pub fn skip_committed_transaction(&mut self) {
-        self.is_committed_earlier = true;
-        self.has_effects = true;
+        self.progress = Progress::SkippingTransaction;
+    }
+
+    /// Returns whether transactions are skipped; see [`Self::skip_committed_transaction`].
+    pub(super) fn is_committed_earlier(&self) -> bool {
+        matches!(self.progress, Progress::SkippingTransaction | Progress::SkippedCommit)
+    }
+
+    pub(super) fn has_stopped(&self) -> bool {
+        matches!(self.progress, Progress::Stopped(_))
     }
 
     /// Returns the value that lets a BEGIN of this attempt replace the transactions of earlier attempts.
@@ -166,7 +234,11 @@ impl KeyedRequest {
 
     /// Prevents the remaining statements from running, and returns the error that they fail with.
     fn stop(&mut self, error: AttemptError) -> Error {
-        self.stopped_by.get_or_insert(error).clone().into_error()
+        if let Progress::Stopped(first) = &self.progress {
+            return first.clone().into_error();
+        }
+        self.progress = Progress::Stopped(error.clone());
+        error.into_error()
     }
 
     /// Stops the request, because its results could contradict the attempt that took effect.
@@ -177,7 +249,7 @@ impl KeyedRequest {
     /// Stops the request after another attempt has turned out to have taken effect.
     fn stop_committed(&mut self) -> Error {
         match self.plan {
-            PlannedEntries::Commit | PlannedEntries::CommitOfOpenTransaction if !self.is_committed_earlier => {
+            PlannedEntries::Commit | PlannedEntries::CommitOfOpenTransaction if !self.is_committed_earlier() => {
                 self.stop(AttemptError::CommittedEarlier)
             }
             _ => self.stop_undeterminable(),
@@ -191,8 +263,8 @@ impl KeyedRequest {
             (FailureKind::Conflict, _) => self.stop_undeterminable(),
             (FailureKind::DiskFull, _) | (_, WriteOutcome::Rejected) => return,
             // A resend would not be executed, so the result of each statement is more useful to the client.
-            _ if self.plan == PlannedEntries::Several && self.has_effects => return,
-            (_, WriteOutcome::NotAppended) if self.attempt == Attempt::First && !self.has_effects => {
+            _ if self.plan == PlannedEntries::Several && self.progress.has_effects() => return,
+            (_, WriteOutcome::NotAppended) if self.attempt == Attempt::First && !self.progress.has_effects() => {
                 self.stop(AttemptError::NoEffect(error.clone()))
             }
             _ => self.stop(AttemptError::unknown(error.clone())),
@@ -208,11 +280,10 @@ impl KeyedRequest {
         caller: &Caller,
         kind: RequestKind,
     ) -> Result<(), Error> {
-        if let Some(error) = &self.stopped_by {
-            return Err(error.clone().into_error());
-        }
-        if kind == RequestKind::Query || !mem::take(&mut self.must_confirm_leader) {
-            return Ok(());
+        match &self.progress {
+            Progress::Stopped(error) => return Err(error.clone().into_error()),
+            Progress::LeaderUnconfirmed if kind != RequestKind::Query => self.progress = Progress::KeyUnused,
+            _ => return Ok(()),
         }
         let read = SqlRequest {
             read: Some(ReadConsistency {
@@ -227,7 +298,7 @@ impl KeyedRequest {
 
     /// Fails if a SAVEPOINT that was planned inside a transaction would begin a new transaction, which RELEASE commits.
     pub(super) fn check_can_begin_savepoint(&self) -> Result<(), Error> {
-        if self.has_lost_transaction && self.plan != PlannedEntries::Several {
+        if self.transaction == LatestTransaction::Lost && self.plan != PlannedEntries::Several {
             Err(SqlError::with_code(SQLITE_ABORT, UNPLANNED_WRITE_MESSAGE).into())
         } else {
             Ok(())
@@ -236,13 +307,14 @@ impl KeyedRequest {
 
     /// Returns the key for the request's next entry, or `None` if an earlier entry has used the key.
     fn next_key(&self, service: &Service) -> Result<Option<ClientKey>, Error> {
-        let mut key = (!self.has_used_key).then(|| self.key.clone());
+        let mut key = self.progress.is_key_available().then(|| self.key.clone());
         if let Some(key) = key.as_mut()
             && self.plan == PlannedEntries::Several
         {
             // The later entries have no key. If the client resends the request without marking it, that attempt must
-            // stop at its first entry, so make the key look as if it belonged to a different request.
-            key.body_hash ^= service.backend()?.node.generate_random_id();
+            // stop at its first entry.
+            key.is_single_attempt = true;
+            key.attempt_id = service.backend()?.node.generate_random_id();
         }
         Ok(key)
     }
@@ -259,7 +331,7 @@ impl KeyedRequest {
         let may_write = match self.plan {
             _ if kind == RequestKind::Query => false,
             PlannedEntries::WholeRequest { may_write } => may_write,
-            PlannedEntries::Write if !self.has_used_key => true,
+            PlannedEntries::Write if self.progress.is_key_available() => true,
             PlannedEntries::Several => true,
             _ => return Err(SqlError::with_code(SQLITE_ABORT, UNPLANNED_WRITE_MESSAGE).into()),
         };
@@ -282,7 +354,9 @@ impl KeyedRequest {
             Attempt::First | Attempt::Resend => service.run_statements(caller, kind, sql, encoder).await,
         };
         if may_write && self.attempt != Attempt::First && is_rejected_before_log(&served) {
-            let outcome = self.resolve(service, caller, self.key.clone()).await?;
+            let outcome = self
+                .resolve(service, caller, to_idempotency_key(self.key.clone()))
+                .await?;
             let (Outcome::Executed(reply) | Outcome::Undeterminable(reply)) = outcome else {
                 return served;
             };
@@ -301,10 +375,10 @@ impl KeyedRequest {
         let SqlResponse::Reply(reply) = response else {
             return Ok(response);
         };
-        self.has_used_key = true;
+        self.progress.use_key();
         match Outcome::from(reply) {
             Outcome::Executed(reply) => {
-                self.has_effects = true;
+                self.progress.record_effect();
                 Ok(SqlResponse::Reply(reply))
             }
             Outcome::NoEffect => Err(Error::new(FailureKind::WriteDiscarded, KEY_ABORTED_MESSAGE)),
@@ -324,14 +398,18 @@ impl KeyedRequest {
         token: TransactionToken,
         number: u64,
     ) -> Result<Served<TransactionReply>, Error> {
-        let next_key = self.next_key(service)?;
-        let key = if self.has_begun { next_key } else { None };
+        let key = match self.transaction {
+            LatestTransaction::Begun => self.next_key(service)?,
+            LatestTransaction::Inherited | LatestTransaction::Lost => None,
+        };
         let committed = service.commit_with_key(caller, token, key.as_ref(), number).await;
         match &committed {
             Ok(served) if served.response.has_only_read => {}
             Ok(_) => {
-                self.has_effects = true;
-                self.has_used_key = self.has_used_key || key.is_some();
+                self.progress.record_effect();
+                if key.is_some() {
+                    self.progress.use_key();
+                }
             }
             // The client must not receive the token, because a COMMIT or ROLLBACK with only the token would look for
             // the outcome under another key.
@@ -345,7 +423,8 @@ impl KeyedRequest {
             Err(_) => {
                 if let Some(key) = key
                     && self.plan == PlannedEntries::Several
-                    && let Ok(Outcome::Undeterminable(_)) = self.resolve(service, caller, key).await
+                    && let Ok(Outcome::Undeterminable(_)) =
+                        self.resolve(service, caller, token.commit_key(Some(&key))).await
                 {
                     self.stop_undeterminable();
                 }
@@ -356,13 +435,13 @@ impl KeyedRequest {
 
     /// Records a COMMIT that was skipped because another attempt has committed.
     pub(super) fn record_skipped_commit(&mut self) {
-        self.has_used_key = true;
+        self.progress.use_key();
     }
 
     /// Uses the log to determine the outcome of the entry with `key`. An error stops the request.
-    async fn resolve(&mut self, service: &Service, caller: &Caller, key: ClientKey) -> Result<Outcome, Error> {
-        self.has_used_key = true;
-        let resolved = Box::pin(service.resolve_write(caller, to_idempotency_key(key))).await;
+    async fn resolve(&mut self, service: &Service, caller: &Caller, key: IdempotencyKey) -> Result<Outcome, Error> {
+        self.progress.use_key();
+        let resolved = Box::pin(service.resolve_write(caller, key)).await;
         resolved.map_err(|error| self.stop(AttemptError::unknown(error)))
     }
 
@@ -373,18 +452,20 @@ impl KeyedRequest {
         caller: &Caller,
         transaction: Option<TransactionToken>,
     ) -> Result<(), AttemptError> {
-        let has_skipped_entry = matches!(self.plan, PlannedEntries::Write | PlannedEntries::Commit)
-            && !self.has_used_key
-            && self.stopped_by.is_none();
-        if self.is_committed_earlier {
-            if !self.has_used_key || transaction.is_some() {
+        let has_skipped_entry =
+            matches!(self.plan, PlannedEntries::Write | PlannedEntries::Commit) && self.progress.is_key_available();
+        if self.is_committed_earlier() {
+            if self.progress == Progress::SkippingTransaction || transaction.is_some() {
                 self.stop_undeterminable();
             }
         } else if has_skipped_entry
             && self.attempt != Attempt::First
             && caller.identity.has_permission(Permission::Execute)
         {
-            match self.resolve(service, caller, self.key.clone()).await {
+            match self
+                .resolve(service, caller, to_idempotency_key(self.key.clone()))
+                .await
+            {
                 // Another attempt was rolled back as a whole, e.g. after a conflict.
                 Ok(Outcome::Executed(reply)) if reply.outcome() == ReplyOutcome::Complete && reply.error.is_some() => {}
                 Ok(Outcome::Executed(_)) => drop(self.stop_committed()),
@@ -393,7 +474,10 @@ impl KeyedRequest {
                 Ok(Outcome::NoEffect) | Err(_) => {}
             }
         }
-        self.stopped_by.take().map_or(Ok(()), Err)
+        match &self.progress {
+            Progress::Stopped(error) => Err(error.clone()),
+            _ => Ok(()),
+        }
     }
 }
 

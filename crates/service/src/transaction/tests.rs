@@ -141,8 +141,8 @@ async fn transaction_is_aborted_after_owner_restarts() {
     // log.
     client.service().transactions().remove(token.id());
     let error = client.run_statement(token, INSERT_SQL).await.unwrap_err();
-    assert_eq!(error.kind(), FailureKind::TransactionAborted);
-    assert_eq!(client.commit(token).await, Err(FailureKind::TransactionAborted));
+    assert_eq!(error.kind(), FailureKind::TransactionLost);
+    assert_eq!(client.commit(token).await, Err(FailureKind::TransactionLost));
     client.service().rollback(&client.caller, token).await.unwrap();
     assert_eq!(client.count_committed_rows().await, 0);
 }

@@ -362,6 +362,9 @@ fn check_client_key(writer: &DatabaseWriter, index: u64, key: &ClientKey) -> Res
     }
     let reply = writer.find_reply(stored.index)?;
     Ok(match reply.as_deref().map(WriteReply::decode) {
+        Some(Ok(reply)) if reply.attempt_id != key.attempt_id && key.is_single_attempt => {
+            reject_write(index, KEY_REUSED_MESSAGE, KEY_REUSED)
+        }
         // The client has seen the results of this attempt's transaction, which is not the transaction that committed.
         Some(Ok(reply)) if reply.attempt_id != key.attempt_id => {
             KeyLookup::Resolved(reply.without_results(OTHER_ATTEMPT_REASON))
@@ -420,7 +423,11 @@ fn store_client_key(
 fn store_reply(writer: &DatabaseWriter, index: u64, reply: &WriteReply, bytes_max: u64) -> Result<(), Error> {
     let mut bytes = reply.encode_to_vec();
     if bytes.len() > STORED_REPLY_BYTES_MAX {
-        bytes = reply.without_results(RESULTS_TOO_LARGE_REASON).encode_to_vec();
+        let summary = WriteReply {
+            attempt_id: reply.attempt_id,
+            ..reply.without_results(RESULTS_TOO_LARGE_REASON)
+        };
+        bytes = summary.encode_to_vec();
     }
     // `cumulative_bytes` is a running total of reply sizes, so subtracting the totals of two rows gives the space that
     // the replies between them use.

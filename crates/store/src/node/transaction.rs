@@ -185,6 +185,8 @@ impl Node {
             };
             if mode == TransactionMode::Write {
                 transaction.acquire_write_lock(Instant::now() + timeout).await?;
+                // Leadership may have moved during the wait, and only the leader's lock excludes other writers.
+                self.inner.raft_node.ensure_elected()?;
             }
             Ok(transaction)
         })
@@ -361,9 +363,9 @@ impl InteractiveTransaction {
     ///
     /// # Errors
     ///
-    /// [`Error::TransactionAborted`], [`Error::TransactionConflict`] and [`Error::TransactionBusy`] end the
-    /// transaction. The first call can also return any error of a linearizable read. Such an error does not end the
-    /// transaction, so the call can be retried.
+    /// [`Error::TransactionAborted`], [`Error::TransactionLost`], [`Error::TransactionConflict`] and
+    /// [`Error::TransactionBusy`] end the transaction. The first call can also return any error of a linearizable read.
+    /// Such an error does not end the transaction, so the call can be retried.
     pub fn run(
         &mut self,
         statements: Vec<Statement>,
@@ -461,7 +463,10 @@ impl InteractiveTransaction {
         let mut statements: Vec<_> = statements.into_iter().map(stamp).collect();
         let started_at = Instant::now();
         let (mut state, mut results) = match state.run_inline(&mut statements) {
-            Some(result) => (state, vec![result.map_err(|reason| self.end_with_reason(&reason))?]),
+            Some(result) => (
+                state,
+                vec![result.map_err(|reason| self.end_after_fork_error(&reason))?],
+            ),
             None => {
                 let fork = state.fork.handle();
                 let work = move || state.run_all(statements).map(|results| (state, results));
@@ -500,7 +505,11 @@ impl InteractiveTransaction {
         let phase = mem::replace(&mut self.phase, Phase::Ended(REQUEST_CANCELED_REASON.to_owned()));
         let deadline = Instant::now() + timeout;
         while let Some(index) = fork.unpublished_read_index() {
-            if fork.is_discarded() || !self.node.is_active_leader() || Instant::now() >= deadline {
+            if fork.is_discarded() || !self.node.is_active_leader() {
+                self.head_fork = None;
+                return Err(self.end_as_lost(UNREPLICATED_REASON));
+            }
+            if Instant::now() >= deadline {
                 self.head_fork = None;
                 return Err(self.end_with_reason(UNREPLICATED_REASON));
             }
@@ -686,7 +695,23 @@ impl InteractiveTransaction {
             return Err(self.end_with_reason(&Error::WriteTimeout.to_string()));
         };
         cancel.0 = None;
-        executed?.map_err(|reason| self.end_with_reason(&reason))
+        executed?.map_err(|reason| self.end_after_fork_error(&reason))
+    }
+
+    /// Ends the transaction after its fork could not run a statement.
+    fn end_after_fork_error(&mut self, reason: &str) -> Error {
+        // The unpublished entries that a fork includes are discarded when this node loses leadership.
+        if self.head_fork.as_ref().is_some_and(ForkHandle::is_discarded) {
+            self.end_as_lost(reason)
+        } else {
+            self.end_with_reason(reason)
+        }
+    }
+
+    /// Ends the transaction because this node has lost leadership, and returns an error with the reason.
+    fn end_as_lost(&mut self, reason: &str) -> Error {
+        self.phase = Phase::Ended(reason.to_owned());
+        Error::TransactionLost(reason.to_owned())
     }
 
     /// Ends the transaction and returns an error with the reason.
@@ -763,7 +788,7 @@ impl InteractiveTransaction {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::TransactionAborted`] if the data that the transaction read may have been out of date. The
+    /// Returns [`Error::TransactionLost`] if the data that the transaction read may have been out of date. The
     /// transaction is rolled back regardless.
     pub fn rollback(mut self, timeout: Duration) -> BoxFuture<'static, Result<(), Error>> {
         Box::pin(async move {
@@ -794,7 +819,7 @@ impl InteractiveTransaction {
         if confirmed.is_ok() && term == unconfirmed_term {
             Ok(())
         } else {
-            Err(self.end_with_reason(UNCONFIRMED_REASON))
+            Err(self.end_as_lost(UNCONFIRMED_REASON))
         }
     }
 

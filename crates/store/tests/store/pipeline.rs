@@ -149,7 +149,7 @@ async fn write_that_a_failover_loses_is_never_visible() {
     let lost = start_write(&old, "UPDATE t SET n='lost' WHERE id=1").await;
     let mut transaction = begin_immediate(&old).await;
     let seen = run(&mut transaction, "SELECT n FROM t WHERE id=1").await;
-    assert!(matches!(seen, Err(Error::TransactionAborted(_))), "{seen:?}");
+    assert!(matches!(seen, Err(Error::TransactionLost(_))), "{seen:?}");
     let read = async || {
         query(&old, "SELECT n FROM t WHERE id=1", ReadLevel::None)
             .await

@@ -265,7 +265,7 @@ async fn lock_holder_that_commits_no_write_confirms_leadership_at_its_end() {
         } else {
             transaction.rollback(TIMEOUT).await
         };
-        assert!(matches!(ended, Err(Error::TransactionAborted(_))), "{ended:?}");
+        assert!(matches!(ended, Err(Error::TransactionLost(_))), "{ended:?}");
     }
 }
 

@@ -356,6 +356,7 @@ async fn resent_statement_aborts_an_open_transaction() {
     );
     let (_, response) = send_pipeline(&server, "a", "resend", &body).await;
     assert_eq!(response["results"][0]["error"]["code"], "TRANSACTION_TIMEOUT");
+    assert_eq!(response["results"][0]["error"]["reason_code"], "TRANSACTION_LOST");
     let committed = post_pipeline(&server, &response["baton"], json!([execute("COMMIT")])).await;
     assert_eq!(committed["results"][0]["error"]["code"], "TRANSACTION_TIMEOUT");
     assert_eq!(read_values(&server).await, "");
@@ -559,4 +560,63 @@ async fn an_unmarked_resend_does_not_repeat_a_write_that_follows_a_rejected_comm
         assert_eq!(response.status, status, "{}", response.body);
     }
     assert_eq!(read_values(&server).await, "1");
+}
+
+#[tokio::test]
+async fn a_transaction_that_timed_out_is_not_reported_as_lost() {
+    let server = start_server().await;
+    let endless = "WITH c(n) AS (VALUES(1) UNION ALL SELECT n + 1 FROM c) SELECT count(*) FROM c";
+    let body = make_pipeline(&format!("PRAGMA db_timeout=10; BEGIN; {endless}"));
+    let (_, response) = send_pipeline(&server, "a", "first", &body).await;
+    assert_eq!(result_codes(&response), ["ok", "ok", "TRANSACTION_TIMEOUT"]);
+    assert_eq!(response["results"][2]["error"].get("reason_code"), None);
+}
+
+#[tokio::test]
+async fn a_stopping_node_finishes_open_transactions_and_rejects_new_ones() {
+    let server = start_server().await;
+    let open = post_pipeline(&server, &Value::Null, json!([execute("BEGIN")])).await;
+    assert!(!server.service().drain_transactions(tokio::time::Instant::now()).await);
+
+    let transaction = make_pipeline("SELECT 1; BEGIN; INSERT INTO t VALUES(9); COMMIT; INSERT INTO t VALUES(9)");
+    assert_eq!(server.post("/v2/pipeline", &transaction.to_string()).await.status, 503);
+    assert_eq!(server.post("/db/transaction", "").await.status, 503);
+    let begin = make_pipeline("BEGIN");
+    assert_eq!(send_pipeline(&server, "a", "first", &begin).await.0, 503);
+    assert_eq!(send_pipeline(&server, "a", "resend", &begin).await.0, 504);
+    // Status 503 would deny the first write. The write that was meant for the transaction must not commit by itself.
+    let script = ["INSERT INTO t VALUES(1)", "BEGIN", "INSERT INTO t VALUES(9)"].map(execute);
+    let response = post_pipeline(&server, &Value::Null, json!(script)).await;
+    assert_eq!(result_codes(&response), ["ok", "SQLITE_BUSY", "SQLITE_ABORT"]);
+
+    let rest = ["INSERT INTO t VALUES(2)", "COMMIT"].map(execute);
+    let response = post_pipeline(&server, &open["baton"], json!(rest)).await;
+    assert_eq!(result_codes(&response), ["ok", "ok"]);
+    assert!(server.service().drain_transactions(tokio::time::Instant::now()).await);
+    assert_eq!(read_values(&server).await, "1,2");
+}
+
+#[tokio::test]
+async fn reads_accept_the_consistency_parameters() {
+    let server = TestServer::without_leader().await;
+    let pipeline = make_pipeline("SELECT 42").to_string();
+    let batch = json!({ "batch": { "steps": [batch_step("SELECT 42", Value::Null)] } }).to_string();
+    for (path, body) in [
+        ("/v3/pipeline", &pipeline),
+        ("/v3/cursor", &batch),
+        ("/v1/batch", &batch),
+    ] {
+        for (parameters, expected) in [
+            ("", "SQLITE_BUSY"),
+            ("level=none", r#""value":"42""#),
+            ("level=none&freshness=1ms", "stale read"),
+        ] {
+            let response = server.post(&format!("{path}?timeout=100ms&{parameters}"), body).await;
+            assert!(
+                response.body.contains(expected),
+                "{path}?{parameters}: {}",
+                response.body
+            );
+        }
+    }
 }
