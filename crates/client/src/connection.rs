@@ -19,6 +19,8 @@ use crate::settings::Credentials;
 /// A connection to one of several nodes, which is opened by the first request. It never retries a request.
 pub struct Connection {
     nodes: NodeList,
+    /// The path prefix, without a trailing slash.
+    prefix: String,
     authorization: Option<String>,
     sender: Option<SendRequest<Full<Bytes>>>,
 }
@@ -29,9 +31,17 @@ impl Connection {
     pub fn new(hosts: &[String], first: usize, credentials: Option<&Credentials>) -> Connection {
         Connection {
             nodes: NodeList::new(hosts, first % hosts.len()),
+            prefix: String::new(),
             authorization: credentials.map(Credentials::header_value),
             sender: None,
         }
+    }
+
+    /// Adds `prefix`, such as `/quorlite/`, to the path of each request.
+    #[must_use]
+    pub fn with_prefix(mut self, prefix: &str) -> Connection {
+        prefix.trim_end_matches('/').clone_into(&mut self.prefix);
+        self
     }
 
     /// Returns the index of the host that receives the next request.
@@ -49,7 +59,11 @@ impl Connection {
     pub async fn post(&mut self, path: &'static str, body: Bytes) -> Result<(StatusCode, Bytes), TransportError> {
         let lost = |error: &dyn std::error::Error| TransportError::ConnectionLost(root_cause(error));
         let host = self.nodes.current_host();
-        let mut request = Request::post(Uri::from_static(path))
+        let request = match self.prefix.as_str() {
+            "" => Request::post(Uri::from_static(path)),
+            prefix => Request::post(format!("{prefix}{path}")),
+        };
+        let mut request = request
             .header(HOST, host)
             .header(CONTENT_TYPE, HeaderValue::from_static("application/json"));
         if let Some(authorization) = &self.authorization {

@@ -16,8 +16,9 @@ mod timeout;
 pub use crate::connection::Connection;
 pub use crate::hint::{CREDENTIALS_HINT, add_connection_hint};
 pub use crate::nodes::{MEMBERS_PATH, Member, NodePool, parse_members};
-pub use crate::retry::{AttemptFailure, Retry, RetryPolicy, TransportError};
+pub use crate::retry::{AttemptFailure, Retry, RetryPolicy, TransportError, VERSION_HEADER, is_gateway_error};
 pub use crate::settings::{
-    ClientSettings, ClientTlsOptions, Credentials, Endpoints, PORT_DEFAULT, Scheme, SettingsError, split_host_port,
+    ClientSettings, ClientTlsOptions, ConnectionTimeouts, Credentials, Endpoints, PORT_DEFAULT, Scheme, SettingsError,
+    split_host_port,
 };
 pub use crate::timeout::AdaptiveTimeout;

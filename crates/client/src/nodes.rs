@@ -23,7 +23,8 @@ use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 
 use crate::hint::{CREDENTIALS_HINT, add_connection_hint};
-use crate::settings::{ClientSettings, SettingsError};
+use crate::retry::{VERSION_HEADER, is_gateway_error};
+use crate::settings::{ClientSettings, ConnectionTimeouts, SettingsError};
 use crate::timeout::AdaptiveTimeout;
 
 #[cfg(test)]
@@ -51,10 +52,6 @@ const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 /// Delay between two refreshes of the cluster membership by [`NodePool::monitor`].
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(10);
-/// Maximum age of [`NodePool::recent_log_index`]. A client sends this index with each idempotency key. The index must
-/// be recent, because a node rejects a retry if idempotency keys that were stored after that index may already have
-/// been evicted.
-const LOG_INDEX_AGE_MAX: Duration = Duration::from_secs(600);
 
 const NO_KEYS_WARNING: &str = "could not confirm that the server is Quorlite, which is required to retry writes safely; a write whose \
      response is lost will not be retried";
@@ -62,7 +59,7 @@ const NO_KEYS_WARNING: &str = "could not confirm that the server is Quorlite, wh
 /// The nodes of one cluster, each identified by its `HOST:PORT`, and an HTTP client to reach them.
 pub struct NodePool {
     http: reqwest::Client,
-    /// A client with [`SLOW_CONNECT_TIMEOUT`], which is created on first use.
+    /// A client with longer timeouts, which is created on first use.
     slow_http: OnceLock<reqwest::Client>,
     connect_timeout: Duration,
     settings: ClientSettings,
@@ -75,11 +72,11 @@ impl NodePool {
     /// # Errors
     ///
     /// Fails if a certificate, a key or a proxy variable is unusable.
-    pub fn new(settings: ClientSettings, connect_timeout: Duration) -> Result<NodePool, SettingsError> {
+    pub fn new(settings: ClientSettings, timeouts: ConnectionTimeouts) -> Result<NodePool, SettingsError> {
         Ok(NodePool {
-            http: settings.build_http_client(connect_timeout)?,
+            http: settings.build_http_client(timeouts)?,
             slow_http: OnceLock::new(),
-            connect_timeout,
+            connect_timeout: timeouts.connect,
             nodes: watch::Sender::new(NodeList::new(&settings.endpoints.hosts, 0)),
             settings,
         })
@@ -127,6 +124,11 @@ impl NodePool {
         }
     }
 
+    /// Like [`Self::anonymous_request`], for an upload that the node may stop reading for a while.
+    pub fn anonymous_upload(&self, method: Method, url: &str) -> RequestBuilder {
+        self.slow_http().request(method, url)
+    }
+
     /// Sends a request of this pool. If connecting times out, later requests to that node get a longer connect timeout.
     pub async fn send(&self, request: RequestBuilder) -> reqwest::Result<Response> {
         request.send().await.inspect_err(|error| {
@@ -165,9 +167,10 @@ impl NodePool {
     fn slow_http(&self) -> &reqwest::Client {
         self.slow_http.get_or_init(|| {
             // This fails only if a certificate file has become unusable since `self.http` was built from it.
-            let built = self
-                .settings
-                .build_http_client(self.connect_timeout.max(SLOW_CONNECT_TIMEOUT));
+            let built = self.settings.build_http_client(ConnectionTimeouts {
+                connect: self.connect_timeout.max(SLOW_CONNECT_TIMEOUT),
+                dead_peer: ConnectionTimeouts::DEAD_PEER_TOLERANT,
+            });
             built.unwrap_or_else(|_| self.http.clone())
         })
     }
@@ -177,16 +180,9 @@ impl NodePool {
         self.nodes.send_modify(|nodes| nodes.fail_over_from(host));
     }
 
-    /// Returns a log index that the cluster has reached recently, to send with a new idempotency key. Returns `None` if
-    /// no recent index is known, e.g. because the user does not have the `status` permission.
-    pub fn recent_log_index(&self) -> Option<u64> {
-        let (index, fetched_at) = self.nodes.borrow().log_index?;
-        (fetched_at.elapsed() < LOG_INDEX_AGE_MAX).then_some(index)
-    }
-
     /// Returns whether the servers are known to support idempotency keys, which rqlite ignores.
     pub fn supports_idempotency_keys(&self) -> bool {
-        self.recent_log_index().is_some() || self.nodes.borrow().is_quorlite
+        self.nodes.borrow().is_quorlite
     }
 
     /// Checks whether the current node runs Quorlite. `/version` requires no permission, and rqlite does not have it.
@@ -230,21 +226,40 @@ impl NodePool {
         let can_discover = endpoints.prefix == "/" && members.len() > 1;
         let voters = members.iter().filter(|member| member.voter && can_discover);
         let voters = voters.map(|member| (member.id.as_str(), member.api_addr.strip_prefix(&scheme)));
-        let index = members.iter().filter_map(|member| member.applied_index).max();
         self.nodes.send_modify(|nodes| {
-            nodes.log_index = index.map(|index| (index, Instant::now()));
+            // rqlite does not report this field.
+            nodes.is_quorlite |= members.iter().any(|member| member.applied_index.is_some());
             nodes.set_voters(&endpoints.hosts, voters);
         });
     }
 
-    /// Waits until [`Self::monitor`] finds `host` unresponsive and another node ready.
-    pub async fn wait_until_unresponsive(&self, host: &str) {
-        let should_fail_over = |nodes: &NodeList| {
-            let is_unresponsive = |node: &Node| node.host == host && node.health == Health::Unresponsive;
-            nodes.all.iter().any(is_unresponsive) && nodes.all.iter().any(|node| node.health == Health::Ready)
+    /// Waits until [`Self::monitor`] finds `host` unresponsive, and returns when that happened. While no other node is
+    /// ready, the host has up to `recovery_timeout` to respond again.
+    pub async fn wait_until_unresponsive(&self, host: &str, recovery_timeout: Duration) -> Instant {
+        let is_unresponsive = |nodes: &NodeList| {
+            let mut all = nodes.all.iter();
+            all.any(|node| node.host == host && node.health == Health::Unresponsive)
         };
-        // `wait_for` fails only if the channel's sender is dropped, which cannot happen because `self` owns the sender.
-        let _ = self.nodes.subscribe().wait_for(should_fail_over).await;
+        let has_changed =
+            |nodes: &NodeList| !is_unresponsive(nodes) || nodes.all.iter().any(|node| node.health == Health::Ready);
+        let mut nodes = self.nodes.subscribe();
+        loop {
+            // `wait_for` fails only if the channel's sender is dropped, which cannot happen because `self` owns it.
+            let _ = nodes.wait_for(is_unresponsive).await;
+            let since = Instant::now();
+            let _ = tokio::time::timeout(recovery_timeout, nodes.wait_for(has_changed)).await;
+            if is_unresponsive(&nodes.borrow()) {
+                return since;
+            }
+        }
+    }
+
+    /// Returns whether a node, as opposed to a gateway in front of it, responds at `host`. The node does not have to be
+    /// ready.
+    pub async fn reaches_node(&self, host: &str) -> bool {
+        let request = self.request(Method::GET, &self.url(host, "readyz?noleader"));
+        let response = self.send(request.timeout(self.health_check_timeout(host))).await;
+        response.is_ok_and(|response| response.headers().contains_key(VERSION_HEADER))
     }
 
     /// Waits until [`Self::monitor`] has checked the health of every configured node once, and has tried to discover
@@ -438,6 +453,7 @@ impl NodePool {
         });
         match response.status() {
             StatusCode::SERVICE_UNAVAILABLE => Health::Unready,
+            status if is_gateway_error(status, response.headers()) => Health::Unready,
             _ => Health::Ready,
         }
     }
@@ -484,8 +500,6 @@ pub(crate) struct NodeList {
     voter_hosts: HashMap<String, String>,
     /// When each node was last slow to connect or respond, by the authority of its URL.
     slow_hosts: HashMap<String, Instant>,
-    /// A log index that the cluster has reached, and when it was fetched.
-    log_index: Option<(u64, Instant)>,
     /// Whether a node has identified itself as Quorlite.
     is_quorlite: bool,
     /// True once the first round of health checks and discovery has finished.
@@ -499,7 +513,6 @@ impl NodeList {
             current,
             voter_hosts: HashMap::new(),
             slow_hosts: HashMap::new(),
-            log_index: None,
             is_quorlite: false,
             is_initialized: false,
         }

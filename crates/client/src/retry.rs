@@ -5,10 +5,14 @@
 //! * A write that may have been applied is resent only with an idempotency key (invariant D9).
 //! * A request is not executed again after two attempts in which a node failed before it responded. The request itself
 //!   may have caused those crashes, and further attempts could take down one node after another.
+//! * A gateway's error counts as such a failure, because it may hide a crash. The request is then not sent again until a
+//!   node has responded to a probe, so that a gateway without a healthy node does not use up the second attempt.
 
 use std::time::{Duration, Instant};
 
 use common::{Backoff, root_cause};
+use reqwest::StatusCode;
+use reqwest::header::HeaderMap;
 
 use crate::hint::add_connection_hint;
 
@@ -26,6 +30,19 @@ const LOST_ATTEMPT_BACKOFF_MIN: Duration = Duration::from_millis(100);
 
 /// A request is not executed again after this many attempts have failed with [`AttemptFailure::Lost`].
 const LOST_ATTEMPTS_MAX: u32 = 2;
+
+/// The header that distinguishes a node's response from a gateway's.
+pub const VERSION_HEADER: &str = "x-rqlite-version";
+
+/// Returns whether a response is an error that a gateway, such as a load balancer, has generated. Such a response says
+/// nothing about a write. For example, Envoy responds with 503 if its connection breaks after the node has committed.
+pub fn is_gateway_error(status: StatusCode, headers: &HeaderMap) -> bool {
+    let is_upstream_failure = matches!(
+        status,
+        StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT
+    );
+    is_upstream_failure && !headers.contains_key(VERSION_HEADER)
+}
 
 /// Why a request received no complete response.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -63,6 +80,8 @@ pub enum AttemptFailure {
     Timeout,
     /// The outcome is unknown because a node failed while it was handling the attempt.
     Lost,
+    /// A gateway responded instead of a node; see [`is_gateway_error`]. This counts as [`Self::Lost`].
+    Gateway,
 }
 
 /// When a request can safely be resent.
@@ -114,7 +133,7 @@ impl Retry {
         self.failed_attempts = self.failed_attempts.saturating_add(1);
         self.is_outcome_unknown |= failure != AttemptFailure::NoEffect;
         let mut delay = self.backoff.next_delay();
-        if failure == AttemptFailure::Lost {
+        if matches!(failure, AttemptFailure::Lost | AttemptFailure::Gateway) {
             self.lost_attempts += 1;
             delay = delay.max(LOST_ATTEMPT_BACKOFF_MIN);
         }
@@ -123,8 +142,27 @@ impl Retry {
             RetryPolicy::WithPrivateKey => true,
             RetryPolicy::IfNoEffect => !self.is_outcome_unknown,
         };
-        let elapsed = self.first_failed_at.get_or_insert_with(Instant::now).elapsed();
-        (is_safe && elapsed + delay < self.timeout).then_some(delay)
+        self.start_timeout(Instant::now());
+        (is_safe && delay < self.time_remaining()).then_some(delay)
+    }
+
+    /// Records a probe that no node responded to, which is not an attempt. Returns the delay before the next probe, or
+    /// `None` if it would start after the timeout.
+    pub fn next_probe_delay(&mut self) -> Option<Duration> {
+        self.start_timeout(Instant::now());
+        let delay = self.backoff.next_delay();
+        (delay < self.time_remaining()).then_some(delay)
+    }
+
+    /// Starts the timeout at `failed_at`, unless it is already running.
+    pub fn start_timeout(&mut self, failed_at: Instant) {
+        self.first_failed_at.get_or_insert(failed_at);
+    }
+
+    /// Returns the part of the timeout that has not elapsed.
+    pub fn time_remaining(&self) -> Duration {
+        let elapsed = self.first_failed_at.map_or(Duration::ZERO, |at| at.elapsed());
+        self.timeout.saturating_sub(elapsed)
     }
 
     /// Returns the number of attempts so far, which is also the number of the next attempt.

@@ -84,6 +84,14 @@ impl Scheme {
         }
     }
 
+    /// Returns the port of a URL that has this scheme and no port.
+    fn url_port_default(self) -> u16 {
+        match self {
+            Scheme::Http => PORT_DEFAULT,
+            Scheme::Https => 443,
+        }
+    }
+
     /// Returns the scheme as it appears in a URL.
     pub fn name(self) -> &'static str {
         match self {
@@ -114,41 +122,89 @@ impl Endpoints {
         }
     }
 
-    /// Parses `[SCHEME:]//HOST[:PORT]` or `HOST[:PORT]`, optionally followed by more comma-separated hosts.
-    pub fn parse(text: &str) -> Result<Endpoints, String> {
-        let (text, others) = text.split_once(',').unwrap_or((text, ""));
-        let (scheme, rest) = text.split_once("//").unwrap_or(("", text));
-        let scheme = match scheme {
-            "" => Scheme::Http,
-            scheme => Scheme::parse(scheme.trim_end_matches(':')).ok_or("the URL scheme must be http or https")?,
-        };
-        let (host, port) = split_host_port(rest.trim_end_matches('/'))?;
-        if host.is_empty() {
-            return Err("missing host".to_owned());
-        }
-        let mut endpoints = Endpoints::new(scheme, host, port.unwrap_or(PORT_DEFAULT));
-        endpoints.add_hosts(others, PORT_DEFAULT);
+    /// Parses `[SCHEME:]//HOST[:PORT][/PREFIX]` or `HOST[:PORT][/PREFIX]`, optionally followed by more comma-separated
+    /// hosts. The default port is 443 for `https://`, as in a browser, and [`PORT_DEFAULT`] otherwise.
+    ///
+    /// # Errors
+    ///
+    /// Returns the reason why `text` is invalid.
+    pub fn parse(text: &str) -> Result<Endpoints, &'static str> {
+        let (first, others) = text.split_once(',').unwrap_or((text, ""));
+        let first = Address::parse(first)?;
+        let scheme = first.scheme.unwrap_or(Scheme::Http);
+        let port = scheme.url_port_default();
+        let mut endpoints = Endpoints::new(scheme, first.host, first.port.unwrap_or(port));
+        endpoints.set_prefix(first.path)?;
+        endpoints.add_hosts(others, port)?;
         Ok(endpoints)
     }
 
     /// Appends the failover hosts in the comma-separated list `hosts`, skipping duplicates. `port` is used for any host
-    /// that does not specify a port.
-    pub fn add_hosts(&mut self, hosts: &str, port: u16) {
-        let hosts = hosts.split(',').map(str::trim).filter(|host| !host.is_empty());
-        for host in hosts {
-            let host = host
-                .split_once("//")
-                .map_or(host, |(_, host)| host)
-                .trim_end_matches('/');
-            let host = if host.rsplit_once(':').is_some_and(|(_, port)| !port.contains(']')) {
-                host.to_owned()
-            } else {
-                join_host_port(host, port)
-            };
+    /// that specifies neither a port nor a scheme.
+    ///
+    /// # Errors
+    ///
+    /// Returns the reason why one of the addresses is invalid.
+    pub fn add_hosts(&mut self, hosts: &str, port: u16) -> Result<(), &'static str> {
+        for text in hosts.split(',').map(str::trim).filter(|text| !text.is_empty()) {
+            let address = Address::parse(text)?;
+            self.set_prefix(address.path)?;
+            let port_default = address.scheme.map_or(port, Scheme::url_port_default);
+            let host = join_host_port(address.host, address.port.unwrap_or(port_default));
             if !self.hosts.contains(&host) {
                 self.hosts.push(host);
             }
         }
+        Ok(())
+    }
+
+    /// Sets the path prefix of all nodes. Does nothing if `path` is empty or `/`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `path` is not a plain URL path, or if a different prefix is already set.
+    pub fn set_prefix(&mut self, path: &str) -> Result<(), &'static str> {
+        if path.contains(['?', '#']) || !path.bytes().all(|byte| byte.is_ascii_graphic()) {
+            return Err("the path prefix cannot contain a query, a fragment or unescaped special characters");
+        }
+        let prefix = match path.trim_matches('/') {
+            "" => return Ok(()),
+            path => format!("/{path}/"),
+        };
+        if self.prefix != "/" && self.prefix != prefix {
+            return Err("all nodes must have the same path prefix");
+        }
+        self.prefix = prefix;
+        Ok(())
+    }
+}
+
+/// The parts of one node's address.
+struct Address<'t> {
+    scheme: Option<Scheme>,
+    host: &'t str,
+    port: Option<u16>,
+    path: &'t str,
+}
+
+impl<'t> Address<'t> {
+    fn parse(text: &'t str) -> Result<Self, &'static str> {
+        let (scheme, rest) = text.split_once("//").unwrap_or(("", text));
+        let scheme = match scheme {
+            "" => None,
+            name => Some(Scheme::parse(name.trim_end_matches(':')).ok_or("the URL scheme must be http or https")?),
+        };
+        let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
+        let (host, port) = split_host_port(authority)?;
+        if host.is_empty() {
+            return Err("missing host");
+        }
+        Ok(Address {
+            scheme,
+            host,
+            port,
+            path,
+        })
     }
 }
 
@@ -171,10 +227,24 @@ fn join_host_port(host: &str, port: u16) -> String {
     }
 }
 
-/// Idle time before the first TCP keepalive probe, and the interval between probes.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
-/// The connection is closed after this many unacknowledged keepalive probes.
+/// A connection is closed after this many unacknowledged keepalive probes.
 const KEEPALIVE_RETRIES: u32 = 3;
+
+/// The timeouts of a TCP connection. Neither limits how long a healthy node may take to respond.
+#[derive(Debug, Clone, Copy)]
+pub struct ConnectionTimeouts {
+    /// Timeout for establishing the connection, including the TLS handshake.
+    pub connect: Duration,
+    /// The connection is closed if the other machine acknowledges neither data nor keepalive probes for about this long,
+    /// e.g. because it has lost power. A health check cannot detect that if its connection leads to another machine, as
+    /// it can behind a Kubernetes Service. On Linux, this also limits how long the server may stop reading a request.
+    pub dead_peer: Duration,
+}
+
+impl ConnectionTimeouts {
+    /// A value for [`Self::dead_peer`] that tolerates a slow network, and a server that pauses during an upload.
+    pub const DEAD_PEER_TOLERANT: Duration = Duration::from_secs(30);
+}
 
 /// TLS settings: the trusted certificate authorities and the client certificate.
 #[derive(Debug, Clone, Default)]
@@ -196,9 +266,19 @@ impl ClientSettings {
     /// # Errors
     ///
     /// Fails if a certificate, a private key or a proxy environment variable is invalid or cannot be read.
-    pub(crate) fn build_http_client(&self, connect_timeout: Duration) -> Result<reqwest::Client, SettingsError> {
-        let builder = self.tls.create_client_builder(self.endpoints.scheme)?;
-        let built = builder.connect_timeout(connect_timeout).build();
+    pub(crate) fn build_http_client(&self, timeouts: ConnectionTimeouts) -> Result<reqwest::Client, SettingsError> {
+        let keepalive_interval = timeouts.dead_peer / KEEPALIVE_RETRIES;
+        let builder = self
+            .tls
+            .create_client_builder(self.endpoints.scheme)?
+            .connect_timeout(timeouts.connect)
+            .tcp_keepalive(keepalive_interval)
+            .tcp_keepalive_interval(keepalive_interval)
+            .tcp_keepalive_retries(KEEPALIVE_RETRIES);
+        // Keepalive probes are not sent while data is unacknowledged.
+        #[cfg(target_os = "linux")]
+        let builder = builder.tcp_user_timeout(timeouts.dead_peer);
+        let built = builder.build();
         built.map_err(|error| SettingsError(format!("could not create the HTTP client: {}", root_cause(&error))))
     }
 }
@@ -217,11 +297,6 @@ impl ClientTlsOptions {
         let mut builder = reqwest::Client::builder()
             .redirect(reqwest::redirect::Policy::none())
             .tcp_nodelay(true)
-            // Bulk transfers have no timeout. Without TCP keepalive, a download would hang forever if the server's
-            // machine lost power.
-            .tcp_keepalive(KEEPALIVE_INTERVAL)
-            .tcp_keepalive_interval(KEEPALIVE_INTERVAL)
-            .tcp_keepalive_retries(KEEPALIVE_RETRIES)
             .http1_only()
             .no_proxy()
             .tls_danger_accept_invalid_certs(self.is_insecure);

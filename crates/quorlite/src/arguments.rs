@@ -33,6 +33,14 @@ pub fn parse_duration(text: &str) -> Result<Duration, &'static str> {
     parsed.ok_or("expected a number of seconds or a duration such as 500ms or 1m30s")
 }
 
+/// Parses the value of `--prefix`.
+pub fn parse_prefix(text: &str) -> Result<String, &'static str> {
+    if !text.starts_with('/') || !text.ends_with('/') {
+        return Err("must begin and end with a slash");
+    }
+    Ok(text.to_owned())
+}
+
 /// Lets a boolean flag take an optional value, as in `--insecure=false`, which rqlite's tools accept.
 pub fn allow_boolean_value(flag: Arg) -> Arg {
     flag.action(ArgAction::Set)
@@ -50,7 +58,7 @@ pub fn allow_boolean_value(flag: Arg) -> Arg {
 #[derive(Args)]
 #[command(next_help_heading = "Connection options", mut_arg("insecure", allow_boolean_value))]
 pub struct ConnectionArguments {
-    /// Node to connect to (default: 127.0.0.1); additional hosts are used for failover.
+    /// Node to connect to (default: 127.0.0.1), or its URL; additional hosts are used for failover.
     #[arg(short = 'H', long, value_name = "HOST[:PORT],…")]
     host: Option<String>,
     /// HTTP port of the node (default: 4001).
@@ -65,6 +73,9 @@ pub struct ConnectionArguments {
         _ => Scheme::Http,
     }))]
     scheme: Option<Scheme>,
+    /// Path prefix to add to request URLs if the nodes are behind a reverse proxy, e.g. /quorlite/.
+    #[arg(short = 'P', long, value_name = "PATH", default_value = "/", value_parser = parse_prefix)]
+    prefix: String,
     #[command(flatten)]
     credentials: CredentialArguments,
     /// Do not verify the server's certificate.
@@ -112,8 +123,8 @@ impl ConnectionArguments {
         let invalid = |reason: &str| invalid_hosts_error("--host", hosts, reason);
         let mut endpoints = match (self.port, self.scheme, rqlite_host) {
             (None, None, Some(text)) if self.host.is_none() => parse_endpoints("RQLITE_HOST", &text)?,
-            (None, None, _) if hosts.contains("//") => parse_endpoints("--host", hosts)?,
-            _ if hosts.contains("//") => return Err(invalid("a URL cannot be combined with --scheme or --port")),
+            (None, None, _) if hosts.contains('/') => parse_endpoints("--host", hosts)?,
+            _ if hosts.contains('/') => return Err(invalid("a URL cannot be combined with --scheme or --port")),
             (port, scheme, _) => {
                 let (first, others) = hosts.split_once(',').unwrap_or((hosts, ""));
                 let (host, host_port) = split_host_port(first).map_err(invalid)?;
@@ -122,18 +133,24 @@ impl ConnectionArguments {
                 }
                 let port = port.unwrap_or(PORT_DEFAULT);
                 let mut endpoints = Endpoints::new(scheme.unwrap_or(Scheme::Http), host, host_port.unwrap_or(port));
-                endpoints.add_hosts(others, port);
+                endpoints.add_hosts(others, port).map_err(invalid)?;
                 endpoints
             }
         };
-        endpoints.add_hosts(self.alternatives.as_deref().unwrap_or_default(), PORT_DEFAULT);
+        let alternatives = self.alternatives.as_deref().unwrap_or_default();
+        endpoints
+            .add_hosts(alternatives, PORT_DEFAULT)
+            .map_err(|reason| invalid_hosts_error("--alternatives", alternatives, reason))?;
+        endpoints
+            .set_prefix(&self.prefix)
+            .map_err(|reason| invalid_hosts_error("--prefix", &self.prefix, reason))?;
         Ok(endpoints)
     }
 }
 
 /// Parses a list of node addresses. `source` is the option or environment variable that the list comes from.
 pub fn parse_endpoints(source: &str, text: &str) -> Result<Endpoints, UsageError> {
-    Endpoints::parse(text).map_err(|reason| invalid_hosts_error(source, text, &reason))
+    Endpoints::parse(text).map_err(|reason| invalid_hosts_error(source, text, reason))
 }
 
 /// Builds the error for an invalid list of node addresses. The message never includes a password from a URL.

@@ -24,7 +24,10 @@ use std::io::{self, Read, Write as _};
 use std::time::{Duration, Instant};
 
 use bytes::{Buf as _, Bytes};
-use client::{AdaptiveTimeout, ClientSettings, MEMBERS_PATH, NodePool, Scheme, add_connection_hint, parse_members};
+use client::{
+    AdaptiveTimeout, ClientSettings, ConnectionTimeouts, MEMBERS_PATH, NodePool, Scheme, add_connection_hint,
+    is_gateway_error, parse_members,
+};
 use reqwest::header::{CONTENT_TYPE, LOCATION};
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -75,9 +78,13 @@ impl ApiClient {
             .enable_all()
             .build()
             .map_err(ClientError::Runtime)?;
+        let timeouts = ConnectionTimeouts {
+            connect: CONNECT_TIMEOUT,
+            dead_peer: ConnectionTimeouts::DEAD_PEER_TOLERANT,
+        };
         Ok(ApiClient {
             runtime,
-            nodes: NodePool::new(settings, CONNECT_TIMEOUT)?,
+            nodes: NodePool::new(settings, timeouts)?,
             short_timeout: Cell::new(AdaptiveTimeout::new(SHORT_TIMEOUT_MIN, SHORT_TIMEOUT_MAX)),
             last_discovery: Cell::new(None),
             has_connected: Cell::new(false),
@@ -90,9 +97,9 @@ impl ApiClient {
         self.nodes.current_host()
     }
 
-    /// Returns the current node's base URL.
+    /// Returns the current node's base URL, which includes the path prefix and has no trailing slash.
     pub fn url(&self) -> String {
-        format!("{}://{}", self.nodes.settings().endpoints.scheme.name(), self.host())
+        self.nodes.url(&self.host(), "").trim_end_matches('/').to_owned()
     }
 
     /// Fetches the members of the cluster, and adds them to the nodes that are used for failover.
@@ -415,6 +422,10 @@ impl<'c> StreamedResponse<'c> {
     pub fn error_for_status(self) -> Result<StreamedResponse<'c>, ClientError> {
         match self.status() {
             StatusCode::OK => Ok(self),
+            // Like a lost connection, a gateway's error leaves the outcome of a write unknown.
+            status if is_gateway_error(status, self.response.headers()) => Err(ClientError::ConnectionLost(format!(
+                "a gateway responded with {status} instead of the server; the request may or may not have taken effect"
+            ))),
             status => {
                 let mut body = Vec::new();
                 // Ignore read errors, because a partial message is still useful.

@@ -25,15 +25,18 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::NodePool;
+use client::{ConnectionTimeouts, NodePool};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::arguments::{ConnectionArguments, parse_duration};
 use crate::proxy::forward::Forwarder;
 use crate::proxy::listener::Listener;
 
-/// Initial connect timeout. When it expires, the proxy tries the next node, and allows the slow node more time later.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// When the connect timeout expires, the proxy tries the next node, and allows the slow node more time later.
+const TIMEOUTS: ConnectionTimeouts = ConnectionTimeouts {
+    connect: Duration::from_secs(2),
+    dead_peer: Duration::from_secs(10),
+};
 
 /// Forward HTTP requests to an available node, with automatic failover.
 #[derive(clap::Args)]
@@ -56,7 +59,7 @@ pub struct ProxyArguments {
 pub fn main(arguments: &ProxyArguments) -> anyhow::Result<ExitCode> {
     let settings = arguments.connection.resolve()?;
     let listen = &arguments.listen;
-    let nodes = Arc::new(NodePool::new(settings.clone(), CONNECT_TIMEOUT)?);
+    let nodes = Arc::new(NodePool::new(settings.clone(), TIMEOUTS)?);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
         let listener = Listener::bind(listen)

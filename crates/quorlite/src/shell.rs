@@ -65,9 +65,6 @@ pub struct ShellArguments {
     /// Timeout for an HTTP response, e.g. 10s or 2m (default: 30s for queries, no timeout for writes).
     #[arg(short = 't', long, value_name = "DURATION", value_parser = parse_duration)]
     http_timeout: Option<Duration>,
-    /// Path prefix to add to request URLs if the nodes are behind a reverse proxy, e.g. /quorlite/.
-    #[arg(short = 'P', long, value_name = "PATH", default_value = "/")]
-    prefix: String,
     /// Print the version.
     #[arg(short = 'v', long = "version")]
     is_version: bool,
@@ -115,14 +112,7 @@ impl ShellArguments {
     }
 
     fn client_settings(&self) -> Result<ClientSettings, UsageError> {
-        if !self.prefix.starts_with('/') || !self.prefix.ends_with('/') {
-            return Err(UsageError(format!(
-                "--prefix: {:?} must begin and end with a slash",
-                self.prefix
-            )));
-        }
         let mut settings = self.connection.resolve()?;
-        settings.endpoints.prefix.clone_from(&self.prefix);
         settings.timeout = self.http_timeout.unwrap_or(settings.timeout);
         Ok(settings)
     }

@@ -18,7 +18,11 @@ fn make_pool(hosts: &str) -> NodePool {
         timeout: Duration::MAX,
         tls: ClientTlsOptions::default(),
     };
-    NodePool::new(settings, Duration::from_secs(1)).unwrap()
+    let timeouts = ConnectionTimeouts {
+        connect: Duration::from_secs(1),
+        dead_peer: ConnectionTimeouts::DEAD_PEER_TOLERANT,
+    };
+    NodePool::new(settings, timeouts).unwrap()
 }
 
 /// Sets the pool's members to voters with the given IDs and URLs, and returns the pool's hosts.
@@ -106,7 +110,7 @@ async fn late_response_to_a_health_check_extends_the_timeout() {
     let respond_when_overdue = async {
         let (mut socket, _) = listener.accept().await.unwrap();
         Request::read_async(&mut socket).await.unwrap();
-        pool.wait_until_unresponsive(&host).await;
+        pool.wait_until_unresponsive(&host, Duration::MAX).await;
         socket.write_all(&Response::new(200, "").encode()).await.unwrap();
     };
     let both = async { tokio::join!(pool.check_health(host.clone()), respond_when_overdue) };
@@ -131,4 +135,21 @@ async fn connect_timeout_is_extended_for_a_node_that_exceeded_it() {
         assert!(pool.send(request).await.unwrap_err().is_connect());
         assert_eq!(started.elapsed().as_secs(), expected_s);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_only_node_has_a_limited_time_to_recover() {
+    let pool = make_pool("a:1");
+    let change_health = async {
+        for health in [Health::Unresponsive, Health::Ready, Health::Unresponsive] {
+            tokio::time::sleep(Duration::from_secs(20)).await;
+            pool.nodes.send_if_modified(|nodes| nodes.record_health("a:1", health));
+        }
+    };
+    let started = tokio::time::Instant::now();
+    tokio::join!(
+        pool.wait_until_unresponsive("a:1", Duration::from_secs(30)),
+        change_health
+    );
+    assert_eq!(started.elapsed(), Duration::from_secs(90));
 }

@@ -71,11 +71,11 @@ fn parses_go_durations_and_seconds() {
 fn flags_override_the_environment() {
     for (line, environment, scheme, host, port) in [
         ("", None, Scheme::Http, "127.0.0.1", 4001),
-        ("", Some("https://db.lan"), Scheme::Https, "db.lan", 4001),
+        ("", Some("https://db.lan"), Scheme::Https, "db.lan", 443),
         ("-p 5001", Some("https://db.lan"), Scheme::Http, "127.0.0.1", 5001),
         ("-H db.lan:5901", None, Scheme::Http, "db.lan", 5901),
         ("", Some("db.lan:5901"), Scheme::Http, "db.lan", 5901),
-        ("-H https://db.lan", Some("other"), Scheme::Https, "db.lan", 4001),
+        ("-H https://db.lan", Some("other"), Scheme::Https, "db.lan", 443),
         ("-s https", None, Scheme::Https, "127.0.0.1", 4001),
     ] {
         assert_eq!(
@@ -92,12 +92,25 @@ fn flags_override_the_environment() {
 }
 
 #[test]
+fn prefix_comes_from_the_option_or_the_url() {
+    for (line, environment) in [
+        ("-P /ql/", None),
+        ("-H http://db/ql", None),
+        ("", Some("https://db/ql/")),
+    ] {
+        assert_eq!(endpoints(line, environment).unwrap().prefix, "/ql/", "{line}");
+    }
+}
+
+#[test]
 fn invalid_address_error_names_the_option() {
     for (line, environment, text) in [
         ("-s ftp", None, "--scheme"),
         ("-p http", None, "--port"),
         ("", Some("ftp://db.lan"), "RQLITE_HOST"),
         ("-H db:http", None, "invalid port"),
+        ("-H http://db/one -P /two/", None, "same path prefix"),
+        ("-P one", None, "--prefix"),
         ("-H db:1 -p 2", None, "--port"),
         ("-H http://db -p 2", None, "--port"),
     ] {

@@ -48,7 +48,8 @@ impl BenchConnection {
     /// Creates a connection to the address at index `node`, modulo the number of addresses.
     pub fn new(options: &BenchOptions, node: usize, timeout: Duration) -> BenchConnection {
         BenchConnection {
-            connection: Connection::new(&options.addresses, node, options.credentials.as_ref()),
+            connection: Connection::new(&options.addresses, node, options.credentials.as_ref())
+                .with_prefix(&options.prefix),
             timeout,
             body: Bytes::new(),
         }

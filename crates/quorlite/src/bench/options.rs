@@ -6,7 +6,7 @@ use clap::builder::{ArgPredicate, RangedU64ValueParser};
 use clap::{ArgAction, Parser, ValueEnum, value_parser};
 use client::Credentials;
 
-use crate::arguments::{CredentialArguments, UsageError, parse_duration};
+use crate::arguments::{CredentialArguments, UsageError, parse_duration, parse_prefix};
 
 /// The type of workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -104,6 +104,9 @@ pub struct BenchOptions {
     /// Node addresses; clients are distributed across them.
     #[arg(short, long, value_name = "HOST:PORT,…", action = ArgAction::Set, value_delimiter = ',', default_value = "127.0.0.1:4001")]
     pub addresses: Vec<String>,
+    /// Path prefix to add to request URLs if the nodes are behind a reverse proxy, e.g. /quorlite/.
+    #[arg(short = 'P', long, value_name = "PATH", default_value = "/", value_parser = parse_prefix)]
+    pub prefix: String,
     /// Number of connections, each with one request in flight.
     #[arg(short, long, value_name = "N", default_value = "1", value_parser = RangedU64ValueParser::<usize>::from(1..))]
     pub clients: usize,

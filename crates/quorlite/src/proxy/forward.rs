@@ -1,15 +1,15 @@
 //! Forwards a request to a node, retries it on other nodes if necessary, and returns the response to the client.
 //!
 //! A retry is triggered when no complete response arrives, or when an endpoint that accesses the database reports that
-//! the request was not executed or that its outcome is unknown.
+//! the request was not executed or that its outcome is unknown. `docs/connecting/retries.md` specifies the rules.
 
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use client::{AttemptFailure, NodePool, Retry, TransportError};
+use client::{AttemptFailure, NodePool, Retry, RetryPolicy, TransportError, VERSION_HEADER, is_gateway_error};
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full, StreamBody};
@@ -23,7 +23,9 @@ use serde::Deserialize;
 use tokio::sync::Semaphore;
 
 use crate::proxy::events::EventSplitter;
-use crate::proxy::request::{PendingRequest, is_dns_rebinding, read_body_prefix, remove_hop_by_hop_headers};
+use crate::proxy::request::{
+    KEY_SINCE_HEADER, PendingRequest, is_dns_rebinding, read_body_prefix, remove_hop_by_hop_headers,
+};
 
 /// Maximum total size of all buffered request bodies. When this limit is reached, new requests wait for memory to be
 /// released.
@@ -62,6 +64,8 @@ pub struct Forwarder {
     /// `key_counter`, which makes keys unique across proxy processes.
     key_base: u128,
     key_counter: AtomicU64,
+    /// The log index that is sent with each new key: the latest index that a node has provided, or else 1.
+    key_since: AtomicU64,
 }
 
 impl Forwarder {
@@ -82,6 +86,7 @@ impl Forwarder {
             buffer_budget: Arc::new(Semaphore::new(TOTAL_BUFFER_BYTES_MAX)),
             key_base: u128::from_le_bytes(random),
             key_counter: AtomicU64::new(0),
+            key_since: AtomicU64::new(1),
         })
     }
 
@@ -106,7 +111,7 @@ impl Forwarder {
             && let Some((host, _)) = response.body_mut().rest.take()
             && let Some((client, node)) = client_upgrade.zip(response.extensions_mut().remove::<OnUpgrade>())
         {
-            tokio::spawn(run_tunnel(Arc::clone(&self.nodes), host, client, node));
+            tokio::spawn(run_tunnel(Arc::clone(&self), host, client, node));
         }
         match EventSplitter::for_response(response.headers()) {
             Some(splitter) if request.is_buffered => {
@@ -119,48 +124,30 @@ impl Forwarder {
         }
     }
 
-    /// Returns a new idempotency key and, if one is known, a recent log index. Returns `None` if the nodes may not
-    /// support idempotency keys.
-    ///
-    /// The key is a version 7 UUID. Without a log index, a node uses its timestamp to detect that the key has expired.
-    fn generate_key(&self) -> Option<(HeaderValue, Option<u64>)> {
+    /// Returns a new idempotency key, or `None` if the nodes may not support idempotency keys.
+    fn generate_key(&self) -> Option<HeaderValue> {
         if !self.nodes.supports_idempotency_keys() {
             return None;
         }
         let number = self.key_counter.fetch_add(1, Ordering::Relaxed);
-        let unique = format!("{:032x}", self.key_base.wrapping_add(number.into()));
-        let now = format!("{:012x}", UNIX_EPOCH.elapsed().unwrap_or_default().as_millis());
-        let high = &unique[14..17];
-        let middle = &unique[17..20];
-        let low = &unique[20..];
-        let key = HeaderValue::try_from(format!("{}-{}-7{high}-8{middle}-{low}", &now[..8], &now[8..]));
-        Some((key.ok()?, self.nodes.recent_log_index()))
+        HeaderValue::try_from(format!("{:032x}", self.key_base.wrapping_add(number.into()))).ok()
     }
 
     /// Sends `request` repeatedly until a node returns a response that needs no retry, or until `retry` allows no
     /// further attempt.
     async fn send_with_retry(&self, request: &mut PendingRequest, mut retry: Retry) -> Response<NodeBody> {
+        // A client that resends its own request cannot know whether its earlier attempt failed at a gateway.
+        let mut needs_probe = request.is_resent_by_client();
         loop {
-            let host = self.nodes.current_host();
-            let received = tokio::select! {
-                received = self.send_to_node(&host, request, &retry) => Some(received),
-                () = self.nodes.wait_until_unresponsive(&host) => None,
-            };
-            let has_responded = matches!(received, Some(Ok(_)));
-            let (failure, response) = match received {
-                Some(Ok(response)) => match find_retryable_failure(&response) {
-                    Some(failure) if request.accesses_database() => (failure, response),
-                    _ => return response,
-                },
-                Some(Err(TransportError::Connect(reason))) => (AttemptFailure::NoEffect, unreachable_response(&reason)),
-                Some(Err(TransportError::ConnectionLost(_))) => (AttemptFailure::Lost, outcome_unknown_response(&host)),
-                None => (AttemptFailure::Timeout, outcome_unknown_response(&host)),
-            };
-            // Switch to another node, unless this node responded that the outcome of the request is unknown. Such a
-            // node has already detected that the leader failed, whereas other nodes may not have detected it yet.
-            if !(has_responded && failure == AttemptFailure::Lost) {
-                self.nodes.fail_over_from(&host);
+            if needs_probe && !self.wait_for_node(&mut retry).await {
+                return text_response(StatusCode::BAD_GATEWAY, OUTCOME_UNKNOWN_MESSAGE);
             }
+            let host = self.nodes.current_host();
+            let (failure, response) = match self.attempt(&host, request, &mut retry).await {
+                Ok(response) => return response,
+                Err(failed) => failed,
+            };
+            needs_probe |= failure == AttemptFailure::Gateway;
             match retry.next_delay(failure) {
                 Some(delay) if request.is_buffered => tokio::time::sleep(delay).await,
                 // This attempt had no effect, but an earlier one may have.
@@ -174,16 +161,88 @@ impl Forwarder {
         }
     }
 
+    /// Probes the hosts until a node responds at the current host. Returns false if `retry` times out first.
+    async fn wait_for_node(&self, retry: &mut Retry) -> bool {
+        loop {
+            let host = self.nodes.current_host();
+            let started_at = Instant::now();
+            if self.nodes.reaches_node(&host).await {
+                return true;
+            }
+            self.nodes.fail_over_from(&host);
+            retry.start_timeout(started_at);
+            match retry.next_probe_delay() {
+                Some(delay) => tokio::time::sleep(delay).await,
+                None => return false,
+            }
+        }
+    }
+
+    /// Makes one attempt, and selects the node for the next one if it fails. An error contains the response that the
+    /// client receives if there is no further attempt.
+    async fn attempt(
+        &self,
+        host: &str,
+        request: &mut PendingRequest,
+        retry: &mut Retry,
+    ) -> Result<Response<NodeBody>, (AttemptFailure, Response<NodeBody>)> {
+        let received = tokio::select! {
+            received = self.send_with_fresh_index(host, request, retry) => Ok(received),
+            since = self.nodes.wait_until_unresponsive(host, retry.time_remaining()) => Err(since),
+        };
+        let failed = match received {
+            Ok(Ok(response)) if !request.accesses_database() => return Ok(response),
+            Ok(Ok(response)) => match find_retryable_failure(request, &response) {
+                None => return Ok(response),
+                // Stay with this node. It has already detected that the leader failed, whereas other nodes may not have.
+                Some(AttemptFailure::Lost) => return Err((AttemptFailure::Lost, response)),
+                Some(AttemptFailure::Gateway) => (AttemptFailure::Gateway, gateway_error_response(host, &response)),
+                Some(failure) => (failure, response),
+            },
+            Ok(Err(TransportError::Connect(reason))) => (AttemptFailure::NoEffect, unreachable_response(&reason)),
+            Ok(Err(TransportError::ConnectionLost(_))) => (AttemptFailure::Lost, outcome_unknown_response(host)),
+            Err(unresponsive_since) => {
+                retry.start_timeout(unresponsive_since);
+                (AttemptFailure::Timeout, outcome_unknown_response(host))
+            }
+        };
+        self.nodes.fail_over_from(host);
+        Err(failed)
+    }
+
+    /// Sends `request`, and sends it again at once if the node requires a newer log index with the proxy's key.
+    async fn send_with_fresh_index(
+        &self,
+        host: &str,
+        request: &mut PendingRequest,
+        retry: &Retry,
+    ) -> Result<Response<NodeBody>, TransportError> {
+        let response = self.send_to_node(host, request, retry).await?;
+        if has_stale_index(request, &response) {
+            return self.send_to_node(host, request, retry).await;
+        }
+        Ok(response)
+    }
+
     async fn send_to_node(
         &self,
         host: &str,
         request: &mut PendingRequest,
         retry: &Retry,
     ) -> Result<Response<NodeBody>, TransportError> {
-        let (headers, body) = request.start_attempt(retry);
+        let (headers, body) = request.start_attempt(retry, self.key_since.load(Ordering::Relaxed));
         let url = self.nodes.url(host, &request.target());
-        let sending = self.nodes.anonymous_request(request.head.method.clone(), &url);
+        let method = request.head.method.clone();
+        let sending = if request.is_upload() {
+            self.nodes.anonymous_upload(method, &url)
+        } else {
+            self.nodes.anonymous_request(method, &url)
+        };
         let (mut head, body) = Response::from(self.nodes.send(sending.headers(headers).body(body)).await?).into_parts();
+        let key_since = head.headers.get(&KEY_SINCE_HEADER);
+        if let Some(index) = key_since.and_then(|value| value.to_str().ok()?.parse().ok()) {
+            self.key_since.store(index, Ordering::Relaxed);
+        }
         let is_upgrade = head.status == StatusCode::SWITCHING_PROTOCOLS;
         if !is_upgrade {
             remove_hop_by_hop_headers(&mut head.headers);
@@ -206,7 +265,7 @@ impl Forwarder {
                 let frame = frame.transpose().map_err(|_| AttemptFailure::Lost)?;
                 Ok(frame.map(|frame| frame.into_data().unwrap_or_default()))
             }
-            () = self.nodes.wait_until_unresponsive(host) => Err(AttemptFailure::Timeout),
+            _ = self.nodes.wait_until_unresponsive(host, self.retry_timeout) => Err(AttemptFailure::Timeout),
         }
     }
 
@@ -282,7 +341,7 @@ impl EventStream {
 }
 
 /// Copies the bytes of a WebSocket in both directions, until either side closes it or the node becomes unresponsive.
-async fn run_tunnel(nodes: Arc<NodePool>, host: String, client: OnUpgrade, node: OnUpgrade) {
+async fn run_tunnel(forwarder: Arc<Forwarder>, host: String, client: OnUpgrade, node: OnUpgrade) {
     let Ok((client, node)) = tokio::try_join!(client, node) else {
         return;
     };
@@ -290,12 +349,19 @@ async fn run_tunnel(nodes: Arc<NodePool>, host: String, client: OnUpgrade, node:
     let mut node = TokioIo::new(node);
     tokio::select! {
         _ = tokio::io::copy_bidirectional(&mut client, &mut node) => {}
-        () = nodes.wait_until_unresponsive(&host) => {}
+        _ = forwarder.nodes.wait_until_unresponsive(&host, forwarder.retry_timeout) => {}
     }
 }
 
-/// Returns the failure that a node's response reports, if another attempt could succeed.
-fn find_retryable_failure(response: &Response<NodeBody>) -> Option<AttemptFailure> {
+/// Returns whether a node has rejected the log index that the proxy sent with its own key.
+fn has_stale_index(request: &PendingRequest, response: &Response<NodeBody>) -> bool {
+    request.policy == RetryPolicy::WithPrivateKey
+        && response.status() == StatusCode::PRECONDITION_FAILED
+        && response.headers().contains_key(&KEY_SINCE_HEADER)
+}
+
+/// Returns the failure that a response reports, if another attempt could succeed.
+fn find_retryable_failure(request: &PendingRequest, response: &Response<NodeBody>) -> Option<AttemptFailure> {
     /// The top-level `code` field is present only if the request as a whole failed.
     #[derive(Deserialize)]
     struct Failure<'a> {
@@ -303,6 +369,9 @@ fn find_retryable_failure(response: &Response<NodeBody>) -> Option<AttemptFailur
     }
     let NodeBody { buffered, rest } = response.body();
     match response.status() {
+        status if is_gateway_error(status, response.headers()) => return Some(AttemptFailure::Gateway),
+        _ if !response.headers().contains_key(VERSION_HEADER) => return None,
+        _ if has_stale_index(request, response) => return Some(AttemptFailure::NoEffect),
         StatusCode::SERVICE_UNAVAILABLE => return Some(AttemptFailure::NoEffect),
         StatusCode::BAD_GATEWAY => return Some(AttemptFailure::Lost),
         StatusCode::GATEWAY_TIMEOUT => return Some(AttemptFailure::Timeout),
@@ -333,11 +402,22 @@ fn outcome_unknown_response(host: &str) -> Response<NodeBody> {
     text_response(StatusCode::BAD_GATEWAY, &text)
 }
 
+/// Replaces a gateway's error, because the client would take status 503 to mean that the request had no effect.
+fn gateway_error_response(host: &str, response: &Response<NodeBody>) -> Response<NodeBody> {
+    let status = response.status().as_u16();
+    let text =
+        format!("the gateway at {host} responded with status {status}: the request may or may not have taken effect\n");
+    text_response(StatusCode::BAD_GATEWAY, &text)
+}
+
+/// Builds a response of the proxy itself. Its status means the same as a node's, so it has a node's version header.
 fn text_response(status: StatusCode, message: &str) -> Response<NodeBody> {
     let buffered = Bytes::from(message.to_owned());
     let mut response = Response::new(NodeBody { buffered, rest: None });
     *response.status_mut() = status;
     let plain = HeaderValue::from_static("text/plain; charset=utf-8");
     response.headers_mut().insert(CONTENT_TYPE, plain);
+    let version = HeaderValue::from_static(concat!("v", env!("CARGO_PKG_VERSION")));
+    response.headers_mut().insert(VERSION_HEADER, version);
     response
 }

@@ -32,8 +32,8 @@ static IDEMPOTENCY_KEY_HEADER: HeaderName = HeaderName::from_static("idempotency
 static PROXY_KEY_HEADER: HeaderName = HeaderName::from_static("x-quorlite-proxy-key");
 /// The header that carries a log index from before the write was first sent. Nodes eventually evict old idempotency
 /// keys. If a node may have evicted keys that were stored after that index, it rejects the retry instead of possibly
-/// running the write twice.
-static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-since");
+/// running the write twice. A node's response carries an index for later requests.
+pub static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-since");
 /// The header that describes the attempt to the node:
 ///
 /// * `first`: no earlier attempt has had an effect.
@@ -76,13 +76,12 @@ pub struct PendingRequest {
 
 impl PendingRequest {
     /// Buffers the body if it is small enough. `budget` has one permit for each byte that may be buffered. If the
-    /// request needs an idempotency key and has none, `generate_key` provides the key and, if one is known, a recent
-    /// log index. It returns `None` if the nodes may not support keys.
+    /// request needs an idempotency key and has none, `generate_key` provides the key. It returns `None` if the nodes may not support keys.
     pub async fn read(
         mut head: Parts,
         body: Incoming,
         budget: &Arc<Semaphore>,
-        generate_key: impl FnOnce() -> Option<(HeaderValue, Option<u64>)>,
+        generate_key: impl FnOnce() -> Option<HeaderValue>,
     ) -> Result<PendingRequest, hyper::Error> {
         let mut policy = choose_retry_policy(&head);
         let is_websocket = is_websocket_upgrade(&head);
@@ -90,15 +89,6 @@ impl PendingRequest {
         if is_websocket {
             head.headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
             head.headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
-        }
-        if policy == RetryPolicy::WithIdempotencyKey && !head.headers.contains_key(&IDEMPOTENCY_KEY_HEADER) {
-            policy = RetryPolicy::IfNoEffect;
-            if let Some((key, index)) = generate_key() {
-                head.headers.insert(PROXY_KEY_HEADER.clone(), key);
-                head.headers
-                    .extend(index.map(|index| (KEY_SINCE_HEADER.clone(), HeaderValue::from(index))));
-                policy = RetryPolicy::WithPrivateKey;
-            }
         }
         let (buffered, rest, permit) = match body.size_hint().exact() {
             Some(length) if length > BUFFER_BYTES_MAX as u64 => {
@@ -115,6 +105,16 @@ impl PendingRequest {
                 (buffered, rest, permit)
             }
         };
+        if policy == RetryPolicy::WithIdempotencyKey && !head.headers.contains_key(&IDEMPOTENCY_KEY_HEADER) {
+            policy = RetryPolicy::IfNoEffect;
+            // A request that is sent only once needs no key.
+            if rest.is_none()
+                && let Some(key) = generate_key()
+            {
+                head.headers.insert(PROXY_KEY_HEADER.clone(), key);
+                policy = RetryPolicy::WithPrivateKey;
+            }
+        }
         Ok(PendingRequest {
             head,
             policy,
@@ -125,8 +125,13 @@ impl PendingRequest {
         })
     }
 
-    /// Returns the headers and the body for the next attempt.
-    pub fn start_attempt(&mut self, retry: &Retry) -> (HeaderMap, reqwest::Body) {
+    /// Returns the headers and the body for the next attempt. `key_since` is the latest [`KEY_SINCE_HEADER`] that a node
+    /// has sent.
+    pub fn start_attempt(&mut self, retry: &Retry, key_since: u64) -> (HeaderMap, reqwest::Body) {
+        // The index must precede every attempt that may have had an effect, so it no longer changes after the first one.
+        if self.policy == RetryPolicy::WithPrivateKey && !retry.may_have_taken_effect() {
+            self.head.headers.insert(KEY_SINCE_HEADER.clone(), key_since.into());
+        }
         let mut headers = self.head.headers.clone();
         if self.is_buffered && self.policy != RetryPolicy::IfNoEffect {
             let attempt = match (retry.must_only_look_up_outcome(), retry.may_have_taken_effect()) {
@@ -165,6 +170,12 @@ impl PendingRequest {
             .split('&')
             .filter(|pair| pair.split('=').next() != Some("redirect"));
         format!("{path}?{}", parameters.collect::<Vec<_>>().join("&"))
+    }
+
+    /// Returns whether the request uploads a database, which a node reads only as fast as it can replicate it.
+    pub fn is_upload(&self) -> bool {
+        let path = self.head.uri.path();
+        path.starts_with("/db/load") || path.starts_with("/boot")
     }
 
     /// Returns whether the request is for an endpoint that accesses the database. Only these requests are retried on

@@ -292,7 +292,7 @@ fn show_readiness(session: &mut Session, _argument: &str) -> Result<(), ClientEr
     let response = session.client.send(&OutgoingRequest::get("readyz"))?;
     match response.error_for_status().map(drop) {
         Ok(()) => session.print("ready"),
-        Err(ClientError::Status { .. }) => session.print("not ready"),
+        Err(ClientError::Status { .. } | ClientError::ConnectionLost(_)) => session.print("not ready"),
         Err(error) => Err(error),
     }
 }

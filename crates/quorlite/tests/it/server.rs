@@ -123,7 +123,8 @@ async fn handle_request(
 }
 
 fn make_response(status: u16, body: String) -> Response<Full<Bytes>> {
-    Response::builder().status(status).body(Full::from(body)).unwrap()
+    let head = Response::builder().status(status).header("x-rqlite-version", "unknown");
+    head.body(Full::from(body)).unwrap()
 }
 
 fn statement_sql(statement: &Value) -> &str {

@@ -29,8 +29,13 @@ impl Proxy {
 
     /// Starts a proxy that is configured with only the node at `port`, and waits until it knows `node_count` nodes.
     pub fn start_for_cluster(port: u16, listen: &str, node_count: usize) -> Proxy {
+        Proxy::start_with(port, listen, node_count, &[])
+    }
+
+    fn start_with(port: u16, listen: &str, node_count: usize, options: &[&str]) -> Proxy {
         let child = Command::new(env!("CARGO_BIN_EXE_quorlite"))
             .args(["proxy", "-l", listen, "-H", &format!("127.0.0.1:{port}")])
+            .args(options)
             .env_remove("RQLITE_HOST")
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
@@ -235,6 +240,7 @@ fn a_leader_change_aborts_a_write_transaction_that_wrote_nothing() {
         assert_eq!(error["code"], "TRANSACTION_TIMEOUT", "{error}");
         assert_eq!(execute("ROLLBACK"), None);
         error["message"].as_str().unwrap().contains("no longer the leader")
+            && error["reason_code"] == "TRANSACTION_LOST"
     });
     assert!(was_aborted_by_leader_change);
     // The connection is in autocommit mode again, so another client sees its write.
@@ -352,6 +358,114 @@ fn a_read_that_may_crash_nodes_is_resent_once() {
     let proxy = Proxy::start(relay, "127.0.0.1:0");
     assert_eq!(send_request(&proxy.address, "POST /db/query", "[\"SELECT 1\"]").0, 502);
     assert_eq!(requests.lock().unwrap().len(), 2);
+}
+
+#[test]
+fn a_frozen_node_holds_a_request_only_until_the_retry_timeout() {
+    let node = Node::start();
+    let proxy = Proxy::start_with(node.port, "127.0.0.1:0", 1, &["--retry-timeout", "1s"]);
+    send_signal(node.pid(), Signal::STOP);
+    let response = Request::get("/db/query?q=SELECT+1").send(&proxy.address).unwrap();
+    assert_eq!(response.status, 502, "{response}");
+    assert!(response.headers.get("X-RQLITE-VERSION").is_some(), "{response}");
+}
+
+#[test]
+fn writes_succeed_after_the_keys_of_an_idle_proxy_have_expired() {
+    let node = Node::start_with(&["-idempotency-age-max", "1ms"]);
+    node.execute("CREATE TABLE t (n)");
+    let proxy = Proxy::start(node.port, "127.0.0.1:0");
+    let insert = "[\"INSERT INTO t VALUES(1)\"]";
+    for round in 0..2 {
+        // Expire all keys, until the node rejects a first attempt with an index from before this round.
+        let since = Request::post("/db/execute", insert).send(&node.http_address()).unwrap();
+        let since = since.headers.get("X-Quorlite-Index").unwrap();
+        let mut number = 0;
+        wait_until("the keys to expire", || {
+            number += 1;
+            let key = format!("{round}-{number}");
+            let headers = [
+                ("Idempotency-Key", key.as_str()),
+                ("X-Quorlite-Attempt", "first"),
+                ("X-Quorlite-Key-Since", since),
+            ];
+            let request = Request::post("/db/execute", insert).with_headers(headers);
+            request.send(&node.http_address()).unwrap().status == 412
+        });
+        let (status, response) = send_request(&proxy.address, "POST /v2/pipeline", PIPELINE_INSERT);
+        assert!(status == 200 && !response.contains("error"), "{status} {response}");
+    }
+    assert_eq!(node.execute("SELECT count(*) AS n FROM t WHERE n = 7"), "n\n2\n");
+}
+
+/// Starts a gateway that serves the node at `port` under the prefix `/ql/`. Like Envoy after a broken connection, it
+/// replaces the response to a request that contains `lost` with status 503. Returns the gateway's port.
+fn start_gateway(port: u16) -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let gateway = listener.local_addr().unwrap().port();
+    let forward = move |mut client: TcpStream| {
+        let mut request = Request::read(&mut client).ok()?.with_header("Connection", "close");
+        request.target = request.target.strip_prefix("/ql")?.to_owned();
+        let mut response = Vec::new();
+        let mut node = request.start(&format!("127.0.0.1:{port}")).ok()?;
+        node.read_to_end(&mut response).ok()?;
+        if String::from_utf8_lossy(&request.body).contains("lost") {
+            response = Response::new(503, "upstream connect error").encode();
+        }
+        client.write_all(&response).ok()
+    };
+    std::thread::spawn(move || {
+        for client in listener.incoming() {
+            std::thread::spawn(move || forward(client.unwrap()));
+        }
+    });
+    gateway
+}
+
+#[test]
+fn commands_work_behind_a_gateway_and_do_not_trust_its_errors() {
+    let node = Node::start();
+    node.execute("CREATE TABLE t (n)");
+    let gateway = start_gateway(node.port);
+    let host = format!("127.0.0.1:{gateway}");
+    let url = format!("http://{host}/ql");
+    let run = |args: &[&str]| {
+        Command::new(env!("CARGO_BIN_EXE_quorlite"))
+            .args(args)
+            .output()
+            .unwrap()
+    };
+    for args in [
+        ["backup", "download", &node.path("a.db"), "-H", &url].as_slice(),
+        &[
+            "backup",
+            "download",
+            &node.path("b.db"),
+            "-H",
+            &host,
+            "--prefix",
+            "/ql/",
+        ],
+        &["bench", "write", "-n", "3", "-a", &host, "--prefix", "/ql/"],
+    ] {
+        let output = run(args);
+        assert!(output.status.success(), "{args:?}: {output:?}");
+    }
+    let output = run(&["-H", &url, "-e", "INSERT INTO t VALUES('lost')"]);
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(error.contains("may or may not have taken effect"), "{output:?}");
+
+    let proxy = Proxy::start_with(
+        gateway,
+        "127.0.0.1:0",
+        1,
+        &["--prefix", "/ql/", "--retry-timeout", "1s"],
+    );
+    for line in ["POST /db/execute", "POST /db/execute?queue&wait"] {
+        let (status, response) = send_request(&proxy.address, line, "[\"INSERT INTO t VALUES('lost')\"]");
+        assert_eq!(status, 502, "{line}: {response}");
+    }
+    assert_eq!(node.execute("SELECT count(*) AS n FROM t"), "n\n3\n");
 }
 
 #[test]
