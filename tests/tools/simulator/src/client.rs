@@ -1,5 +1,5 @@
 //! Runs the mixed workload. Most operations come from the workload client in `checkers`, for which this module supplies
-//! the transport. Queued and interrupted writes exist only in the simulator.
+//! the transport. Queued writes, interrupted writes and libSQL pipelines exist only in the simulator.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +17,7 @@ use transport::SimTransport;
 pub mod api;
 mod interactive;
 mod interrupted;
+mod pipeline;
 mod queue;
 mod transport;
 
@@ -47,6 +48,7 @@ pub struct SimClient {
     rng: SeededRng,
     queue_rng: SeededRng,
     interactive_rng: SeededRng,
+    pipeline_rng: SeededRng,
     /// The tasks that wait for this client's queued writes.
     queued_write_tasks: Vec<JoinHandle<()>>,
     id: u64,
@@ -70,6 +72,7 @@ impl SimClient {
             rng: SeededRng::new(seed, &format!("client {id}")),
             queue_rng: SeededRng::new(seed, &format!("client {id} queues")),
             interactive_rng: SeededRng::new(seed, &format!("client {id} in sessions")),
+            pipeline_rng: SeededRng::new(seed, &format!("client {id} pipelines")),
             queued_write_tasks: Vec::new(),
             id,
         }
@@ -87,7 +90,9 @@ impl SimClient {
                 drop(permit);
                 continue;
             }
-            if self.rng.one_in(INTERRUPTED_ONE_IN) {
+            if self.should_send_pipeline() {
+                self.run_pipeline_write().await;
+            } else if self.rng.one_in(INTERRUPTED_ONE_IN) {
                 self.run_interrupted_write().await;
             } else {
                 self.workload.run(self.rng.weighted(OPERATION_WEIGHTS)).await;
