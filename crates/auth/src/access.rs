@@ -475,8 +475,8 @@ impl UsersFile {
         checking.await.unwrap_or(Err(AccessDenied::Unauthorized))
     }
 
-    /// Checks a password, unless a concurrent request has already done so. If the password is a new wrong guess, the login
-    /// lock is held until `delay` has elapsed.
+    /// Checks a password, unless a concurrent request has already done so. If the password is a new wrong guess, the
+    /// login lock is held until `delay` has elapsed.
     async fn check_password(
         &self,
         guard: OwnedMutexGuard<()>,
