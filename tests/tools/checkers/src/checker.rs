@@ -273,7 +273,12 @@ impl<'w> WriteLookup<'w> {
         }
         for write in self.by_client.get(client).into_iter().flatten() {
             let is_seen = seen.contains(&write.id.sequence);
-            if !is_seen && is_acknowledged(write) && write.end < read.begin {
+            // A session read waits only for the log indexes that its client has received, and libSQL reports none.
+            let must_be_seen = match write.outcome {
+                Outcome::Acknowledged { index, .. } => read.is_linearizable || index > 0,
+                Outcome::Rejected | Outcome::Unknown => false,
+            };
+            if !is_seen && must_be_seen && write.end < read.begin {
                 violations.push(format!(
                     "a read on {node} at {begin} missed {}, which was acknowledged earlier",
                     describe_write(write.id)
