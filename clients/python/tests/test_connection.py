@@ -1,7 +1,10 @@
 """The behavior of a connection that `sqlite3` has no equivalent for."""
 
+import contextlib
+import errno
 import gc
 import os
+import signal
 import socket
 import traceback
 import tracemalloc
@@ -213,6 +216,38 @@ def test_first_connect_skips_dead_nodes_and_fails_at_once_without_any(connect_an
 def test_other_servers_are_rejected(quorlite_url):
     with pytest.raises(quorlite.UnavailableError, match="not a Quorlite node"):
         quorlite.connect(f"{quorlite_url}/other")
+
+
+@contextlib.contextmanager
+def expect_alarm(error):
+    """Checks that the block raises `error`, which a signal handler raises after 0.3 seconds."""
+
+    def expire(*_):
+        raise error
+
+    previous = signal.signal(signal.SIGALRM, expire)
+    signal.setitimer(signal.ITIMER_REAL, 0.3)
+    try:
+        with pytest.raises(type(error)) as raised:
+            yield
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, 0)
+        signal.signal(signal.SIGALRM, previous)
+    assert raised.value is error
+
+
+@pytest.mark.parametrize("error", [TimeoutError(), TimeoutError(errno.ETIMEDOUT, "too slow"), ValueError()])
+def test_exception_from_a_signal_handler_reaches_the_caller(connect, observer, error):
+    db = connect(timeout=5)
+    observer.executescript("BEGIN IMMEDIATE; INSERT INTO t VALUES (0)")
+    with expect_alarm(error):
+        db.execute("INSERT INTO t VALUES (1)")
+    observer.rollback()
+    with db:
+        db.execute("INSERT INTO t VALUES (2)")
+    assert list_numbers(observer) == [2]
+    with socket.create_server(("127.0.0.1", 0)) as silent, expect_alarm(error):
+        quorlite.connect(f"http://127.0.0.1:{silent.getsockname()[1]}", retry_timeout=0)
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")

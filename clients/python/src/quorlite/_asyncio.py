@@ -8,7 +8,7 @@ import threading
 from typing import Any, cast
 
 from quorlite._blocking import RECEIVE_BYTES_MAX, configure_socket, spawn
-from quorlite._effects import Connect, Operation, Receive, Send, Sleep, Spawn, T
+from quorlite._effects import ChannelError, ChannelTimeoutError, Connect, Operation, Receive, Send, Sleep, Spawn, T
 
 
 async def run(operation: Operation[T]) -> T:
@@ -62,7 +62,7 @@ class _LoopChannel(asyncio.Protocol):
 
     def send(self, data: memoryview) -> int:
         if self._is_closed:
-            raise self._error or BrokenPipeError("the node closed the connection")
+            raise ChannelError(self._error or "the node closed the connection")
         self._transport.write(data)
         return len(data)
 
@@ -72,7 +72,7 @@ class _LoopChannel(asyncio.Protocol):
             if not await _wait(self._waiter, timeout_s):
                 return None
         if not self._received and self._error:
-            raise self._error
+            raise ChannelError(self._error)
         data = bytes(self._received)
         self._received.clear()
         if len(data) >= RECEIVE_BYTES_MAX and not self._is_closed:
@@ -102,7 +102,6 @@ async def _connect_socket(effect: Connect) -> socket.socket:
         try:
             with contextlib.ExitStack() as cleanup:
                 sock = cleanup.enter_context(socket.socket(family, kind, protocol))
-                sock.setblocking(False)
                 configure_socket(sock)
                 await _connect_within(sock, address, effect.timeout_s)
                 cleanup.pop_all()
@@ -149,7 +148,10 @@ async def _perform(effect: Connect | Send | Receive | Sleep | Spawn) -> Any:
         case Receive():
             return await effect.channel.receive(effect.timeout_s)
         case Connect():
-            return await _connect(effect)
+            try:
+                return await _connect(effect)
+            except OSError as error:
+                raise ChannelTimeoutError if isinstance(error, TimeoutError) else ChannelError(error) from None
         case Sleep():
             return await asyncio.sleep(effect.seconds)
         case Spawn():

@@ -1,16 +1,27 @@
-"""Runs the operations of the protocol core on blocking sockets, which release the GIL while they wait."""
+"""Runs the operations of the protocol core on the calling thread, and releases the GIL while it waits.
+
+The sockets are non-blocking, and all waiting is done in `poll`. With a socket timeout, the `TimeoutError` of a signal
+handler would be indistinguishable from the socket's own.
+"""
 
 import contextlib
+import errno
+import os
+import select
 import socket
 import ssl
 import sys
 import threading
 import time
+from collections.abc import Callable
 from typing import Any
 
-from quorlite._effects import Connect, Operation, Receive, Send, Sleep, Spawn, T
+from quorlite._effects import ChannelError, ChannelTimeoutError, Connect, Operation, Receive, Send, Sleep, Spawn, T
 
 RECEIVE_BYTES_MAX = 64 * 1024
+
+_READABLE = getattr(select, "POLLIN", 1)
+_WRITABLE = getattr(select, "POLLOUT", 4)
 
 
 def run(operation: Operation[T]) -> T:
@@ -38,7 +49,8 @@ def spawn(operation: Operation[None]) -> None:
 
 
 def configure_socket(sock: socket.socket) -> None:
-    """Disables Nagle's algorithm and enables TCP keepalive."""
+    """Makes `sock` non-blocking, disables Nagle's algorithm and enables TCP keepalive."""
+    sock.setblocking(False)
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     # A health check cannot detect that only this connection is dead, e.g. because a NAT gateway has dropped it.
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -49,40 +61,117 @@ def configure_socket(sock: socket.socket) -> None:
 
 class _SocketChannel:
     def __init__(self, effect: Connect) -> None:
-        self.socket = socket.create_connection(effect.address, effect.timeout_s)
+        self.socket = _connect_socket(effect)
         try:
-            configure_socket(self.socket)
-            self.peer_ip: str = self.socket.getpeername()[0]
+            self.peer_ip: str = _call(self.socket.getpeername)[0]
             if effect.tls:
-                self.socket = effect.tls.wrap_socket(self.socket, server_hostname=effect.server_name)
+                self._start_tls(effect.tls, effect)
         except BaseException:
             self.socket.close()
             raise
 
+    def _start_tls(self, context: ssl.SSLContext, effect: Connect) -> None:
+        self.socket = sock = _call(
+            lambda: context.wrap_socket(self.socket, server_hostname=effect.server_name, do_handshake_on_connect=False)
+        )
+
+        def shake_hands() -> bool:
+            sock.do_handshake()
+            return True
+
+        if not self._call_when_ready(shake_hands, _READABLE, effect.timeout_s):
+            raise ChannelTimeoutError
+
+    def send(self, data: memoryview, timeout_s: float) -> int | None:
+        return self._call_when_ready(lambda: self.socket.send(data), _WRITABLE, timeout_s)
+
+    def receive(self, timeout_s: float) -> bytes | None:
+        return self._call_when_ready(lambda: self.socket.recv(RECEIVE_BYTES_MAX), _READABLE, timeout_s)
+
     def is_reusable(self) -> bool:
         try:
-            self.socket.settimeout(0)
-            self.socket.recv(1)
-        except OSError as error:
-            return isinstance(error, BlockingIOError | ssl.SSLWantReadError)
-        return False
+            return self.receive(0) is None
+        except ChannelError:
+            return False
 
     def close(self) -> None:
         self.socket.close()
 
+    def _call_when_ready(self, call: Callable[[], T], event: int, timeout_s: float) -> T | None:
+        """Repeats `call` while it would block. Returns `None` if the socket is not ready within `timeout_s`."""
+        while True:
+            try:
+                return call()
+            except BlockingIOError:
+                pass
+            except ssl.SSLWantReadError:
+                event = _READABLE
+            except ssl.SSLWantWriteError:
+                event = _WRITABLE
+            except OSError as error:
+                raise _translate(error) from None
+            if not timeout_s or not _poll(self.socket, event, timeout_s):
+                return None
+
+
+def _connect_socket(effect: Connect) -> socket.socket:
+    failure = ChannelError("the host has no IP address")
+    for candidate in _call(lambda: socket.getaddrinfo(*effect.address, type=socket.SOCK_STREAM)):
+        try:
+            return _connect_to_ip(candidate[0], candidate[4], effect.timeout_s)
+        except ChannelError as error:
+            failure = error
+    raise failure
+
+
+def _connect_to_ip(family: socket.AddressFamily, address: Any, timeout_s: float) -> socket.socket:
+    with contextlib.ExitStack() as cleanup:
+        sock = cleanup.enter_context(_call(lambda: socket.socket(family)))
+        _call(lambda: configure_socket(sock))
+        code = sock.connect_ex(address)
+        if code in (errno.EINPROGRESS, errno.EWOULDBLOCK):
+            is_finished = _poll(sock, _WRITABLE, timeout_s)
+            code = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) if is_finished else errno.ETIMEDOUT
+        if code:
+            raise ChannelTimeoutError if code == errno.ETIMEDOUT else ChannelError(os.strerror(code))
+        cleanup.pop_all()
+        return sock
+
+
+def _poll(sock: socket.socket, event: int, timeout_s: float) -> bool:
+    """Returns whether `event` or an error has occurred within `timeout_s`."""
+    descriptor = sock.fileno()
+    if descriptor < 0:
+        # Another thread has closed the socket.
+        return True
+    if not hasattr(select, "poll"):
+        # Windows has only `select`, which elsewhere is limited to the first 1,024 descriptors.
+        readers, writers = ([descriptor], []) if event == _READABLE else ([], [descriptor])
+        return any(select.select(readers, writers, [descriptor], timeout_s))
+    poller = select.poll()
+    poller.register(descriptor, event)
+    return bool(poller.poll(timeout_s * 1000))
+
+
+def _call(call: Callable[[], T]) -> T:
+    """Makes a system call, and reports its failure as `ChannelError`."""
+    try:
+        return call()
+    except OSError as error:
+        raise _translate(error) from None
+
+
+def _translate(error: OSError) -> Exception:
+    # Without an error number, the exception comes from a signal handler and not from the kernel or OpenSSL.
+    return error if error.errno is None else ChannelError(error)
+
 
 def _perform(effect: Connect | Send | Receive | Sleep | Spawn) -> Any:
     match effect:
-        case Send() | Receive():
-            sock = effect.channel.socket
-            sock.settimeout(effect.timeout_s)
-            try:
-                return sock.send(effect.data) if isinstance(effect, Send) else sock.recv(RECEIVE_BYTES_MAX)
-            except TimeoutError as error:
-                # An error number means that the kernel has given up on the connection.
-                if error.errno is not None:
-                    raise
-                return None
+        case Send():
+            return effect.channel.send(effect.data, effect.timeout_s)
+        case Receive():
+            return effect.channel.receive(effect.timeout_s)
         case Connect():
             return _SocketChannel(effect)
         case Sleep():

@@ -4,8 +4,9 @@ The core is written as generators. A generator yields an effect, such as `Receiv
 and sends its result or throws its exception into the generator. `_blocking` does this with blocking sockets and
 `_asyncio` with an event loop, so both APIs share all protocol logic.
 
-A transport also throws `KeyboardInterrupt` and `CancelledError` into the generator. While it handles one of those, a
-generator may yield only `Spawn`.
+A transport also throws `KeyboardInterrupt`, `CancelledError` and the exceptions of signal handlers into the generator.
+While it handles one of those, a generator may yield only `Spawn`. A signal handler often raises `TimeoutError`, which
+is an `OSError`, so transports report network failures as `ChannelError` and the core never catches `OSError`.
 """
 
 import ssl
@@ -16,6 +17,14 @@ from typing import Any, Protocol, TypeVar
 from quorlite._settings import Address
 
 T = TypeVar("T")
+
+
+class ChannelError(Exception):
+    """A connection could not be established, or has failed."""
+
+
+class ChannelTimeoutError(ChannelError):
+    """A connection could not be established in time."""
 
 
 class Channel(Protocol):
@@ -33,7 +42,7 @@ class Channel(Protocol):
 
 @dataclass
 class Connect:
-    """Returns a `Channel`, or raises `OSError`.
+    """Returns a `Channel`, or raises `ChannelError`.
 
     `timeout_s` applies separately to each IP address and to the TLS handshake, and does not apply to the DNS lookup.
     """
@@ -47,7 +56,7 @@ class Connect:
 
 @dataclass
 class Send:
-    """Returns the number of bytes sent, or `None` after `timeout_s` without progress. Raises `OSError`."""
+    """Returns the number of bytes sent, or `None` after `timeout_s` without progress. Raises `ChannelError`."""
 
     channel: Any
     data: memoryview
@@ -56,7 +65,7 @@ class Send:
 
 @dataclass
 class Receive:
-    """Returns some bytes, `b""` at the end, or `None` after `timeout_s` without progress. Raises `OSError`."""
+    """Returns some bytes, `b""` at the end, or `None` after `timeout_s` without progress. Raises `ChannelError`."""
 
     channel: Any
     timeout_s: float

@@ -13,7 +13,7 @@ from typing import Any
 
 import h11
 
-from quorlite._effects import Channel, Connect, Operation, Receive, Send, Spawn
+from quorlite._effects import Channel, ChannelError, ChannelTimeoutError, Connect, Operation, Receive, Send, Spawn
 from quorlite._nodes import HealthCheck, Node, NodePool
 from quorlite._settings import Address
 
@@ -145,7 +145,7 @@ class Response:
             while data:
                 sent = yield from self._monitor.wait(Send(self._connection.channel, data, _POLL_S))
                 data = data[sent:]
-        except OSError:
+        except ChannelError:
             # A node can reject a request before it has read the body, so there may still be a response.
             return False
         return True
@@ -158,7 +158,7 @@ class Response:
                 if not data and not self.status:
                     raise ConnectionLostError(connection.node, "the connection was closed without a response")
                 connection.parser.receive_data(data)
-        except (OSError, h11.RemoteProtocolError) as error:
+        except (ChannelError, h11.RemoteProtocolError) as error:
             raise ConnectionLostError(connection.node, error) from error
         if isinstance(event, h11.Response):
             self.status = event.status_code
@@ -201,7 +201,7 @@ class _HealthMonitor:
     def _run_check(self, check: HealthCheck) -> Operation[None]:
         # Any response shows that the node is running, even an error status.
         response = None
-        with contextlib.suppress(OSError, AttemptError):
+        with contextlib.suppress(ChannelError, AttemptError):
             connection = yield from _connect(self._pool, self._node, self._address, check.timeout_s)
             with contextlib.closing(connection.channel) as channel:
                 request = _encode_request(self._pool, connection, "/readyz", None, ())
@@ -214,9 +214,9 @@ class _HealthMonitor:
 def _connect(pool: NodePool, node: Node, address: Address, timeout_s: float) -> Operation[_HttpConnection]:
     try:
         channel = yield Connect(address, pool.tls, node.address.host, timeout_s)
-    except TimeoutError as error:
+    except ChannelTimeoutError as error:
         raise ConnectTimeoutError(node, f"could not connect within {timeout_s:g} s") from error
-    except OSError as error:
+    except ChannelError as error:
         raise ConnectError(node, error) from error
     return _HttpConnection(node, channel)
 
