@@ -69,7 +69,12 @@ class _LoopChannel(asyncio.Protocol):
     async def receive(self, timeout_s: float) -> bytes | None:
         if not self._received and not self._is_closed:
             self._waiter = self._loop.create_future()
-            if not await _wait(self._waiter, timeout_s):
+            timer = self._loop.call_later(timeout_s, self._wake)
+            try:
+                await self._waiter
+            finally:
+                timer.cancel()
+            if not self._received and not self._is_closed:
                 return None
         if not self._received and self._error:
             raise ChannelError(self._error)

@@ -1,5 +1,6 @@
 """The parts of connections and cursors that are the same with and without asyncio."""
 
+import functools
 import math
 import sqlite3
 from collections.abc import Callable
@@ -15,6 +16,8 @@ from quorlite._values import RowConverter, TextFactory
 RowFactory = Callable[[Any, Any], Any]
 Description = tuple[tuple[str, None, None, None, None, None, None], ...]
 
+_NO_COLUMNS = RowConverter((), 0)
+
 _LOAD_EXTENSION = "SQL runs on the server, so load an extension there with -extensions-path"
 _NO_CALLBACKS = "SQL runs on the server, which cannot call Python code"
 _USE_BACKUP_API = "use the .backup, .dump and .restore commands of the quorlite shell"
@@ -26,6 +29,11 @@ def _unsupported(name: str, hint: str) -> Callable[..., NoReturn]:
 
     method.__doc__ = "Raises `NotSupportedError`."
     return method
+
+
+@functools.lru_cache(maxsize=512)
+def _describe(names: tuple[str, ...]) -> Description | None:
+    return tuple((name, None, None, None, None, None, None) for name in names) or None
 
 
 class BaseConnection:
@@ -132,7 +140,7 @@ class BaseCursor:
         self._owner = connection
         self._session = connection._session
         self._result = Result()
-        self._converter = RowConverter((), 0)
+        self._converter = _NO_COLUMNS
         self._is_closed = False
 
     def setinputsizes(self, sizes: object, /) -> None:
@@ -156,7 +164,7 @@ class BaseCursor:
         self.description, self.rowcount = None, -1
         self._result = yield from statement
         self._converter = RowConverter(self._result.columns, self._session.settings.detect_types)
-        self.description = tuple((name, None, None, None, None, None, None) for name in self._converter.names) or None
+        self.description = _describe(tuple(self._converter.names))
         self.rowcount = self._result.changes
 
     def _execute(self, sql: str, parameters: Any) -> Operation[None]:

@@ -13,7 +13,6 @@ import random
 import sqlite3
 import time
 import uuid
-from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -65,7 +64,7 @@ class Request:
     may_commit: bool = False
     # How much of a successful response is received while the request can still be resent.
     prefetch_bytes: float = math.inf
-    headers: tuple[tuple[str, str], ...] = field(default=(), repr=False)
+    headers: str = field(default="", repr=False)
     key: str = field(default_factory=_generate_key)
     attempts: int = 0
     node_failures: int = 0
@@ -75,17 +74,15 @@ class Request:
         """Makes further attempts only determine the outcome of the earlier ones, and prevent them from committing."""
         self.may_have_run, self.node_failures = True, _NODE_FAILURES_MAX
 
-    def start_attempt(self) -> list[tuple[str, str]]:
+    def start_attempt(self) -> str:
         """Returns the headers for the next attempt."""
         mark = "resolve" if self.node_failures >= _NODE_FAILURES_MAX else "resend" if self.may_have_run else "first"
         self.attempts += 1
-        return [
-            *self.headers,
-            # Unlike `Idempotency-Key`, this header lets the server cancel the write if the caller is canceled.
-            ("X-Quorlite-Proxy-Key", self.key),
-            ("X-Quorlite-Attempt", mark),
-            ("X-Quorlite-Attempt-Number", str(self.attempts - 1)),
-        ]
+        # Unlike `Idempotency-Key`, this key header lets the server cancel the write if the caller is canceled.
+        return (
+            f"{self.headers}X-Quorlite-Proxy-Key: {self.key}\r\n"
+            f"X-Quorlite-Attempt: {mark}\r\nX-Quorlite-Attempt-Number: {self.attempts - 1}\r\n"
+        )
 
     def make_error(self, reason: str, error_class: type[sqlite3.Error]) -> sqlite3.Error:
         """Returns the error for a request that will not be resent."""
@@ -103,16 +100,17 @@ class _Retry:
         self._timeout_s = timeout_s
         self._deadline: float | None = None
         self._backoff_s = _BACKOFF_MIN_S
-        self._timeouts: Counter[Node] = Counter()
+        self._timeouts: dict[Node, int] = {}
         self._reasons: dict[Node, str] = {}
 
     def node_timeout_s(self, node: Node) -> float:
-        return NODE_TIMEOUT_S * 2.0 ** self._timeouts[node]
+        return NODE_TIMEOUT_S * 2.0 ** self._timeouts.get(node, 0)
 
     def record_failure(self, node: Node, error: AttemptError) -> None:
         _log.info("attempt failed: %s", error)
         self._reasons[node] = str(error)
-        self._timeouts[node] += isinstance(error, ConnectTimeoutError | UnresponsiveError)
+        if isinstance(error, ConnectTimeoutError | UnresponsiveError):
+            self._timeouts[node] = self._timeouts.get(node, 0) + 1
 
     def describe_failures(self) -> str:
         return "; ".join(self._reasons.values())

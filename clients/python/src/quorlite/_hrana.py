@@ -30,6 +30,7 @@ _IS_IN_TRANSACTION = b'{"type":"not","cond":{"type":"is_autocommit"}}'
 _SKIPPED_MESSAGE = "the transaction was rolled back by an earlier error; run it again"
 
 _encode_string = json.JSONEncoder(ensure_ascii=False).encode
+_decode_json = json.JSONDecoder().raw_decode
 
 
 def encode_step(sql: str, values: Sequence[Value] = ()) -> bytes:
@@ -58,22 +59,21 @@ def _encode_value(value: Value) -> str:
 
 def encode_batch(steps: Sequence[bytes], *, requires_transaction: bool) -> bytes:
     """Encodes a batch. With `requires_transaction`, nothing runs if the session's transaction has ended."""
-    conditions = [_IS_IN_TRANSACTION if requires_transaction else b"null"]
-    conditions += (b'{"type":"ok","step":%d}' % index for index in range(len(steps) - 1))
-    return b'{"steps":[%s]}' % b",".join(
-        b'{"condition":%s,"stmt":%s}' % pair for pair in zip(conditions, steps, strict=False)
-    )
+    encoded = [b'{"condition":%s,"stmt":%s}' % (_IS_IN_TRANSACTION if requires_transaction else b"null", steps[0])]
+    for previous, step in enumerate(steps[1:]):
+        encoded.append(b'{"condition":{"type":"ok","step":%d},"stmt":%s}' % (previous, step))
+    return b'{"steps":[%s]}' % b",".join(encoded)
 
 
 def encode_pipeline(baton: str | None, batch: bytes) -> bytes:
     """Returns the body for `PIPELINE_PATH`."""
     requests = b'[{"type":"batch","batch":%s},{"type":"get_autocommit"}]' % batch
-    return b'{"baton":%s,"requests":%s}' % (json.dumps(baton).encode(), requests)
+    return b'{"baton":%s,"requests":%s}' % (_encode_string(baton).encode(), requests)
 
 
 def encode_cursor(baton: str | None, batch: bytes) -> bytes:
     """Returns the body for `CURSOR_PATH`."""
-    return b'{"baton":%s,"batch":%s}' % (json.dumps(baton).encode(), batch)
+    return b'{"baton":%s,"batch":%s}' % (_encode_string(baton).encode(), batch)
 
 
 @dataclass
@@ -115,7 +115,7 @@ def parse_step_result(step: Mapping[str, Any]) -> Result:
 
 def parse_baton(response: Response) -> str:
     """Returns the baton in a response from either endpoint. It is always on the first line."""
-    baton: str = json.loads(response.body.partition(b"\n")[0])["baton"]
+    baton: str = _decode_json(response.body.partition(b"\n")[0].decode())[0]["baton"]
     return baton
 
 
@@ -129,7 +129,7 @@ class CursorStream(RowStream):
 
     def parse(self, body: bytearray, result: Result) -> bool:
         end = body.rfind(b"\n") + 1
-        events = json.loads(b"[%s]" % body[:end].rstrip().replace(b"\n", b","))
+        events, _ = _decode_json((b"[%s]" % body[:end].rstrip().replace(b"\n", b",")).decode())
         del body[:end]
         for event in events:
             match event.get("type"):

@@ -8,13 +8,11 @@ import contextlib
 import os
 import time
 import weakref
-from collections.abc import Sequence
 from typing import Any
-
-import h11
 
 from quorlite._effects import Channel, ChannelError, ChannelTimeoutError, Connect, Operation, Receive, Send, Spawn
 from quorlite._nodes import HealthCheck, Node, NodePool
+from quorlite._parser import ParseError, ResponseParser
 from quorlite._settings import Address
 
 # The time without progress before a health check starts, and the time between two health checks.
@@ -50,7 +48,7 @@ class _HttpConnection:
     def __init__(self, node: Node, channel: Channel) -> None:
         self.node = node
         self.channel = channel
-        self.parser = h11.Connection(h11.CLIENT)
+        self.parser = ResponseParser()
         self._process_id = os.getpid()
 
     def is_reusable_for(self, node: Node) -> bool:
@@ -75,25 +73,24 @@ class HttpClient:
         timeout_s: float,
         path: str,
         body: bytes | None = None,
-        headers: Sequence[tuple[str, str]] = (),
+        headers: str = "",
     ) -> Operation["Response"]:
         """Sends a POST request, or a GET request if there is no `body`. Returns once the status has arrived.
 
-        `timeout_s` applies to each step of connecting and of the health checks. Raises `AttemptError`.
+        `headers` consists of complete lines. `timeout_s` applies to each step of connecting and of the health checks.
+        Raises `AttemptError`.
         """
         connection, self._idle = self._idle, None
         if not connection or not connection.is_reusable_for(node):
             connection = yield from _connect(self.pool, node, node.address, timeout_s)
             self._connections.add(connection)
-        response = Response(self, connection, _HealthMonitor(self.pool, connection, timeout_s))
-        yield from response.start(_encode_request(self.pool, connection, path, body, headers))
+        response = Response(self, connection, timeout_s)
+        yield from response.start(_encode_request(self.pool, node, path, body, headers))
         return response
 
     def release(self, connection: _HttpConnection) -> None:
-        """Keeps a connection whose response is complete, if it can be reused."""
-        if connection.parser.our_state is connection.parser.their_state is h11.DONE:
-            connection.parser.start_next_cycle()
-            self._idle = connection
+        """Keeps a connection whose response is complete, for the next request."""
+        self._idle = connection
 
     def close(self) -> None:
         """Closes all connections, including those of unfinished responses."""
@@ -105,68 +102,72 @@ class HttpClient:
 class Response:
     """A response whose body may still be arriving. Its methods raise `AttemptError`."""
 
-    def __init__(self, client: HttpClient, connection: _HttpConnection, monitor: "_HealthMonitor") -> None:
-        self.status = 0
-        self.is_complete = False
+    def __init__(self, client: HttpClient, connection: _HttpConnection, timeout_s: float) -> None:
+        self._message = connection.parser.expect_response()
+        # The names are in lower case.
+        self.headers = self._message.headers
         # The part of the body that has been received. A reader deletes what it has consumed.
-        self.body = bytearray()
+        self.body = self._message.body
         self._client = client
         self._connection = connection
-        self._monitor = monitor
+        self._timeout_s = timeout_s
+        self._is_request_sent = False
+
+    @property
+    def status(self) -> int:
+        return self._message.status
+
+    @property
+    def is_complete(self) -> bool:
+        return self._message.is_complete
 
     def start(self, request: bytes) -> Operation[None]:
         """Sends the request and waits for the status."""
         try:
-            is_sent = yield from self._send(memoryview(request))
-            while not self.status:
-                yield from self._receive_event()
+            yield from self._send(memoryview(request))
+            while not self._message.status:
+                yield from self._receive_more()
         except BaseException:
             self.close()
             raise
-        if not is_sent:
-            self._connection.parser.send_failed()
 
     def receive(self, size: float) -> Operation[None]:
         """Waits until `body` has `size` bytes or the response is complete."""
         try:
-            while len(self.body) < size and not self.is_complete:
-                yield from self._receive_event()
+            while len(self.body) < size and not self._message.is_complete:
+                yield from self._receive_more()
         except BaseException:
             self.close()
             raise
 
     def close(self) -> None:
         """Discards the rest of the response."""
-        if not self.is_complete:
+        if not self._message.is_complete:
             self._connection.channel.close()
 
-    def _send(self, data: memoryview) -> Operation[bool]:
+    def _send(self, data: memoryview) -> Operation[None]:
         try:
             while data:
-                sent = yield from self._monitor.wait(Send(self._connection.channel, data, _POLL_S))
-                data = data[sent:]
+                effect = Send(self._connection.channel, data, _POLL_S)
+                data = data[(yield effect) or (yield from self._wait(effect)) :]
         except ChannelError:
             # A node can reject a request before it has read the body, so there may still be a response.
-            return False
-        return True
+            return
+        self._is_request_sent = True
 
-    def _receive_event(self) -> Operation[None]:
-        connection = self._connection
+    def _receive_more(self) -> Operation[None]:
+        connection, message = self._connection, self._message
+        effect = Receive(connection.channel, _POLL_S)
         try:
-            while (event := connection.parser.next_event()) is h11.NEED_DATA:
-                data = yield from self._monitor.wait(Receive(connection.channel, _POLL_S))
-                if not data and not self.status:
-                    raise ConnectionLostError(connection.node, "the connection was closed without a response")
-                connection.parser.receive_data(data)
-        except (ChannelError, h11.RemoteProtocolError) as error:
+            data = yield effect
+            connection.parser.feed((yield from self._wait(effect)) if data is None else data)
+        except (ChannelError, ParseError) as error:
             raise ConnectionLostError(connection.node, error) from error
-        if isinstance(event, h11.Response):
-            self.status = event.status_code
-        elif isinstance(event, h11.Data):
-            self.body += event.data
-        elif isinstance(event, h11.EndOfMessage):
-            self.is_complete = True
+        if message.is_complete and message.allows_reuse and self._is_request_sent:
             self._client.release(connection)
+
+    def _wait(self, effect: Send | Receive) -> Operation[Any]:
+        return _HealthMonitor(self._client.pool, self._connection, self._timeout_s).wait(effect)
 
 
 class _HealthMonitor:
@@ -204,7 +205,7 @@ class _HealthMonitor:
         with contextlib.suppress(ChannelError, AttemptError):
             connection = yield from _connect(self._pool, self._node, self._address, check.timeout_s)
             with contextlib.closing(connection.channel) as channel:
-                request = _encode_request(self._pool, connection, "/readyz", None, ())
+                request = _encode_request(self._pool, self._node, "/readyz", None, "")
                 yield Send(channel, memoryview(request), check.timeout_s)
                 response = yield Receive(channel, check.timeout_s)
         check.has_failed = not response
@@ -221,14 +222,12 @@ def _connect(pool: NodePool, node: Node, address: Address, timeout_s: float) -> 
     return _HttpConnection(node, channel)
 
 
-def _encode_request(
-    pool: NodePool, connection: _HttpConnection, path: str, body: bytes | None, headers: Sequence[tuple[str, str]]
-) -> bytes:
-    headers = [("Host", str(connection.node.address)), *headers]
-    if pool.settings.authorization:
-        headers.append(("Authorization", pool.settings.authorization))
-    if body is not None:
-        headers += [("Content-Type", "application/json"), ("Content-Length", str(len(body)))]
-    head = h11.Request(method="GET" if body is None else "POST", target=pool.settings.prefix + path, headers=headers)
-    parser = connection.parser
-    return parser.send(head) + parser.send(h11.Data(body or b"")) + parser.send(h11.EndOfMessage())
+def _encode_request(pool: NodePool, node: Node, path: str, body: bytes | None, headers: str) -> bytes:
+    # `parse_settings` has checked that none of these values can contain a line break.
+    settings = pool.settings
+    head = f"{settings.prefix}{path} HTTP/1.1\r\nHost: {node.address}\r\n{headers}"
+    if settings.authorization:
+        head += f"Authorization: {settings.authorization}\r\n"
+    if body is None:
+        return f"GET {head}\r\n".encode()
+    return f"POST {head}Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body

@@ -41,7 +41,7 @@ def make_request(settings: Settings, baton: str | None, sql: str, values: Sequen
         path += f"&freshness={max(round(settings.freshness * 1000), 1)}ms"
     statement = [sql, *(list(value) if isinstance(value, bytes) else value for value in values)]
     body = json.dumps([statement], ensure_ascii=False).encode()
-    return Request(path, body, prefetch_bytes=PREFETCH_BYTES, headers=(("X-Quorlite-Session", session),))
+    return Request(path, body, prefetch_bytes=PREFETCH_BYTES, headers=f"X-Quorlite-Session: {session}\r\n")
 
 
 def _is_representable(value: Value) -> bool:

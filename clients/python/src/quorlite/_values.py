@@ -3,7 +3,8 @@
 import math
 import re
 import sqlite3
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import zip_longest
 from typing import Any, NamedTuple
 
 from quorlite._sql import Statement
@@ -26,7 +27,9 @@ class InvalidText(bytes):
 
 def bind_parameters(statement: Statement, parameters: Parameters) -> list[Value]:
     """Returns a value for each parameter of `statement`. The errors and their messages are those of `sqlite3`."""
-    if isinstance(parameters, Mapping):
+    if type(parameters) in (tuple, list) and len(parameters) == len(statement.parameters):
+        values: Iterable[Any] = parameters
+    elif isinstance(parameters, Mapping):
         values = [_look_up(parameters, number, name) for number, name in enumerate(statement.parameters, 1)]
     elif not (hasattr(parameters, "__len__") and hasattr(parameters, "__getitem__")):
         raise sqlite3.ProgrammingError("parameters are of unsupported type")
@@ -79,7 +82,7 @@ class RowConverter:
     def __init__(self, columns: Sequence[Column], detect_types: int) -> None:
         has_type_in_name = detect_types & sqlite3.PARSE_COLNAMES
         self.names = [re.split(r" ?\[", column.name)[0] if has_type_in_name else column.name for column in columns]
-        self._converters = [_find_converter(column, detect_types) for column in columns]
+        self._converters = [_find_converter(column, detect_types) for column in columns] if detect_types else []
         self._has_converters = any(self._converters)
 
     def convert(self, row: list[Value], text_factory: TextFactory) -> tuple[Any, ...]:
@@ -88,7 +91,7 @@ class RowConverter:
             return tuple(row)
         return tuple(
             _apply_converter(converter, value) if converter else _apply_text_factory(text_factory, name, value)
-            for name, converter, value in zip(self.names, self._converters, row, strict=True)
+            for name, converter, value in zip_longest(self.names, self._converters, row)
         )
 
 
