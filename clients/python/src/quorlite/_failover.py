@@ -2,6 +2,9 @@
 
 The contract has one rule: send the same bytes with the same key to the next node, and mark the request as a resend.
 The server then applies the request's write or COMMIT at most once, and reports the true outcome.
+
+A status says something about a write only if it came from a node. Envoy, for example, responds with 503 if the node
+crashes after it has committed the write.
 """
 
 import contextlib
@@ -19,6 +22,7 @@ from typing import Any
 from quorlite._effects import Operation, Sleep, Spawn
 from quorlite._errors import OutcomeUnknownError, UnavailableError
 from quorlite._http import (
+    HEALTH_CHECK_PATH,
     AttemptError,
     ConnectError,
     ConnectionLostError,
@@ -40,6 +44,8 @@ _BACKOFF_MAX_S = 0.2
 _NODE_FAILURE_BACKOFF_S = 0.1
 # After this many node failures, a request is not executed again, because it may be what crashes the nodes.
 _NODE_FAILURES_MAX = 2
+
+_UNAVAILABLE_STATUSES = (502, 503, 504)
 
 _MEMBERS_PATH = "/nodes?ver=2&nonvoters&timeout=2s"
 _CLUSTER_ID_PATH = "/status?key=store.cluster_id"
@@ -69,6 +75,7 @@ class Request:
     attempts: int = 0
     node_failures: int = 0
     may_have_run: bool = False
+    has_met_gateway_error: bool = False
 
     def forbid_execution(self) -> None:
         """Makes further attempts only determine the outcome of the earlier ones, and prevent them from committing."""
@@ -128,7 +135,7 @@ class _Retry:
 
 
 class _StatusError(AttemptError):
-    """The node responded, but could not handle the request."""
+    """A node or a gateway responded, but could not handle the request."""
 
 
 class FailoverClient:
@@ -154,8 +161,10 @@ class FailoverClient:
                 try:
                     response = yield from self._get(node, retry.node_timeout_s(node), "/version")
                     if not response.body.startswith(b"Quorlite "):
-                        may_recover |= response.status in (502, 503, 504)
+                        may_recover |= response.status in _UNAVAILABLE_STATUSES
                         raise _StatusError(node, f"not a Quorlite node, or not ready: {_describe(response)}")
+                    if not response.is_from_node:
+                        raise _StatusError(node, "a gateway has removed the response header X-RQLITE-VERSION")
                 except AttemptError as error:
                     may_recover |= isinstance(error, ConnectTimeoutError | UnresponsiveError)
                     retry.record_failure(node, error)
@@ -203,6 +212,8 @@ class FailoverClient:
         had_run = request.may_have_run
         try:
             yield from self._verify(node, timeout_s)
+            if request.has_met_gateway_error:
+                yield from self._probe(node, timeout_s)
             headers = request.start_attempt()
             # Set this in advance, so that it is also correct if the caller is canceled.
             request.may_have_run = True
@@ -213,21 +224,46 @@ class FailoverClient:
             request.node_failures += isinstance(error, ConnectionLostError)
             self.pool.fail_over_from(node)
             raise
-        status = response.status
-        if status == 200:
+        if response.status == 200 and response.is_from_node:
             return response
-        if status == 503 or (status < 500 and status != 422):
+        if _had_no_effect(response):
             request.may_have_run = had_run
-        if status == 502:
+        raise self._handle_error_status(request, node, response)
+
+    def _handle_error_status(self, request: Request, node: Node, response: Response) -> Exception:
+        """Prepares the next attempt and returns an `AttemptError`, or returns the final error."""
+        status = response.status
+        if status not in _UNAVAILABLE_STATUSES:
+            hint = "; check the user and password, or the token" if status == 401 else ""
+            sender = node.address if response.is_from_node else f"a gateway at {node.address}"
+            reason = f"{sender} rejected the request: {_describe(response)}{hint}"
+            return request.make_error(reason, sqlite3.DataError if status == 413 else sqlite3.OperationalError)
+        if not response.is_from_node:
+            # The gateway may have lost its connection because the request crashed the node.
+            request.node_failures += 1
+            request.has_met_gateway_error = True
+            self.pool.fail_over_from(node)
+        elif status == 502:
             # The node that responded is healthy. The leader behind it has failed.
             request.node_failures += 1
-        elif status in (503, 504):
-            self.pool.fail_over_from(node)
         else:
-            hint = "; check the user and password, or the token" if status == 401 else ""
-            reason = f"{node.address} rejected the request: {_describe(response)}{hint}"
-            raise request.make_error(reason, sqlite3.DataError if status == 413 else sqlite3.OperationalError)
-        raise _StatusError(node, _describe(response))
+            self.pool.fail_over_from(node)
+        return _StatusError(node, _describe(response))
+
+    def _probe(self, node: Node, timeout_s: float) -> Operation[None]:
+        """Raises `ConnectError` unless a node responds at the address of `node`.
+
+        A gateway reports a node that is down like a node that has just crashed. If the request itself were used to
+        find out, one restart would count as any number of node failures.
+        """
+        try:
+            response = yield from self._get(node, timeout_s, HEALTH_CHECK_PATH)
+        except UnresponsiveError as error:
+            raise ConnectTimeoutError(node, "the gateway did not respond") from error
+        except ConnectionLostError as error:
+            raise ConnectError(node, "the gateway closed the connection") from error
+        if not response.is_from_node:
+            raise ConnectError(node, f"the gateway could not reach a node: {_describe(response)}")
 
     def _verify(self, node: Node, timeout_s: float) -> Operation[None]:
         """Raises `ConnectError` unless `node` is listed, or belongs to the same cluster as the listed nodes.
@@ -263,6 +299,13 @@ class FailoverClient:
 def _discover_in_background(pool: NodePool) -> Operation[None]:
     with contextlib.closing(FailoverClient(pool)) as client:
         yield from client.discover()
+
+
+def _had_no_effect(response: Response) -> bool:
+    """Returns whether `response` proves that its own attempt had no effect."""
+    if response.is_from_node and response.status in (422, 503):
+        return response.status == 503
+    return 300 <= response.status < 500
 
 
 def _describe(response: Response) -> str:

@@ -15,6 +15,7 @@ from quorlite._nodes import HealthCheck, Node, NodePool
 from quorlite._parser import ParseError, ResponseParser
 from quorlite._settings import Address
 
+HEALTH_CHECK_PATH = "/readyz"
 # The time without progress before a health check starts, and the time between two health checks.
 HEALTH_CHECK_INTERVAL_S = 0.5
 # How often a waiting request looks at the result of the health check.
@@ -121,6 +122,11 @@ class Response:
     def is_complete(self) -> bool:
         return self._message.is_complete
 
+    @property
+    def is_from_node(self) -> bool:
+        """Whether a node has sent the response, and not a gateway such as nginx."""
+        return b"x-rqlite-version" in self.headers
+
     def start(self, request: bytes) -> Operation[None]:
         """Sends the request and waits for the status."""
         try:
@@ -205,7 +211,7 @@ class _HealthMonitor:
         with contextlib.suppress(ChannelError, AttemptError):
             connection = yield from _connect(self._pool, self._node, self._address, check.timeout_s)
             with contextlib.closing(connection.channel) as channel:
-                request = _encode_request(self._pool, self._node, "/readyz", None, "")
+                request = _encode_request(self._pool, self._node, HEALTH_CHECK_PATH, None, "")
                 yield Send(channel, memoryview(request), check.timeout_s)
                 response = yield Receive(channel, check.timeout_s)
         check.has_failed = not response
