@@ -124,6 +124,19 @@ def test_frozen_node_is_abandoned(connect_any, proxy, observer, quorlite_url):
     assert (proxy.marks, list_numbers(observer)) == (["first"], [0])
 
 
+def test_frozen_node_does_not_hold_a_request_beyond_the_retry_timeout(connect, proxy, monkeypatch):
+    # Without a limit, the last health check would start just before the retry timeout and take 3.2 seconds.
+    monkeypatch.setattr(_failover, "NODE_TIMEOUT_S", 0.8)
+    db, timeouts = connect(proxy.url, retry_timeout=2.6), []
+    request = db._session._client._http.request
+    monkeypatch.setattr(db._session._client._http, "request", lambda *args: timeouts.append(args[1]) or request(*args))
+    proxy.inject("withhold", "SELECT")
+    proxy.is_frozen = True
+    with pytest.raises(quorlite.UnavailableError, match="health check"):
+        db.execute("SELECT 1")
+    assert 1 < max(timeouts) <= 1.6
+
+
 def test_waiting_for_the_write_lock_is_not_a_failure(connect_any, proxy, observer):
     db = connect_any(proxy.url, autocommit=True, retry_timeout=0)
     observer.execute("BEGIN IMMEDIATE")

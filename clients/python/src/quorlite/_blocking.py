@@ -20,6 +20,18 @@ from quorlite._effects import ChannelError, ChannelTimeoutError, Connect, Operat
 
 RECEIVE_BYTES_MAX = 64 * 1024
 
+# A health check cannot detect that only this connection is dead, e.g. because a Kubernetes Service sends the check to
+# another node. These options end a connection whose peer has acknowledged nothing for 10 seconds. Keepalives cover a
+# request that is waiting for its response, and the user timeout covers a request that is still being sent.
+_DEAD_CONNECTION_OPTIONS = {
+    "TCP_KEEPIDLE": 5,
+    # The name of TCP_KEEPIDLE on macOS.
+    "TCP_KEEPALIVE": 5,
+    "TCP_KEEPINTVL": 1,
+    "TCP_KEEPCNT": 5,
+    "TCP_USER_TIMEOUT": 10_000,
+}
+
 _READABLE = getattr(select, "POLLIN", 1)
 _WRITABLE = getattr(select, "POLLOUT", 4)
 
@@ -49,12 +61,11 @@ def spawn(operation: Operation[None]) -> None:
 
 
 def configure_socket(sock: socket.socket) -> None:
-    """Makes `sock` non-blocking, disables Nagle's algorithm and enables TCP keepalive."""
+    """Makes `sock` non-blocking, disables Nagle's algorithm, and makes the kernel detect a dead connection."""
     sock.setblocking(False)
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    # A health check cannot detect that only this connection is dead, e.g. because a NAT gateway has dropped it.
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    for name, value in (("TCP_KEEPIDLE", 15), ("TCP_KEEPINTVL", 5), ("TCP_KEEPCNT", 4)):
+    for name, value in _DEAD_CONNECTION_OPTIONS.items():
         if hasattr(socket, name):
             sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
 

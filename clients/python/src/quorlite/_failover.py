@@ -36,6 +36,8 @@ from quorlite._nodes import Node, NodePool
 # The first timeout for connecting and for health checks. It doubles each time that it expires for the same request and
 # node, so a slow network delays a request but cannot make it fail forever.
 NODE_TIMEOUT_S = 3.0
+# That timeout is limited to the rest of the retry timeout, but a healthy node needs a chance to pass its health checks.
+_LAST_NODE_TIMEOUT_MIN_S = 1.0
 
 _BACKOFF_MIN_S = 0.005
 _BACKOFF_MAX_S = 0.2
@@ -111,7 +113,10 @@ class _Retry:
         self._reasons: dict[Node, str] = {}
 
     def node_timeout_s(self, node: Node) -> float:
-        return NODE_TIMEOUT_S * 2.0 ** self._timeouts.get(node, 0)
+        if self._deadline is None:
+            return NODE_TIMEOUT_S
+        remaining_s = max(self._deadline - time.monotonic(), _LAST_NODE_TIMEOUT_MIN_S)
+        return min(NODE_TIMEOUT_S * 2.0 ** self._timeouts.get(node, 0), remaining_s)
 
     def record_failure(self, node: Node, error: AttemptError) -> None:
         _log.info("attempt failed: %s", error)
