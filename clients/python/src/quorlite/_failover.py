@@ -15,7 +15,6 @@ import os
 import random
 import sqlite3
 import time
-import uuid
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -56,10 +55,8 @@ _log = logging.getLogger("quorlite")
 
 
 def _generate_key() -> str:
-    """Returns a version 7 UUID (RFC 9562), whose timestamp lets the cluster detect that the key has expired."""
-    key = bytearray((time.time_ns() // 1_000_000).to_bytes(6, "big") + os.urandom(10))
-    key[6], key[8] = 0x70 | key[6] & 0x0F, 0x80 | key[8] & 0x3F
-    return str(uuid.UUID(bytes=bytes(key)))
+    # The key has no timestamp, because the client's clock may be wrong. `X-Quorlite-Key-Since` gives its age instead.
+    return os.urandom(16).hex()
 
 
 @dataclass
@@ -74,6 +71,8 @@ class Request:
     prefetch_bytes: float = math.inf
     headers: str = field(default="", repr=False)
     key: str = field(default_factory=_generate_key)
+    # A log index from before any attempt that may have run. The cluster uses it to detect that the key has expired.
+    key_since: int | None = None
     attempts: int = 0
     node_failures: int = 0
     may_have_run: bool = False
@@ -83,13 +82,15 @@ class Request:
         """Makes further attempts only determine the outcome of the earlier ones, and prevent them from committing."""
         self.may_have_run, self.node_failures = True, _NODE_FAILURES_MAX
 
-    def start_attempt(self) -> str:
+    def start_attempt(self, recent_index: int) -> str:
         """Returns the headers for the next attempt."""
+        if not self.may_have_run or self.key_since is None:
+            self.key_since = recent_index
         mark = "resolve" if self.node_failures >= _NODE_FAILURES_MAX else "resend" if self.may_have_run else "first"
         self.attempts += 1
         # Unlike `Idempotency-Key`, this key header lets the server cancel the write if the caller is canceled.
         return (
-            f"{self.headers}X-Quorlite-Proxy-Key: {self.key}\r\n"
+            f"{self.headers}X-Quorlite-Proxy-Key: {self.key}\r\nX-Quorlite-Key-Since: {self.key_since}\r\n"
             f"X-Quorlite-Attempt: {mark}\r\nX-Quorlite-Attempt-Number: {self.attempts - 1}\r\n"
         )
 
@@ -214,31 +215,43 @@ class FailoverClient:
                 raise request.make_error(reason, UnavailableError)
 
     def _attempt(self, request: Request, node: Node, timeout_s: float) -> Operation[Response]:
-        had_run = request.may_have_run
         try:
             yield from self._verify(node, timeout_s)
             if request.has_met_gateway_error:
                 yield from self._probe(node, timeout_s)
-            headers = request.start_attempt()
-            # Set this in advance, so that it is also correct if the caller is canceled.
-            request.may_have_run = True
+            response = yield from self._exchange(request, node, timeout_s)
+            if _is_index_outdated(response):
+                # This is normal after a long idle period. The response has supplied a recent index.
+                response = yield from self._exchange(request, node, timeout_s)
+        except AttemptError:
+            self.pool.fail_over_from(node)
+            raise
+        if response.status == 200 and response.is_from_node:
+            return response
+        raise self._handle_error_status(request, node, response)
+
+    def _exchange(self, request: Request, node: Node, timeout_s: float) -> Operation[Response]:
+        """Sends `request` once, and records whether it may have run."""
+        headers = request.start_attempt(self.pool.recent_index)
+        # Set this in advance, so that it is also correct if the caller is canceled.
+        had_run, request.may_have_run = request.may_have_run, True
+        try:
             response = yield from self._http.request(node, timeout_s, request.path, request.body, headers)
             yield from response.receive(request.prefetch_bytes if response.status == 200 else math.inf)
         except AttemptError as error:
             request.may_have_run = had_run or not isinstance(error, ConnectError)
             request.node_failures += isinstance(error, ConnectionLostError)
-            self.pool.fail_over_from(node)
             raise
-        if response.status == 200 and response.is_from_node:
-            return response
+        if (index := response.headers.get(b"x-quorlite-key-since", b"")).isdigit():
+            self.pool.recent_index = int(index)
         if _had_no_effect(response):
             request.may_have_run = had_run
-        raise self._handle_error_status(request, node, response)
+        return response
 
     def _handle_error_status(self, request: Request, node: Node, response: Response) -> Exception:
         """Prepares the next attempt and returns an `AttemptError`, or returns the final error."""
         status = response.status
-        if status not in _UNAVAILABLE_STATUSES:
+        if status not in _UNAVAILABLE_STATUSES and not _is_index_outdated(response):
             hint = "; check the user and password, or the token" if status == 401 else ""
             sender = node.address if response.is_from_node else f"a gateway at {node.address}"
             reason = f"{sender} rejected the request: {_describe(response)}{hint}"
@@ -304,6 +317,11 @@ class FailoverClient:
 def _discover_in_background(pool: NodePool) -> Operation[None]:
     with contextlib.closing(FailoverClient(pool)) as client:
         yield from client.discover()
+
+
+def _is_index_outdated(response: Response) -> bool:
+    """Returns whether a node has rejected a first attempt, because its `X-Quorlite-Key-Since` is too old."""
+    return response.status == 412 and response.is_from_node
 
 
 def _had_no_effect(response: Response) -> bool:

@@ -54,6 +54,8 @@ class NodePool:
         self.listed = tuple(Node(address, is_listed=True) for address in settings.addresses)
         self.current = self.listed[0]
         self.cluster_id: str | None = None
+        # The latest `X-Quorlite-Key-Since` that a node has sent. It can decrease, e.g. after a cluster is replaced.
+        self.recent_index = 1
         # Whether a connection has ever been established.
         self.is_initialized = False
         # Behind a path prefix, a reverse proxy selects the node.
