@@ -16,9 +16,8 @@ from support import NUMBERS, is_write_lock_free, list_numbers, wait_for_free_wri
 import quorlite
 
 
-@pytest.mark.parametrize("consistency", ["linearizable", "weak"])
-def test_large_result_is_streamed(connect_any, consistency):
-    db = connect_any(consistency=consistency)
+def test_large_result_is_streamed(connect_any):
+    db = connect_any()
     tracemalloc.start()
     try:
         # The result has 200 GB.
@@ -31,19 +30,17 @@ def test_large_result_is_streamed(connect_any, consistency):
         tracemalloc.stop()
 
 
-@pytest.mark.parametrize("consistency", ["linearizable", "weak"])
-def test_error_late_in_a_result_is_raised(connect, consistency):
+def test_error_late_in_a_result_is_raised(connect):
     sql = f"SELECT *, iif(n = 10000, json('{{'), 0) FROM ({NUMBERS})"
-    cursor = connect(consistency=consistency).execute(sql, (20_000,))
+    cursor = connect().execute(sql, (20_000,))
     with pytest.raises(quorlite.OperationalError, match="malformed JSON"):
         cursor.fetchall()
     with pytest.raises(quorlite.OperationalError, match="incomplete"):
         cursor.fetchall()
 
 
-@pytest.mark.parametrize("consistency", ["linearizable", "weak"])
-def test_large_values(connect_any, consistency):
-    db = connect_any(consistency=consistency)
+def test_large_values(connect_any):
+    db = connect_any()
     for size in (20_000, 100_000, 300_000):
         values = (os.urandom(size), "é😀" * size)
         assert db.execute("SELECT ?, ?", values).fetchall() == [values]

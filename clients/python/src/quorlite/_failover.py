@@ -69,7 +69,6 @@ class Request:
     may_commit: bool = False
     # How much of a successful response is received while the request can still be resent.
     prefetch_bytes: float = math.inf
-    headers: str = field(default="", repr=False)
     key: str = field(default_factory=_generate_key)
     # A log index from before any attempt that may have run. The cluster uses it to detect that the key has expired.
     key_since: int | None = None
@@ -90,7 +89,7 @@ class Request:
         self.attempts += 1
         # Unlike `Idempotency-Key`, this key header lets the server cancel the write if the caller is canceled.
         return (
-            f"{self.headers}X-Quorlite-Proxy-Key: {self.key}\r\nX-Quorlite-Key-Since: {self.key_since}\r\n"
+            f"X-Quorlite-Proxy-Key: {self.key}\r\nX-Quorlite-Key-Since: {self.key_since}\r\n"
             f"X-Quorlite-Attempt: {mark}\r\nX-Quorlite-Attempt-Number: {self.attempts - 1}\r\n"
         )
 

@@ -10,18 +10,19 @@ import json
 import math
 import sqlite3
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from quorlite._errors import make_retry_error, parse_error
 from quorlite._http import Response
-from quorlite._result import Result, RowStream
+from quorlite._result import Result
+from quorlite._settings import Consistency
 from quorlite._values import Column, InvalidText, Value
 
 # `stored_values` preserves infinities and text that is not valid UTF-8.
 PIPELINE_PATH = "/v3/pipeline?stored_values"
-CURSOR_PATH = "/v3/cursor?stored_values"
+_CURSOR_PATH = "/v3/cursor?stored_values"
 
 # The server's limit is 32 MiB for the whole request, including the baton.
 _STEP_BYTES_MAX = 32 * 1024 * 1024 - 64 * 1024
@@ -31,6 +32,13 @@ _SKIPPED_MESSAGE = "the transaction was rolled back by an earlier error; run it 
 
 _encode_string = json.JSONEncoder(ensure_ascii=False).encode
 _decode_json = json.JSONDecoder().raw_decode
+
+
+def make_cursor_path(consistency: Consistency, freshness_s: float | None) -> str:
+    """Returns the path for queries. The server applies the consistency level only outside a transaction."""
+    path = _CURSOR_PATH if consistency == "linearizable" else f"{_CURSOR_PATH}&level={consistency}"
+    # To the server, 0 means that there is no limit.
+    return path if freshness_s is None else f"{path}&freshness={max(round(freshness_s * 1000), 1)}ms"
 
 
 def encode_step(sql: str, values: Sequence[Value] = ()) -> bytes:
@@ -72,7 +80,7 @@ def encode_pipeline(baton: str | None, batch: bytes) -> bytes:
 
 
 def encode_cursor(baton: str | None, batch: bytes) -> bytes:
-    """Returns the body for `CURSOR_PATH`."""
+    """Returns the body for `/v3/cursor`."""
     return b'{"baton":%s,"batch":%s}' % (_encode_string(baton).encode(), batch)
 
 
@@ -119,15 +127,15 @@ def parse_baton(response: Response) -> str:
     return baton
 
 
-class CursorStream(RowStream):
-    """Parses a response from `CURSOR_PATH`, which has one JSON object per line. The query is the last step."""
+class CursorParser:
+    """Parses a response from `/v3/cursor`, which has one JSON object per line. The query is the last step."""
 
-    def __init__(self, response: Response, translate_error: Callable[[Exception], Exception], step_count: int) -> None:
-        super().__init__(response, translate_error)
-        self._step_count = step_count
+    def __init__(self, step_count: int) -> None:
         self.completed_steps = 0
+        self._step_count = step_count
 
     def parse(self, body: bytearray, result: Result) -> bool:
+        """Moves the columns and all complete rows from `body` to `result`. Returns whether the result has ended."""
         end = body.rfind(b"\n") + 1
         events, _ = _decode_json((b"[%s]" % body[:end].rstrip().replace(b"\n", b",")).decode())
         del body[:end]

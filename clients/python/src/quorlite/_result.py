@@ -1,6 +1,5 @@
 """The result of one statement, whose rows may still be arriving."""
 
-import abc
 import math
 import sqlite3
 from collections import deque
@@ -38,11 +37,21 @@ class Result:
         self.rows.clear()
 
 
-class RowStream(abc.ABC):
-    """Parses a response incrementally. `translate_error` receives each error, and returns the exception to raise."""
+class RowStream:
+    """Receives a response incrementally.
 
-    def __init__(self, response: Response, translate_error: Callable[[Exception], Exception]) -> None:
+    `parse` moves rows from the body to the result, and returns whether the result has ended. `translate_error` receives
+    each error, and returns the exception to raise.
+    """
+
+    def __init__(
+        self,
+        response: Response,
+        parse: Callable[[bytearray, Result], bool],
+        translate_error: Callable[[Exception], Exception],
+    ) -> None:
         self.response = response
+        self._parse = parse
         self._translate_error = translate_error
         self._has_failed = False
 
@@ -64,7 +73,7 @@ class RowStream(abc.ABC):
             raise sqlite3.OperationalError("the result is incomplete because of an earlier error; run the query again")
         try:
             yield from self.response.receive(size)
-            is_finished = self.parse(self.response.body, result)
+            is_finished = self._parse(self.response.body, result)
             if is_finished:
                 # Read the end of the response, so that the connection can be reused.
                 yield from self.response.receive(math.inf)
@@ -77,7 +86,3 @@ class RowStream(abc.ABC):
             if isinstance(error, AttemptError | sqlite3.Error):
                 raise self._translate_error(error) from None
             raise
-
-    @abc.abstractmethod
-    def parse(self, body: bytearray, result: Result) -> bool:
-        """Moves the columns and all complete rows from `body` to `result`. Returns whether the result has ended."""

@@ -15,7 +15,7 @@ import sqlite3
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, cast
 
-from quorlite import _hrana, _leveled_read
+from quorlite import _hrana
 from quorlite._effects import Operation, Spawn
 from quorlite._errors import (
     OutcomeUnknownError,
@@ -27,7 +27,7 @@ from quorlite._errors import (
 from quorlite._failover import FailoverClient, Request
 from quorlite._http import AttemptError, Response
 from quorlite._nodes import NodePool, find_pool
-from quorlite._result import PREFETCH_BYTES, Result
+from quorlite._result import PREFETCH_BYTES, Result, RowStream
 from quorlite._settings import Settings
 from quorlite._sql import Kind, Statement, scan_script, scan_statement
 from quorlite._values import Parameters, bind_parameters
@@ -70,6 +70,7 @@ class Session:
         self.last_insert_rowid = 0
         self.is_closed = False
         self._client = FailoverClient(find_pool(settings.cluster))
+        self._cursor_path = _hrana.make_cursor_path(settings.consistency, settings.freshness)
         self._state = _State.IDLE
         self._baton: str | None = None
         # The last baton without a transaction, from which the session continues if it cannot send ROLLBACK.
@@ -300,11 +301,6 @@ class Session:
         is_autocommit = not self.in_transaction and not begin
         if not self.in_transaction:
             self._began_with_savepoint = is_autocommit and kind is Kind.SAVEPOINT
-        if is_autocommit and kind is Kind.QUERY:
-            request = _leveled_read.make_request(self.settings, self._baton, statement.sql, values)
-            if request:
-                response = yield from self._client.send(request, self.settings.retry_timeout)
-                return (yield from _leveled_read.QueryStream(response, self._translate_read_error).start())
         lock = [_WRITE_LOCK] if statement.is_for_update and self.in_transaction else []
         steps = [*begin, *lock, _hrana.encode_step(statement.sql, values)]
         if kind is Kind.QUERY:
@@ -335,16 +331,16 @@ class Session:
 
     def _run_query(self, steps: list[bytes], *, begins_transaction: bool) -> Operation[Result]:
         batch = _hrana.encode_batch(steps, requires_transaction=self.in_transaction)
-        request = Request(_hrana.CURSOR_PATH, _hrana.encode_cursor(self._baton, batch), prefetch_bytes=PREFETCH_BYTES)
+        request = Request(self._cursor_path, _hrana.encode_cursor(self._baton, batch), prefetch_bytes=PREFETCH_BYTES)
         response = yield from self._send(request, may_begin=begins_transaction)
         self._baton = _hrana.parse_baton(response)
         if begins_transaction:
             self._state = _State.OPEN
-        stream = _hrana.CursorStream(response, self._translate_read_error, len(steps))
+        parser = _hrana.CursorParser(len(steps))
         try:
-            return (yield from stream.start())
+            return (yield from RowStream(response, parser.parse, self._translate_read_error).start())
         except sqlite3.Error:
-            if begins_transaction and not stream.completed_steps:
+            if begins_transaction and not parser.completed_steps:
                 # BEGIN itself has failed.
                 self._forget_transaction()
             raise
