@@ -14,6 +14,7 @@ import pytest
 from support import NUMBERS, is_write_lock_free, list_numbers, wait_for_free_write_lock
 
 import quorlite
+from quorlite._settings import parse_settings
 
 
 def test_large_result_is_streamed(connect_any):
@@ -199,6 +200,11 @@ def test_invalid_settings(url, options, message):
     with pytest.raises(quorlite.ProgrammingError, match=message) as raised:
         quorlite.connect(url, **options)
     assert "hunter2" not in "".join(traceback.format_exception(raised.value))
+
+
+def test_default_ports():
+    for url, ports in (("http://a,b:80", [4001, 80]), ("https://a,[::1],b:4001/db", [443, 443, 4001])):
+        assert [address.port for address in parse_settings(url, {}).cluster.addresses] == ports
 
 
 def test_first_connect_skips_dead_nodes_and_fails_at_once_without_any(connect_any, quorlite_url):

@@ -134,6 +134,11 @@ def test_database_name_is_rejected():
         create_engine("quorlite://localhost/app")
 
 
+def test_url_names_hosts_and_a_path_prefix():
+    engine = create_engine("quorlite://a?host=b&host=c:443&tls=true&prefix=/db/main/&timeout=1")
+    assert engine.dialect.create_connect_args(engine.url)[0] == ["https://a:4001,b:4001,c:443/db/main?timeout=1"]
+
+
 def test_asyncio(url, sessions, quorlite_url):
     async def increment(session):
         (await session.get(Counter, 1, with_for_update=True)).value += 1

@@ -13,7 +13,7 @@ from typing import Any
 from quorlite._effects import Channel, ChannelError, ChannelTimeoutError, Connect, Operation, Receive, Send, Spawn
 from quorlite._nodes import HealthCheck, Node, NodePool
 from quorlite._parser import ParseError, ResponseParser
-from quorlite._settings import Address
+from quorlite._settings import HTTPS_PORT, Address
 
 HEALTH_CHECK_PATH = "/readyz"
 # The time without progress before a health check starts, and the time between two health checks.
@@ -231,7 +231,9 @@ def _connect(pool: NodePool, node: Node, address: Address, timeout_s: float) -> 
 def _encode_request(pool: NodePool, node: Node, path: str, body: bytes | None, headers: str) -> bytes:
     # `parse_settings` has checked that none of these values can contain a line break.
     settings = pool.settings
-    head = f"{settings.prefix}{path} HTTP/1.1\r\nHost: {node.address}\r\n{headers}"
+    # Some gateways compare the header with a host name that has no port.
+    host = str(node.address).removesuffix(f":{HTTPS_PORT}" if settings.tls else ":80")
+    head = f"{settings.prefix}{path} HTTP/1.1\r\nHost: {host}\r\n{headers}"
     if settings.authorization:
         head += f"Authorization: {settings.authorization}\r\n"
     if body is None:

@@ -101,7 +101,7 @@ class NodePool:
         scheme, _, host = url.partition("://")
         try:
             # Ignore other schemes, so that nothing is sent in plaintext if TLS is configured.
-            return parse_address(host) if scheme == self.settings.scheme else None
+            return parse_address(scheme, host) if scheme == self.settings.scheme else None
         except sqlite3.ProgrammingError:
             return None
 

@@ -17,6 +17,7 @@ from urllib.parse import parse_qsl, unquote
 Consistency = Literal["linearizable", "strong", "weak", "none", "auto"]
 
 DEFAULT_PORT = 4001
+HTTPS_PORT = 443
 
 _URL = re.compile(
     r"(?P<scheme>https?)://(?:(?P<user>[^/?#]*)@)?(?P<hosts>[^/?#@]+(?:,\s*(?P=scheme)://[^/?#@]+)*)"
@@ -140,7 +141,7 @@ def parse_settings(url: str, keywords: Mapping[str, Any]) -> Settings:
     options = {**_parse_user(match["user"]), **_parse_query(match["query"] or ""), **keywords}
     hosts = (host.strip().removeprefix(f"{match['scheme']}://") for host in match["hosts"].split(","))
     cluster = ClusterSettings(
-        addresses=tuple(dict.fromkeys(parse_address(host) for host in hosts)),
+        addresses=tuple(dict.fromkeys(parse_address(match["scheme"], host) for host in hosts)),
         prefix=(match["prefix"] or "").rstrip("/"),
         tls=_parse_tls(match["scheme"], options),
         discover=parse_bool("discover", options.get("discover", True)),
@@ -166,10 +167,10 @@ def parse_settings(url: str, keywords: Mapping[str, Any]) -> Settings:
     )
 
 
-def parse_address(text: str) -> Address:
-    """Parses `HOST[:PORT]`. Raises `ProgrammingError` if it is malformed."""
+def parse_address(scheme: str, text: str) -> Address:
+    """Parses the `HOST[:PORT]` of a URL. Raises `ProgrammingError` if it is malformed."""
     match = _ADDRESS.fullmatch(text)
-    port = int(match["port"] or DEFAULT_PORT) if match else 0
+    port = int(match["port"] or (HTTPS_PORT if scheme == "https" else DEFAULT_PORT)) if match else 0
     if not match or not 0 < port < 65536:
         raise sqlite3.ProgrammingError(_INVALID_URL)
     return Address(match["ipv6"] or match["name"], port)

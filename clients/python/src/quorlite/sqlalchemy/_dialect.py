@@ -11,13 +11,13 @@ from __future__ import annotations
 
 import contextlib
 from typing import Any
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
 from sqlalchemy import URL, Connection, exc, pool
 from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect
 
 import quorlite
-from quorlite._settings import DEFAULT_PORT, Address, parse_bool
+from quorlite._settings import DEFAULT_PORT, Address, parse_address, parse_bool
 
 
 class QuorliteCompiler(SQLiteCompiler):
@@ -52,19 +52,23 @@ class QuorliteDialect(SQLiteDialect):
     def create_connect_args(self, url: URL) -> tuple[list[str], dict[str, Any]]:
         query = dict(url.normalized_query)
         hosts = [str(Address(url.host, url.port or DEFAULT_PORT))] if url.host else []
-        hosts += query.pop("host", ())
+        # Unlike in an https:// URL, the default port does not depend on TLS.
+        hosts += (
+            str(parse_address("http", host.strip())) for each in query.pop("host", ()) for host in each.split(",")
+        )
         if not hosts or url.database:
             raise exc.ArgumentError(
                 "invalid Quorlite URL; expected a URL without a database name, such as "
                 "quorlite://host1:4001?host=host2:4001"
             )
         scheme = "https" if parse_bool("tls", query.pop("tls", ["false"])[-1]) else "http"
+        prefix = quote(query.pop("prefix", [""])[-1].strip("/"))
         options: dict[str, Any] = {"autocommit": False}
         if url.username:
             options.update(user=url.username, password=url.password)
         elif url.password:
             options.update(token=url.password)
-        return [f"{scheme}://{','.join(hosts)}?{urlencode(query, doseq=True)}"], options
+        return [f"{scheme}://{','.join(hosts)}/{prefix}?{urlencode(query, doseq=True)}"], options
 
     def _get_server_version_info(self, connection: Connection) -> tuple[int, ...]:
         version = connection.exec_driver_sql("SELECT sqlite_version()").scalar_one()
