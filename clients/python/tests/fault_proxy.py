@@ -1,20 +1,24 @@
 """A TCP proxy that loses or withholds the responses to chosen requests, after the node has executed them."""
 
 import contextlib
+import ctypes
 import re
 import socket
+import struct
 import threading
 import time
 
+SO_ATTACH_FILTER = 26
+
 
 class FaultProxy:
-    """Forwards a free port to `port`. A fault applies to the next requests that contain its pattern."""
+    """Forwards a free port to `port`. A fault applies to the next request that contains its pattern."""
 
     def __init__(self, port):
         self._target = ("127.0.0.1", port)
         self._listener = socket.create_server(("127.0.0.1", 0))
         self._sockets = []
-        self._pattern, self._action, self._remaining = b"", None, 0
+        self._pattern, self._action, self._next_fault = b"", None, None
         self.port = self._listener.getsockname()[1]
         self.url = f"http://127.0.0.1:{self.port}"
         # The value of `X-Quorlite-Attempt` in each request that contains the pattern of the latest fault.
@@ -23,24 +27,37 @@ class FaultProxy:
         # While this is set, new connections are accepted and then ignored, as by a frozen process.
         self.is_frozen = False
         self.delay_s = 0
-        threading.Thread(target=self._accept, daemon=True).start()
+        self._acceptor = threading.Thread(target=self._accept, daemon=True)
+        self._acceptor.start()
 
-    def inject(self, action, pattern, count=1):
-        """`action` is `lose` to close the connection instead of responding, or `withhold` to keep it open."""
-        self._pattern, self._action, self._remaining, self.marks = pattern.encode(), action, count, []
+    def inject(self, action, pattern, then=None):
+        """`action` is `lose` to close the connection instead of responding, or `withhold` to keep it open.
+
+        `then` holds the arguments for the next fault.
+        """
+        self._pattern, self._action, self._next_fault, self.marks = pattern.encode(), action, then, []
 
     def disconnect_all(self):
         for sock in list(self._sockets):
             with contextlib.suppress(OSError):
                 sock.shutdown(socket.SHUT_RDWR)
 
+    def drop_packets(self):
+        """Makes the open connections acknowledge nothing, like a machine without power. New connections work."""
+        # A Linux socket filter with the single instruction "return 0".
+        program = ctypes.create_string_buffer(struct.pack("HBBI", 0x06, 0, 0, 0))
+        for sock in self._sockets:
+            sock.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(program)))
+
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
-        self._sockets.append(self._listener)
+        # The driver may still be connecting in the background, so stop accepting first.
+        self._listener.shutdown(socket.SHUT_RDWR)
+        self._acceptor.join()
         self.disconnect_all()
-        for sock in self._sockets:
+        for sock in (self._listener, *self._sockets):
             sock.close()
 
     def _accept(self):
@@ -60,9 +77,11 @@ class FaultProxy:
             while data := client.recv(1 << 16):
                 if self._pattern and self._pattern in data:
                     self.marks += [mark.decode() for mark in re.findall(rb"X-Quorlite-Attempt: (\w+)", data)]
-                    if self._remaining:
-                        self._remaining -= 1
+                    if self._action:
                         faults.append(self._action)
+                        self._action = None
+                        if self._next_fault:
+                            self.inject(*self._next_fault)
                 node.sendall(data)
             node.shutdown(socket.SHUT_RDWR)
 

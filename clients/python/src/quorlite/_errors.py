@@ -61,4 +61,11 @@ def parse_error(error: Mapping[str, Any]) -> sqlite3.Error:
         return OutcomeUnknownError(message)
     if error["code"] == "RESPONSE_TOO_LARGE":
         return make_error("SQLITE_TOOBIG", message)
-    return make_error(error.get("extended_code") or error["code"], message)
+    parsed = make_error(error.get("extended_code") or error["code"], message)
+    vars(parsed)["_reason_code"] = error.get("reason_code")
+    return parsed
+
+
+def is_transaction_lost(error: sqlite3.Error) -> bool:
+    """Returns whether the server has reported that a transaction will never commit because its node was lost."""
+    return vars(error).get("_reason_code") == "TRANSACTION_LOST"

@@ -44,7 +44,7 @@ _BACKOFF_MAX_S = 0.2
 # crashed leader, and one crash would count twice.
 _NODE_FAILURE_BACKOFF_S = 0.1
 # After this many node failures, a request is not executed again, because it may be what crashes the nodes.
-_NODE_FAILURES_MAX = 2
+NODE_FAILURES_MAX = 2
 
 _UNAVAILABLE_STATUSES = (502, 503, 504)
 
@@ -79,13 +79,13 @@ class Request:
 
     def forbid_execution(self) -> None:
         """Makes further attempts only determine the outcome of the earlier ones, and prevent them from committing."""
-        self.may_have_run, self.node_failures = True, _NODE_FAILURES_MAX
+        self.may_have_run, self.node_failures = True, NODE_FAILURES_MAX
 
     def start_attempt(self, recent_index: int) -> str:
         """Returns the headers for the next attempt."""
         if not self.may_have_run or self.key_since is None:
             self.key_since = recent_index
-        mark = "resolve" if self.node_failures >= _NODE_FAILURES_MAX else "resend" if self.may_have_run else "first"
+        mark = "resolve" if self.node_failures >= NODE_FAILURES_MAX else "resend" if self.may_have_run else "first"
         self.attempts += 1
         # Unlike `Idempotency-Key`, this key header lets the server cancel the write if the caller is canceled.
         return (

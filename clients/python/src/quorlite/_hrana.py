@@ -16,6 +16,7 @@ from typing import Any
 
 from quorlite._errors import make_retry_error, parse_error
 from quorlite._http import Response
+from quorlite._journal import Fingerprint
 from quorlite._result import Result
 from quorlite._settings import Consistency
 from quorlite._values import Column, InvalidText, Value
@@ -28,6 +29,7 @@ _CURSOR_PATH = "/v3/cursor?stored_values"
 _STEP_BYTES_MAX = 32 * 1024 * 1024 - 64 * 1024
 
 _IS_IN_TRANSACTION = b'{"type":"not","cond":{"type":"is_autocommit"}}'
+_VISIBLE_STEP_FIELDS = ("cols", "rows", "affected_row_count", "last_insert_rowid")
 _SKIPPED_MESSAGE = "the transaction was rolled back by an earlier error; run it again"
 
 _encode_string = json.JSONEncoder(ensure_ascii=False).encode
@@ -97,6 +99,12 @@ class PipelineResponse:
     # Whether the step that failed was executed, and only its rows are missing.
     is_result_lost: bool = False
 
+    def add_to(self, fingerprint: Fingerprint) -> None:
+        """Completes `fingerprint` with this response."""
+        for step in self.steps:
+            fingerprint.add(repr([step[name] for name in _VISIBLE_STEP_FIELDS]).encode())
+        fingerprint.finish(self.error)
+
 
 def parse_pipeline(body: bytes | bytearray) -> PipelineResponse:
     """Parses a response from `PIPELINE_PATH`. Raises `ValueError` or `LookupError` if it is malformed."""
@@ -130,16 +138,18 @@ def parse_baton(response: Response) -> str:
 class CursorParser:
     """Parses a response from `/v3/cursor`, which has one JSON object per line. The query is the last step."""
 
-    def __init__(self, step_count: int) -> None:
+    def __init__(self, step_count: int, fingerprint: Fingerprint | None) -> None:
         self.completed_steps = 0
         self._step_count = step_count
+        self._fingerprint = fingerprint
 
     def parse(self, body: bytearray, result: Result) -> bool:
         """Moves the columns and all complete rows from `body` to `result`. Returns whether the result has ended."""
         end = body.rfind(b"\n") + 1
-        events, _ = _decode_json((b"[%s]" % body[:end].rstrip().replace(b"\n", b",")).decode())
+        lines = body[:end].splitlines()
         del body[:end]
-        for event in events:
+        events, _ = _decode_json((b"[%s]" % b",".join(lines)).decode())
+        for line, event in zip(lines, events, strict=True):
             match event.get("type"):
                 case "row":
                     result.rows.append(_parse_row(event["row"]))
@@ -148,10 +158,20 @@ class CursorParser:
                 case "step_end":
                     self.completed_steps += 1
                 case "step_error" | "error":
-                    raise parse_error(event["error"])
+                    error = parse_error(event["error"])
+                    if self._fingerprint:
+                        self._fingerprint.finish(error)
+                    raise error
                 case "replication_index" if self.completed_steps < self._step_count:
                     raise make_retry_error(_SKIPPED_MESSAGE)
-        return self.completed_steps == self._step_count
+                case _:
+                    continue
+            if self._fingerprint:
+                self._fingerprint.add(line)
+        is_finished = self.completed_steps == self._step_count
+        if is_finished and self._fingerprint:
+            self._fingerprint.finish(None)
+        return is_finished
 
 
 def _parse_columns(columns: Sequence[Mapping[str, Any]]) -> list[Column]:

@@ -29,6 +29,12 @@ class Result:
         while self.stream and len(self.rows) < count:
             yield from self.stream.receive_into(self)
 
+    def skip_rows(self) -> Operation[None]:
+        """Receives the rest of the result without keeping its rows."""
+        while self.stream:
+            self.rows.clear()
+            yield from self.stream.receive_into(self)
+
     def close(self) -> None:
         """Discards the remaining rows."""
         if self.stream:

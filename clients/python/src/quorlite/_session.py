@@ -6,26 +6,31 @@ Invariants:
   remaining statements would be committed without the earlier ones.
 * `commit` returns only if the transaction has committed. `rollback` always ends the transaction.
 * A request that is interrupted does not leave a transaction holding the write lock.
+* A transaction whose node was lost is replayed at most once, and continues only if the application cannot tell the
+  difference. See `_journal`.
 """
 
 import contextlib
 import enum
+import logging
 import os
 import sqlite3
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, cast
 
 from quorlite import _hrana
-from quorlite._effects import Operation, Spawn
+from quorlite._effects import Operation, Spawn, T
 from quorlite._errors import (
     OutcomeUnknownError,
     ResultLostError,
     RetryTransactionError,
     UnavailableError,
+    is_transaction_lost,
     make_retry_error,
 )
 from quorlite._failover import FailoverClient, Request
 from quorlite._http import AttemptError, Response
+from quorlite._journal import Batch, BatchKind, Fingerprint, Journal
 from quorlite._nodes import NodePool, find_pool
 from quorlite._result import PREFETCH_BYTES, Result, RowStream
 from quorlite._settings import Settings
@@ -49,6 +54,8 @@ _COMMIT = _hrana.encode_step("COMMIT")
 _ROLLBACK = _hrana.encode_step("ROLLBACK")
 
 _WRITES = (Kind.DML, Kind.OTHER_WRITE)
+
+_log = logging.getLogger("quorlite")
 
 
 class _State(enum.Enum):
@@ -75,6 +82,8 @@ class Session:
         self._baton: str | None = None
         # The last baton without a transaction, from which the session continues if it cannot send ROLLBACK.
         self._idle_baton: str | None = None
+        # `None` unless a transaction is open and can be replayed.
+        self._journal: Journal | None = None
         # Whether SAVEPOINT began the transaction, so that RELEASE may commit it.
         self._began_with_savepoint = False
         # Whether the previous call was a commit that ended its transaction without effect. With `sqlite3`, applications
@@ -104,7 +113,9 @@ class Session:
         try:
             if not pool.is_initialized:
                 yield from self._client.find_first_node(settings.retry_timeout)
-            yield from self._run_batch([_hrana.encode_step(pragma) for pragma in pragmas], may_commit=False)
+            yield from self._send_batch(
+                Batch([_hrana.encode_step(pragma) for pragma in pragmas], BatchKind.UNCOMMITTED)
+            )
             if not pool.is_initialized and pool.can_discover:
                 yield from self._client.discover()
             pool.is_initialized = True
@@ -168,9 +179,7 @@ class Session:
             else:
                 begin = self._choose_begin(statements[start]) if self.autocommit is False else []
                 result = yield from self._execute(statements[start], (), begin)
-                while result.stream:
-                    result.rows.clear()
-                    yield from result.receive_rows(1)
+                yield from result.skip_rows()
             start = max(end, start + 1)
         return Result()
 
@@ -207,7 +216,7 @@ class Session:
             raise make_retry_error("could not commit, because the transaction was aborted earlier; run it again")
         try:
             if self.in_transaction:
-                yield from self._run_batch([_COMMIT], may_commit=True)
+                yield from self._run_with_replay(self._send_batch, Batch([_COMMIT], BatchKind.MAY_COMMIT))
         except sqlite3.Error:
             self._has_commit_failed = not self.in_transaction
             raise
@@ -260,7 +269,7 @@ class Session:
             yield from self.rollback()
 
     def _forget_transaction(self) -> None:
-        self._state, self._baton = _State.IDLE, self._idle_baton
+        self._state, self._baton, self._journal = _State.IDLE, self._idle_baton, None
 
     def _prepare_for_statement(self) -> None:
         self.check_open()
@@ -304,12 +313,16 @@ class Session:
         lock = [_WRITE_LOCK] if statement.is_for_update and self.in_transaction else []
         steps = [*begin, *lock, _hrana.encode_step(statement.sql, values)]
         if kind is Kind.QUERY:
-            return (yield from self._run_query(steps, begins_transaction=bool(begin)))
+            query = Batch(steps, BatchKind.QUERY)
+            return (
+                yield from self._send_query(query) if is_autocommit else self._run_with_replay(self._send_query, query)
+            )
         if is_autocommit:
             may_commit = kind in (*_WRITES, Kind.STANDALONE)
         else:
             may_commit = kind is Kind.RELEASE and self._began_with_savepoint
-        step = (yield from self._run_batch(steps, may_commit=may_commit))[-1]
+        batch = Batch(steps, BatchKind.MAY_COMMIT if may_commit else BatchKind.UNCOMMITTED)
+        step = (yield from self._run_with_replay(self._send_batch, batch))[-1]
         result = _hrana.parse_step_result(step)
         result.changes = step["affected_row_count"] if kind is Kind.DML else -1
         return result
@@ -324,19 +337,77 @@ class Session:
                 raise sqlite3.ProgrammingError("the transaction ended while executemany() was reading its parameters")
             if not self.in_transaction:
                 batch, self._began_with_savepoint = [*begin, *batch], False
-            results = yield from self._run_batch(batch, may_commit=False)
+            results = yield from self._run_with_replay(self._send_batch, Batch(batch, BatchKind.UNCOMMITTED))
             changes += sum(result["affected_row_count"] for result in results)
             begin = []
         return changes
 
-    def _run_query(self, steps: list[bytes], *, begins_transaction: bool) -> Operation[Result]:
-        batch = _hrana.encode_batch(steps, requires_transaction=self.in_transaction)
-        request = Request(self._cursor_path, _hrana.encode_cursor(self._baton, batch), prefetch_bytes=PREFETCH_BYTES)
-        response = yield from self._send(request, may_begin=begins_transaction)
+    def _run_with_replay(self, send: Callable[[Batch], Operation[T]], batch: Batch) -> Operation[T]:
+        """Calls `send(batch)`. If that reports the loss of the transaction, replays it and calls `send` again."""
+        if self.settings.replay and not self.in_transaction and batch.kind is not BatchKind.MAY_COMMIT:
+            self._journal = Journal(self._baton)
+        if self._journal and not self._journal.append(batch):
+            self._journal = None
+        try:
+            return (yield from send(batch))
+        except RetryTransactionError as error:
+            journal, self._journal = self._journal, None
+            if not (journal and is_transaction_lost(error) and journal.can_replay()):
+                raise
+            if not (yield from self._replay(journal)):
+                _log.info("could not replay a lost transaction with the same results")
+                raise
+        finally:
+            if self._state is not _State.OPEN:
+                self._journal = None
+        _log.info("replayed a lost transaction")
+        # The batch may have crashed the lost node.
+        return (yield from send(Batch(batch.steps, batch.kind, node_failures=1)))
+
+    def _replay(self, journal: Journal) -> Operation[bool]:
+        """Runs all but the last batch of `journal` in a new transaction. Rolls it back unless all results match."""
+        lost_state = self._state
+        self._idle_baton = journal.baton
+        self._forget_transaction()
+        try:
+            for batch in journal.batches[:-1]:
+                if not (yield from self._repeat(batch)):
+                    yield from self.rollback()
+                    self._state = lost_state
+                    return False
+        except BaseException:
+            # Without an open transaction, a later commit() would report success.
+            was_open, self._state = self._state is _State.OPEN, _State.ABORTED
+            if was_open:
+                yield Spawn(_roll_back_in_background(self._client.pool, self._baton))
+            raise
+        return True
+
+    def _repeat(self, original: Batch) -> Operation[bool]:
+        """Sends the steps of `original` again. Returns whether the results are the same."""
+        fingerprint = Fingerprint()
+        # An error is part of the fingerprint, and a request without a response leaves the fingerprint incomplete.
+        with contextlib.suppress(sqlite3.Error):
+            if original.kind is BatchKind.QUERY:
+                result = yield from self._send_query(Batch(original.steps, original.kind, fingerprint=fingerprint))
+                yield from result.skip_rows()
+            else:
+                # The original did not commit, even if it was a RELEASE, because the transaction stayed open.
+                yield from self._send_batch(Batch(original.steps, BatchKind.UNCOMMITTED, fingerprint=fingerprint))
+        return self._state is _State.OPEN and fingerprint.matches(original.fingerprint)
+
+    def _send_query(self, batch: Batch) -> Operation[Result]:
+        # Outside a transaction, only BEGIN can precede the query.
+        begins_transaction = not self.in_transaction and len(batch.steps) > 1
+        body = _hrana.encode_cursor(
+            self._baton, _hrana.encode_batch(batch.steps, requires_transaction=self.in_transaction)
+        )
+        request = Request(self._cursor_path, body, prefetch_bytes=PREFETCH_BYTES)
+        response = yield from self._send(request, batch, may_begin=begins_transaction)
         self._baton = _hrana.parse_baton(response)
         if begins_transaction:
             self._state = _State.OPEN
-        parser = _hrana.CursorParser(len(steps))
+        parser = _hrana.CursorParser(len(batch.steps), batch.fingerprint)
         try:
             return (yield from RowStream(response, parser.parse, self._translate_read_error).start())
         except sqlite3.Error:
@@ -357,13 +428,16 @@ class Session:
             self._state = _State.ABORTED
         return error
 
-    def _run_batch(self, steps: Sequence[bytes], *, may_commit: bool) -> Operation[list[Mapping[str, Any]]]:
-        """Runs `steps` until one fails, and updates the state. Returns their raw results."""
+    def _send_batch(self, batch: Batch) -> Operation[list[Mapping[str, Any]]]:
+        """Runs the steps until one fails, and updates the state. Returns their raw results."""
+        may_commit = batch.kind is BatchKind.MAY_COMMIT
         # An unconditional COMMIT is what lets the server look up the outcome of an earlier COMMIT.
-        batch = _hrana.encode_batch(steps, requires_transaction=self.in_transaction and not may_commit)
-        request = Request(_hrana.PIPELINE_PATH, _hrana.encode_pipeline(self._baton, batch), may_commit)
+        steps = _hrana.encode_batch(batch.steps, requires_transaction=self.in_transaction and not may_commit)
+        request = Request(_hrana.PIPELINE_PATH, _hrana.encode_pipeline(self._baton, steps), may_commit)
         request.may_have_run = self._state is _State.IN_DOUBT
-        response = _hrana.parse_pipeline((yield from self._send(request, may_begin=not may_commit)).body)
+        response = _hrana.parse_pipeline((yield from self._send(request, batch, may_begin=not may_commit)).body)
+        if batch.fingerprint:
+            response.add_to(batch.fingerprint)
         for step in response.steps:
             if step["last_insert_rowid"] is not None:
                 self.last_insert_rowid = int(step["last_insert_rowid"])
@@ -392,10 +466,11 @@ class Session:
         else:
             self._state = _State.ABORTED if is_lost or response.is_autocommit is None else _State.OPEN
 
-    def _send(self, request: Request, *, may_begin: bool) -> Operation[Response]:
+    def _send(self, request: Request, batch: Batch, *, may_begin: bool) -> Operation[Response]:
         """Sends `request`. Without a response, aborts the transaction, because its baton is then out of date."""
+        request.node_failures = batch.node_failures
         try:
-            return (yield from self._client.send(request, self.settings.retry_timeout))
+            response = yield from self._client.send(request, self.settings.retry_timeout)
         except BaseException as error:
             pool = self._client.pool
             if not self.in_transaction:
@@ -407,6 +482,8 @@ class Session:
             if not isinstance(error, OutcomeUnknownError):
                 yield Spawn(_roll_back_in_background(pool, self._baton))
             raise
+        batch.node_failures = request.node_failures
+        return response
 
 
 def check_isolation_level(level: object) -> str | None:

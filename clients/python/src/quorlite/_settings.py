@@ -35,6 +35,7 @@ _URL_OPTIONS = (
     "consistency",
     "freshness",
     "retry_timeout",
+    "replay",
     "timeout",
     "foreign_keys",
 )
@@ -57,6 +58,7 @@ class Options(TypedDict, total=False):
     consistency: Consistency
     freshness: float | None
     retry_timeout: float
+    replay: bool
     timeout: float | None
     foreign_keys: bool
     isolation_level: str | None
@@ -123,6 +125,7 @@ class Settings:
     consistency: Consistency
     freshness: float | None
     retry_timeout: float
+    replay: bool
     timeout: float | None
     foreign_keys: bool
     isolation_level: str | None
@@ -159,6 +162,7 @@ def parse_settings(url: str, keywords: Mapping[str, Any]) -> Settings:
         consistency=consistency,
         freshness=freshness,
         retry_timeout=30.0 if retry_timeout is None else retry_timeout,
+        replay=parse_bool("replay", options.get("replay", True)),
         timeout=_parse_seconds("timeout", options),
         foreign_keys=parse_bool("foreign_keys", options.get("foreign_keys", True)),
         isolation_level=options.get("isolation_level", ""),
