@@ -1,64 +1,36 @@
-"""Loses the response to one chosen request, and checks what the application sees and what the database contains."""
+"""Loses the response to one chosen request, and checks what the application sees and what the database contains.
 
+The scenarios that do not depend on this driver's API are in tests/contract.
+"""
+
+import contextlib
 import socket
 import threading
 import time
 
 import pytest
+from cluster import Connection, wait_for
 from support import NUMBERS, list_numbers, wait_for_free_write_lock
 
 import quorlite
 from quorlite import _failover
+from quorlite.testing import EphemeralNode
 
 
-@pytest.mark.parametrize(("losses", "marks"), [(1, ["first", "resend"]), (2, ["first", "resend", "resolve"])])
-def test_write_is_applied_once(connect_any, proxy, observer, losses, marks):
-    db = connect_any(proxy.url, autocommit=True)
-    proxy.inject("lose", "INSERT", losses)
-    cursor = db.execute("INSERT INTO t SELECT count(*) FROM t RETURNING n")
-    assert (cursor.fetchall(), cursor.rowcount, cursor.lastrowid) == ([(0,)], 1, 1)
-    assert (proxy.marks, list_numbers(observer)) == (marks, [0])
-
-
-@pytest.mark.parametrize("pattern", ["BEGIN", "COMMIT"])
-def test_transaction_is_applied_once(connect_any, proxy, observer, pattern):
+def test_resent_implicit_begin_is_applied_once(connect_any, proxy, observer):
     db = connect_any(proxy.url)
-    proxy.inject("lose", pattern)
-    db.execute("INSERT INTO t SELECT count(*) FROM t")
+    proxy.inject("lose", "BEGIN")
+    cursor = db.execute("INSERT INTO t SELECT count(*) FROM t")
     db.commit()
+    assert (cursor.rowcount, cursor.lastrowid) == (1, 1)
     assert (proxy.marks, list_numbers(observer)) == (["first", "resend"], [0])
 
 
-def test_release_that_commits_is_applied_once(connect, proxy, observer):
-    db = connect(proxy.url, autocommit=True)
-    proxy.inject("lose", "RELEASE")
-    db.executescript("SAVEPOINT s; INSERT INTO t SELECT count(*) FROM t; RELEASE s")
-    assert (db.in_transaction, proxy.marks, list_numbers(observer)) == (False, ["first", "resend"], [0])
-
-
-def test_lost_statement_restarts_its_transaction(connect, proxy, observer):
-    proxy.inject("lose", "INSERT")
-    quorlite.run_transaction(connect(proxy.url), lambda db: db.execute("INSERT INTO t SELECT count(*) FROM t"))
-    assert (proxy.marks, list_numbers(observer)) == (["first", "resend", "first"], [0])
-
-
-def test_large_returning_result_is_reported_as_lost(connect, proxy, observer):
-    db = connect(proxy.url, autocommit=True)
-    proxy.inject("lose", "INSERT")
-    with pytest.raises(quorlite.ResultLostError):
-        db.execute("INSERT INTO t SELECT count(*) FROM t RETURNING zeroblob(100000)")
-    assert list_numbers(db) == [0]
-
-
-def test_unknown_write_is_not_reported_as_retryable(connect_any, proxy, observer):
-    db = connect_any(proxy.url, autocommit=True, retry_timeout=0)
-    proxy.inject("lose", "INSERT")
-    with pytest.raises(quorlite.OutcomeUnknownError):
-        db.execute("INSERT INTO t VALUES (1)")
-    assert list_numbers(db) == [1]
+def test_read_never_has_an_unknown_outcome(connect, proxy):
+    db = connect(proxy.url, retry_timeout=0)
     proxy.inject("lose", "SELECT")
     with pytest.raises(quorlite.UnavailableError):
-        list_numbers(db)
+        db.execute("SELECT 1")
 
 
 def test_second_commit_determines_an_unknown_outcome(connect_any, proxy, observer):
@@ -116,12 +88,36 @@ def test_closed_idle_connection_does_not_abort_a_transaction(connect_any, proxy,
     assert list_numbers(observer) == [1, 2]
 
 
-def test_frozen_node_is_abandoned(connect_any, proxy, observer, quorlite_url):
-    db = connect_any(f"{proxy.url},{quorlite_url}", autocommit=True)
-    proxy.inject("withhold", "INSERT")
-    proxy.is_frozen = True
-    db.execute("INSERT INTO t SELECT count(*) FROM t")
-    assert (proxy.marks, list_numbers(observer)) == (["first"], [0])
+def test_dead_connection_is_abandoned_although_health_checks_pass(connect, proxy):
+    db = connect(proxy.url)
+    proxy.drop_packets()
+    # Without the driver's socket options, the kernel would retransmit for 15 minutes.
+    rescue = threading.Timer(30, proxy.disconnect_all)
+    rescue.start()
+    assert db.execute("SELECT 1").fetchall() == [(1,)]
+    assert rescue.is_alive()
+    rescue.cancel()
+
+
+def test_idle_client_with_a_wrong_clock_can_write(connect, monkeypatch):
+    with EphemeralNode(["-idempotency-age-max", "1s"]) as node:
+        # With different settings, the connections do not share their most recent log index.
+        idle, busy = (connect(node.url, autocommit=True, retry_timeout=0, discover=flag) for flag in (False, True))
+        idle.execute("CREATE TABLE t (n)")
+        idle_index = fetch_status(node.url, "store.raft.applied_index")
+
+        def has_expired_keys():
+            busy.execute("INSERT INTO t VALUES (1)")
+            return fetch_status(node.url, "store.idempotency_keys")["known_since_index"] > idle_index
+
+        wait_for(has_expired_keys, "the expiration of a key", poll_s=0.2)
+        monkeypatch.setattr(time, "time_ns", lambda: 0)
+        assert idle.execute("INSERT INTO t VALUES (2)").rowcount == 1
+
+
+def fetch_status(url, key):
+    with contextlib.closing(Connection(int(url.rpartition(":")[2]))) as connection:
+        return connection.request("GET", f"/status?key={key}").json()
 
 
 def test_frozen_node_does_not_hold_a_request_beyond_the_retry_timeout(connect, proxy, monkeypatch):

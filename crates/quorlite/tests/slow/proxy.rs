@@ -282,33 +282,6 @@ fn relay_request(mut client: TcpStream, port: u16, lost_count: usize, requests: 
 const PIPELINE_INSERT: &str = r#"{"requests":[{"type":"execute","stmt":{"sql":"INSERT INTO t VALUES(7)"}}]}"#;
 
 #[test]
-fn a_write_whose_response_is_lost_runs_once_and_is_resent_once() {
-    let node = Node::start();
-    node.execute("CREATE TABLE t (n)");
-    for (line, body, result) in [
-        (
-            "POST /db/execute",
-            "[\"INSERT INTO t VALUES(7)\"]",
-            "\"rows_affected\":1",
-        ),
-        ("POST /v2/pipeline", PIPELINE_INSERT, "\"affected_row_count\":1"),
-    ] {
-        let (relay, requests) = start_response_dropping_relay(node.port, 3);
-        let proxy = Proxy::start(relay, "127.0.0.1:0");
-        let (status, response) = send_request(&proxy.address, line, body);
-        assert!(status == 200 && response.contains(result), "{status} {response}");
-        let requests = requests.lock().unwrap();
-        let attempts = requests
-            .iter()
-            .map(|headers| headers.get("x-quorlite-attempt").unwrap());
-        // The proxy abandons an attempt only if another node is ready, so with one node the number of attempts is
-        // exact.
-        assert_eq!(attempts.collect::<Vec<_>>(), ["first", "resend", "resolve", "resolve"]);
-    }
-    assert_eq!(node.execute("SELECT count(*) AS n FROM t"), "n\n2\n");
-}
-
-#[test]
 fn retries_need_only_the_query_and_execute_permissions() {
     let mut users = tempfile::NamedTempFile::new().unwrap();
     let text = r#"[{"username": "*", "perms": ["ready", "query", "execute"]}]"#;

@@ -1,0 +1,143 @@
+"""The clients that the scenarios run against.
+
+A client has a `name`, the `features` that scenarios can require, and a context manager `connect`. That yields a
+function, which executes one statement and returns a `Reply`.
+"""
+
+import collections
+import contextlib
+import json
+import select
+import subprocess
+import threading
+
+from cluster import Connection, Failed, check, die_with_parent, free_ports
+
+Reply = collections.namedtuple("Reply", "outcome rows message", defaults=([], ""))
+
+# A statement that takes longer than this is considered to hang.
+TIMEOUT_S = 20
+
+OUTCOMES_BY_STATUS = {422: "unknown", 502: "unknown", 503: "unavailable", 504: "unknown"}
+OUTCOMES_BY_CODE = {
+    "TRANSACTION_TIMEOUT": "retry",
+    "TRANSACTION_UNKNOWN": "unknown",
+    "RESPONSE_TOO_LARGE": "result_lost",
+    "outcome_unknown": "unknown",
+    "reply_not_kept": "result_lost",
+}
+
+
+class Driver:
+    """One of our drivers, behind a program that follows the protocol in README.md."""
+
+    features = ("sessions", "replay", "no replay")
+    name = "driver"
+
+    def __init__(self, command):
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent)
+
+    @contextlib.contextmanager
+    def connect(self, ports, retry_timeout_s, should_replay):
+        hosts = ",".join(f"127.0.0.1:{port}" for port in ports)
+        reply = self.send(connect=f"http://{hosts}?retry_timeout={retry_timeout_s}&replay={json.dumps(should_replay)}")
+        check(reply.outcome == "ok", f"could not connect: {reply.message}")
+        try:
+            yield lambda sql: self.send(execute=sql)
+        finally:
+            self.send(close=True)
+
+    def send(self, **command):
+        print(json.dumps(command), file=self.process.stdin, flush=True)
+        check(select.select([self.process.stdout], [], [], TIMEOUT_S)[0], f"no reply within {TIMEOUT_S} s")
+        line = self.process.stdout.readline()
+        check(line, "the driver's program has exited")
+        return Reply(**json.loads(line))
+
+
+class LibsqlThroughProxy:
+    """A libSQL client that never retries, connected to `quorlite proxy`."""
+
+    features = ("sessions", "no replay")
+    name = "proxy, /v3/pipeline"
+
+    def __init__(self, shell):
+        self.shell = shell
+
+    @contextlib.contextmanager
+    def connect(self, ports, retry_timeout_s, _should_replay):
+        baton = None
+
+        def execute(sql):
+            nonlocal baton
+            response = post("/v3/pipeline", {"baton": baton, "requests": [{"type": "execute", "stmt": {"sql": sql}}]})
+            if response.status != 200:
+                return describe_status(response)
+            baton, (result,) = response.json()["baton"], response.json()["results"]
+            if error := result.get("error"):
+                return Reply(OUTCOMES_BY_CODE.get(error["code"], "error"), message=error["message"])
+            return Reply("ok", [[int(value["value"]) for value in row] for row in result["response"]["result"]["rows"]])
+
+        with start_proxy(self.shell, ports, retry_timeout_s) as post:
+            yield execute
+            if baton:
+                post("/v3/pipeline", {"baton": baton, "requests": [{"type": "close"}]})
+
+
+class HttpThroughProxy:
+    """A client of `/db/request` that never retries and has no session, connected to `quorlite proxy`."""
+
+    features = ()
+    name = "proxy, /db/request"
+
+    def __init__(self, shell):
+        self.shell = shell
+
+    @contextlib.contextmanager
+    def connect(self, ports, retry_timeout_s, _should_replay):
+        def execute(sql):
+            response = post("/db/request", [sql])
+            if response.status != 200:
+                return describe_status(response)
+            if response.error:
+                return Reply(OUTCOMES_BY_CODE.get(response.json().get("code"), "error"), message=response.error)
+            return Reply("ok", response.json()["results"][0].get("values", []))
+
+        with start_proxy(self.shell, ports, retry_timeout_s) as post:
+            yield execute
+
+
+def describe_status(response):
+    return Reply(OUTCOMES_BY_STATUS.get(response.status, "error"), message=response.error)
+
+
+@contextlib.contextmanager
+def start_proxy(shell, ports, retry_timeout_s):
+    """Runs `quorlite proxy` in front of `ports`. Yields a function that sends a POST request to it."""
+    (port,) = free_ports(1)
+    first, second = (f"127.0.0.1:{each}" for each in ports)
+    args = [shell, "proxy", "-l", f"127.0.0.1:{port}", "-H", first, "-a", second, "--retry-timeout", f"{retry_timeout_s * 1000:.0f}ms"]
+    process = subprocess.Popen(args, stderr=subprocess.PIPE, text=True, preexec_fn=die_with_parent)
+    connection = Connection(port, TIMEOUT_S)
+
+    def post(path, body):
+        try:
+            response = connection.request("POST", path, body)
+        except OSError as error:
+            raise Failed(f"no response from the proxy: {error}") from error
+        # Only a gateway's final status is passed on. Anything else must look like the response of a node.
+        check(response.status == 429 or "X-RQLITE-VERSION" in response.headers, f"status {response.status} has no X-RQLITE-VERSION")
+        return response
+
+    try:
+        log = ""
+        while "listening on" not in log or "known nodes" not in log:
+            line = process.stderr.readline()
+            check(line, f"the proxy did not start: {log}")
+            log += line
+        threading.Thread(target=process.stderr.read, daemon=True).start()
+        yield post
+    finally:
+        connection.close()
+        process.kill()
+        process.wait()

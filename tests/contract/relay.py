@@ -1,0 +1,167 @@
+"""An HTTP relay that presents one node at two addresses, injects faults, and records the attempts of a request.
+
+A client takes the addresses for two nodes of a cluster. The relay closes every connection after one response, so a
+fault never hits a connection that the client has kept from an earlier request. README.md lists the faults.
+"""
+
+import collections
+import contextlib
+import http.client
+import json
+import socket
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+from cluster import Response, free_ports
+
+Attempt = collections.namedtuple("Attempt", "port path body key mark number key_since")
+
+HOP_BY_HOP_HEADERS = ("connection", "content-length", "transfer-encoding")
+
+# With these statuses, a node or a gateway reports that it did not run the request.
+STATUSES_WITHOUT_EFFECT = ("node-401", "node-412", "node-503", "gateway-429")
+ERROR_CODES = {"node-412": "key_expired", "node-422": "TRANSACTION_UNKNOWN"}
+
+# The kernel kills a node when the thread that started it ends, so a connection's thread cannot restart the node.
+NODE_STARTER = ThreadPoolExecutor(1)
+
+
+class Relay:
+    """Relays two ports to `node`. As a context manager, stops listening at the end."""
+
+    def __init__(self, node):
+        self.node = node
+        self.ports = free_ports(2)
+        # The requests that contained the SQL of the current step.
+        self.attempts = []
+        # The `X-Quorlite-Key-Since` of the latest fault `node-412`.
+        self.offered_index = None
+        self.unused_faults = []
+        self._sql = None
+        self._planned_outage, self._outage, self._outage_s = None, None, None
+        self._frozen_ports = set()
+        self._step_ended = threading.Event()
+        self._listeners = []
+        self._lock = threading.RLock()
+        self._listen()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self._stop_listening()
+
+    @contextlib.contextmanager
+    def inject(self, step):
+        """Applies the faults and the outage of `step` until the end of the block."""
+        with self._lock:
+            self._sql, self.attempts, self.unused_faults = step["sql"].encode(), [], list(step.get("faults", []))
+            self._planned_outage, self._outage_s = step.get("outage"), step.get("outage_s")
+            self._step_ended = threading.Event()
+            self._start_outage_if_due()
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._sql, self._planned_outage = None, None
+                self._frozen_ports.clear()
+                self._end_outage()
+                self._step_ended.set()
+
+    def _start_outage_if_due(self):
+        if self.unused_faults or not self._planned_outage:
+            return
+        self._outage, self._planned_outage = self._planned_outage, None
+        if self._outage == "refuse":
+            self._stop_listening()
+        if self._outage_s:
+            threading.Timer(self._outage_s, self._end_outage).start()
+
+    def _end_outage(self):
+        with self._lock:
+            if self._outage == "refuse":
+                self._listen()
+            self._outage = None
+
+    def _listen(self):
+        self._listeners = [socket.create_server(("127.0.0.1", port)) for port in self.ports]
+        for listener, port in zip(self._listeners, self.ports):
+            threading.Thread(target=self._accept, args=(listener, port), daemon=True).start()
+
+    def _stop_listening(self):
+        for listener in self._listeners:
+            # Unlike `close`, this wakes the thread in `accept`.
+            listener.shutdown(socket.SHUT_RDWR)
+            listener.close()
+        self._listeners = []
+
+    def _accept(self, listener, port):
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self._serve, args=(listener.accept()[0], port), daemon=True).start()
+
+    def _serve(self, client, port):
+        with client, client.makefile("rb") as stream, contextlib.suppress(OSError, http.client.HTTPException):
+            if not (line := stream.readline()):
+                return
+            method, path, _ = line.decode().split()
+            headers = http.client.parse_headers(stream)
+            body = stream.read(int(headers.get("Content-Length", 0)))
+
+            def forward():
+                kept = {name: value for name, value in headers.items() if name.lower() not in HOP_BY_HOP_HEADERS}
+                return self.node.request(method, path, body or None, kept)
+
+            fault, is_outage = self._choose_fault(port, path, headers, body)
+            client.sendall(self._apply(fault, (lambda: None) if is_outage else forward))
+
+    def _choose_fault(self, port, path, headers, body):
+        """Returns the fault for a request, and whether the request must not reach the node because of an outage."""
+        with self._lock:
+            is_attempt = self._sql is not None and self._sql in body
+            if is_attempt:
+                names = ("Proxy-Key", "Attempt", "Attempt-Number", "Key-Since")
+                self.attempts.append(Attempt(port, path, body, *(headers[f"X-Quorlite-{name}"] for name in names)))
+            if self._outage or port in self._frozen_ports:
+                return self._outage or "freeze", True
+            fault = self.unused_faults.pop(0) if is_attempt and self.unused_faults else "none"
+            if fault == "freeze":
+                self._frozen_ports.add(port)
+            self._start_outage_if_due()
+            return fault, False
+
+    def _apply(self, fault, forward):
+        """Returns the bytes to send to the client before the connection is closed."""
+        step_ended = self._step_ended
+        if fault in ("drop", "refuse"):
+            return b""
+        if fault == "crash":
+            self.node.kill()
+            NODE_STARTER.submit(self.node.start).result().wait_ready()
+            return b""
+        response = None if fault in STATUSES_WITHOUT_EFFECT else forward()
+        if fault == "freeze":
+            step_ended.wait()
+        if fault in ("lose", "freeze"):
+            return b""
+        if fault in ("none", "truncate"):
+            return format_response(response)[: -10 if fault == "truncate" else None]
+        return format_response(self._make_error(fault))
+
+    def _make_error(self, fault):
+        sender, status = fault.split("-")
+        if sender == "gateway":
+            return Response(int(status), {"Content-Type": "text/html"}, b"<h1>injected by the relay</h1>")
+        headers = {"Content-Type": "application/json", "X-RQLITE-VERSION": "relay"}
+        if fault == "node-412":
+            headers["X-Quorlite-Key-Since"] = self.offered_index = str(self.node.applied())
+        message = "injected by the relay"
+        body = {"error": message, "message": message, "code": ERROR_CODES.get(fault, "SQLITE_UNKNOWN")}
+        return Response(int(status), headers, json.dumps(body).encode())
+
+
+def format_response(response):
+    headers = {name: value for name, value in response.headers.items() if name.lower() not in HOP_BY_HOP_HEADERS}
+    headers |= {"Content-Length": len(response.body), "Connection": "close"}
+    lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
+    return f"HTTP/1.1 {response.status} Relayed\r\n{lines}\r\n".encode() + response.body
