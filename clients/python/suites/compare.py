@@ -32,7 +32,6 @@ PASSING_SHARE_MIN = {"sqlalchemy": 0.97, "django": 0.99}
 KNOWN_FAILURES = {
     "sqlalchemy": {
         r"ComponentReflectionTest\.test_\w*temp_table": "a TEMP table does not outlast its transaction",
-        r"IsolationLevelTest\.test_(dialect_user_setting|non_default)": "there is no level besides SERIALIZABLE",
         r"UnicodeSchemaTest": "the test's foreign key has no unique parent key, and Quorlite enforces foreign keys",
     },
     "django": {

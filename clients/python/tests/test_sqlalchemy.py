@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from alembic import command
 from alembic.config import Config
-from sqlalchemy import create_engine, exc, inspect, select, text
+from sqlalchemy import NullPool, create_engine, exc, func, inspect, select, text
 from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, sessionmaker
 from support import NUMBERS, is_write_lock_free, read_example_file, wait_for_free_write_lock
@@ -79,8 +79,49 @@ def test_sessions_in_one_thread_are_isolated(sessions):
     assert read_values(sessions) == [0, 0]
 
 
-def test_read_takes_no_lock_and_stale_write_fails(sessions, quorlite_url):
-    with sessions() as slow:
+def test_reads_before_the_first_write_run_outside_a_transaction(sessions):
+    # Neither of these may leave the pooled connection serializable.
+    run_transaction(sessions, lambda session: session.connection(), lock=False)
+    with sessions() as session:
+        session.connection(execution_options={"isolation_level": "SERIALIZABLE"})
+    with sessions.begin() as slow:
+        total = select(func.sum(Counter.value))
+        assert slow.scalar(total) == 0
+        with sessions.begin() as fast:
+            fast.get(Counter, 1).value = 10
+        assert slow.scalar(total) == 10
+        slow.execute(text("BEGIN IMMEDIATE"))
+        slow.add(Counter(id=3))
+    assert read_values(sessions) == [10, 0, 0]
+
+
+@pytest.mark.parametrize(
+    "sql", ["DROP TABLE counter", "WITH c AS (SELECT 3, 3) INSERT INTO counter SELECT * FROM c", "PRAGMA write_lock"]
+)
+def test_other_statements_begin_a_transaction(sessions, quorlite_url, sql):
+    with sessions() as session:
+        session.get(Counter, 1)
+        session.execute(text(sql))
+        assert not is_write_lock_free(quorlite_url)
+    assert read_values(sessions) == [0, 0]
+
+
+def test_isolation_level_in_the_url(url):
+    for query, options, level in [
+        ("", {}, "READ COMMITTED"),
+        ("?isolation_level=serializable", {}, "SERIALIZABLE"),
+        ("?isolation_level=SERIALIZABLE", {"isolation_level": "READ COMMITTED"}, "READ COMMITTED"),
+    ]:
+        with create_engine(url + query, poolclass=NullPool, **options).connect() as connection:
+            connection.execute(text("SELECT 1"))
+            assert connection.get_isolation_level() == level
+            assert connection.connection.in_transaction == (level == "SERIALIZABLE")
+    with pytest.raises(exc.ArgumentError, match="SERIALIZABLE"):
+        create_engine(f"{url}?isolation_level=SNAPSHOT").connect()
+
+
+def test_serializable_read_takes_no_lock_and_stale_write_fails(engine, sessions, quorlite_url):
+    with sessions(bind=engine.execution_options(isolation_level="SERIALIZABLE")) as slow:
         counter = slow.get(Counter, 1)
         assert is_write_lock_free(quorlite_url)
         with sessions.begin() as fast:
@@ -143,6 +184,10 @@ def test_asyncio(url, sessions, quorlite_url):
     async def increment(session):
         (await session.get(Counter, 1, with_for_update=True)).value += 1
 
+    async def is_in_transaction_after_a_read(session):
+        await session.get(Counter, 1)
+        return (await (await session.connection()).get_raw_connection()).driver_connection.in_transaction
+
     async def run_forever(session):
         await increment(session)
         await session.execute(text(f"SELECT count(*) FROM ({NUMBERS.replace('?', '-1')})"))
@@ -150,6 +195,9 @@ def test_asyncio(url, sessions, quorlite_url):
     async def main():
         engine = create_async_engine(url, pool_pre_ping=True)
         make_session = async_sessionmaker(engine)
+        assert await run_async_transaction(make_session, is_in_transaction_after_a_read, lock=False)
+        async with make_session() as session:
+            assert not await is_in_transaction_after_a_read(session)
         await asyncio.gather(*(run_async_transaction(make_session, increment, lock=False) for _ in range(20)))
         with contextlib.suppress(asyncio.TimeoutError):
             await asyncio.wait_for(run_async_transaction(make_session, run_forever), 0.5)

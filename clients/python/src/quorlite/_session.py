@@ -74,6 +74,10 @@ class Session:
         self.settings = settings
         self.isolation_level = check_isolation_level(settings.isolation_level)
         self.autocommit = check_autocommit(settings.autocommit)
+        # With `autocommit=False`, whether a plain query begins a transaction: always, or only until the next commit or
+        # rollback. The SQLAlchemy dialect implements its isolation levels with these.
+        self.begins_on_query = True
+        self.begins_on_next_query = False
         self.last_insert_rowid = 0
         self.is_closed = False
         self._client = FailoverClient(find_pool(settings.cluster))
@@ -205,6 +209,7 @@ class Session:
             raise sqlite3.ProgrammingError(
                 "cannot commit inside run_transaction(); do not use commit(), executescript() or `with connection:`"
             )
+        self.begins_on_next_query = False
         if self._is_outcome_lost:
             raise OutcomeUnknownError(
                 "could not determine whether the previous transaction was committed; "
@@ -224,7 +229,7 @@ class Session:
     def rollback(self) -> Operation[None]:
         """Ends any transaction. It cannot commit without a COMMIT, so a failure of the request is not an error."""
         self.check_open()
-        self._has_commit_failed = self._is_outcome_lost = False
+        self._has_commit_failed = self._is_outcome_lost = self.begins_on_next_query = False
         if self._state is _State.IDLE:
             return
         baton = self._baton
@@ -288,7 +293,8 @@ class Session:
             return []
         needs_lock = statement.kind in _WRITES or statement.is_for_update
         if self.autocommit is False:
-            should_begin = needs_lock or statement.kind in (Kind.QUERY, Kind.SAVEPOINT)
+            is_isolated_query = statement.kind is Kind.QUERY and (self.begins_on_query or self.begins_on_next_query)
+            should_begin = needs_lock or is_isolated_query or statement.kind is Kind.SAVEPOINT
         else:
             # `sqlite3` does not recognize DML after WITH, so it commits such a statement immediately.
             is_dml = statement.kind is Kind.DML and not statement.starts_with_cte

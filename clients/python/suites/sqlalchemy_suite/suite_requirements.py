@@ -24,7 +24,7 @@ class Requirements(AlembicRequirements, SuiteRequirements):
     temp_table_reflection = property(lambda _: exclusions.skip_if(lambda config: config.db.url.host is not None))
 
     def get_isolation_levels(self, config):
-        return {"default": "SERIALIZABLE", "supported": config.db.dialect.get_isolation_level_values(None)}
+        return {"default": "READ COMMITTED", "supported": config.db.dialect.get_isolation_level_values(None)}
 
 
 for feature in OPTIONAL_FEATURES.split():

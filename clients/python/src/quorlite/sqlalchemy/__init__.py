@@ -8,11 +8,12 @@ import contextlib
 from collections.abc import Awaitable, Callable, Iterator
 from typing import TYPE_CHECKING, TypeVar
 
-from sqlalchemy import Connection, exc, text
-from sqlalchemy.orm import Session
+from sqlalchemy import Connection, event, exc, text
+from sqlalchemy.orm import Session, SessionTransaction
 
 import quorlite
 from quorlite._retry import ATTEMPTS_DEFAULT, retry, retry_async
+from quorlite.sqlalchemy._dialect import QuorliteDialect
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncSession
@@ -36,11 +37,12 @@ def run_transaction(
     `make_session` is usually a `sessionmaker`. After `quorlite.RetryTransactionError`, runs the transaction again in
     a new session, up to `attempts` times in total. `work` must not commit.
 
-    The transaction takes the write lock at its start, which avoids conflicts. Pass `lock=False` if `work` only reads.
+    The transaction is serializable, also at the default isolation level. It takes the write lock at its start, which
+    avoids conflicts. Pass `lock=False` if `work` only reads.
     """
 
     def run_once() -> T:
-        with make_session() as session, session.begin():
+        with make_session() as session, _serializable(session), session.begin():
             if lock:
                 session.execute(_WRITE_LOCK)
             return work(session)
@@ -59,11 +61,27 @@ async def run_async_transaction(
 
     async def run_once() -> T:
         async with make_session() as session, session.begin():
-            if lock:
-                await session.execute(_WRITE_LOCK)
-            return await work(session)
+            with _serializable(session.sync_session):
+                if lock:
+                    await session.execute(_WRITE_LOCK)
+                return await work(session)
 
     return await retry_async(run_once, attempts)
+
+
+@contextlib.contextmanager
+def _serializable(session: Session) -> Iterator[None]:
+    """Makes the first query on each connection of `session` begin a transaction."""
+
+    def isolate(_session: Session, _transaction: SessionTransaction, connection: Connection) -> None:
+        if isinstance(connection.dialect, QuorliteDialect):
+            connection.connection._session.begins_on_next_query = True
+
+    event.listen(session, "after_begin", isolate)
+    try:
+        yield
+    finally:
+        event.remove(session, "after_begin", isolate)
 
 
 @contextlib.contextmanager

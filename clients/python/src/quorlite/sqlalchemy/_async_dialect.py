@@ -29,6 +29,10 @@ class _AdaptedConnection(AsyncAdapt_dbapi_connection):
         self._connection.autocommit = autocommit
 
     @property
+    def _session(self) -> Any:
+        return self._connection._session
+
+    @property
     def closed(self) -> Any:
         return self._connection.closed
 

@@ -1,8 +1,12 @@
 """The blocking dialect, `quorlite://`.
 
-The driver runs with `autocommit=False`, so a transaction begins with its first statement, even if that is a read.
-The transaction takes the write lock only when it writes or runs `SELECT … FOR UPDATE`. The server validates earlier
-reads at that point, so a read-modify-write either sees the latest data or fails.
+The driver runs with `autocommit=False`. The isolation level selects what begins a transaction:
+
+* `READ COMMITTED`, the default: any statement that is not a plain query. Existing applications expect this from
+  `sqlite3` and PostgreSQL, and have no retry loop for conflicts. The driver's `sqlite3` mode would not do, because in
+  that mode DDL and savepoints survive a rollback.
+* `SERIALIZABLE`: also a plain query. The server validates the reads when the transaction takes the write lock, so a
+  read-modify-write either sees the latest data or fails.
 
 The dialect keeps the name `sqlite`, so that options such as `sqlite_where` and Alembic's SQLite support apply to it.
 """
@@ -10,7 +14,7 @@ The dialect keeps the name `sqlite`, so that options such as `sqlite_where` and 
 from __future__ import annotations
 
 import contextlib
-from typing import Any
+from typing import Any, cast
 from urllib.parse import quote, urlencode
 
 from sqlalchemy import URL, Connection, exc, pool
@@ -63,6 +67,9 @@ class QuorliteDialect(SQLiteDialect):
             )
         scheme = "https" if parse_bool("tls", query.pop("tls", ["false"])[-1]) else "http"
         prefix = quote(query.pop("prefix", [""])[-1].strip("/"))
+        if levels := query.pop("isolation_level", None):
+            # An argument of `create_engine()` takes precedence. SQLAlchemy validates and applies the value.
+            self._on_connect_isolation_level = self._on_connect_isolation_level or cast(Any, levels[-1])
         options: dict[str, Any] = {"autocommit": False}
         if url.username:
             options.update(user=url.username, password=url.password)
@@ -70,18 +77,25 @@ class QuorliteDialect(SQLiteDialect):
             options.update(token=url.password)
         return [f"{scheme}://{','.join(hosts)}/{prefix}?{urlencode(query, doseq=True)}"], options
 
+    def connect(self, *args: Any, **options: Any) -> Any:
+        dbapi_connection: Any = super().connect(*args, **options)
+        dbapi_connection._session.begins_on_query = False
+        return dbapi_connection
+
     def _get_server_version_info(self, connection: Connection) -> tuple[int, ...]:
         version = connection.exec_driver_sql("SELECT sqlite_version()").scalar_one()
         return tuple(map(int, version.split(".")))
 
     def get_isolation_level_values(self, dbapi_connection: Any) -> Any:
-        return ["SERIALIZABLE", "AUTOCOMMIT"]
+        return ["READ COMMITTED", "SERIALIZABLE", "AUTOCOMMIT"]
 
     def get_isolation_level(self, dbapi_connection: Any) -> Any:
-        return "SERIALIZABLE"
+        return "SERIALIZABLE" if dbapi_connection._session.begins_on_query else "READ COMMITTED"
 
     def set_isolation_level(self, dbapi_connection: Any, level: str) -> None:
         dbapi_connection.autocommit = level == "AUTOCOMMIT"
+        if level != "AUTOCOMMIT":
+            dbapi_connection._session.begins_on_query = level == "SERIALIZABLE"
 
     def detect_autocommit_setting(self, dbapi_conn: Any) -> bool:
         return dbapi_conn.autocommit is True
