@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from alembic import command
 from alembic.config import Config
-from sqlalchemy import NullPool, create_engine, exc, func, inspect, select, text
+from sqlalchemy import NullPool, create_engine, event, exc, func, inspect, select, text
 from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, sessionmaker
 from support import NUMBERS, is_write_lock_free, read_example_file, wait_for_free_write_lock
@@ -178,6 +178,33 @@ def test_database_name_is_rejected():
 def test_url_names_hosts_and_a_path_prefix():
     engine = create_engine("quorlite://a?host=b&host=c:443&tls=true&prefix=/db/main/&timeout=1")
     assert engine.dialect.create_connect_args(engine.url)[0] == ["https://a:4001,b:4001,c:443/db/main?timeout=1"]
+
+
+def register_functions(connection, _):
+    connection.create_function("REGEXP", 2, lambda pattern, text: False)
+    connection.create_aggregate("percentile", 2, object)
+    for register, name in ((connection.create_function, "percentile"), (connection.create_aggregate, "regexp")):
+        with pytest.raises(quorlite.NotSupportedError):
+            register(name, 2, object)
+
+
+@pytest.mark.parametrize(("query", "foreign_keys"), [("", 0), ("?foreign_keys=true", 1)])
+def test_sqlite_scheme(url, query, foreign_keys):
+    def check(connection):
+        assert connection.exec_driver_sql("SELECT 'ab' REGEXP '^a', percentile(7, 50)").one() == (1, 7)
+        assert connection.exec_driver_sql("PRAGMA foreign_keys").scalar() == foreign_keys
+
+    async def check_async():
+        engine = create_async_engine(f"sqlite+{url}{query}", poolclass=NullPool)
+        event.listen(engine.sync_engine, "connect", register_functions)
+        async with engine.connect() as connection:
+            await connection.run_sync(check)
+
+    engine = create_engine(f"sqlite+{url}{query}", poolclass=NullPool)
+    event.listen(engine, "connect", register_functions)
+    with engine.connect() as connection:
+        check(connection)
+    asyncio.run(check_async())
 
 
 def test_asyncio(url, sessions, quorlite_url):

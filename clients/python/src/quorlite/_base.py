@@ -106,8 +106,16 @@ class BaseConnection:
         url = f"{cluster.scheme}://{','.join(map(str, cluster.addresses))}{cluster.prefix}"
         return f"<{type(self).__module__}.{type(self).__name__} {url}>"
 
-    create_function = _unsupported("create_function", _LOAD_EXTENSION)
-    create_aggregate = _unsupported("create_aggregate", _LOAD_EXTENSION)
+    def create_function(self, name: str, narg: int, func: object, *, deterministic: bool = False) -> None:
+        """Accepts only `regexp`, for which SQL uses the server's function. Otherwise raises `NotSupportedError`."""
+        if (name.lower(), narg) != ("regexp", 2) or func is None:
+            raise sqlite3.NotSupportedError(f"create_function() is not supported; {_LOAD_EXTENSION}")
+
+    def create_aggregate(self, name: str, n_arg: int, aggregate_class: object) -> None:
+        """Like `create_function`, for `percentile`."""
+        if (name.lower(), n_arg) != ("percentile", 2) or aggregate_class is None:
+            raise sqlite3.NotSupportedError(f"create_aggregate() is not supported; {_LOAD_EXTENSION}")
+
     create_window_function = _unsupported("create_window_function", _LOAD_EXTENSION)
     create_collation = _unsupported("create_collation", _LOAD_EXTENSION)
     enable_load_extension = _unsupported("enable_load_extension", _LOAD_EXTENSION)

@@ -10,7 +10,7 @@ from sqlalchemy.dialects.sqlite.base import SQLiteExecutionContext
 from sqlalchemy.util import await_only
 
 import quorlite
-from quorlite.sqlalchemy._dialect import QuorliteDialect
+from quorlite.sqlalchemy._dialect import QuorliteDialect, SqliteSchemeDialect
 
 
 class _AdaptedConnection(AsyncAdapt_dbapi_connection):
@@ -35,6 +35,12 @@ class _AdaptedConnection(AsyncAdapt_dbapi_connection):
     @property
     def closed(self) -> Any:
         return self._connection.closed
+
+    def create_function(self, *args: Any, **kwargs: Any) -> None:
+        self._connection.create_function(*args, **kwargs)
+
+    def create_aggregate(self, *args: Any, **kwargs: Any) -> None:
+        self._connection.create_aggregate(*args, **kwargs)
 
 
 class _AdaptedModule:
@@ -76,3 +82,9 @@ class AsyncQuorliteDialect(QuorliteDialect):
 
     def do_terminate(self, dbapi_connection: Any) -> None:
         dbapi_connection.driver_connection.terminate()
+
+
+class AsyncSqliteSchemeDialect(AsyncQuorliteDialect, SqliteSchemeDialect):
+    """`SqliteSchemeDialect` on `quorlite.aio`."""
+
+    supports_statement_cache = True

@@ -1,4 +1,4 @@
-"""The blocking dialect, `quorlite://`.
+"""The blocking dialects, `quorlite://` and `sqlite+quorlite://`.
 
 The driver runs with `autocommit=False`. The isolation level selects what begins a transaction:
 
@@ -115,3 +115,19 @@ class QuorliteDialect(SQLiteDialect):
 
     def is_disconnect(self, e: Exception, connection: Any, cursor: Any) -> bool:
         return isinstance(e, quorlite.ProgrammingError) and "closed database" in str(e)
+
+
+class SqliteSchemeDialect(QuorliteDialect):
+    """`sqlite+quorlite://`, for applications that check the scheme. Like a SQLite file, it ignores foreign keys."""
+
+    driver = "quorlite"
+    supports_statement_cache = True
+
+    @classmethod
+    def get_async_dialect_cls(cls, url: URL) -> type[QuorliteDialect]:
+        from quorlite.sqlalchemy._async_dialect import AsyncSqliteSchemeDialect
+
+        return AsyncSqliteSchemeDialect
+
+    def create_connect_args(self, url: URL) -> tuple[list[str], dict[str, Any]]:
+        return super().create_connect_args(url.set(query={"foreign_keys": "false", **url.query}))
