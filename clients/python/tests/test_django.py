@@ -5,10 +5,14 @@ import pathlib
 import re
 import shutil
 import socket
+from urllib.parse import quote
 
 import pytest
-from support import list_numbers, read_example_file, run_python
+from django.core.exceptions import ImproperlyConfigured
+from secure_node import PASSWORD
+from support import ROOT, list_numbers, read_example_file, run_python
 
+from quorlite.django._options import make_url
 from quorlite.django.client import DatabaseClient
 
 PAGE = "docs/connecting/django.md"
@@ -71,6 +75,42 @@ def test_migrate(project, quorlite_url, quorlite_db):
     assert quorlite_db.execute("SELECT count(*) > 0 FROM auth_permission").fetchone() == (1,)
 
 
+@pytest.mark.parametrize(
+    "settings",
+    [
+        read_example_file(PAGE, "settings_from_environment.py"),
+        "import environ\nDATABASES = {'default': environ.Env().db()}",
+    ],
+    ids=["dj-database-url", "django-environ"],
+)
+def test_database_url(project, secure_node, settings):
+    project.configure("http://unused", settings)
+    (documented,) = re.findall("DATABASE_URL=(.*)", (ROOT / PAGE).read_text())
+    url = documented.replace("USER:PASSWORD", f"ada:{quote(PASSWORD, safe='')}")
+    # Only the last node is running.
+    url = re.sub("db[12]:4001", "localhost:1", url).replace("db3:4001", secure_node.address)
+    for name, file in (("ca_cert", "ca.pem"), ("client_cert", "app.pem"), ("client_key", "app.key")):
+        url += f"&{name}={secure_node.directory / 'certs' / file}"
+    code = "from django.db import connection; print(connection.cursor().execute('SELECT 6 * 7').fetchone())"
+    assert "(42,)" in project.manage("shell", "-c", code, DATABASE_URL=url)
+
+
+def test_host_and_port():
+    empty = {"NAME": "", "HOST": "", "PORT": "", "OPTIONS": {}}
+    assert make_url(empty | {"HOST": "::1", "PORT": "80"}) == "http://[::1]:80/"
+    options = {"host": ["b", "c:443"], "tls": True, "prefix": "/db"}
+    assert make_url(empty | {"HOST": "a", "OPTIONS": options}) == "https://a:4001,b:4001,c:443/db"
+    for settings in ({}, {"NAME": "app", "HOST": "a"}, {"NAME": "http://a", "HOST": "b"}):
+        with pytest.raises(ImproperlyConfigured, match="leave NAME empty"):
+            make_url(empty | settings)
+
+
+def test_tests_do_not_use_the_configured_host(project, untouchable_url):
+    port = untouchable_url.rpartition(":")[2]
+    project.configure("", f"DATABASES['default'] |= {{'HOST': '127.0.0.1', 'PORT': {port}}}")
+    assert "Ran 1 test" in project.manage("test", "small")
+
+
 def test_application_in_parallel(project, untouchable_url):
     extra = "DATABASES['sqlite'] = {'ENGINE': 'django.db.backends.sqlite3'}\n"
     extra += "DATABASES['default'] |= {'USER': 'ada', 'PASSWORD': 'x', 'OPTIONS': {'ca_cert': 'production.pem'}}\n"
@@ -115,6 +155,6 @@ def test_dbshell(project, quorlite_url):
         [os.path.dirname(shutil.which(os.environ.get("QUORLITED", "quorlited"))), os.environ["PATH"]]
     )
     assert "42" in project.manage("dbshell", "--", "-e", "SELECT 6 * 7", PATH=path)
-    settings = {"NAME": "http://a,b", "USER": "ada", "PASSWORD": "hunter2", "OPTIONS": {}}
+    settings = {"NAME": "http://a,b", "HOST": "", "PORT": "", "USER": "ada", "PASSWORD": "hunter2", "OPTIONS": {}}
     args, env = DatabaseClient.settings_to_cmd_args_env(settings, [])
     assert ("hunter2" not in " ".join(args), env) == (True, {"QUORLITE_PASSWORD": "hunter2"})

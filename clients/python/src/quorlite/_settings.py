@@ -9,10 +9,10 @@ import os
 import re
 import sqlite3
 import ssl
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple, TypedDict, get_args
-from urllib.parse import parse_qsl, unquote
+from urllib.parse import parse_qsl, quote, unquote
 
 Consistency = Literal["linearizable", "strong", "weak", "none", "auto"]
 
@@ -171,6 +171,18 @@ def parse_settings(url: str, keywords: Mapping[str, Any]) -> Settings:
     )
 
 
+def make_base_url(host: str, port: int | str | None, *, other_hosts: Iterable[str], tls: object, prefix: str) -> str:
+    """Returns the driver's URL for the parts of a framework's URL, such as `quorlite://a:4001?host=b:4001&tls=true`.
+
+    Each of `other_hosts` can be a comma-separated list. Unlike in an `https://` URL, the default port is always 4001.
+    """
+    bracketed = f"[{host}]" if host.count(":") > 1 and "[" not in host else host
+    hosts = [f"{bracketed}:{port}" if port else bracketed] if host else []
+    hosts += (each.strip() for listed in other_hosts for each in listed.split(","))
+    addresses = ",".join(str(parse_address("http", each)) for each in hosts)
+    return f"{'https' if parse_bool('tls', tls) else 'http'}://{addresses}/{quote(prefix.strip('/'))}"
+
+
 def parse_address(scheme: str, text: str) -> Address:
     """Parses the `HOST[:PORT]` of a URL. Raises `ProgrammingError` if it is malformed."""
     match = _ADDRESS.fullmatch(text)
@@ -221,7 +233,7 @@ def _parse_tls(scheme: str, options: Mapping[str, Any]) -> TlsFiles | None:
     paths = {name: os.fspath(options[name]) for name in ("ca_cert", "client_cert", "client_key") if options.get(name)}
     if scheme == "http":
         if paths:
-            raise sqlite3.ProgrammingError(f"{min(paths)} requires TLS; use an https:// URL, or tls=true in SQLAlchemy")
+            raise sqlite3.ProgrammingError(f"{min(paths)} requires TLS; use an https:// URL, or the option tls=true")
         return None
     if "client_key" in paths and "client_cert" not in paths:
         raise sqlite3.ProgrammingError("client_key requires client_cert")

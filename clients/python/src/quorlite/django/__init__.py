@@ -1,4 +1,4 @@
-"""The Django database backend. Set `ENGINE` to `"quorlite.django"`, and `NAME` to the URL of the cluster.
+"""The Django database backend. Set `ENGINE` to `"quorlite.django"`, and either `NAME` to a URL, or `HOST` and `PORT`.
 
 It extends Django's SQLite backend. That backend registers Python functions with SQLite, which cannot run on a server,
 so `compiler`, `_dates` and `_time_zones` replace them with plain SQL.

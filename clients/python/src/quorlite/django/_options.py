@@ -1,9 +1,42 @@
-"""Translates an entry of `settings.DATABASES` to the options of `quorlite.connect()`."""
+"""Translates an entry of `settings.DATABASES` to the URL and the options of `quorlite.connect()`."""
 
 from collections.abc import Mapping
 from typing import Any
 
-_BACKEND_OPTIONS = ("transaction_mode", "init_command")
+from django.core.exceptions import ImproperlyConfigured
+
+from quorlite._settings import make_base_url
+
+# A key of the settings that exists only while `NAME` is a test database. Its value maps the suffix of each clone to its
+# URL. Django passes the settings on to other threads and to the workers of `--parallel`.
+TEST_CLONES = "QUORLITE_TEST_CLONES"
+
+# The parts of a URL for which Django has no setting. They have the same names in a SQLAlchemy URL.
+_URL_OPTIONS = ("host", "tls", "prefix")
+_BACKEND_OPTIONS = ("transaction_mode", "init_command", *_URL_OPTIONS)
+
+
+def make_url(settings: Mapping[str, Any]) -> str:
+    """Returns the URL of the cluster, which is either in `NAME` or made from `HOST` and `PORT`."""
+    name, options = str(settings["NAME"] or ""), settings["OPTIONS"]
+    has_parts = settings["HOST"] or settings["PORT"] or any(option in options for option in _URL_OPTIONS)
+    # During tests, `HOST` still names the configured database, which must not be used.
+    if name.startswith(("http://", "https://")) and (not has_parts or TEST_CLONES in settings):
+        return name
+    if name or not (settings["HOST"] or settings["PORT"]):
+        raise ImproperlyConfigured(
+            "settings.DATABASES is improperly configured. Either set only NAME, to a URL such as "
+            "'http://db1:4001,db2:4001', or set HOST and PORT and leave NAME empty. A cluster has only one database, "
+            "so DATABASE_URL must not contain a database name."
+        )
+    other_hosts = options.get("host", ())
+    return make_base_url(
+        settings["HOST"] or "localhost",
+        settings["PORT"],
+        other_hosts=[other_hosts] if isinstance(other_hosts, str) else other_hosts,
+        tls=options.get("tls", False),
+        prefix=str(options.get("prefix", "")),
+    )
 
 
 def make_driver_options(settings: Mapping[str, Any]) -> dict[str, Any]:

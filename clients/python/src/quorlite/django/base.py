@@ -10,7 +10,7 @@ from django.db.backends.sqlite3 import base as sqlite
 from django.utils.asyncio import async_unsafe
 
 import quorlite
-from quorlite.django._options import make_driver_options
+from quorlite.django._options import make_driver_options, make_url
 from quorlite.django.client import DatabaseClient
 from quorlite.django.creation import DatabaseCreation, check_not_testing
 from quorlite.django.features import DatabaseFeatures
@@ -32,11 +32,6 @@ class DatabaseWrapper(sqlite.DatabaseWrapper):
 
     def get_connection_params(self) -> dict[str, Any]:
         settings = self.settings_dict
-        if settings["HOST"] or settings["PORT"] or not str(settings["NAME"]).startswith(("http://", "https://")):
-            raise ImproperlyConfigured(
-                f"settings.DATABASES[{self.alias!r}] is improperly configured. Set NAME to the URL of the cluster, "
-                "such as 'http://db1:4001,db2:4001', and leave HOST and PORT empty."
-            )
         self.transaction_mode = (settings["OPTIONS"].get("transaction_mode", "IMMEDIATE") or "DEFERRED").upper()
         if self.transaction_mode not in _TRANSACTION_MODES:
             raise ImproperlyConfigured(
@@ -44,7 +39,7 @@ class DatabaseWrapper(sqlite.DatabaseWrapper):
                 f"{', '.join(_TRANSACTION_MODES)}."
             )
         detect_types = quorlite.PARSE_DECLTYPES | quorlite.PARSE_COLNAMES
-        return {"url": settings["NAME"], "detect_types": detect_types, **make_driver_options(settings)}
+        return {"url": make_url(settings), "detect_types": detect_types, **make_driver_options(settings)}
 
     @async_unsafe
     def get_new_connection(self, conn_params: dict[str, Any]) -> quorlite.Connection:

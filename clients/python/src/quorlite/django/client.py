@@ -7,7 +7,7 @@ from typing import Any
 from django.db.backends.base.client import BaseDatabaseClient
 
 from quorlite._settings import parse_settings
-from quorlite.django._options import make_driver_options
+from quorlite.django._options import make_driver_options, make_url
 
 
 class DatabaseClient(BaseDatabaseClient):
@@ -17,7 +17,7 @@ class DatabaseClient(BaseDatabaseClient):
     def settings_to_cmd_args_env(
         cls, settings_dict: dict[str, Any], parameters: Iterable[str]
     ) -> tuple[list[str], dict[str, str] | None]:
-        cluster = parse_settings(settings_dict["NAME"], make_driver_options(settings_dict)).cluster
+        cluster = parse_settings(make_url(settings_dict), make_driver_options(settings_dict)).cluster
         args = ["quorlite", "--scheme", cluster.scheme, "--host", ",".join(map(str, cluster.addresses))]
         args += ["--prefix", f"{cluster.prefix}/"]
         for name in ("ca_cert", "client_cert", "client_key"):

@@ -15,12 +15,8 @@ from django.db.backends.base.creation import BaseDatabaseCreation
 
 import quorlite
 from quorlite._settings import parse_settings
-from quorlite.django._options import make_driver_options
+from quorlite.django._options import TEST_CLONES, make_driver_options, make_url
 from quorlite.testing import EphemeralNode
-
-# A key of `settings_dict` that exists only while `NAME` is a test database. Its value maps the suffix of each clone to
-# its URL. Django passes `settings_dict` on to other threads and to the workers of `--parallel`.
-_CLONES = "QUORLITE_TEST_CLONES"
 
 # The `PRAGMA application_id` of a test database, "QTST". Only a database with this mark is ever emptied.
 _TEST_APPLICATION_ID = 0x51545354
@@ -37,7 +33,7 @@ def check_not_testing(connection: BaseDatabaseWrapper) -> None:
     """
     program = os.path.basename(sys.argv[0]) if sys.argv else ""
     is_testing = sys.argv[1:2] == ["test"] and program in ("manage.py", "django-admin", "__main__.py")
-    if is_testing and _CLONES not in connection.settings_dict:
+    if is_testing and TEST_CLONES not in connection.settings_dict:
         raise quorlite.OperationalError(
             f"cannot use the configured database {connection.alias!r} during manage.py test; run queries only in "
             "subclasses of django.test.TestCase or TransactionTestCase, and not at import time"
@@ -51,7 +47,7 @@ class DatabaseCreation(BaseDatabaseCreation):
 
     def test_db_signature(self) -> Any:
         settings = self.connection.settings_dict
-        return (settings["ENGINE"], settings["TEST"]["NAME"] or settings["NAME"])
+        return (settings["ENGINE"], settings["TEST"]["NAME"] or (settings["NAME"], settings["HOST"], settings["PORT"]))
 
     def create_test_db(self, *args: Any, **kwargs: Any) -> str:
         # Django reads the name before it calls `_create_test_db`, but the URL of a node is known only once it runs.
@@ -81,19 +77,19 @@ class DatabaseCreation(BaseDatabaseCreation):
                 db.execute(f"PRAGMA application_id={_TEST_APPLICATION_ID}")
         # Django's `close()` does nothing inside `atomic()`, which would leave the configured database in use.
         self.connection.validate_no_atomic_block()
-        self.connection.settings_dict[_CLONES] = {}
+        self.connection.settings_dict[TEST_CLONES] = {}
         return self._get_test_db_name()
 
     def destroy_test_db(
         self, old_database_name: str | None = None, verbosity: int = 1, keepdb: bool = False, suffix: str | None = None
     ) -> None:
         settings = self.connection.settings_dict
-        url = settings["NAME"] if suffix is None else settings[_CLONES][suffix]
+        url = settings["NAME"] if suffix is None else settings[TEST_CLONES][suffix]
         # The data of an ephemeral node cannot be kept.
         super().destroy_test_db(old_database_name, verbosity, keepdb and url not in _nodes_by_url, suffix)
         if suffix is None:
             settings["OPTIONS"] = self._configured_options
-            del settings[_CLONES]
+            del settings[TEST_CLONES]
 
     def _destroy_test_db(self, test_database_name: str, verbosity: int) -> None:
         if test_database_name in _nodes_by_url:
@@ -106,8 +102,8 @@ class DatabaseCreation(BaseDatabaseCreation):
     def set_as_test_mirror(self, primary_settings_dict: dict[str, Any]) -> None:
         self.connection.close()
         # If no test uses the primary, Django has not created its test database.
-        if _CLONES in primary_settings_dict:
-            keys = ("NAME", "USER", "PASSWORD", "OPTIONS", _CLONES)
+        if TEST_CLONES in primary_settings_dict:
+            keys = ("NAME", "USER", "PASSWORD", "OPTIONS", TEST_CLONES)
             self.connection.settings_dict.update({key: primary_settings_dict[key] for key in keys})
 
     def _clone_test_db(self, suffix: str, verbosity: int, keepdb: bool = False) -> None:
@@ -118,11 +114,11 @@ class DatabaseCreation(BaseDatabaseCreation):
             )
         clone = self._start_node()
         clone.restore(_nodes_by_url[settings["NAME"]].backup())
-        settings[_CLONES][suffix] = clone.url
+        settings[TEST_CLONES][suffix] = clone.url
 
     def get_test_db_clone_settings(self, suffix: str) -> dict[str, Any]:
         settings = self.connection.settings_dict
-        return {**settings, "NAME": settings[_CLONES][suffix]} if _CLONES in settings else settings
+        return {**settings, "NAME": settings[TEST_CLONES][suffix]} if TEST_CLONES in settings else settings
 
     def _start_node(self) -> EphemeralNode:
         try:
@@ -141,7 +137,7 @@ class DatabaseCreation(BaseDatabaseCreation):
         return quorlite.connect(url, **options)
 
     def _check_is_separate_cluster(self) -> None:
-        urls = (self.connection.settings_dict["NAME"], self._test_url)
+        urls = (make_url(self.connection.settings_dict), self._test_url)
         configured, test = (parse_settings(url, {}).cluster for url in urls)
         if configured.prefix == test.prefix and set(configured.addresses) & set(test.addresses):
             raise ImproperlyConfigured(

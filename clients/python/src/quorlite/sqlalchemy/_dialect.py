@@ -15,13 +15,13 @@ from __future__ import annotations
 
 import contextlib
 from typing import Any, cast
-from urllib.parse import quote, urlencode
+from urllib.parse import urlencode
 
 from sqlalchemy import URL, Connection, exc, pool
 from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect
 
 import quorlite
-from quorlite._settings import DEFAULT_PORT, Address, parse_address, parse_bool
+from quorlite._settings import make_base_url
 
 
 class QuorliteCompiler(SQLiteCompiler):
@@ -55,18 +55,18 @@ class QuorliteDialect(SQLiteDialect):
 
     def create_connect_args(self, url: URL) -> tuple[list[str], dict[str, Any]]:
         query = dict(url.normalized_query)
-        hosts = [str(Address(url.host, url.port or DEFAULT_PORT))] if url.host else []
-        # Unlike in an https:// URL, the default port does not depend on TLS.
-        hosts += (
-            str(parse_address("http", host.strip())) for each in query.pop("host", ()) for host in each.split(",")
-        )
-        if not hosts or url.database:
+        if not (url.host or "host" in query) or url.database:
             raise exc.ArgumentError(
                 "invalid Quorlite URL; expected a URL without a database name, such as "
                 "quorlite://host1:4001?host=host2:4001"
             )
-        scheme = "https" if parse_bool("tls", query.pop("tls", ["false"])[-1]) else "http"
-        prefix = quote(query.pop("prefix", [""])[-1].strip("/"))
+        base_url = make_base_url(
+            url.host or "",
+            url.port,
+            other_hosts=query.pop("host", ()),
+            tls=query.pop("tls", ["false"])[-1],
+            prefix=query.pop("prefix", [""])[-1],
+        )
         if levels := query.pop("isolation_level", None):
             # An argument of `create_engine()` takes precedence. SQLAlchemy validates and applies the value.
             self._on_connect_isolation_level = self._on_connect_isolation_level or cast(Any, levels[-1])
@@ -75,7 +75,7 @@ class QuorliteDialect(SQLiteDialect):
             options.update(user=url.username, password=url.password)
         elif url.password:
             options.update(token=url.password)
-        return [f"{scheme}://{','.join(hosts)}/{prefix}?{urlencode(query, doseq=True)}"], options
+        return [f"{base_url}?{urlencode(query, doseq=True)}"], options
 
     def connect(self, *args: Any, **options: Any) -> Any:
         dbapi_connection: Any = super().connect(*args, **options)
