@@ -95,6 +95,11 @@ def test_database_url(project, secure_node, settings):
     assert "(42,)" in project.manage("shell", "-c", code, DATABASE_URL=url)
 
 
+def test_inspectdb_skips_system_tables(project, quorlite_url, observer):
+    project.configure(quorlite_url)
+    assert re.findall("db_table = '(.*)'", project.manage("inspectdb")) == ["t"]
+
+
 def test_host_and_port():
     empty = {"NAME": "", "HOST": "", "PORT": "", "OPTIONS": {}}
     assert make_url(empty | {"HOST": "::1", "PORT": "80"}) == "http://[::1]:80/"

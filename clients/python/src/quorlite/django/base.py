@@ -14,6 +14,7 @@ from quorlite.django._options import make_driver_options, make_url
 from quorlite.django.client import DatabaseClient
 from quorlite.django.creation import DatabaseCreation, check_not_testing
 from quorlite.django.features import DatabaseFeatures
+from quorlite.django.introspection import DatabaseIntrospection
 from quorlite.django.operations import DatabaseOperations
 
 _TRANSACTION_MODES = ("DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT")
@@ -28,6 +29,7 @@ class DatabaseWrapper(sqlite.DatabaseWrapper):
     client_class = DatabaseClient  # type: ignore[assignment]
     creation_class = DatabaseCreation  # type: ignore[assignment]
     features_class = DatabaseFeatures
+    introspection_class = DatabaseIntrospection
     ops_class = DatabaseOperations
 
     def get_connection_params(self) -> dict[str, Any]:
