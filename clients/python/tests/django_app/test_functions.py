@@ -2,8 +2,10 @@
 
 import random
 from datetime import date, datetime, timedelta, timezone
+from unittest import skipUnless
 from zoneinfo import ZoneInfo
 
+import django
 from django.db import NotSupportedError
 from django.db import models as m
 from django.db.models import F, Q, Value
@@ -89,3 +91,19 @@ class FunctionTests(TestCase):
         actual, expected = (query.using(alias).aggregate(**aggregates) for alias in ("default", "sqlite"))
         for name in aggregates:
             self.assertAlmostEqual(actual[name], expected[name], places=6)
+
+    @skipUnless(django.VERSION >= (6, 1), "these functions are new in Django 6.1")
+    def test_new_functions(self):
+        aggregates = {
+            "and": m.BitAnd(F("number") - 8),
+            "or": m.BitOr("number", filter=Q(number__lt=4)),
+            "xor": m.BitXor(F("number") * -(2**40)),
+            "any": m.AnyValue("text"),
+            "all": m.StringAgg(f.Cast("number", m.TextField()), Value(","), order_by="-id"),
+        }
+        query = Event.objects.values("text").annotate(**aggregates).order_by("text")
+        self.assertEqual(list(query), list(query.using("sqlite")))
+        for function, version in ((f.UUID4, 4), (f.UUID7, 7)):
+            values = list(Event.objects.values_list(function(), flat=True))
+            self.assertEqual(({value.version for value in values}, len(set(values))), ({version}, len(values)))
+        self.assertAlmostEqual((values[0].int >> 80) / 1000, datetime.now().timestamp(), delta=600)

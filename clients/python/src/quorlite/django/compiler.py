@@ -6,6 +6,7 @@ Most replacements use an argument more than once. That is possible only here, wh
 import contextlib
 from typing import Any
 
+import django
 from django.core.exceptions import FieldError, FullResultSet
 from django.db.models import Aggregate, Func
 from django.db.models.expressions import Combinable, CombinedExpression, DurationExpression
@@ -15,6 +16,10 @@ from django.db.models.sql import compiler
 from quorlite.django import _dates
 from quorlite.django._fragment import Fragment, compose
 
+# The last 19 digits of a UUID, after its version: 12 random bits, the variant and 62 random bits (RFC 9562).
+_UUID_END = "substr(hex(randomblob(2)), 2) || substr('89ab', 1 + (random() & 3), 1) || substr(hex(randomblob(8)), 2)"
+_UUID_TIME = "printf('%012x', CAST(unixepoch('subsec') * 1000 AS INTEGER))"
+
 # The arguments are named `a`, `b` and `c`.
 _PADDING = "substr(replace(hex(zeroblob({b})), '00', {c}), 1, max({b} - length({a}), 0))"
 _FUNCTIONS = {
@@ -22,6 +27,8 @@ _FUNCTIONS = {
     "LPAD": f"{_PADDING} || substr({{a}}, 1, {{b}})",
     "RPAD": f"substr({{a}}, 1, {{b}}) || {_PADDING}",
     "REPEAT": "iif({b} IS NULL, NULL, replace(hex(zeroblob({b})), '00', {a}))",
+    "UUIDV4": f"lower(hex(randomblob(6)) || '4' || {_UUID_END})",
+    "UUIDV7": f"lower({_UUID_TIME} || '7' || {_UUID_END})",
 }
 
 # This is the two-pass algorithm. The formula avg(x * x) - avg(x) * avg(x) loses all precision if the mean is large.
@@ -30,7 +37,17 @@ _VARIANCE = (
     " FROM json_each(json_array(avg({a}) {filter})) AS mean, json_each(json_group_array({a}) {filter}) AS item)"
 )
 _POPULATION, _SAMPLE = (_VARIANCE.replace("{correction}", correction) for correction in "01")
-_STATISTICS = {
+# Computes each of the 64 bits with an ordinary aggregate, and adds them up.
+_BITWISE = (
+    "(SELECT sum(({aggregate}((item.value >> bit.key) & 1) & 1) << bit.key) OVER ()"
+    f" FROM json_each(json_group_array({{a}}) {{filter}}) AS item, json_each('{[0] * 64}') AS bit"
+    " GROUP BY bit.key LIMIT 1)"
+)
+_AGGREGATES = {
+    "ANY_VALUE": "min({a}) {filter}",
+    "BIT_AND": _BITWISE.replace("{aggregate}", "min"),
+    "BIT_OR": _BITWISE.replace("{aggregate}", "max"),
+    "BIT_XOR": _BITWISE.replace("{aggregate}", "sum"),
     "VAR_POP": _POPULATION,
     "VAR_SAMP": _SAMPLE,
     "STDDEV_POP": f"sqrt({_POPULATION})",
@@ -57,13 +74,18 @@ class SQLCompiler(compiler.SQLCompiler):
         # Decimal parameters are bound as text, which equals a number only if the other side has numeric affinity.
         if _find_type(node) == "DecimalField":
             replacement = compose("CAST({value} AS NUMERIC)", value=replacement)
-        return replacement[0], list(replacement[1])
+        # Django concatenates the parameters of expressions, which are lists before version 6.0 and tuples since.
+        sql, parameters = replacement
+        return sql, tuple(parameters) if django.VERSION >= (6, 0) else list(parameters)
 
     def _compile_function(self, node: Func) -> Fragment | None:
         if isinstance(node, Random):
             return compose(f"(random() & {2**53 - 1}) / {2**53}.0")
         function = str(node.extra.get("function", node.function)).upper()
-        if function not in _FUNCTIONS and function not in _STATISTICS:
+        if function not in _FUNCTIONS and function not in _AGGREGATES:
+            return None
+        if function == "UUIDV7" and node.source_expressions:
+            # Django reports that the argument `shift` is not supported.
             return None
         self.connection.ops.check_expression_support(node)
         arguments = {name: self.compile(each) for name, each in zip("abc", node.source_expressions, strict=False)}
@@ -72,8 +94,10 @@ class SQLCompiler(compiler.SQLCompiler):
         clause = ""
         if isinstance(node, Aggregate) and node.filter:
             with contextlib.suppress(FullResultSet):
-                arguments["condition"], clause = self.compile(node.filter), "FILTER (WHERE {condition})"
-        return compose(_STATISTICS[function].replace("{filter}", clause), **arguments)
+                # Since Django 6.0, the filter is an expression around the condition.
+                arguments["condition"] = self.compile(getattr(node.filter, "condition", node.filter))
+                clause = "FILTER (WHERE {condition})"
+        return compose(_AGGREGATES[function].replace("{filter}", clause), **arguments)
 
     def _compile_to_microseconds(self, node: Any) -> tuple[str, Fragment]:
         """Returns the SQL function that formats a date, time or datetime, and its microseconds since the year 1.

@@ -12,3 +12,8 @@ class DatabaseFeatures(sqlite.DatabaseFeatures):
     can_alter_table_drop_column = True
     can_return_columns_from_insert = True
     supports_json_field = True
+    supports_aggregate_order_by_clause = True
+    supports_uuid7_function = True
+    # Django sizes its batches with this number. The server allows 32,766 parameters, but a batch of that size can
+    # easily exceed the request limit of 32 MiB.
+    max_query_params = 999
