@@ -81,8 +81,10 @@ class HttpClient:
         `headers` consists of complete lines. `timeout_s` applies to each step of connecting and of the health checks.
         Raises `AttemptError`.
         """
+        if self._idle and not self._idle.is_reusable_for(node):
+            self._close_idle()
         connection, self._idle = self._idle, None
-        if not connection or not connection.is_reusable_for(node):
+        if not connection:
             connection = yield from _connect(self.pool, node, node.address, timeout_s)
             self._connections.add(connection)
         response = Response(self, connection, timeout_s)
@@ -91,7 +93,14 @@ class HttpClient:
 
     def release(self, connection: _HttpConnection) -> None:
         """Keeps a connection whose response is complete, for the next request."""
+        self._close_idle()
         self._idle = connection
+
+    def _close_idle(self) -> None:
+        # The traceback of an earlier error can refer to the connection, so dropping it may not close it.
+        if self._idle:
+            self._idle.channel.close()
+        self._idle = None
 
     def close(self) -> None:
         """Closes all connections, including those of unfinished responses."""
@@ -169,8 +178,12 @@ class Response:
             connection.parser.feed((yield from self._wait(effect)) if data is None else data)
         except (ChannelError, ParseError) as error:
             raise ConnectionLostError(connection.node, error) from error
-        if message.is_complete and message.allows_reuse and self._is_request_sent:
+        if not message.is_complete:
+            return
+        if message.allows_reuse and self._is_request_sent:
             self._client.release(connection)
+        else:
+            connection.channel.close()
 
     def _wait(self, effect: Send | Receive) -> Operation[Any]:
         return _HealthMonitor(self._client.pool, self._connection, self._timeout_s).wait(effect)
