@@ -21,7 +21,6 @@ from typing import Any
 from quorlite._effects import Operation, Sleep, Spawn
 from quorlite._errors import OutcomeUnknownError, UnavailableError
 from quorlite._http import (
-    HEALTH_CHECK_PATH,
     AttemptError,
     ConnectError,
     ConnectionLostError,
@@ -48,6 +47,7 @@ NODE_FAILURES_MAX = 2
 
 _UNAVAILABLE_STATUSES = (502, 503, 504)
 
+_PROBE_PATH = "/readyz?noleader"
 _MEMBERS_PATH = "/nodes?ver=2&nonvoters&timeout=2s"
 _CLUSTER_ID_PATH = "/status?key=store.cluster_id"
 
@@ -274,7 +274,7 @@ class FailoverClient:
         find out, one restart would count as any number of node failures.
         """
         try:
-            response = yield from self._get(node, timeout_s, HEALTH_CHECK_PATH)
+            response = yield from self._get(node, timeout_s, _PROBE_PATH)
         except UnresponsiveError as error:
             raise ConnectTimeoutError(node, "the gateway did not respond") from error
         except ConnectionLostError as error:

@@ -15,7 +15,6 @@ from quorlite._nodes import HealthCheck, Node, NodePool
 from quorlite._parser import ParseError, ResponseParser
 from quorlite._settings import HTTPS_PORT, Address
 
-HEALTH_CHECK_PATH = "/readyz"
 # The time without progress before a health check starts, and the time between two health checks.
 HEALTH_CHECK_INTERVAL_S = 0.5
 # How often a waiting request looks at the result of the health check.
@@ -224,7 +223,7 @@ class _HealthMonitor:
         with contextlib.suppress(ChannelError, AttemptError):
             connection = yield from _connect(self._pool, self._node, self._address, check.timeout_s)
             with contextlib.closing(connection.channel) as channel:
-                request = _encode_request(self._pool, self._node, HEALTH_CHECK_PATH, None, "")
+                request = _encode_request(self._pool, self._node, "/readyz", None, "")
                 yield Send(channel, memoryview(request), check.timeout_s)
                 response = yield Receive(channel, check.timeout_s)
         check.has_failed = not response
