@@ -9,14 +9,15 @@ import os
 import re
 import sqlite3
 import ssl
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple, TypedDict, get_args
-from urllib.parse import parse_qsl, unquote
+from urllib.parse import parse_qsl, quote, unquote
 
 Consistency = Literal["linearizable", "strong", "weak", "none", "auto"]
 
 DEFAULT_PORT = 4001
+HTTPS_PORT = 443
 
 _URL = re.compile(
     r"(?P<scheme>https?)://(?:(?P<user>[^/?#]*)@)?(?P<hosts>[^/?#@]+(?:,\s*(?P=scheme)://[^/?#@]+)*)"
@@ -34,6 +35,7 @@ _URL_OPTIONS = (
     "consistency",
     "freshness",
     "retry_timeout",
+    "replay",
     "timeout",
     "foreign_keys",
 )
@@ -56,6 +58,7 @@ class Options(TypedDict, total=False):
     consistency: Consistency
     freshness: float | None
     retry_timeout: float
+    replay: bool
     timeout: float | None
     foreign_keys: bool
     isolation_level: str | None
@@ -122,6 +125,7 @@ class Settings:
     consistency: Consistency
     freshness: float | None
     retry_timeout: float
+    replay: bool
     timeout: float | None
     foreign_keys: bool
     isolation_level: str | None
@@ -140,7 +144,7 @@ def parse_settings(url: str, keywords: Mapping[str, Any]) -> Settings:
     options = {**_parse_user(match["user"]), **_parse_query(match["query"] or ""), **keywords}
     hosts = (host.strip().removeprefix(f"{match['scheme']}://") for host in match["hosts"].split(","))
     cluster = ClusterSettings(
-        addresses=tuple(dict.fromkeys(parse_address(host) for host in hosts)),
+        addresses=tuple(dict.fromkeys(parse_address(match["scheme"], host) for host in hosts)),
         prefix=(match["prefix"] or "").rstrip("/"),
         tls=_parse_tls(match["scheme"], options),
         discover=parse_bool("discover", options.get("discover", True)),
@@ -158,6 +162,7 @@ def parse_settings(url: str, keywords: Mapping[str, Any]) -> Settings:
         consistency=consistency,
         freshness=freshness,
         retry_timeout=30.0 if retry_timeout is None else retry_timeout,
+        replay=parse_bool("replay", options.get("replay", True)),
         timeout=_parse_seconds("timeout", options),
         foreign_keys=parse_bool("foreign_keys", options.get("foreign_keys", True)),
         isolation_level=options.get("isolation_level", ""),
@@ -166,10 +171,22 @@ def parse_settings(url: str, keywords: Mapping[str, Any]) -> Settings:
     )
 
 
-def parse_address(text: str) -> Address:
-    """Parses `HOST[:PORT]`. Raises `ProgrammingError` if it is malformed."""
+def make_base_url(host: str, port: int | str | None, *, other_hosts: Iterable[str], tls: object, prefix: str) -> str:
+    """Returns the driver's URL for the parts of a framework's URL, such as `quorlite://a:4001?host=b:4001&tls=true`.
+
+    Each of `other_hosts` can be a comma-separated list. Unlike in an `https://` URL, the default port is always 4001.
+    """
+    bracketed = f"[{host}]" if host.count(":") > 1 and "[" not in host else host
+    hosts = [f"{bracketed}:{port}" if port else bracketed] if host else []
+    hosts += (each.strip() for listed in other_hosts for each in listed.split(","))
+    addresses = ",".join(str(parse_address("http", each)) for each in hosts)
+    return f"{'https' if parse_bool('tls', tls) else 'http'}://{addresses}/{quote(prefix.strip('/'))}"
+
+
+def parse_address(scheme: str, text: str) -> Address:
+    """Parses the `HOST[:PORT]` of a URL. Raises `ProgrammingError` if it is malformed."""
     match = _ADDRESS.fullmatch(text)
-    port = int(match["port"] or DEFAULT_PORT) if match else 0
+    port = int(match["port"] or (HTTPS_PORT if scheme == "https" else DEFAULT_PORT)) if match else 0
     if not match or not 0 < port < 65536:
         raise sqlite3.ProgrammingError(_INVALID_URL)
     return Address(match["ipv6"] or match["name"], port)
@@ -216,7 +233,7 @@ def _parse_tls(scheme: str, options: Mapping[str, Any]) -> TlsFiles | None:
     paths = {name: os.fspath(options[name]) for name in ("ca_cert", "client_cert", "client_key") if options.get(name)}
     if scheme == "http":
         if paths:
-            raise sqlite3.ProgrammingError(f"{min(paths)} requires TLS; use an https:// URL, or tls=true in SQLAlchemy")
+            raise sqlite3.ProgrammingError(f"{min(paths)} requires TLS; use an https:// URL, or the option tls=true")
         return None
     if "client_key" in paths and "client_cert" not in paths:
         raise sqlite3.ProgrammingError("client_key requires client_cert")
