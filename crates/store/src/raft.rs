@@ -43,8 +43,9 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::error::{ClientWriteError, Fatal, ForwardReason, ForwardToLeader, InitializeError, RaftError};
+use openraft::errors::{ClientWriteError, Fatal, ForwardReason, ForwardToLeader, InitializeError, RaftError};
 use openraft::metrics::RaftServerMetrics;
+use openraft::raft::WriteOption;
 use openraft::type_config::alias::WatchReceiverOf;
 use openraft::{Config, ServerState, SnapshotPolicy, StepDownPolicy};
 use parking_lot::Mutex;
@@ -154,7 +155,6 @@ impl RaftNode {
         let timeouts = links.dialer.timeouts;
         let leader_source = LeaderReadIndex {
             raft: raft.clone(),
-            ledger: links.dialer.confirmations.clone(),
             timeout: timeouts.stall,
         };
         let follower_source = FollowerReadIndex {
@@ -520,7 +520,7 @@ impl RaftNode {
     /// Proposes a batch. Raft either appends all proposals as consecutive entries or rejects them all, which
     /// [`protocol::entry::Command::executed_at`] relies on. If this future is dropped, nothing is appended.
     pub(crate) async fn propose_batch(&self, proposals: Vec<Proposal>) -> ProposalResults {
-        let Ok(results) = self.raft.client_write_many(proposals).await else {
+        let Ok(results) = self.raft.client_write_many(proposals, WriteOption::default()).await else {
             return stream::empty().boxed();
         };
         let metrics = self.state.metrics.clone();
@@ -553,12 +553,12 @@ pub(crate) fn make_openraft_config() -> Config {
     Config {
         cluster_name: "quorlite".to_owned(),
         enable_tick: false,
+        enable_elect: false,
         heartbeat_interval: OPENRAFT_TIMEOUT_MS,
         election_timeout_min: OPENRAFT_TIMEOUT_MS + 1,
         election_timeout_max: OPENRAFT_TIMEOUT_MS + 2,
         removed_leader_step_down: StepDownPolicy::Never,
-        // openraft enables this option by default, which would let a restarted leader resume leadership based only on
-        // its stored vote.
+        // By default, a restarted leader starts an election without a pre-vote, which would depose its successor.
         enable_leader_restore: Some(false),
         snapshot_policy: SnapshotPolicy::Never,
         // Disables openraft's automatic purges, because `node::maintenance` requests all purges. The automatic policy
@@ -610,6 +610,7 @@ fn convert_initialize_error(error: RaftError<TypeConfig, InitializeError<TypeCon
         RaftError::APIError(InitializeError::NotInMembers(_)) => {
             Error::Membership("this node is not among the voters of the new cluster".to_owned())
         }
+        RaftError::APIError(InitializeError::InvalidMembership(error)) => Error::Membership(error.to_string()),
         RaftError::Fatal(error) => convert_fatal_error(&error),
     }
 }

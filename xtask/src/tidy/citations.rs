@@ -8,7 +8,7 @@
 
 use super::Finding;
 use super::code::words;
-use super::tree::{File, THIRD_PARTY, Tree};
+use super::tree::{File, Tree};
 use std::collections::BTreeSet;
 
 /// The document that defines the invariants.
@@ -82,10 +82,6 @@ fn check_page_citations<'a>(tree: &'a Tree, file: &'a File, line: &'a str) -> im
 
 /// Returns whether `page` exists relative to the repository root, to `docs`, or to the directory of the citing file.
 fn has_page(tree: &Tree, file: &File, page: &str) -> bool {
-    // Third-party files are not loaded into the tree, so they cannot be checked.
-    if page.starts_with(THIRD_PARTY) {
-        return true;
-    }
     let dir = file.path.rsplit_once('/').map_or("", |(dir, _)| dir);
     let paths = [
         strip_root_prefix(file, page).to_owned(),

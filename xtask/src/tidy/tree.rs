@@ -7,10 +7,6 @@ use anyhow::{Context as _, Result, ensure};
 use std::path::Path;
 use std::process::Command;
 
-/// Path prefix of vendored code, which tidy does not check. Each vendored crate's README describes how the crate
-/// differs from upstream.
-pub const THIRD_PARTY: &str = "third_party/";
-
 /// Path prefix of the test tools, such as the simulator. Their own code follows the rules for production code.
 pub const TEST_TOOLS: &str = "tests/tools/";
 
@@ -54,8 +50,8 @@ impl File {
 }
 
 impl Tree {
-    /// Reads all files under `root` that git does not ignore, including untracked files. Skips third-party code and
-    /// files that are not valid UTF-8.
+    /// Reads all files under `root` that git does not ignore, including untracked files. Skips files that are not valid
+    /// UTF-8.
     pub fn from_checkout(root: &Path) -> Result<Tree> {
         let listed = Command::new("git")
             .args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"])
@@ -69,8 +65,7 @@ impl Tree {
         );
         let names = String::from_utf8(listed.stdout).context("could not decode the output of git ls-files")?;
         let mut files = Vec::new();
-        let is_checked = |name: &&str| !name.is_empty() && !name.starts_with(THIRD_PARTY);
-        for name in names.split('\0').filter(is_checked) {
+        for name in names.split('\0').filter(|name| !name.is_empty()) {
             let path = root.join(name);
             // Skip files that were deleted but are still in the index, and symlinks to directories.
             if !path.is_file() {

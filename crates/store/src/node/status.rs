@@ -52,8 +52,8 @@ pub struct NodeStatus {
     pub members: Vec<ClusterMember>,
     /// Log index of the latest membership entry.
     pub membership_index: u64,
-    /// Whether a joint consensus is in progress, which requires a quorum of both the old and the new voters.
-    pub is_joint: bool,
+    /// Whether the latest membership entry is not known to be committed yet.
+    pub is_changing_membership: bool,
     /// Time since the last contact with the leader. Zero on the leader, and `None` if there has been no contact.
     pub last_contact: Option<Duration>,
     /// The current database file.
@@ -130,7 +130,7 @@ impl Node {
             round_trips: members.iter().filter_map(round_trip).collect(),
             members,
             cluster_id: membership::cluster_id(metrics.membership_config.membership()),
-            is_joint: metrics.membership_config.membership().get_joint_config().len() > 1,
+            is_changing_membership: metrics.membership_config != metrics.committed_membership_config,
             membership_index: metrics.membership_config.log_id().as_ref().map_or(0, |id| id.index),
             last_contact: if self.is_elected() {
                 Some(Duration::ZERO)

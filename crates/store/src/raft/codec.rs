@@ -32,8 +32,7 @@ pub(crate) struct VoteMessage {
     pub committed: bool,
 }
 
-/// A cluster membership: the voters and a record for every node. During a change of voters (joint consensus), it
-/// contains both the old and the new set of voters.
+/// A cluster membership: the voters and a record for every node.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct MembershipMessage {
     #[prost(message, repeated, tag = "1")]

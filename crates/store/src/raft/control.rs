@@ -276,7 +276,7 @@ async fn serve_appends(raft_node: &Arc<RaftNode>, sender: u64, duplex: Duplex) -
     let respond = async {
         let mut responses = Box::pin(raft_node.raft().stream_append(requests));
         while let Some(result) = responses.next().await {
-            let response = messages::to_stream_response(&result.map_err(io::Error::other)?);
+            let response = AppendResponse::from(&result.map_err(io::Error::other)?);
             let sent = tx.send(messages::encode_frame(&response)).await;
             sent.map_err(|_| stream_closed_error())?;
         }

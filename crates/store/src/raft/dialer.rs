@@ -13,7 +13,6 @@ use crate::member::{NodeId, Peer};
 use crate::raft::log_check::AckedIndexes;
 use crate::raft::messages::{self, StreamHeader};
 use crate::raft::proposal::Membership;
-use crate::raft::read_index::ConfirmationLedger;
 use crate::raft::timeouts::Timeouts;
 
 /// Connects this node to its peers.
@@ -27,8 +26,6 @@ pub(crate) struct PeerDialer {
     pub addresses: Arc<AddressBook>,
     /// The index that each peer has acknowledged to this node.
     pub acknowledged: Arc<AckedIndexes>,
-    /// The responses with which peers have confirmed this node's leadership.
-    pub confirmations: Arc<ConfirmationLedger>,
     pub timeouts: Timeouts,
 }
 
@@ -41,7 +38,6 @@ impl PeerDialer {
             transport: environment.transport.clone(),
             addresses: Arc::default(),
             acknowledged: Arc::default(),
-            confirmations: Arc::default(),
             timeouts: Timeouts::new(config),
         }
     }

@@ -24,7 +24,8 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use openraft::raft::VoteRequest;
+use openraft::errors::RaftError;
+use openraft::raft::{VoteRequest, VoteResponse};
 use protocol::Position;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
@@ -259,7 +260,7 @@ impl RaftNode {
                 committed: false,
             }),
             last_log: self.storage.last_position(),
-            transfer: false,
+            transfer_from: None,
         });
         let ask = |peer: Peer| {
             let link = self.links.link_to(&peer);
@@ -315,18 +316,16 @@ impl RaftNode {
 
     /// Responds to a vote request. While there is a live leader, only the successor that it has chosen can get a vote.
     pub(super) async fn handle_vote(&self, message: VoteRequestMessage) -> io::Result<VoteResponseMessage> {
-        let mut request = VoteRequest::<TypeConfig>::try_from(message)?;
-        if !request.leadership_transfer && self.has_live_leader() {
+        let request = VoteRequest::<TypeConfig>::try_from(message)?;
+        if request.leadership_transfer_from.is_none() && self.has_live_leader() {
             return Ok(VoteResponseMessage {
                 vote: Some(self.with_metrics(|metrics| VoteMessage::from(&metrics.vote))),
                 granted: false,
                 last_log: self.storage.last_position(),
             });
         }
-        // The flag makes openraft ignore its own lease, which never expires.
-        request.leadership_transfer = true;
         let term = request.vote.leader_id.term;
-        let response = self.raft().vote(request).await.map_err(io::Error::other)?;
+        let response = self.vote_despite_lease(request).await.map_err(io::Error::other)?;
         if response.vote_granted {
             self.log_check.record_vote(term);
         }
@@ -342,8 +341,21 @@ impl RaftNode {
             committed: false,
         };
         // Claim a log that is newer than any log from an earlier term.
-        let mut request = VoteRequest::new(vote.into(), Some(log_id(Position { term, index: 0 })));
-        request.leadership_transfer = true;
-        self.raft().vote(request).await.map(drop).map_err(|_| RaftStopped)
+        let request = VoteRequest::new(vote.into(), Some(log_id(Position { term, index: 0 })));
+        self.vote_despite_lease(request)
+            .await
+            .map(drop)
+            .map_err(|_| RaftStopped)
+    }
+
+    /// Passes a vote request to openraft, whose own lease never expires. openraft ignores that lease only in an election
+    /// that its current leader has authorized, so the request names that leader.
+    async fn vote_despite_lease(
+        &self,
+        mut request: VoteRequest<TypeConfig>,
+    ) -> Result<VoteResponse<TypeConfig>, RaftError<TypeConfig>> {
+        let current_vote = self.raft().with_raft_state(|state| *state.vote_ref()).await?;
+        request.leadership_transfer_from = Some(current_vote);
+        self.raft().vote(request).await
     }
 }

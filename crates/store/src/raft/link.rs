@@ -25,7 +25,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use net::{Channel, Duplex};
 use parking_lot::Mutex;
-use protocol::Position;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::debug;
@@ -223,8 +222,6 @@ struct LinkState {
     delivered_at: Option<Instant>,
     /// Number of database transfers to the peer that are running.
     transfers: usize,
-    /// The term in which the peer last voted for this node, and an entry that both logs contained at that time.
-    common_entry: Option<(u64, Position)>,
     /// An append stream with no request in flight.
     spare_stream: Option<Duplex>,
 }
@@ -306,18 +303,6 @@ impl LinkStatus {
     pub(crate) fn begin_transfer(&self) -> LinkTransferGuard<'_> {
         self.state.lock().transfers += 1;
         LinkTransferGuard(self)
-    }
-
-    /// Records that the peer has voted for this node in `term`, at a time when both logs contained `entry`.
-    pub(crate) fn record_common_entry(&self, term: u64, entry: Position) {
-        let mut state = self.state.lock();
-        state.common_entry = state.common_entry.max(Some((term, entry)));
-    }
-
-    /// Returns the entry that [`Self::record_common_entry`] has recorded for `term`.
-    pub(crate) fn common_entry(&self, term: u64) -> Option<Position> {
-        let common_entry = self.state.lock().common_entry;
-        common_entry.and_then(|(voted, entry)| (voted == term).then_some(entry))
     }
 
     /// Keeps an append stream that has no request in flight, for the next [`PeerLink::take_append_stream`].

@@ -4,6 +4,8 @@
 //! on the leader promotes it later. Otherwise, adding an empty node to a single-node cluster would block writes until
 //! the node had received the whole database.
 //!
+//! Each change adds or removes at most one voter, so it takes a single log entry (Raft dissertation, §4.1).
+//!
 //! Node identities are never reused. A wiped node rejoins with a new identity, and its old identity is removed first.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,14 +54,10 @@ impl RaftNode {
             .acquire()
             .await
             .map_err(|e| Error::Stopped(e.to_string()))?;
-        self.complete_removal(peer.id.0).await?;
+        self.rule_out_removal(peer.id.0).await?;
         let metrics = self.leader_metrics()?;
         let membership = metrics.membership_config.membership().clone();
         if let Some(record) = membership.get_node(&peer.id.0) {
-            if is_being_removed(&metrics, peer.id.0) {
-                let text = format!("node {} is being removed; try again", record.name);
-                return Err(Error::Membership(text));
-            }
             if record.address == peer.address && record.name == peer.name {
                 return Ok(AddMemberOutcome::Unchanged);
             }
@@ -85,7 +83,7 @@ impl RaftNode {
             voter,
             cluster,
         };
-        self.change_membership(ChangeMembers::AddNodes(BTreeMap::from([(peer.id.0, record)])), true)
+        self.change_membership(ChangeMembers::AddNodes(BTreeMap::from([(peer.id.0, record)])))
             .await?;
         Ok(if replaced {
             AddMemberOutcome::Replaced
@@ -94,9 +92,8 @@ impl RaftNode {
         })
     }
 
-    /// If the removal of the member `id` is in progress, completes it. A node that rejoins during its removal is still
-    /// listed in the membership, but must be added again.
-    async fn complete_removal(&self, id: u64) -> Result<(), Error> {
+    /// If `id` is listed as a member, ensures that no other leader has removed it, or can still do so.
+    async fn rule_out_removal(&self, id: u64) -> Result<(), Error> {
         let metrics = self.leader_metrics()?;
         if metrics.membership_config.membership().get_node(&id).is_none() {
             return Ok(());
@@ -111,11 +108,10 @@ impl RaftNode {
         // leader's log does not contain.
         let decided = self.wait_for_metrics(|now| {
             let committed_term = now.cluster_committed.as_ref().map(|entry| entry.leader_id.term);
-            (!is_openraft_leader(now) || committed_term == Some(now.current_term)).then(|| is_being_removed(now, id))
+            (!is_openraft_leader(now) || committed_term == Some(now.current_term)).then_some(())
         });
         match tokio::time::timeout(self.timeouts.stall, decided).await {
-            Ok(Some(true)) => self.change_membership(exit_joint_config(), false).await,
-            Ok(Some(false)) => Ok(()),
+            Ok(Some(())) => Ok(()),
             Ok(None) | Err(_) => Err(Error::NotLeader { leader: None }),
         }
     }
@@ -129,7 +125,7 @@ impl RaftNode {
             cluster: self.with_metrics(|metrics| cluster_id(metrics.membership_config.membership())),
         };
         let nodes = BTreeMap::from([(peer.id.0, record)]);
-        self.change_membership(ChangeMembers::SetNodes(nodes), true).await
+        self.change_membership(ChangeMembers::SetNodes(nodes)).await
     }
 
     /// Removes any members that have the same name or address as `peer`. Returns whether there were any.
@@ -209,14 +205,14 @@ impl RaftNode {
         info!(node = describe_member(&metrics, id), "removing node");
         if !voters.contains(&id) {
             return self
-                .change_membership(ChangeMembers::RemoveNodes(BTreeSet::from([id])), false)
+                .change_membership(ChangeMembers::RemoveNodes(BTreeSet::from([id])))
                 .await;
         }
         if voters.len() == 1 {
             let text = format!("need at least one voter in configuration: {} is the last", record.name);
             return Err(Error::Membership(text));
         }
-        self.change_membership(ChangeMembers::RemoveVoters(BTreeSet::from([id])), false)
+        self.change_membership(ChangeMembers::RemoveVoters(BTreeSet::from([id])))
             .await
     }
 
@@ -224,24 +220,17 @@ impl RaftNode {
     /// [`Self::run_pending_change`] has work to do.
     pub(crate) fn has_pending_change(&self, me: &Peer) -> bool {
         let is_pending = |metrics: &RaftMetrics| {
-            is_stuck_in_joint_config(metrics)
-                || has_address_or_name_changed(metrics, me)
+            has_address_or_name_changed(metrics, me)
                 || find_promotable_learner(metrics, |id| self.links.is_reachable(id)).is_some()
         };
         self.membership_lock.available_permits() > 0
             && self.with_metrics(|metrics| is_openraft_leader(metrics) && is_pending(metrics))
     }
 
-    /// Performs at most one pending membership change. In order of priority, it completes a joint configuration that
-    /// another leader started, updates the address of this node (`me`), or promotes a learner that has caught up.
+    /// Performs at most one pending membership change. It updates the address of this node (`me`), or else promotes a
+    /// learner that has caught up.
     pub(crate) async fn run_pending_change(&self, me: &Peer) {
         let Ok(metrics) = self.leader_metrics() else { return };
-        if is_stuck_in_joint_config(&metrics) {
-            info!("completing membership change started by a previous leader");
-            self.try_change_membership(exit_joint_config(), false, "could not complete membership change")
-                .await;
-            return;
-        }
         if has_address_or_name_changed(&metrics, me) {
             info!(address = %me.address, "updating this node's address in the membership");
             if let Err(error) = self.update_member_record(me.clone(), true).await {
@@ -263,38 +252,23 @@ impl RaftNode {
                 return;
             }
             info!(node = describe_member(&metrics, id), "promoting node to voter");
-            self.try_change_membership(
-                ChangeMembers::AddVoterIds(BTreeSet::from([id])),
-                true,
-                "could not promote node",
-            )
-            .await;
-        }
-    }
-
-    async fn try_change_membership(
-        &self,
-        change: ChangeMembers<u64, MemberRecord>,
-        retain: bool,
-        failure_message: &str,
-    ) {
-        if let Err(error) = self.change_membership(change, retain).await {
-            warn!(%error, "{failure_message}, will retry");
+            let promotion = ChangeMembers::AddVoterIds(BTreeSet::from([id]));
+            if let Err(error) = self.change_membership(promotion).await {
+                warn!(%error, "could not promote node, will retry");
+            }
         }
     }
 
     /// Changes the membership after any change in progress has finished, and waits up to the stall timeout
-    /// for the commit. If `retain` is true, a removed voter stays in the cluster as a learner.
+    /// for the commit.
     ///
-    /// Changing the voters takes two entries (joint consensus). The change runs in its own task, so the second entry is
-    /// proposed even if the caller is canceled.
-    async fn change_membership(&self, change: ChangeMembers<u64, MemberRecord>, retain: bool) -> Result<(), Error> {
+    /// The change runs in its own task, which holds the membership lock even if the caller is canceled.
+    async fn change_membership(&self, change: ChangeMembers<u64, MemberRecord>) -> Result<(), Error> {
         let timeout = self.timeouts.stall;
         let changing = tokio::spawn(change_membership_under_lock(
             self.raft().clone(),
             self.membership_lock.clone(),
             change,
-            retain,
             timeout,
         ));
         match tokio::time::timeout(timeout, changing).await {
@@ -361,13 +335,11 @@ impl RaftNode {
     }
 }
 
-/// Performs one membership change under `membership_lock`. A voter change takes two log entries. Without the lock, this
-/// change could run between the two entries of another change, and end that change's joint configuration early.
+/// Performs one membership change under `membership_lock`.
 async fn change_membership_under_lock(
     raft: Raft,
     membership_lock: Arc<Semaphore>,
     change: ChangeMembers<u64, MemberRecord>,
-    retain: bool,
     timeout: Duration,
 ) -> Result<(), Error> {
     let _permit = membership_lock
@@ -382,7 +354,7 @@ async fn change_membership_under_lock(
         if !may_change_membership(&raft.metrics().borrow_watched()) {
             return Err(Error::NotLeader { leader: None });
         }
-        let error = match raft.change_membership(change.clone(), retain).await {
+        let error = match raft.change_membership(change.clone(), false).await {
             Ok(response) => {
                 // openraft can respond before it updates its metrics, from which this node reads the membership. The
                 // wait fails only if Raft has stopped, and the change is committed regardless.
@@ -393,12 +365,12 @@ async fn change_membership_under_lock(
             }
             Err(error) => error,
         };
-        // `InProgress` means that an earlier leader's change is not committed yet. Nothing was appended, so it is safe
-        // to retry.
+        // An earlier leader's change, or this leader's first entry, may not be committed yet. Nothing was appended, so it
+        // is safe to retry.
         let in_progress = matches!(
             error,
             RaftError::APIError(ClientWriteError::ChangeMembershipError(
-                ChangeMembershipError::InProgress(_)
+                ChangeMembershipError::InProgress(_) | ChangeMembershipError::UncommittedLeaderLog(_)
             ))
         );
         if !in_progress || Instant::now() >= deadline {
@@ -406,11 +378,6 @@ async fn change_membership_under_lock(
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-}
-
-/// Returns an empty change, which makes openraft exit a joint configuration and switch to its target set of voters.
-fn exit_joint_config() -> ChangeMembers<u64, MemberRecord> {
-    ChangeMembers::AddVoterIds(BTreeSet::new())
 }
 
 /// Explains to an operator why openraft rejected a membership change.
@@ -424,6 +391,10 @@ pub(crate) fn describe_rejection(error: &ChangeMembershipErrorOf<TypeConfig>) ->
         ChangeMembershipError::UnsupportedMembershipTransition(_) | ChangeMembershipError::NodeMetadataChanged(_) => {
             "the membership was changed concurrently; check the current members and try again"
         }
+        // These concern custom quorum rules, which Quorlite does not use.
+        ChangeMembershipError::UnprovenReadWriteIntersection(_)
+        | ChangeMembershipError::WriteVoterWithoutReceiveLogs(_)
+        | ChangeMembershipError::UserDefined(_) => return error.to_string(),
     };
     text.to_owned()
 }
@@ -512,8 +483,7 @@ pub(crate) fn is_only_voter(metrics: &RaftMetrics) -> bool {
     configs.iter().flatten().all(|id| *id == metrics.id)
 }
 
-/// Returns the highest value that a quorum of voters has reached, or `None` if there are no voters. During a change of
-/// voters, both the old and the new set need a quorum.
+/// Returns the highest value that a quorum of voters has reached, or `None` if there are no voters.
 pub(crate) fn quorum_value<T: Ord>(metrics: &RaftMetrics, value_of: impl Fn(u64) -> T) -> Option<T> {
     let reached_by_majority = |voters: &BTreeSet<u64>| {
         let mut values: Vec<T> = voters.iter().map(|id| value_of(*id)).collect();
@@ -589,27 +559,12 @@ fn remaining_voter_status(metrics: &RaftMetrics, id: u64, has_responded: impl Fn
     (remaining.len(), unreachable.filter_map(name).collect())
 }
 
-/// Returns whether the latest membership is a joint configuration that removes the voter `id`.
-fn is_being_removed(metrics: &RaftMetrics, id: u64) -> bool {
-    let configs = metrics.membership_config.membership().get_joint_config();
-    matches!(&configs[..], [old, new] if old.contains(&id) && !new.contains(&id))
-}
-
-/// Returns whether a voter change is stuck in its joint configuration. Such a change takes two log entries. It is stuck
-/// if the first entry is committed but the second entry is not in the log.
-fn is_stuck_in_joint_config(metrics: &RaftMetrics) -> bool {
-    let membership = &metrics.membership_config;
-    membership.membership().get_joint_config().len() > 1
-        && membership.log_id() == metrics.committed_membership_config.log_id()
-}
-
-/// Returns whether this node is the leader and either a voter change is incomplete or a learner is awaiting promotion.
+/// Returns whether this node is the leader and a learner is awaiting promotion.
 pub(crate) fn is_membership_changing(metrics: &RaftMetrics) -> bool {
     let membership = metrics.membership_config.membership();
     let voters: BTreeSet<u64> = membership.voter_ids().collect();
     let mut nodes = membership.nodes();
-    is_openraft_leader(metrics)
-        && (is_stuck_in_joint_config(metrics) || nodes.any(|(id, record)| record.voter && !voters.contains(id)))
+    is_openraft_leader(metrics) && nodes.any(|(id, record)| record.voter && !voters.contains(id))
 }
 
 /// Returns whether this node (`me`) is the leader and its address or name differs from its membership record. This

@@ -8,7 +8,7 @@ use std::io;
 
 use bytes::Bytes;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, TransferLeaderRequest, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, ConflictHint, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use prost::Message;
 use protocol::Position;
@@ -19,7 +19,7 @@ use crate::environment::crash_guard::RequestCrash;
 use crate::health::Fitness;
 use crate::health::verification::PassReport;
 use crate::raft::codec::{self, VoteMessage};
-use crate::raft::proposal::{LogId, TypeConfig, Vote, log_id, position};
+use crate::raft::proposal::{AppendResult, TypeConfig, Vote, log_id, position};
 
 /// The version of the inter-node protocol that this build implements.
 pub(crate) const PROTOCOL_VERSION: u32 = 1;
@@ -44,8 +44,9 @@ pub(crate) struct VoteRequestMessage {
     pub vote: Option<VoteMessage>,
     #[prost(message, optional, tag = "2")]
     pub last_log: Option<Position>,
-    #[prost(bool, tag = "3")]
-    pub transfer: bool,
+    /// The vote of the leader that has chosen the candidate as its successor, if there is one.
+    #[prost(message, optional, tag = "4")]
+    pub transfer_from: Option<VoteMessage>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -94,16 +95,24 @@ pub(crate) struct AppendResponse {
     pub position: Option<Position>,
     #[prost(message, optional, tag = "3")]
     pub vote: Option<VoteMessage>,
+    /// Set for `Conflict`. It saves the leader a binary search for the end of the receiver's log.
+    #[prost(message, optional, tag = "4")]
+    pub hint: Option<ConflictHintMessage>,
+}
+
+/// Some positions in a follower's log, in ascending order. The last position is the end of the log.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct ConflictHintMessage {
+    #[prost(message, repeated, tag = "1")]
+    pub positions: Vec<Position>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
 pub(crate) enum AppendResponseKind {
     Unset = 0,
-    /// The receiver has fsynced all entries in the request.
-    Success = 1,
     /// The receiver has fsynced the entries through `position`.
-    Partial = 2,
+    Success = 1,
     /// The receiver's log does not match at `position`, which is the position of the entry that precedes the request's
     /// entries (`prevLogIndex` in the Raft paper).
     Conflict = 3,
@@ -466,7 +475,7 @@ impl From<&VoteRequest<TypeConfig>> for VoteRequestMessage {
         Self {
             vote: Some(VoteMessage::from(&request.vote)),
             last_log: request.last_log_id.as_ref().map(position),
-            transfer: request.leadership_transfer,
+            transfer_from: request.leadership_transfer_from.as_ref().map(VoteMessage::from),
         }
     }
 }
@@ -476,7 +485,7 @@ impl TryFrom<VoteRequestMessage> for VoteRequest<TypeConfig> {
 
     fn try_from(message: VoteRequestMessage) -> io::Result<Self> {
         let mut request = Self::new(required_vote(message.vote)?, message.last_log.map(log_id));
-        request.leadership_transfer = message.transfer;
+        request.leadership_transfer_from = message.transfer_from.map(Vote::from);
         Ok(request)
     }
 }
@@ -546,68 +555,47 @@ impl TryFrom<AppendMessage> for AppendEntriesRequest<TypeConfig> {
     }
 }
 
-impl From<&AppendEntriesResponse<TypeConfig>> for AppendResponse {
-    fn from(response: &AppendEntriesResponse<TypeConfig>) -> Self {
-        let (kind, at, vote) = match response {
-            AppendEntriesResponse::Success => (AppendResponseKind::Success, None, None),
-            AppendEntriesResponse::PartialSuccess(at) => (AppendResponseKind::Partial, at.as_ref().map(position), None),
-            AppendEntriesResponse::Conflict => (AppendResponseKind::Conflict, None, None),
-            AppendEntriesResponse::HigherVote(vote) => {
-                (AppendResponseKind::HigherVote, None, Some(VoteMessage::from(vote)))
-            }
-        };
-        Self {
-            kind: kind.into(),
-            position: at,
-            vote,
+impl From<&AppendResult> for AppendResponse {
+    fn from(result: &AppendResult) -> Self {
+        match result {
+            Ok(matched) => Self {
+                kind: AppendResponseKind::Success.into(),
+                position: matched.as_ref().map(position),
+                ..Self::default()
+            },
+            Err(AppendError::Conflict { log_id, hint }) => Self {
+                kind: AppendResponseKind::Conflict.into(),
+                position: Some(position(log_id)),
+                hint: hint.as_ref().map(|hint| ConflictHintMessage {
+                    positions: hint.log_ids.iter().map(position).collect(),
+                }),
+                ..Self::default()
+            },
+            Err(AppendError::HigherVote(vote)) => Self {
+                kind: AppendResponseKind::HigherVote.into(),
+                vote: Some(VoteMessage::from(vote)),
+                ..Self::default()
+            },
         }
     }
 }
 
-impl TryFrom<AppendResponse> for AppendEntriesResponse<TypeConfig> {
-    type Error = io::Error;
-
-    fn try_from(message: AppendResponse) -> io::Result<Self> {
-        Ok(match message.kind() {
-            AppendResponseKind::Unset => return Err(invalid_data("append response has an unknown kind")),
-            AppendResponseKind::Success => Self::Success,
-            AppendResponseKind::Partial => Self::PartialSuccess(message.position.map(log_id)),
-            AppendResponseKind::Conflict => Self::Conflict,
-            AppendResponseKind::HigherVote => Self::HigherVote(required_vote(message.vote)?),
-        })
-    }
-}
-
-/// Converts openraft's result for one pipelined append to a response.
-pub(crate) fn to_stream_response(result: &Result<Option<LogId>, StreamAppendError<TypeConfig>>) -> AppendResponse {
-    let (kind, at, vote) = match result {
-        Ok(at) => (AppendResponseKind::Success, at.as_ref().map(position), None),
-        Err(StreamAppendError::Conflict(at)) => (AppendResponseKind::Conflict, Some(position(at)), None),
-        Err(StreamAppendError::HigherVote(vote)) => {
-            (AppendResponseKind::HigherVote, None, Some(VoteMessage::from(vote)))
-        }
-    };
-    AppendResponse {
-        kind: kind.into(),
-        position: at,
-        vote,
-    }
-}
-
-/// Converts a response back to openraft's result, reversing [`to_stream_response`]. Returns `InvalidData` for a
-/// response that is not valid on an append stream.
-pub(crate) fn from_stream_response(
-    message: AppendResponse,
-) -> io::Result<Result<Option<LogId>, StreamAppendError<TypeConfig>>> {
+/// Converts a response back to openraft's result. Returns `InvalidData` if the response is incomplete.
+pub(crate) fn to_append_result(message: AppendResponse) -> io::Result<AppendResult> {
     Ok(match message.kind() {
-        AppendResponseKind::Success | AppendResponseKind::Partial => Ok(message.position.map(log_id)),
+        AppendResponseKind::Success => Ok(message.position.map(log_id)),
         AppendResponseKind::Conflict => {
-            let at = message.position.map(log_id).ok_or_else(|| {
+            let at = message.position.ok_or_else(|| {
                 invalid_data("append response reports a log conflict but does not include the log position")
             })?;
-            Err(StreamAppendError::Conflict(at))
+            let to_hint =
+                |hint: ConflictHintMessage| ConflictHint::new(hint.positions.into_iter().map(log_id).collect());
+            Err(AppendError::Conflict {
+                log_id: log_id(at),
+                hint: message.hint.map(to_hint),
+            })
         }
-        AppendResponseKind::HigherVote => Err(StreamAppendError::HigherVote(required_vote(message.vote)?)),
+        AppendResponseKind::HigherVote => Err(AppendError::HigherVote(required_vote(message.vote)?)),
         AppendResponseKind::Unset => return Err(invalid_data("append response has an unknown kind")),
     })
 }

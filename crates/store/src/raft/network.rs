@@ -4,9 +4,12 @@
 //!
 //! | Channel | Traffic | Implementation |
 //! | --- | --- | --- |
-//! | control | votes, heartbeats, log probes, leadership transfers | [`PeerLink`] |
+//! | control | votes, heartbeats, leadership transfers | [`PeerLink`] |
 //! | append | log entries | [`AppendPipeline`] |
 //! | bulk | whole databases | [`crate::raft::snapshot`] |
+//!
+//! Every result that is passed to openraft must come from the peer, because openraft counts it toward confirming a read
+//! (invariant D8).
 //!
 //! The timeouts that openraft passes with its requests are ignored; see [`crate::raft::timeouts`].
 
@@ -19,11 +22,10 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use net::{BoxFuture, Channel, Duplex};
 use openraft::OptionalSend;
-use openraft::error::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
@@ -42,8 +44,7 @@ use crate::raft::membership;
 use crate::raft::messages::{
     self, AppendMessage, AppendResponse, AppendResponseKind, ControlRequestKind, ControlResponseKind, TransferRequest,
 };
-use crate::raft::proposal::{AppendRequest, LogId, MemberRecord, TypeConfig, Vote, position};
-use crate::raft::read_index::ConfirmationLedger;
+use crate::raft::proposal::{AppendRequest, AppendResult, LogId, MemberRecord, TypeConfig, Vote};
 use crate::raft::snapshot::outgoing::{CopyRequirement, OutgoingTransfers};
 use crate::raft::snapshot::send::DatabaseSender;
 use crate::raft::snapshot::{Snapshot, SnapshotData};
@@ -114,8 +115,6 @@ impl RaftPeerClient {
     /// acknowledged, so that the peer can detect lost entries after a restart.
     pub(super) async fn send_without_entries(&self, request: &AppendRequest) -> io::Result<AppendResponse> {
         let term = request.vote.leader_id.term;
-        let confirmations = &self.dialer.confirmations;
-        let round = confirmations.current_round();
         let message = AppendMessage {
             acknowledged: self.dialer.acknowledged.acked_index(self.link.peer.id.0, term),
             ..AppendMessage::from(&AppendRequest {
@@ -129,43 +128,8 @@ impl RaftPeerClient {
         };
         if response.kind() != AppendResponseKind::HigherVote {
             self.link.status.record_acknowledgment(term);
-            confirmations.record(self.link.peer.id.0, term, round);
         }
         Ok(response)
-    }
-
-    /// Returns the result of `request` if the request is a probe, and `None` if its entries have to be sent.
-    ///
-    /// A new leader finds the end of each follower's log by binary search, and openraft attaches up to 512 entries to
-    /// every probe. On a slow link, that would delay the first commit by many seconds. A probe is therefore sent without
-    /// its entries, or not at all if the follower's vote has shown that it has the preceding entry.
-    ///
-    /// The result acknowledges none of the request's entries, so openraft does not count it toward confirming a read
-    /// (invariant D8).
-    async fn resolve_probe(&self, request: &AppendRequest) -> io::Result<Option<StreamAppendResult<TypeConfig>>> {
-        let follower = self.follower_progress(request);
-        let acknowledged = follower.acknowledged.acked_index(follower.id, follower.term);
-        let common_entry = self.link.status.common_entry(follower.term);
-        // If the request includes the end of the follower's log, the search is complete. Otherwise openraft would send the
-        // last few entries as a probe too, and would start to pipeline only after the response.
-        let mut entry_ids = request.entries.iter().map(|entry| entry.log_id);
-        if let Some(end) = entry_ids.find(|id| id.index > acknowledged && Some(position(id)) == common_entry) {
-            follower.record_match(Some(&end))?;
-            return Ok(Some(Ok(Some(end))));
-        }
-        let is_probe = |previous: &LogId| previous.index > acknowledged && !request.entries.is_empty();
-        let Some(previous) = request.prev_log_id.filter(is_probe) else {
-            return Ok(None);
-        };
-        if common_entry.is_none_or(|common| previous.index > common.index) {
-            match AppendEntriesResponse::<TypeConfig>::try_from(self.send_without_entries(request).await?)? {
-                AppendEntriesResponse::Conflict => return Ok(Some(Err(StreamAppendError::Conflict(previous)))),
-                AppendEntriesResponse::HigherVote(vote) => return Ok(Some(Err(StreamAppendError::HigherVote(vote)))),
-                AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_) => {}
-            }
-        }
-        follower.record_match(Some(&previous))?;
-        Ok(Some(Ok(Some(previous))))
     }
 
     fn follower_progress(&self, request: &AppendRequest) -> FollowerProgress {
@@ -174,7 +138,6 @@ impl RaftPeerClient {
             term: request.vote.leader_id.term,
             acknowledged: self.dialer.acknowledged.clone(),
             link: self.link.status.clone(),
-            confirmations: self.dialer.confirmations.clone(),
             state: self.state.clone(),
         }
     }
@@ -218,9 +181,6 @@ impl RaftPeerClient {
     }
 
     /// Sends the requests from `input` on a pipelined stream, and returns their results.
-    ///
-    /// The first request is taken from `input` before connecting. openraft implements its retry backoff by delaying
-    /// that request, so connecting first would cause a busy loop while the peer is down.
     async fn replicate<S>(&self, mut input: S) -> io::Result<AppendResults<'static>>
     where
         S: Stream<Item = AppendRequest> + OptionalSend + Unpin + 'static,
@@ -228,9 +188,6 @@ impl RaftPeerClient {
         let Some(first) = input.next().await else {
             return Ok(stream::empty().boxed());
         };
-        if let Some(result) = self.resolve_probe(&first).await? {
-            return Ok(stream::iter([Ok(result)]).boxed());
-        }
         let duplex = self.link.take_append_stream().await?;
         let follower = self.follower_progress(&first);
         let requests = stream::iter([first]).chain(input);
@@ -253,7 +210,7 @@ impl RaftPeerClient {
     }
 }
 
-type AppendResults<'s> = stream::BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcError>>;
+type AppendResults<'s> = stream::BoxStream<'s, Result<AppendResult, RpcError>>;
 
 impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     type SnapshotData = SnapshotData;
@@ -262,11 +219,11 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+    ) -> Result<AppendResult, RpcError> {
         self.link.status.record_heartbeat();
         let response = self.send_without_entries(&rpc).await;
         response
-            .and_then(AppendEntriesResponse::try_from)
+            .and_then(messages::to_append_result)
             .map_err(|error| to_rpc_error(&error))
     }
 
@@ -297,19 +254,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             Ok(_) => Err(messages::invalid_data("unexpected response to vote request")),
             Err(error) => Err(error),
         };
-        let response = response.map_err(|error| to_rpc_error(&error))?;
-        // A voter's log is no longer than the candidate's. If both end in the same term, they come from the same leader,
-        // so the voter's log is a prefix of the candidate's. It was fsynced before the vote, and from now on only this
-        // node or a later leader can change it.
-        let own_end = rpc.last_log_id;
-        let peer_end = response.last_log_id;
-        if let (Some(own_end), Some(peer_end)) = (own_end.as_ref().map(position), peer_end.as_ref().map(position))
-            && response.vote_granted
-            && own_end.term == peer_end.term
-        {
-            self.link.status.record_common_entry(rpc.vote.leader_id.term, peer_end);
-        }
-        Ok(response)
+        response.map_err(|error| to_rpc_error(&error))
     }
 
     async fn full_snapshot(
@@ -397,7 +342,6 @@ impl AppendPipeline {
         let window = Arc::new(SendWindow {
             free: Semaphore::new(WINDOW_BYTES),
             in_flight: Mutex::default(),
-            confirmations: follower.confirmations.clone(),
         });
         let acknowledged = follower.acknowledged.acked_index(follower.id, follower.term);
         let send_task = AbortOnDrop(tokio::spawn(send_requests(
@@ -417,17 +361,15 @@ impl AppendPipeline {
     }
 
     /// Returns the next response, or `None` once the input is exhausted and all responses have arrived.
-    pub(crate) async fn next(&mut self) -> Option<Result<StreamAppendResult<TypeConfig>, RpcError>> {
+    pub(crate) async fn next(&mut self) -> Option<Result<AppendResult, RpcError>> {
         if self.failed {
             return None;
         }
         let result = match self.recv_response().await {
             Ok(None) => return None,
-            Ok(Some((response, round))) => messages::from_stream_response(response).and_then(|result| {
+            Ok(Some(response)) => messages::to_append_result(response).and_then(|result| {
                 if let Ok(matched) = &result {
-                    let FollowerProgress { id, term, .. } = self.follower;
-                    self.follower.link.record_acknowledgment(term);
-                    self.window.confirmations.record(id, term, round);
+                    self.follower.link.record_acknowledgment(self.follower.term);
                     self.follower.record_match(matched.as_ref())?;
                 }
                 Ok(result)
@@ -446,8 +388,7 @@ impl AppendPipeline {
         }
     }
 
-    /// Returns the next response, and the read confirmation round in which its request was sent.
-    async fn recv_response(&mut self) -> io::Result<Option<(AppendResponse, u64)>> {
+    async fn recv_response(&mut self) -> io::Result<Option<AppendResponse>> {
         let timeout = self.follower.link.timeouts.stall;
         loop {
             let outstanding = !self.window.is_empty();
@@ -458,10 +399,10 @@ impl AppendPipeline {
                 biased;
                 frame = self.duplex.rx.recv() => {
                     let response = messages::decode_frame(frame.ok_or_else(stream_closed_error)?)?;
-                    let Some(round) = self.window.release_oldest() else {
+                    if !self.window.release_oldest() {
                         return Err(messages::invalid_data("unsolicited append response"));
-                    };
-                    return Ok(Some((response, round)));
+                    }
+                    return Ok(Some(response));
                 }
                 sent = &mut self.send_task.0, if !self.is_input_done => {
                     self.is_input_done = true;
@@ -485,7 +426,6 @@ pub(crate) struct FollowerProgress {
     pub term: u64,
     pub acknowledged: Arc<AckedIndexes>,
     pub link: Arc<LinkStatus>,
-    pub confirmations: Arc<ConfirmationLedger>,
     pub state: Arc<NodeState>,
 }
 
@@ -511,10 +451,8 @@ impl FollowerProgress {
 /// Flow control for the requests in flight on one pipeline.
 struct SendWindow {
     free: Semaphore,
-    /// For each request in flight, oldest first, the number of window bytes that it occupies and the read confirmation
-    /// round in which it was sent.
-    in_flight: Mutex<VecDeque<(usize, u64)>>,
-    confirmations: Arc<ConfirmationLedger>,
+    /// For each request in flight, oldest first, the number of window bytes that it occupies.
+    in_flight: Mutex<VecDeque<usize>>,
 }
 
 impl SendWindow {
@@ -524,18 +462,18 @@ impl SendWindow {
         // Acquiring cannot fail, because the semaphore is never closed.
         if let Ok(permit) = self.free.acquire_many(u32::try_from(cost).unwrap_or(u32::MAX)).await {
             permit.forget();
-            self.in_flight
-                .lock()
-                .push_back((cost, self.confirmations.current_round()));
+            self.in_flight.lock().push_back(cost);
         }
     }
 
-    /// Frees the window capacity of the oldest request after its response has arrived. Returns the request's round, or
-    /// `None` if no request was in flight.
-    fn release_oldest(&self) -> Option<u64> {
-        let (cost, round) = self.in_flight.lock().pop_front()?;
+    /// Frees the window capacity of the oldest request after its response has arrived. Returns false if no request was
+    /// in flight.
+    fn release_oldest(&self) -> bool {
+        let Some(cost) = self.in_flight.lock().pop_front() else {
+            return false;
+        };
         self.free.add_permits(cost);
-        Some(round)
+        true
     }
 
     fn is_empty(&self) -> bool {

@@ -145,7 +145,9 @@ impl openraft::RaftTypeConfig for TypeConfig {
     type Term = u64;
     type LeaderId = leader_id_std::LeaderId<u64, u64>;
     type Vote = openraft::impls::Vote<Self::LeaderId>;
-    type Payload = EntryPayload<Proposal, u64, MemberRecord>;
+    type Membership = openraft::Membership<u64, MemberRecord>;
+    type MembershipEdit = openraft::ChangeMembers<u64, MemberRecord>;
+    type Payload = EntryPayload<Proposal, Self::Membership>;
     type Entry = openraft::Entry<<Self::LeaderId as openraft::vote::RaftLeaderId>::Committed, Self::Payload>;
     type AsyncRuntime = BatchingRuntime;
     type Responder<T>
@@ -166,6 +168,7 @@ pub(crate) type Membership = openraft::Membership<u64, MemberRecord>;
 pub(crate) type StoredMembership = openraft::type_config::alias::StoredMembershipOf<TypeConfig>;
 pub(crate) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<TypeConfig>;
 pub(crate) type AppendRequest = openraft::raft::AppendEntriesRequest<TypeConfig>;
+pub(crate) type AppendResult = openraft::raft::AppendResult<TypeConfig>;
 pub(crate) type Responder = ApplyResponder<TypeConfig>;
 
 /// Converts a position to an openraft log ID.

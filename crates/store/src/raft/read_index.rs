@@ -7,27 +7,22 @@
 //! share the next round. They must not use the round that is already in progress, because its index might not cover a
 //! write that was acknowledged just before they arrived (invariant D8).
 //!
-//! Rounds always use openraft's ReadIndex policy. Lease-based reads are unsafe, because a restarted leader has a stored
-//! vote but no lease. openraft's confirmation is not sufficient either; see [`ConfirmationLedger`].
+//! A read is never confirmed by a lease, so its correctness does not depend on clocks.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::error::{LinearizableReadError, RaftError};
+use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::raft::linearizable_read::LinearizerOption;
 use parking_lot::Mutex;
-use protocol::Position;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 
 use crate::error::Error;
 use crate::member::Peer;
 use crate::raft::link::PeerLinks;
 use crate::raft::messages::{ControlRequestKind, ControlResponseKind, ReadIndexRequest};
-use crate::raft::proposal::position;
-use crate::raft::{Raft, RaftMetrics, convert_fatal_error, forwarded_leader, membership};
+use crate::raft::{Raft, convert_fatal_error, forwarded_leader, membership};
 use crate::supervisor::restart_on_panic;
 
 /// Maximum number of reads waiting for the next round. Further reads are rejected, because so many waiting reads mean
@@ -154,61 +149,19 @@ impl From<RoundError> for Error {
     }
 }
 
-/// Records, for each follower, the last round in which it was sent a request that it then accepted.
-///
-/// openraft matches a response to the requests in flight by log index. For example, a late acknowledgment of entry 10
-/// also counts as the response to a later request without entries, which only reports that entry 10 is committed. That
-/// would confirm a read on a deposed leader. This ledger counts a response only for its own request.
-#[derive(Debug, Default)]
-pub(crate) struct ConfirmationLedger {
-    round: AtomicU64,
-    /// The leader's term and the round, by follower.
-    accepted: Mutex<BTreeMap<u64, (u64, u64)>>,
-    changed: Notify,
-}
-
-impl ConfirmationLedger {
-    /// Returns the number of the latest round. Call this before sending a request.
-    pub(crate) fn current_round(&self) -> u64 {
-        self.round.load(Ordering::SeqCst)
-    }
-
-    /// Records that `follower` has accepted this node as the leader of `term`, in response to a request from `round`.
-    pub(crate) fn record(&self, follower: u64, term: u64, round: u64) {
-        let mut accepted = self.accepted.lock();
-        let latest = accepted.entry(follower).or_default();
-        if *latest < (term, round) {
-            *latest = (term, round);
-            self.changed.notify_one();
-        }
-    }
-
-    fn start_round(&self) -> u64 {
-        self.round.fetch_add(1, Ordering::SeqCst) + 1
-    }
-
-    fn has_quorum(&self, metrics: &RaftMetrics, term: u64, round: u64) -> bool {
-        let accepted = self.accepted.lock();
-        let has_confirmed = |id| accepted.get(&id).is_some_and(|latest| *latest == (term, round));
-        membership::is_quorum(metrics, |id| id == metrics.id || has_confirmed(id))
-    }
-}
-
 /// Obtains a read index on the leader, by confirming its leadership with a quorum.
 pub(crate) struct LeaderReadIndex {
     pub raft: Raft,
-    pub ledger: Arc<ConfirmationLedger>,
     /// How long openraft waits for the quorum. The wait ends earlier if this node steps down.
     pub timeout: Duration,
 }
 
-impl LeaderReadIndex {
-    /// Makes openraft send heartbeats, and returns its read index once it counts a quorum of responses.
-    async fn request_read_index(&self) -> Result<Position, Error> {
+impl ReadIndexSource for LeaderReadIndex {
+    async fn obtain_read_index(&self) -> Result<u64, Error> {
         // With a maximum age of zero, openraft counts only the requests that are sent from now on.
         let read_index = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(self.timeout);
         match self.raft.get_read_linearizer(read_index).await {
-            Ok(linearizer) => Ok(position(linearizer.read_log_id().log_id())),
+            Ok(linearizer) => Ok(linearizer.read_log_id().log_id().index),
             Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => Err(Error::NotLeader {
                 leader: forwarded_leader(&forward),
             }),
@@ -217,26 +170,6 @@ impl LeaderReadIndex {
             }
             Err(RaftError::Fatal(error)) => Err(convert_fatal_error(&error)),
         }
-    }
-}
-
-impl ReadIndexSource for LeaderReadIndex {
-    async fn obtain_read_index(&self) -> Result<u64, Error> {
-        let round = self.ledger.start_round();
-        let mut role_changes = self.raft.server_metrics();
-        // The entry at the read index is always from the leader's own term.
-        let mut read_at = self.request_read_index().await?;
-        while !self
-            .ledger
-            .has_quorum(&self.raft.metrics().borrow_watched(), read_at.term, round)
-        {
-            tokio::select! {
-                biased;
-                () = self.ledger.changed.notified() => {}
-                _ = role_changes.changed() => read_at = self.request_read_index().await?,
-            }
-        }
-        Ok(read_at.index)
     }
 }
 

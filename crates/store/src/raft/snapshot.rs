@@ -35,7 +35,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use net::{Channel, Duplex};
-use openraft::raft::AppendEntriesResponse;
 use protocol::Position;
 use sqlite::{DatabaseReceiver, PendingGeneration, StreamSummary};
 use tracing::{info, warn};
@@ -170,10 +169,7 @@ async fn has_entry(raft_node: &RaftNode, vote: Vote, last: Position) -> io::Resu
         leader_commit: None,
     };
     let response = raft_node.raft().append_entries(request).await;
-    Ok(matches!(
-        response.map_err(io::Error::other)?,
-        AppendEntriesResponse::Success
-    ))
+    Ok(response.map_err(io::Error::other)?.is_ok())
 }
 
 /// Truncates the local log if its last entry conflicts with a snapshot that ends at `last`. `vote` belongs to the

@@ -3,14 +3,14 @@
 use std::io;
 
 use bytes::Bytes;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse};
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest, VoteResponse};
 use protocol::Position;
 
 use crate::health::HealthReport;
 use crate::raft::messages::{
     AppendMessage, AppendResponse, BulkFrame, BulkFrameKind, ControlRequest, ControlRequestKind, ControlResponse,
     ControlResponseKind, InstallResponse, StreamHeader, TransferRequest, VoteRequestMessage, VoteResponseMessage,
-    decode_frame, encode_frame, from_stream_response, required_vote, to_stream_response,
+    decode_frame, encode_frame, required_vote, to_append_result,
 };
 use crate::raft::proposal::TypeConfig;
 use crate::raft::{codec, control};
@@ -55,7 +55,7 @@ pub fn reencode(kind: MessageKind, bytes: Bytes) -> io::Result<Bytes> {
         MessageKind::ControlRequest => encode_frame(&reencode_control_request(decode_frame(bytes)?)?),
         MessageKind::ControlResponse => encode_frame(&reencode_control_response(decode_frame(bytes)?)?),
         MessageKind::AppendMessage => encode_frame(&reencode_append(decode_frame(bytes)?)?),
-        MessageKind::StreamResponse => encode_frame(&to_stream_response(&from_stream_response(decode_frame(bytes)?)?)),
+        MessageKind::StreamResponse => encode_frame(&AppendResponse::from(&to_append_result(decode_frame(bytes)?)?)),
         MessageKind::BulkFrame => encode_frame(&reencode_bulk_frame(decode_frame(bytes)?)?),
         MessageKind::InstallResponse => encode_frame(&decode_frame::<InstallResponse>(bytes)?),
         MessageKind::Entry => codec::encode_entry(&codec::decode_entry(Position { term: 1, index: 1 }, bytes)?),
@@ -102,7 +102,7 @@ fn reencode_control_response(message: ControlResponse) -> io::Result<ControlResp
             Some(ControlResponseKind::Vote(reencoded))
         }
         Some(ControlResponseKind::Append(message)) => {
-            let response = AppendEntriesResponse::<TypeConfig>::try_from(message)?;
+            let response = to_append_result(message)?;
             Some(ControlResponseKind::Append(AppendResponse::from(&response)))
         }
         Some(ControlResponseKind::Failed(text)) => Some(ControlResponseKind::Failed(text)),

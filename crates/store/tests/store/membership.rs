@@ -67,7 +67,7 @@ async fn node_that_rejoins_during_its_removal_remains_a_member() {
     let peer = cluster.follower().await.peer().clone();
     tokio::select! {
         removed = leader.remove_member(&peer.name, RemovalPolicy::Force) => panic!("unexpected result: {removed:?}"),
-        () = wait_for("a joint configuration", || leader.status().is_joint.then_some(())) => {}
+        () = wait_for("the start of the removal", || leader.status().is_changing_membership.then_some(())) => {}
     }
     let rejoin = async {
         let mut poll = tokio::time::interval(POLL_INTERVAL);
@@ -80,7 +80,7 @@ async fn node_that_rejoins_during_its_removal_remains_a_member() {
     cluster.nodes.push(restarted);
 
     let leader = cluster.leader().await;
-    let settled = || Some(leader.status()).filter(|status| !status.is_joint);
+    let settled = || Some(leader.status()).filter(|status| !status.is_changing_membership);
     let members = wait_for("the end of the removal", settled).await.members;
     assert!(members.iter().any(|member| member.peer == peer), "{members:?}");
 }

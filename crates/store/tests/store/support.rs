@@ -331,7 +331,10 @@ pub async fn execute_ok(node: &Node, statements: &[&str]) -> WriteReply {
 
 /// Transfers leadership to `successor`, and asserts that it takes over.
 pub async fn transfer_leadership_ok(leader: &Node, successor: &Node) {
-    wait_for("a settled membership", || (!leader.status().is_joint).then_some(())).await;
+    wait_for("a settled membership", || {
+        (!leader.status().is_changing_membership).then_some(())
+    })
+    .await;
     let transferred = retry_while_peers_are_slow(|| leader.transfer_leadership(Some(&successor.peer().name), TIMEOUT));
     transferred.await.expect("leadership transferred");
 }

@@ -1,7 +1,7 @@
 //! Simulates a node that rejoins while its removal is incomplete.
 //!
-//! Removing a voter takes two log entries. If the leader crashes in between, the next leader completes the removal. A
-//! node that restarts at that moment still appears in the membership, but is about to lose its place.
+//! If the leader crashes before it has committed a removal, the next leader may or may not have the entry. A node that
+//! restarts at that moment can still appear in the membership, although it is about to lose its place.
 //!
 //! Invariant: after a successful join request, a node remains a member until a new removal is requested.
 
@@ -33,7 +33,7 @@ pub async fn rejoin_during_removal(world: &World, leader: &RunningNode, machine:
     // Keep the simulated operator from adding the node, which would hide a violation.
     machine.set_retiring(true);
     let crash_time = async {
-        while !leader.node.status().is_joint {
+        while !leader.node.status().is_changing_membership {
             sleep(POLL_INTERVAL).await;
         }
         sleep(crash_delay).await;
@@ -76,7 +76,7 @@ async fn is_member_after_changes(world: &World, peer: &Peer) -> bool {
         sleep(POLL_INTERVAL).await;
         let Some((_, leader)) = world.leader() else { continue };
         let status = leader.node.status();
-        if !status.is_joint && status.committed == status.last_log.index {
+        if !status.is_changing_membership && status.committed == status.last_log.index {
             return status.members.iter().any(|member| member.peer.id == peer.id);
         }
     }

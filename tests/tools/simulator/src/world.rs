@@ -273,7 +273,7 @@ impl World {
         let Some((_, leader)) = self.leader() else { return false };
         let status = leader.node.status();
         let members = status.members;
-        let is_complete = !status.is_joint && members.len() == self.machines.len();
+        let is_complete = !status.is_changing_membership && members.len() == self.machines.len();
         is_complete
             && self.machines.iter().all(|machine| {
                 machine.running().is_some_and(|running| {

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use openraft::EntryPayload;
 use openraft::impls::leader_id_std::LeaderId;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, ConflictHint, VoteRequest};
 use protocol::Position;
 use protocol::entry::{Command, CommandAction, TransactionCommit};
 use protocol::request::WriteRequest;
 
-use crate::raft::proposal::{LogId, MemberRecord, Membership, RaftEntry, TypeConfig, Vote, log_id};
+use crate::raft::proposal::{MemberRecord, Membership, RaftEntry, TypeConfig, Vote, log_id};
 use crate::raft::tests::make_proposal;
 use crate::raft::{codec, messages};
 
@@ -108,7 +108,7 @@ fn append_and_vote_requests_round_trip() {
     assert_eq!(decoded.entries, request.entries);
 
     let mut request = VoteRequest::<TypeConfig>::new(make_vote(5, 9), Some(log_id(at(4, 4))));
-    request.leadership_transfer = true;
+    request.leadership_transfer_from = Some(make_vote(4, 8));
     let message: messages::VoteRequestMessage =
         messages::decode_frame(messages::encode_frame(&messages::VoteRequestMessage::from(&request)))
             .expect("readable");
@@ -118,43 +118,24 @@ fn append_and_vote_requests_round_trip() {
 #[test]
 fn every_append_response_round_trips() {
     let id = log_id(at(4, 4));
-    for response in [
-        AppendEntriesResponse::Success,
-        AppendEntriesResponse::PartialSuccess(Some(id)),
-        AppendEntriesResponse::PartialSuccess(None),
-        AppendEntriesResponse::Conflict,
-        AppendEntriesResponse::HigherVote(make_vote(9, 1)),
-    ] {
-        let message: messages::AppendResponse =
-            messages::decode_frame(messages::encode_frame(&messages::AppendResponse::from(&response)))
-                .expect("readable");
-        assert_eq!(
-            AppendEntriesResponse::<TypeConfig>::try_from(message).expect("valid"),
-            response
-        );
-    }
-    let results: [Result<Option<LogId>, StreamAppendError<TypeConfig>>; 4] = [
+    let conflict = |hint| Err(AppendError::Conflict { log_id: id, hint });
+    for result in [
         Ok(None),
         Ok(Some(id)),
-        Err(StreamAppendError::Conflict(id)),
-        Err(StreamAppendError::HigherVote(make_vote(9, 1))),
-    ];
-    for result in results {
-        let message: messages::AppendResponse =
-            messages::decode_frame(messages::encode_frame(&messages::to_stream_response(&result))).expect("readable");
-        assert_eq!(messages::from_stream_response(message).expect("valid"), result);
+        conflict(None),
+        conflict(Some(ConflictHint::new(Vec::new()))),
+        conflict(Some(ConflictHint::new(vec![log_id(at(1, 1)), log_id(at(2, 3))]))),
+        Err(AppendError::HigherVote(make_vote(9, 1))),
+    ] {
+        let frame = messages::encode_frame(&messages::AppendResponse::from(&result));
+        let message = messages::decode_frame(frame).expect("readable");
+        assert_eq!(messages::to_append_result(message).expect("valid"), result);
     }
 }
 
 #[test]
 fn malformed_response_is_rejected() {
-    let empty = messages::AppendResponse {
-        kind: 0,
-        position: None,
-        vote: None,
-    };
-    assert!(messages::from_stream_response(empty.clone()).is_err());
-    assert!(AppendEntriesResponse::<TypeConfig>::try_from(empty).is_err());
+    assert!(messages::to_append_result(messages::AppendResponse::default()).is_err());
     assert!(messages::decode_frame::<messages::ControlResponse>(Bytes::from_static(&[0xff; 7])).is_err());
 }
 

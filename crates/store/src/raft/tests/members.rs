@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use net::{BoxFuture, Channel, Duplex};
-use openraft::{EntryPayload, ServerState};
+use openraft::ServerState;
 use protocol::Position;
 use tempfile::TempDir;
 
@@ -75,27 +75,6 @@ fn make_member_record(name: &str, voter: bool) -> MemberRecord {
         voter,
         cluster: 0,
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn leader_completes_an_abandoned_joint_configuration() {
-    let (_dir, node) = start_single_node().await;
-    let me = node.peer().id.0;
-    let raft_node = &node.inner.raft_node;
-    let both = vec![BTreeSet::from([me]), BTreeSet::from([me])];
-    let own = raft_node.with_metrics(|metrics| metrics.membership_config.membership().get_node(&me).cloned());
-    let joint = Membership::new(both, BTreeMap::from([(me, own.expect("a member"))])).expect("valid");
-    raft_node
-        .raft()
-        .append_membership(joint, EntryPayload::Blank, [])
-        .await
-        .expect("a joint membership");
-    let uniform = raft_node.wait_for_metrics(|metrics| {
-        let sets = metrics.membership_config.membership().get_joint_config().len();
-        (sets == 1 && metrics.membership_config == metrics.committed_membership_config).then_some(())
-    });
-    tokio::time::timeout(TIMEOUT, uniform).await.expect("finished in time");
-    assert_eq!(node.members().len(), 1);
 }
 
 /// Sends a heartbeat for `term` from a non-member node, and returns the response.

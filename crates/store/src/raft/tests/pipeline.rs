@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use net::Duplex;
 use openraft::EntryPayload;
-use openraft::error::RPCError;
+use openraft::errors::RPCError;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft::raft::AppendEntriesRequest;
 use protocol::Position;
@@ -48,8 +48,7 @@ fn make_append_request(index: u64, bytes: usize) -> AppendEntriesRequest<TypeCon
 fn make_success_response() -> Bytes {
     messages::encode_frame(&AppendResponse {
         kind: AppendResponseKind::Success.into(),
-        position: None,
-        vote: None,
+        ..AppendResponse::default()
     })
 }
 
@@ -72,7 +71,6 @@ where
         id: 2,
         term: 1,
         acknowledged: Arc::default(),
-        confirmations: Arc::default(),
         state,
     };
     let requests = stream::iter([first.clone()]).chain(rest);
@@ -85,7 +83,7 @@ async fn stream_fails_when_the_follower_is_behind_the_retained_log() {
         messages::encode_frame(&AppendResponse {
             kind: AppendResponseKind::Success.into(),
             position: Some(Position { term: 1, index }),
-            vote: None,
+            ..AppendResponse::default()
         })
     };
     let (to_peer, mut peer) = mpsc::channel(64);
