@@ -30,6 +30,7 @@ use service::Service;
 use service::counters::{add, increment};
 use store::Node;
 use store::error::WriteOutcome;
+use store::member::Leadership;
 use store::metrics::jobs::{Job, JobKind, JobPhase};
 use store::node::ReadRequest;
 use store::node::archive::RecoveryTarget;
@@ -151,7 +152,7 @@ impl Restore {
             if !node.is_ready() {
                 continue;
             }
-            if !node.is_active_leader() {
+            if !node.is_leader(Leadership::Active) {
                 delay = POLL_INTERVAL;
                 backoff = initial_backoff;
                 if !was_follower && is_backup {
@@ -401,7 +402,7 @@ async fn append_chunk(node: &Node, chunk: LoadChunk) -> Result<(), AttemptError>
             },
             Err(error) => error,
         };
-        if !node.is_active_leader() || error.outcome() == WriteOutcome::Rejected {
+        if !node.is_leader(Leadership::Active) || error.outcome() == WriteOutcome::Rejected {
             return Err(error.into());
         }
         let delay = backoff.next_delay();

@@ -28,6 +28,7 @@ use service::counters::{AutoBackupState as BackupStatus, CompletedBackup, add, i
 use service::message::{BackupFormat, BackupRequest};
 use service::transfer::BackupStream;
 use service::{Service, TruncatedBody};
+use store::member::Leadership;
 use store::node::backup::Revision;
 use tokio::sync::watch;
 use tokio::time::Instant as TokioInstant;
@@ -160,7 +161,7 @@ impl Uploader {
             let (term, waiters) = tokio::select! {
                 biased;
                 _ = stop.changed() => return,
-                waiters = service.backup_requests().receive() => (self.find_leader_term(), waiters),
+                waiters = service.backup_requests().receive() => (service.leader_term(Leadership::Current), waiters),
                 term = self.wait_until_due() => (Some(term), Vec::new()),
             };
             let Some(term) = term else {
@@ -205,7 +206,8 @@ impl Uploader {
         let refresh_interval = (self.config.interval / 2).clamp(REFRESH_INTERVAL_MIN, REFRESH_INTERVAL_MAX);
         let mut refresh_at = TokioInstant::now();
         loop {
-            let leader_term = self.find_leader_term();
+            // Until a leader is current, its database may be older than the stored backup.
+            let leader_term = self.service.leader_term(Leadership::Current);
             let has_role_changed = leader_term != self.due.map(|(_, term)| term);
             if (has_role_changed || TokioInstant::now() >= refresh_at) && self.refresh_status(leader_term).await {
                 refresh_at = TokioInstant::now() + refresh_interval;
@@ -219,13 +221,6 @@ impl Uploader {
             }
             tokio::time::sleep(delay).await;
         }
-    }
-
-    /// Returns the current term if this node is the leader and has applied the entries of all earlier terms. Until
-    /// then, its database may be older than the stored backup.
-    fn find_leader_term(&self) -> Option<u64> {
-        let status = self.service.is_active_leader().then(|| self.service.status().ok())??;
-        (status.applied.term == status.term).then_some(status.term)
     }
 
     /// Updates the schedule and the shared status. Returns false if this node cannot do so yet, e.g. because it has not
@@ -252,7 +247,7 @@ impl Uploader {
             } else {
                 None
             };
-            if !self.service.is_active_leader() {
+            if !self.service.is_leader(Leadership::Active) {
                 status.error = None;
             }
         });
@@ -292,7 +287,7 @@ impl Uploader {
 
     /// Takes a backup if this node is the leader. Returns its log index, or `None` if the backup was skipped.
     async fn back_up(&mut self, trigger: Trigger, stop: &watch::Receiver<()>) -> Result<Option<u64>, Error> {
-        if !self.service.is_active_leader() {
+        if !self.service.is_leader(Leadership::Active) {
             return match trigger {
                 Trigger::Schedule => Ok(None),
                 Trigger::Request => Err(Error::Invalid(LEADER_CHANGED_MESSAGE.to_owned())),
@@ -301,6 +296,7 @@ impl Uploader {
         let counters = self.service.counters();
         increment(&counters.copies.num_provider_checks);
         let copy_error = |error: service::Error| Error::Copy(error.to_string());
+        self.service.confirm_backup().await.map_err(copy_error)?;
         if !self.service.auto_backups_enabled().await.map_err(copy_error)? {
             return Err(Error::Invalid(BACKUPS_DISABLED_MESSAGE.to_owned()));
         }
@@ -463,9 +459,7 @@ impl Uploader {
                 index: revision.index,
                 revision: self.config.destination.revision_tag(&revision),
             }),
-            body: fail_if_leadership_lost(body, move || {
-                service.is_active_leader() && service.status().is_ok_and(|status| status.term == term)
-            }),
+            body: fail_if_leadership_lost(body, move || service.leader_term(Leadership::Active) == Some(term)),
             bytes: database_bytes(&self.service),
             progress: &|sent| {
                 self.update_status(|backup| backup.uploaded_bytes = Some(sent));

@@ -21,6 +21,7 @@ use service::Service;
 use service::changes::{ChangeItem, ChangeReader};
 use service::counters::CdcSink;
 use store::Node;
+use store::member::Leadership;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::{info, warn};
@@ -136,7 +137,8 @@ impl CdcSender {
         info!(endpoint = self.config.endpoint.name(), "started change data capture");
         while stop.has_changed().is_ok() {
             self.persist_watermark(false);
-            if self.node.is_active_leader() && self.service.enable_change_capture(ENABLE_CAPTURE_TIMEOUT).await.is_ok()
+            if self.node.is_leader(Leadership::Active)
+                && self.service.enable_change_capture(ENABLE_CAPTURE_TIMEOUT).await.is_ok()
             {
                 self.run_as_leader(&mut stop).await;
             }
@@ -181,7 +183,8 @@ impl CdcSender {
         let mut document = self.begin_document(reader.position());
         let mut has_warned = false;
         loop {
-            if !self.node.is_active_leader() || !self.node.captures_changes() || stop.has_changed().is_err() {
+            if !self.node.is_leader(Leadership::Active) || !self.node.captures_changes() || stop.has_changed().is_err()
+            {
                 return None;
             }
             // Persist the watermark here too, because the next change may not arrive for a long time.
@@ -303,7 +306,7 @@ impl CdcSender {
     /// Sleeps before a retry. Returns false if this node loses leadership or is shutting down.
     async fn wait_before_retry(&self, delay: Duration, stop: &mut watch::Receiver<()>) -> bool {
         let until = Instant::now() + delay;
-        while self.node.is_active_leader() {
+        while self.node.is_leader(Leadership::Active) {
             let next = until.min(Instant::now() + LEADER_CHECK_INTERVAL);
             tokio::select! {
                 () = tokio::time::sleep_until(next) => {}

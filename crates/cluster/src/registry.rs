@@ -22,7 +22,7 @@ use net::BoxFuture;
 use serde::{Deserialize, Serialize};
 use service::Service;
 use store::Node;
-use store::member::Peer;
+use store::member::{Leadership, Peer};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
@@ -215,7 +215,7 @@ pub async fn publish_leader(node: Node, client: PeerClient, service: Service, re
     let mut has_failed = false;
     loop {
         tokio::time::sleep(KEY_WRITE_CHECK_INTERVAL).await;
-        if !node.is_elected() {
+        if !node.is_leader(Leadership::Elected) {
             last_write = None;
             continue;
         }

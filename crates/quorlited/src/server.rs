@@ -44,6 +44,7 @@ use service::{Service, VERSION};
 use store::environment::crash_guard::CrashGuard;
 use store::environment::{self, Environment, Random, Runner, open_log_disk};
 use store::error::error_chain;
+use store::member::Leadership;
 use store::node::is_data_directory;
 use store::supervisor::{restart_on_panic, stop_on_panic, wait_for_fatal_panic};
 use store::{Node, PageCacheBudget};
@@ -312,7 +313,8 @@ impl RunningServer {
 
     /// Waits until the node accepts writes, and then prints its URL for the program that started the node.
     async fn print_url_when_ready(&self, url: &str) -> Infallible {
-        let is_ready = || self.node.is_active_leader() && self.service.status().is_ok_and(|status| status.ready);
+        let is_ready =
+            || self.node.is_leader(Leadership::Current) && self.service.status().is_ok_and(|status| status.ready);
         while !is_ready() || self.service.is_restoring() {
             tokio::time::sleep(READY_POLL_INTERVAL).await;
         }
@@ -432,7 +434,7 @@ async fn wait_for_restore_failure(restore_task: Option<JoinHandle<Result<(), bac
 async fn transfer_leadership_before_shutdown(node: &Node) {
     let me = node.peer().id;
     let has_others = node.members().iter().any(|member| member.voter && member.peer.id != me);
-    if !node.is_elected() || !has_others {
+    if !node.is_leader(Leadership::Elected) || !has_others {
         return;
     }
     match node.hand_over_leadership().await {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use auth::Permission;
 use protocol::request::ReadLevel;
+use store::member::Leadership;
 use store::node::ReadRequest;
 use tokio::time::Instant;
 
@@ -107,7 +108,7 @@ impl Service {
             // Set a flag that requests change capture from the leader. The leader polls every node for this flag every
             // few seconds.
             node.request_change_capture();
-            if node.is_active_leader() {
+            if node.is_leader(Leadership::Active) {
                 node.enable_change_capture(timeout).await?;
             }
             if Instant::now() >= deadline {

@@ -23,6 +23,7 @@ use auth::CallerIdentity;
 use common::Backoff;
 use protocol::request::{IdempotencyKey, OutcomeKind, ReplyOutcome, Statement, WriteReply};
 use store::error::WriteOutcome;
+use store::member::Leadership;
 use tracing::{debug, error, warn};
 
 use crate::caller::Caller;
@@ -181,7 +182,7 @@ async fn propose_batch(
             // Only one batch is pending at a time, so no other key can overtake this key.
             execute.0.key = Some(backend.queue_keys.next_key(&backend.node).0);
         }
-        if !service.is_active_leader() && service.leader().is_some() {
+        if !service.is_leader(Leadership::Active) && service.leader().is_some() {
             increment(&service.counters().requests.queued_executions_not_leader);
         }
         let error = match service.run(&caller, &mut execute).await {

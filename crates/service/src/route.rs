@@ -27,7 +27,7 @@ use std::io;
 use std::time::Duration;
 
 use store::error::WriteOutcome;
-use store::member::{NodeId, Peer};
+use store::member::{Leadership, NodeId, Peer};
 use tokio::time::Instant;
 use tracing::debug;
 
@@ -98,7 +98,7 @@ impl Service {
             RunsOn::Node(id) if id != backend.node.peer().id => {
                 return Box::pin(backend.forward_to_owner(caller, operation, id)).await;
             }
-            RunsOn::Leader if !backend.node.is_active_leader() => Err(RouteError::NotLeader(None)),
+            RunsOn::Leader if !backend.node.is_leader(Leadership::Active) => Err(RouteError::NotLeader(None)),
             RunsOn::AnyNode | RunsOn::Leader | RunsOn::Node(_) => operation.run(self, backend, caller).await,
         };
         let route_error = match attempt {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use auth::AccessControl;
 use protocol::entry::ClusterSettings;
 use store::Node;
-use store::member::{ClusterMember, Peer};
+use store::member::{ClusterMember, Leadership, Peer};
 use store::metrics::StoreMetrics;
 use store::node::proposal_queue::ActiveWrite;
 use store::node::status::NodeStatus;
@@ -175,7 +175,7 @@ impl Service {
         let is_pending = self
             .backend()
             .is_ok_and(|backend| backend.node.check_not_restoring().is_err());
-        is_pending && self.is_active_leader()
+        is_pending && self.is_leader(Leadership::Active)
     }
 
     /// Records that the restore from backup has completed or is not needed, and accepts writes again.
@@ -232,9 +232,14 @@ impl Service {
         command_bytes_max.min(queue::BODY_BYTES_MAX)
     }
 
-    /// Returns [`Node::is_active_leader`], or false if the store is not open.
-    pub fn is_active_leader(&self) -> bool {
-        self.backend().is_ok_and(|backend| backend.node.is_active_leader())
+    /// Returns [`Node::is_leader`], or false if the store is not open.
+    pub fn is_leader(&self, state: Leadership) -> bool {
+        self.leader_term(state).is_some()
+    }
+
+    /// Returns [`Node::leader_term`], or `None` if the store is not open.
+    pub fn leader_term(&self, state: Leadership) -> Option<u64> {
+        self.backend().ok()?.node.leader_term(state)
     }
 
     /// Returns the store's metrics.
@@ -337,9 +342,9 @@ pub(crate) struct Backend {
 }
 
 impl Backend {
-    /// Returns this node if it is the leader.
+    /// Returns this node if it is an active leader.
     pub fn require_leader(&self) -> Result<&Node, RouteError> {
-        if self.node.is_active_leader() {
+        if self.node.is_leader(Leadership::Active) {
             Ok(&self.node)
         } else {
             Err(RouteError::NotLeader(self.node.leader()))

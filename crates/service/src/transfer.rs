@@ -22,13 +22,12 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use memory::{Reservation, Share};
 use protocol::entry;
-use protocol::request::ReadLevel;
 use protocol::request::{IdempotencyKey, WriteReply};
 use sqlite::{JournalMode, QueryCancelToken};
 use store::error::error_chain;
 use store::metrics::jobs::{Job, JobKind, JobPhase};
 use store::node::backup::{BackupChunk, BackupKind, BackupSnapshot, Revision};
-use store::node::{ReadRequest, load};
+use store::node::load;
 use store::{Node, environment};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::SendTimeoutError;
@@ -91,16 +90,33 @@ impl Service {
         source: BackupSource,
     ) -> Result<(ResponseBody, u64), Error> {
         let backend = self.backend()?;
-        if source == BackupSource::Node || self.wait_and_check_leadership(caller).await? {
+        if source == BackupSource::Node {
             let result = start_local_backup(&backend.node, &backup).await?;
             return Ok((result.body, result.revision.index));
         }
-        if let Some(result) = try_backup_on_follower(&backend.node, &backup, caller.timeout).await {
+        if self.wait_and_check_leadership(caller).await? {
+            match start_confirmed_backup(&backend.node, &backup, caller.timeout).await {
+                Ok(result) => return Ok((result.body, result.revision.index)),
+                // Leadership is moving to another node.
+                Err(store::Error::NotLeader { .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
+        } else if let Some(result) = try_backup_on_follower(&backend.node, &backup, caller.timeout).await {
             return result;
         }
-        // The leader has applied at least as much as this node, so its backup includes everything through this index.
+        // The leader's backup includes every committed entry, and therefore everything that this node has applied.
         let applied = backend.node.applied();
         Ok((self.run(caller, &mut backup).await?.response, applied))
+    }
+
+    /// Waits until the local database has every write that was acknowledged before this call.
+    ///
+    /// # Errors
+    ///
+    /// Fails if there is no quorum, or if this node does not catch up within the progress timeout.
+    pub async fn confirm_backup(&self) -> Result<(), Error> {
+        let node = &self.backend()?.node;
+        Ok(node.confirm_backup(node.progress_timeout()).await?)
     }
 
     /// Starts a backup of the local database. Returns the backup's byte stream together with its revision, which
@@ -137,8 +153,10 @@ impl Operation for BackupRequest {
         }
     }
 
-    async fn run(&mut self, _: &Service, backend: &Backend, _: &Caller) -> Result<ResponseBody, RouteError> {
-        Ok(start_local_backup(backend.require_leader()?, self).await?.body)
+    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<ResponseBody, RouteError> {
+        Ok(start_confirmed_backup(backend.require_leader()?, self, caller.timeout)
+            .await?
+            .body)
     }
 
     fn take_message(&mut self) -> OperationMessage {
@@ -178,10 +196,9 @@ async fn try_backup_on_follower(
 ) -> Option<Result<(ResponseBody, u64), Error>> {
     // Leave half of the timeout for falling back to the leader.
     let catch_up_timeout = CATCH_UP_TIMEOUT.min(timeout / 2);
-    let read = ReadRequest::new(ReadLevel::Linearizable, catch_up_timeout);
-    // `confirm_read` may wait several times, and applies its timeout to each wait separately. Limit the total time as
+    // `confirm_backup` may wait several times, and applies its timeout to each wait separately. Limit the total time as
     // well.
-    let confirmed = tokio::time::timeout(catch_up_timeout, node.confirm_read(read)).await;
+    let confirmed = tokio::time::timeout(catch_up_timeout, node.confirm_backup(catch_up_timeout)).await;
     confirmed.ok()?.ok()?;
     match start_local_backup(node, backup).await {
         Ok(result) => Some(Ok((result.body, result.revision.index))),
@@ -196,6 +213,16 @@ async fn try_backup_on_follower(
             None
         }
     }
+}
+
+/// Like [`start_local_backup`], but first waits until the local database has every acknowledged write.
+async fn start_confirmed_backup(
+    node: &Node,
+    backup: &BackupRequest,
+    timeout: Duration,
+) -> Result<BackupStream, store::Error> {
+    node.confirm_backup(timeout).await?;
+    start_local_backup(node, backup).await
 }
 
 /// Starts a backup of the local database for a client. Resolves when the first bytes are ready.

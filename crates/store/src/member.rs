@@ -91,6 +91,21 @@ pub enum AddMemberOutcome {
     Replaced,
 }
 
+/// How far a leader has established its leadership. Each state includes the earlier ones.
+///
+/// No state proves that there is no newer leader. Code that promises every acknowledged write must confirm a linearizable
+/// read instead (invariant D8).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Leadership {
+    /// The node has won an election, has not stepped down, and knows of no newer leader.
+    Elected,
+    /// The node is also a member, and a quorum has responded to it recently. It accepts writes and membership changes.
+    Active,
+    /// The node has also applied every entry of earlier terms, so its database has the writes that earlier leaders
+    /// acknowledged.
+    Current,
+}
+
 /// A node's current Raft role.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {

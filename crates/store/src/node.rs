@@ -56,7 +56,7 @@ use crate::environment::{Environment, Runner};
 use crate::error::Error;
 use crate::events::EventLog;
 use crate::health::ReplicaHealth;
-use crate::member::{AddMemberOutcome, ClusterMember, Peer, RemovalPolicy};
+use crate::member::{AddMemberOutcome, ClusterMember, Leadership, Peer, RemovalPolicy};
 use crate::metrics;
 use crate::metrics::jobs::{Job, JobKind};
 use crate::node::disk_space::DiskSpace;
@@ -66,7 +66,7 @@ use crate::node::proposal_queue::{ProposalQueue, WriteOptions};
 use crate::node::status::Stall;
 use crate::node::write_lock::{WriteAccess, WriteLock};
 use crate::raft::transfer::TransferOrigin;
-use crate::raft::{RaftMetrics, RaftNode, control, membership};
+use crate::raft::{RaftNode, control};
 use crate::recovery::identity::DirectoryLock;
 use crate::state::NodeState;
 
@@ -256,7 +256,7 @@ impl Node {
 
     async fn propose_settings(&self) -> Result<(), Error> {
         let inner = &self.inner;
-        inner.raft_node.ensure_elected()?;
+        inner.raft_node.require_leadership(Leadership::Elected)?;
         let applied = inner.executor.run(|applier| applier.applied().settings).await;
         if applied.map_err(|e| Error::Stopped(e.to_string()))?.is_none() {
             let command = Command::new(Some(CommandAction::Settings(inner.flags.settings().clone())));
@@ -299,13 +299,32 @@ impl Node {
     /// # Errors
     ///
     /// Returns [`Error::NotLeader`] if the read must be forwarded, [`Error::StaleRead`] if the freshness bound is
-    /// exceeded, and [`Error::ReadTimeout`] if this node does not catch up in time.
+    /// exceeded, and [`Error::ReadTimeout`] or [`Error::NotReady`] if this node does not catch up in time.
     pub fn confirm_read(&self, read: ReadRequest) -> BoxFuture<'_, Result<ReadConfirmation, Error>> {
         Box::pin(async move {
             let started = Instant::now();
             let confirmed = self.confirm_unless_quarantined(&read).await;
             self.metrics().record_read(read.level, started);
             confirmed
+        })
+    }
+
+    /// Waits until a backup of the local database would contain every write that was acknowledged before this call.
+    /// Being the leader is not enough: the node may still be applying its log, or may have been deposed.
+    ///
+    /// # Errors
+    ///
+    /// Fails as [`Self::confirm_read`] does for a linearizable read.
+    pub fn confirm_backup(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            fault!(
+                BackupWithoutConfirmation,
+                if self.is_leader(Leadership::Active) {
+                    return Ok(());
+                }
+            );
+            let read = ReadRequest::new(ReadLevel::Linearizable, timeout);
+            self.confirm_unless_quarantined(&read).await.map(drop)
         })
     }
 
@@ -343,10 +362,13 @@ impl Node {
         match level {
             ReadLevel::None | ReadLevel::Auto => self.check_freshness(read)?,
             ReadLevel::Weak => {
-                raft_node.ensure_active_leader()?;
-                if !self.is_ready() {
-                    self.wait_ready(read.timeout).await?;
-                }
+                fault!(
+                    ReadBeforeCurrent,
+                    return raft_node
+                        .require_leadership(Leadership::Active)
+                        .map(|()| ReadConfirmation { index })
+                );
+                raft_node.wait_until_current(read.timeout).await?;
             }
             ReadLevel::Linearizable => {
                 let read_index = tokio::time::timeout(read.timeout, raft_node.fetch_read_index_on_any_node()).await;
@@ -362,10 +384,15 @@ impl Node {
         Ok(ReadConfirmation { index })
     }
 
-    /// Checks the freshness bound of a read at level `none`. The leader's data is always fresh.
+    /// Checks the freshness bound of a read at level `none`. A current leader's data is always fresh.
     fn check_freshness(&self, read: &ReadRequest) -> Result<(), Error> {
         let Some(freshness) = read.freshness else { return Ok(()) };
-        if self.inner.raft_node.ensure_active_leader().is_ok() {
+        let fresh_state = if read.freshness_strict {
+            Leadership::Current
+        } else {
+            Leadership::Active
+        };
+        if self.is_leader(fresh_state) {
             return Ok(());
         }
         let contact = self.inner.raft_node.last_leader_contact();
@@ -430,8 +457,7 @@ impl Node {
 
     /// Returns the cluster ID, or 0 if this node is not in a cluster.
     pub fn cluster_id(&self) -> u64 {
-        let cluster = |metrics: &RaftMetrics| membership::cluster_id(metrics.membership_config.membership());
-        self.inner.raft_node.with_metrics(cluster)
+        self.inner.raft_node.membership().cluster_id()
     }
 
     /// Returns the IDs of the earlier clusters from whose data this cluster was rebuilt after quorum loss.
@@ -551,8 +577,7 @@ impl Node {
 
     /// Returns the cluster members according to this node's log.
     pub fn members(&self) -> Vec<ClusterMember> {
-        let members = |metrics: &RaftMetrics| membership::members(metrics.membership_config.membership());
-        self.inner.raft_node.with_metrics(members)
+        self.inner.raft_node.membership().members()
     }
 
     /// Checks whether a node's SQLite extensions allow it to join the cluster. `joiner` contains the settings derived
@@ -576,21 +601,18 @@ impl Node {
         !*self.inner.closing.borrow() && self.inner.raft_node.expects_leader()
     }
 
-    /// Returns whether this node is the elected leader and is in recent contact with a quorum. This check is cheap
-    /// enough to run for every request.
-    pub fn is_active_leader(&self) -> bool {
-        self.inner.raft_node.is_active_leader()
+    /// Returns whether this node is the leader and has reached `state`. This is cheap enough to run for every request.
+    pub fn is_leader(&self, state: Leadership) -> bool {
+        self.inner.raft_node.is_leader(state)
     }
 
-    /// Returns whether this node was elected and has not stepped down, even if no quorum has responded to it yet.
-    pub fn is_elected(&self) -> bool {
-        self.inner.raft_node.ensure_elected().is_ok()
+    /// Returns the current term if this node is the leader and has reached `state`.
+    pub fn leader_term(&self, state: Leadership) -> Option<u64> {
+        self.inner.raft_node.leader_term(state)
     }
 
     fn is_voter(&self) -> bool {
-        let me = self.inner.peer.id.0;
-        let votes = |metrics: &RaftMetrics| metrics.membership_config.membership().voter_ids().any(|id| id == me);
-        self.inner.raft_node.with_metrics(votes)
+        self.inner.raft_node.membership().is_voter(self.inner.peer.id.0)
     }
 }
 
@@ -604,7 +626,7 @@ impl Node {
     /// Returns whether this node has ever been part of a cluster.
     ///
     /// A node has been part of a cluster if its log has ever contained an entry, because the first entry is always a
-    /// membership. Raft's metrics are not used because they lag slightly behind, which could lead a caller to bootstrap
+    /// membership. Raft's status is not used because it lags slightly behind, which could lead a caller to bootstrap
     /// a second cluster.
     pub fn is_initialized(&self) -> bool {
         let log = self.inner.log.status();
@@ -622,9 +644,8 @@ impl Node {
             if self.is_ready() {
                 return Ok(());
             }
-            // Raft's metrics change whenever entries are applied, so recheck readiness at each change. A timeout is
-            // ignored here because readiness is checked again below.
-            let ready = self.inner.raft_node.wait_for_metrics(|_| self.is_ready().then_some(()));
+            // A timeout is ignored here because readiness is checked again below.
+            let ready = self.inner.raft_node.wait_until(|| self.is_ready());
             let _ = tokio::time::timeout(timeout, ready).await;
             if self.is_ready() { Ok(()) } else { Err(Error::NotReady) }
         })

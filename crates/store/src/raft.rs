@@ -1,6 +1,8 @@
 //! Raft consensus, implemented with openraft.
 //!
 //! This is the only module that depends on openraft. The rest of the node uses [`RaftNode`] and Quorlite's own types.
+//! The compiler enforces that: openraft's types are instantiated with [`TypeConfig`], which is private to this module.
+//!
 //! The submodules implement openraft's storage, network and state machine traits:
 //!
 //! ```text
@@ -13,6 +15,9 @@
 //!
 //! See "openraft pitfalls" in ARCHITECTURE.md for the openraft behaviors that this module works around.
 
+#![deny(private_interfaces, private_bounds)]
+
+mod cluster_membership;
 pub(crate) mod codec;
 mod contact;
 pub(crate) mod control;
@@ -20,17 +25,20 @@ pub(crate) mod dialer;
 pub(crate) mod election;
 mod heartbeats;
 pub(crate) mod large_entries;
+mod leadership;
 pub(crate) mod link;
-pub(crate) mod log_check;
+mod log_check;
 pub(crate) mod log_storage;
-pub(crate) mod membership;
-pub(crate) mod messages;
-pub(crate) mod network;
+mod membership;
+mod messages;
+mod network;
 pub(crate) mod proposal;
 mod read_index;
-pub(crate) mod runtime;
+mod runtime;
 pub(crate) mod snapshot;
+mod start;
 pub(crate) mod state_machine;
+mod status;
 pub(crate) mod testing;
 pub(crate) mod timeouts;
 pub(crate) mod transfer;
@@ -58,8 +66,7 @@ use crate::database::Databases;
 use crate::environment::{Random, Runner};
 use crate::error::{Error, error_chain};
 use crate::health::ReplicaHealth;
-use crate::member::Role;
-use crate::member::{ClusterMember, NodeId, Peer};
+use crate::member::{ClusterMember, Leadership, NodeId, Peer, Role};
 use crate::raft::codec::VoteMessage;
 use crate::raft::contact::LeaderContactState;
 use crate::raft::election::CampaignState;
@@ -77,14 +84,18 @@ use crate::raft::state_machine::StateMachine;
 use crate::raft::timeouts::Timeouts;
 use crate::state::{ApplyRetryMode, NodeState};
 
+pub(crate) use cluster_membership::ClusterMembership;
+pub(crate) use start::RaftParts;
+pub(crate) use status::RaftStatus;
+
 #[cfg(test)]
 mod tests;
 
-pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
+type Raft = openraft::Raft<TypeConfig, StateMachine>;
 /// The results of a proposed batch, one per proposal and in order. Each result is either the entry's log position and
 /// its reply after it is applied, or an error. The stream ends early if Raft stops.
 pub(crate) type ProposalResults = BoxStream<'static, Result<(Position, WriteReply), Error>>;
-pub(crate) type RaftMetrics = openraft::RaftMetrics<TypeConfig>;
+type RaftMetrics = openraft::RaftMetrics<TypeConfig>;
 /// Signals changes of the vote, the role or the membership. The channel closes when Raft stops.
 type ServerMetricsWatcher = WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>;
 
@@ -145,12 +156,7 @@ impl From<Fatal<TypeConfig>> for RaftStopped {
 
 impl RaftNode {
     /// Wraps `raft`, which must have been started with a clone of `network`.
-    pub(crate) fn new(
-        raft: Raft,
-        network: NetworkFactory,
-        storage: LogStorage,
-        log_check: LogConsistencyCheck,
-    ) -> Self {
+    fn new(raft: Raft, network: NetworkFactory, storage: LogStorage, log_check: LogConsistencyCheck) -> Self {
         let links = network.links;
         let timeouts = links.dialer.timeouts;
         let leader_source = LeaderReadIndex {
@@ -192,7 +198,7 @@ impl RaftNode {
         self.id
     }
 
-    pub(crate) fn raft(&self) -> &Raft {
+    fn raft(&self) -> &Raft {
         &self.raft
     }
 
@@ -211,8 +217,8 @@ impl RaftNode {
         membership.get_node(&id).is_some() && !(is_replica(id) && is_replica(self.id.0))
     }
 
-    /// Closes the links that are no longer needed, e.g. to former members. On a follower that may be elected, opens the
-    /// streams that it would then need. Called periodically.
+    /// Updates the members' addresses, and closes the links that are no longer needed, e.g. to former members. On a
+    /// follower that may be elected, opens the streams that it would then need. Called periodically.
     pub(crate) fn maintain_links(&self) {
         let (config, is_openraft_leader) = self.with_metrics(|metrics| {
             (
@@ -221,6 +227,7 @@ impl RaftNode {
             )
         });
         let membership = config.membership();
+        self.links.dialer.addresses.update(membership);
         self.links.close_unused(|id| self.needs_link(membership, id));
         if !is_openraft_leader && membership.voter_ids().any(|id| id == self.id.0) {
             let links = membership.voter_ids().filter_map(|id| self.links.find(id));
@@ -230,18 +237,18 @@ impl RaftNode {
 
     /// Returns a copy of the current metrics. This is too slow for per-request code, which should use
     /// [`Self::with_metrics`].
-    pub(crate) fn metrics(&self) -> RaftMetrics {
+    fn metrics(&self) -> RaftMetrics {
         self.metrics.borrow_watched().clone()
     }
 
     /// Passes the current metrics to `read` without copying them. `read` must not access the metrics again, because
     /// their lock is not reentrant.
-    pub(crate) fn with_metrics<T>(&self, read: impl FnOnce(&RaftMetrics) -> T) -> T {
+    fn with_metrics<T>(&self, read: impl FnOnce(&RaftMetrics) -> T) -> T {
         read(&self.metrics.borrow_watched())
     }
 
     /// Calls `condition` on every metrics change until it returns a value. Returns `None` if Raft has stopped.
-    pub(crate) async fn wait_for_metrics<T>(&self, mut condition: impl FnMut(&RaftMetrics) -> Option<T>) -> Option<T> {
+    async fn wait_for_metrics<T>(&self, mut condition: impl FnMut(&RaftMetrics) -> Option<T>) -> Option<T> {
         let mut metrics = self.raft.metrics();
         loop {
             // Clone the metrics to release their lock. The lock is not reentrant, and `condition` may take it again.
@@ -290,7 +297,7 @@ impl RaftNode {
     /// Returns this node's role.
     pub(crate) fn role(&self) -> Role {
         self.with_metrics(|metrics| match metrics.state {
-            ServerState::Leader if self.is_elected(metrics) => Role::Leader,
+            ServerState::Leader if self.has_leadership(metrics, Leadership::Elected) => Role::Leader,
             ServerState::Candidate => Role::Candidate,
             ServerState::Leader | ServerState::Learner | ServerState::Follower => Role::Follower,
             ServerState::Shutdown => Role::Shutdown,
@@ -338,15 +345,6 @@ impl RaftNode {
         }
     }
 
-    /// Starts an election immediately, without a pre-vote.
-    pub(crate) async fn trigger_election(&self) -> Result<(), Error> {
-        self.raft
-            .trigger()
-            .elect(false)
-            .await
-            .map_err(|error| convert_fatal_error(&error))
-    }
-
     /// Stops Raft on this node. The shutdown runs in its own task so that it cannot be canceled, because openraft would
     /// panic on the next call after a canceled shutdown.
     pub(crate) async fn shutdown(&self) {
@@ -370,7 +368,7 @@ impl RaftNode {
     /// # Errors
     ///
     /// Returns the reason for stopping. The request must then not be passed to openraft.
-    pub(crate) async fn check_log_consistency(&self, request: &AppendRequest, acknowledged: u64) -> io::Result<()> {
+    async fn check_log_consistency(&self, request: &AppendRequest, acknowledged: u64) -> io::Result<()> {
         let applied = *self.state.applied.borrow();
         let checked = self.log_check.check(request, acknowledged, applied);
         let Err(reason) = checked else { return Ok(()) };
@@ -487,9 +485,10 @@ impl RaftNode {
     }
 
     async fn try_fetch_read_index(&self) -> Result<u64, Error> {
-        if self.check_leadership()? {
+        if self.is_leader(Leadership::Active) {
             return self.confirm_read_index().await;
         }
+        self.leader().ok_or(Error::NotLeader { leader: None })?;
         self.follower_rounds.wait_for_read_index().await
     }
 
@@ -549,7 +548,7 @@ impl RaftNode {
 }
 
 /// Returns openraft's configuration, in which nothing ever times out. See [`election`].
-pub(crate) fn make_openraft_config() -> Config {
+fn make_openraft_config() -> Config {
     Config {
         cluster_name: "quorlite".to_owned(),
         enable_tick: false,
@@ -572,7 +571,7 @@ pub(crate) fn make_openraft_config() -> Config {
 }
 
 /// Converts openraft's error for a failed write.
-pub(crate) fn convert_write_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Error {
+fn convert_write_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Error {
     match error {
         // The write was definitely not appended.
         RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => match forward.reason {
@@ -597,7 +596,7 @@ pub(crate) fn convert_write_error(error: RaftError<TypeConfig, ClientWriteError<
 }
 
 /// Converts the error that stopped openraft.
-pub(crate) fn convert_fatal_error(error: &Fatal<TypeConfig>) -> Error {
+fn convert_fatal_error(error: &Fatal<TypeConfig>) -> Error {
     Error::Stopped(error.to_string())
 }
 
@@ -616,7 +615,7 @@ fn convert_initialize_error(error: RaftError<TypeConfig, InitializeError<TypeCon
 }
 
 /// Returns the leader named in a `ForwardToLeader` error.
-pub(crate) fn forwarded_leader(forward: &ForwardToLeader<TypeConfig>) -> Option<Peer> {
+fn forwarded_leader(forward: &ForwardToLeader<TypeConfig>) -> Option<Peer> {
     let id = forward.leader_id?;
     let record = forward.leader_node.as_ref()?;
     Some(membership::peer(id, record))

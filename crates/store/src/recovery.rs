@@ -25,7 +25,7 @@ use crate::database::Databases;
 use crate::error::{Error, error_chain};
 use crate::health::{DatabaseOrigin, ReplicaHealth};
 use crate::member::NodeId;
-use crate::raft::{codec, log_storage, membership};
+use crate::raft::{ClusterMembership, log_storage};
 
 /// The recovery hint for a node that cannot use its data directory. The hint advises the operator to keep the files,
 /// because they may be the last copy of the data.
@@ -186,8 +186,8 @@ async fn ensure_vote_is_current(
 /// database, e.g. if the log's stored vote is from an earlier term than the last applied entry, because such a log
 /// cannot contain a newer membership.
 pub(crate) fn has_other_voters(id: NodeId, applied: Option<&[u8]>) -> io::Result<bool> {
-    let stored = applied.map(codec::decode_stored_membership).transpose()?;
-    Ok(stored.is_some_and(|stored| membership::has_other_voters(stored.membership(), id)))
+    let stored = applied.map(ClusterMembership::decode).transpose()?;
+    Ok(stored.is_some_and(|stored| stored.has_other_voters(id)))
 }
 
 /// Recovers a node whose database cannot be opened, or is missing entries that have been purged from the log.
@@ -270,8 +270,8 @@ impl<'a> DatabaseRecovery<'a> {
             return Ok(());
         };
         let (membership, at) = recovery_hints.membership().ok_or_else(|| reject(REJOIN_HINT))?;
-        let stored = codec::decode_stored_membership(&membership).map_err(|_| reject(REJOIN_HINT))?;
-        if !stored.voter_ids().any(|voter| voter != self.id.0) {
+        let stored = ClusterMembership::decode(&membership).map_err(|_| reject(REJOIN_HINT))?;
+        if !stored.has_other_voters(self.id) {
             return Err(reject(&only_voter_hint(&path)));
         }
         if !self.log_contains(at) {

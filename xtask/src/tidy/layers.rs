@@ -87,7 +87,7 @@ const LAYERS: &[(&str, &[&str])] = &[
 
 /// External crates that only the listed workspace crates may depend on.
 const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
-    ("openraft", &["store", "simulator"]),
+    ("openraft", &["store"]),
     ("rusqlite", &["sqlite", "bench", "simulator", "fuzz-targets"]),
     ("anyhow", &["quorlited", "quorlite", "bench", "simulator", "chaos"]),
     ("hyper", &["http-api", "client", "quorlite", "bench"]),

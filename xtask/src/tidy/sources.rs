@@ -1,5 +1,4 @@
-//! Checks the structure of Rust files: module headers, the placement of tests, and where `unsafe` and openraft may be
-//! used.
+//! Checks the structure of Rust files: module headers, the placement of tests, and where `unsafe` may be used.
 
 use super::Finding;
 use super::code::words;
@@ -20,16 +19,13 @@ const UNSAFE_PATHS: &[&str] = &[
     "tests/tools/simulator/src/entropy.rs",
 ];
 
-/// Path prefixes where openraft may be used.
-const OPENRAFT_PATHS: &[&str] = &["crates/store/src/raft", "tests/tools/simulator/"];
-
 /// Checks every Rust file.
 pub fn check(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for file in tree.rust_files() {
         findings.extend(check_main_length(file));
         findings.extend(check_header(file));
-        findings.extend(check_unsafe_and_openraft_use(file));
+        findings.extend(check_unsafe_use(file));
         findings.extend(check_inline_tests(file));
         findings.extend(check_doctests(file));
     }
@@ -105,7 +101,7 @@ fn check_header(file: &File) -> Option<Finding> {
     missing.then(|| Finding::at(file, 1, "missing `//!` header; describe what the file does".to_owned()))
 }
 
-fn check_unsafe_and_openraft_use(file: &File) -> Vec<Finding> {
+fn check_unsafe_use(file: &File) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (index, line) in file.code.lines().enumerate() {
         for (_, word) in words(line) {
@@ -114,13 +110,6 @@ fn check_unsafe_and_openraft_use(file: &File) -> Vec<Finding> {
                     file,
                     index + 1,
                     format!("`unsafe` is allowed only in {UNSAFE_PATHS:?}"),
-                ));
-            }
-            if word == "openraft" && !OPENRAFT_PATHS.iter().any(|prefix| file.path.starts_with(prefix)) {
-                findings.push(Finding::at(
-                    file,
-                    index + 1,
-                    "`openraft` is allowed only in `store::raft` and the simulator".to_owned(),
                 ));
             }
         }

@@ -230,21 +230,16 @@ fn missing_module_header_is_reported() {
 }
 
 #[test]
-fn unsafe_and_openraft_are_restricted_to_listed_paths() {
-    assert_no_findings(&[
-        (
-            "crates/raft-log/src/lib.rs",
-            "//! Head.\n#![deny(unsafe_code)]\nconst A: &str = \"unsafe openraft\"; // unsafe\n",
-        ),
-        ("crates/store/src/raft/network.rs", "//! Head.\nuse openraft::Raft;\n"),
-    ]);
+fn unsafe_is_restricted_to_listed_paths() {
+    assert_no_findings(&[(
+        "crates/raft-log/src/lib.rs",
+        "//! Head.\n#![deny(unsafe_code)]\nconst A: &str = \"unsafe\"; // unsafe\n",
+    )]);
     assert_finding(
         &[("crates/raft-log/src/disk.rs", "//! Head.\nunsafe { f() }\n")],
         "crates/raft-log/src/disk.rs:2:",
         "unsafe",
     );
-    let apply = [("crates/store/src/apply.rs", "//! Head.\nuse openraft::Raft;\n")];
-    assert_finding(&apply, "crates/store/src/apply.rs:2:", "openraft");
 }
 
 #[test]

@@ -22,6 +22,7 @@ use service::activity::{Event, EventKind};
 use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::transfer::BackupStream;
 use store::Node;
+use store::member::Leadership;
 use store::node::archive::{ArchiveSegment, ClockRegression, NextSegment, release_versions};
 use store::node::status::NodeStatus;
 use tokio::sync::watch;
@@ -210,7 +211,7 @@ impl Archiver {
 
     /// Brings the archive up to date if this node is the leader.
     async fn tick(&mut self) -> Result<(), Error> {
-        if !self.node.is_elected() || !self.node.is_ready() {
+        if !self.node.is_leader(Leadership::Elected) || !self.node.is_ready() {
             self.state = None;
             self.upload = None;
             self.concurrent_clusters = None;

@@ -14,8 +14,8 @@ use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use serde_json::{Map, Value, json};
 use service::counters::{AutoBackupState, DiscoverySource, DiscoveryStatus};
 use service::node::{
-    ClusterMember, Config, DatabaseHealth, INTACT, JobStatus, KnownKeys, NodeStatus, ProgressEstimate, Role, StateHash,
-    panic_counts, sqlite_version,
+    ClusterMember, Config, DatabaseHealth, INTACT, JobStatus, KnownKeys, Leadership, NodeStatus, ProgressEstimate,
+    Role, StateHash, panic_counts, sqlite_version,
 };
 use service::peers::StallRecord;
 use service::{Error, Permission, Service, VERSION};
@@ -123,7 +123,7 @@ fn cdc_section(state: &ApiState) -> Option<Value> {
         "node_id": state.options.store.name,
         "dir": changes.dir().display().to_string(),
         "highwater_mark": delivered,
-        "is_leader": state.service.is_active_leader(),
+        "is_leader": state.service.is_leader(Leadership::Active),
         "sink": sink.endpoint,
         "fifo": {"has_next": waiting > 0, "length": waiting},
     });

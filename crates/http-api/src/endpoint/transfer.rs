@@ -18,6 +18,7 @@ use serde_json::json;
 use service::activity::{Event, EventKind};
 use service::backup_storage::{ArchiveFilter, ArchivedEntrySummary};
 use service::message::{BackupFormat, BackupRequest};
+use service::node::Leadership;
 use service::transfer::BackupSource;
 use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, is_database};
 use xxhash_rust::xxh3::Xxh3;
@@ -344,7 +345,9 @@ fn make_load_response(request: &ApiRequest, form: LoadFormat, reply: &WriteReply
 /// Builds the error response for a failed load: one line of text for a SQLite file, or a JSON error for SQL text.
 fn make_load_error_response(request: &ApiRequest, form: LoadFormat, error: &Error) -> ApiResponse {
     match form {
-        LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot if request.service().is_active_leader() => {
+        LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot
+            if request.service().is_leader(Leadership::Active) =>
+        {
             failure::operation_error(request, "", error)
         }
         LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot => {
@@ -370,7 +373,7 @@ async fn handle_boot(request: &mut ApiRequest) -> HandlerResult {
 
 async fn boot_from_body(request: &ApiRequest, chunks: &mut ChunkReader) -> Result<(), Box<ApiResponse>> {
     let to_response = |error| Box::new(boot_error_response(&error));
-    if request.service().is_active_leader() {
+    if request.service().is_leader(Leadership::Active) {
         check_disk_space(request)?;
     }
     let first = chunks.next().await?.unwrap_or_default();

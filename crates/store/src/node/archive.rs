@@ -42,7 +42,7 @@ use crate::health::verification::scan;
 use crate::node::Node;
 use crate::node::backup::{self, BackupSnapshot, Revision};
 use crate::raft::codec;
-use crate::raft::state_machine::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, to_apply_entry};
+use crate::raft::state_machine::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, decode_apply_entry};
 
 /// The segment format version that this release writes, and the newest that it can read.
 pub const SEGMENT_FORMAT_VERSION: u32 = 1;
@@ -292,11 +292,10 @@ impl ArchivedEntry {
             term: self.term,
             index: self.index,
         };
-        let entry = codec::decode_entry(at, self.body.clone()).map_err(|source| Error::Io {
+        decode_apply_entry(at, self.body.clone()).map_err(|source| Error::Io {
             what: format!("could not decode archived entry {}", self.index),
             source,
-        })?;
-        Ok(to_apply_entry(&entry))
+        })
     }
 
     /// Returns whether the entry is a `/boot` import. A running node calls this for every entry that it archives, so

@@ -27,7 +27,7 @@ use crate::database::spill::SpillFile;
 use crate::error::Error;
 use crate::metrics::jobs::{Job, JobKind, JobPhase};
 use crate::node::Node;
-use crate::raft::{codec, membership};
+use crate::raft::ClusterMembership;
 
 /// Maximum chunk size for a backup in SQLite file format. Chunks are large because each chunk costs a few thread
 /// switches regardless of its size. Memory use stays low because only a few chunks exist at a time.
@@ -433,13 +433,13 @@ impl Revision {
     }
 
     fn new(state: &AppliedState<'_>, generation: u64) -> Self {
-        let stored = codec::decode_stored_membership(state.membership).unwrap_or_default();
+        let stored = ClusterMembership::decode(state.membership).unwrap_or_default();
         let mut id = String::with_capacity(50);
         // Writing to a string cannot fail.
         let _ = write!(
             id,
             "{:016x}-{:016x}-{:016x}",
-            membership::cluster_id(stored.membership()),
+            stored.cluster_id(),
             state.effect,
             state.clock_us
         );

@@ -16,7 +16,7 @@ use tracing::{info, warn};
 use crate::apply::changes::ChangeLog;
 use crate::error::Error;
 use crate::health::HealthReport;
-use crate::member::NodeId;
+use crate::member::{Leadership, NodeId};
 use crate::node::{Inner, Node};
 
 impl Node {
@@ -71,7 +71,7 @@ pub(crate) async fn handle_capture_reports(inner: &Arc<Inner>, reports: &BTreeMa
         return;
     }
     let is_requested = requested.load(Ordering::Relaxed) || reports.values().any(|report| report.wants_changes);
-    if !is_requested || !node.is_active_leader() || inner.state.apply_wait.reason().is_some() {
+    if !is_requested || !node.is_leader(Leadership::Active) || inner.state.apply_wait.reason().is_some() {
         return;
     }
     if let Err(error) = node.enable_change_capture(inner.config.progress_timeout()).await {

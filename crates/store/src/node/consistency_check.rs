@@ -33,7 +33,7 @@ use tracing::warn;
 use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use crate::error::error_chain;
 use crate::health::{HealthReport, describe_hash_kind};
-use crate::member::{ClusterMember, NodeId, Peer};
+use crate::member::{ClusterMember, Leadership, NodeId, Peer};
 use crate::node::consistency_check::coordinator::{Participant, PassAction, PassCoordinator};
 use crate::node::consistency_check::corruption::CorruptionMonitor;
 use crate::node::sqlite_versions::UpgradeMonitor;
@@ -296,7 +296,7 @@ impl HealthMonitor {
         health.verifier.set_generation(inner.databases.current().number());
         health.verifier.observe(now_us);
         self.schedule.record_run(health.last_verification(), now_us);
-        if health.is_quarantined() || !inner.raft_node.is_active_leader() {
+        if health.is_quarantined() || !inner.raft_node.is_leader(Leadership::Active) {
             return;
         }
         let own_report = HealthReport {

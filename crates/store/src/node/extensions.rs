@@ -24,7 +24,7 @@ use tracing::{info, warn};
 use crate::config::EXTENSIONS_DIR;
 use crate::error::Error;
 use crate::health::HealthReport;
-use crate::member::{ClusterMember, NodeId};
+use crate::member::{ClusterMember, Leadership, NodeId};
 use crate::node::{Inner, Node};
 
 #[cfg(test)]
@@ -55,9 +55,7 @@ pub(crate) async fn enable_if_agreed(
         .collect();
     let agreed = match decide_extensions(&enabled, &lists) {
         ExtensionDecision::Keep => {
-            let committed = inner
-                .raft_node
-                .with_metrics(|metrics| metrics.cluster_committed.as_ref().map(|id| id.index));
+            let committed = inner.raft_node.status().committed;
             if committed.is_some_and(|index| *inner.state.applied.borrow() >= index) {
                 extensions.remove_unused();
             }
@@ -68,7 +66,7 @@ pub(crate) async fn enable_if_agreed(
     };
     // While this node has paused applying entries, a settings change could not be applied and would only delay later
     // entries.
-    if !inner.raft_node.is_active_leader() || inner.state.apply_wait.reason().is_some() {
+    if !inner.raft_node.is_leader(Leadership::Active) || inner.state.apply_wait.reason().is_some() {
         return;
     }
     let change = SettingsChange {

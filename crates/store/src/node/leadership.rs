@@ -23,12 +23,12 @@ use tracing::{info, warn};
 
 use crate::error::Error;
 use crate::health::Fitness;
-use crate::member::{NodeId, Peer};
+use crate::member::{Leadership, NodeId, Peer};
 use crate::node::stalls::LocalCondition;
 use crate::node::{Inner, Node};
 use crate::raft::election::RELUCTANT_ELECTION_TIMEOUTS;
 use crate::raft::transfer::TransferOrigin;
-use crate::raft::{RaftMetrics, control, membership};
+use crate::raft::{RaftStatus, control};
 
 #[cfg(test)]
 mod tests;
@@ -137,7 +137,7 @@ impl LeadershipRule {
     }
 
     /// Publishes this node's fitness, and sets how eagerly it runs for election. Called several times per second.
-    pub(super) fn assess(&mut self, inner: &Inner, metrics: &RaftMetrics, condition: LocalCondition) {
+    pub(super) fn assess(&mut self, inner: &Inner, status: &RaftStatus, condition: LocalCondition) {
         let raft_node = &inner.raft_node;
         let now = Instant::now();
         let health = &raft_node.health;
@@ -145,10 +145,10 @@ impl LeadershipRule {
         if problem != self.problem.map(|(problem, _)| problem) {
             self.problem = problem.map(|problem| (problem, now));
         }
-        let leader = raft_node.find_leader(metrics);
+        let leader = status.leader;
         let is_replicating = leader.is_some_and(|id| match health.peer_fitness(NodeId(id)) {
             Some(fitness) => !fitness.is_replication_stalled,
-            None => id == metrics.id && !condition.is_replication_stalled,
+            None => id == inner.peer.id.0 && !condition.is_replication_stalled,
         });
         let since = self.on_probation_since.map(|at| if is_replicating { at } else { now });
         self.on_probation_since = since.filter(|at| at.elapsed() < PROBATION_TIME);
@@ -167,25 +167,25 @@ impl LeadershipRule {
             has_disk_headroom: inner.disk_space.headroom_bytes() >= SUCCESSOR_HEADROOM_BYTES,
             is_replication_stalled: condition.is_replication_stalled,
         });
-        raft_node.set_election_delay(election_delay(inner, metrics, is_healthy));
+        raft_node.set_election_delay(election_delay(inner, status, is_healthy));
     }
 
     /// Returns the work that makes this node give way, if it is the leader and should do so now.
     pub(super) fn decide(
         &mut self,
         inner: &Arc<Inner>,
-        metrics: &RaftMetrics,
+        status: &RaftStatus,
     ) -> Option<impl Future<Output = ()> + use<>> {
         let raft_node = &inner.raft_node;
         let now = Instant::now();
-        if !raft_node.is_active_leader()
-            || raft_node.is_transferring_leadership(metrics.current_term)
+        if !raft_node.is_leader(Leadership::Active)
+            || raft_node.is_transferring_leadership(status.term)
             || now < self.retry_at
         {
             return None;
         }
         let problem = self.problem.map(|(problem, _)| problem);
-        let voters = observe_voters(inner, metrics);
+        let voters = observe_voters(inner, status);
         let can_vote = |id: u64| match voters.iter().find(|voter| voter.peer.id.0 == id) {
             Some(voter) => voter.is_reachable && !voter.fitness.is_fsync_slow,
             None => problem != Some(Problem::DiskStalled),
@@ -195,9 +195,9 @@ impl LeadershipRule {
             Some((Problem::Quarantined | Problem::Blocked, _)) => true,
             Some((Problem::DiskFull | Problem::ApplyPaused, since)) => since.elapsed() >= FULL_DISK_DELAY,
             // Without a quorum that can fsync its votes, the cluster would be left without any leader.
-            Some((Problem::DiskStalled, _)) => membership::is_quorum(metrics, can_vote),
+            Some((Problem::DiskStalled, _)) => status.membership.is_quorum(can_vote),
             Some((Problem::ReplicationStalled, _)) => {
-                self.on_probation_since.is_none() && membership::is_quorum(metrics, can_vote)
+                self.on_probation_since.is_none() && status.membership.is_quorum(can_vote)
             }
         };
         if !may_give_way {
@@ -229,29 +229,28 @@ fn find_problem(inner: &Inner, condition: LocalCondition) -> Option<Problem> {
         .find_map(|(problem, is_present)| is_present.then_some(problem))
 }
 
-fn observe_voters(inner: &Inner, metrics: &RaftMetrics) -> Vec<Voter> {
+fn observe_voters(inner: &Inner, status: &RaftStatus) -> Vec<Voter> {
     let raft_node = &inner.raft_node;
     let health = &inner.health;
-    let committed = metrics.cluster_committed.as_ref().map(|entry| entry.index);
     let observe = |peer: Peer| Voter {
         fitness: health.peer_fitness(peer.id).unwrap_or_default(),
         is_reachable: raft_node.links.is_reachable(peer.id.0),
         is_quarantined: health.is_peer_quarantined(peer.id),
         is_known_intact: health.is_known_intact(peer.id),
         is_blocked: health.has_blocked_entry(peer.id),
-        has_committed_entries: membership::match_index(metrics, peer.id.0) >= committed,
+        has_committed_entries: status.match_index(peer.id.0) >= status.committed,
         peer,
     };
     raft_node.other_voters().into_iter().map(observe).collect()
 }
 
 /// Returns how long this node should leave an election to the other voters.
-fn election_delay(inner: &Inner, metrics: &RaftMetrics, is_healthy: bool) -> Duration {
+fn election_delay(inner: &Inner, status: &RaftStatus, is_healthy: bool) -> Duration {
     let raft_node = &inner.raft_node;
     let health = &inner.health;
     // An election is needed only if the leader has failed, so the leader does not count as a candidate.
     let leader = raft_node.last_leader_contact().leader;
-    let others = metrics.membership_config.membership().voter_ids();
+    let others = status.membership.voter_ids();
     let rivals = others
         .filter(|id| *id != leader)
         .filter_map(|id| health.peer_fitness(NodeId(id)));
@@ -288,7 +287,7 @@ async fn give_way(inner: Arc<Inner>, successor: Peer, problem: Option<Problem>) 
             .await
     };
     if let Err(error) = transfer.await
-        && inner.raft_node.is_active_leader()
+        && inner.raft_node.is_leader(Leadership::Active)
     {
         warn!(%to, %error, "could not transfer leadership, will retry");
     }
@@ -299,17 +298,17 @@ async fn give_way(inner: Arc<Inner>, successor: Peer, problem: Option<Problem>) 
 async fn check_before_takeover(inner: &Arc<Inner>, successor: &Peer) -> Result<(), Error> {
     let raft_node = &inner.raft_node;
     let node = Node { inner: inner.clone() };
-    let term = raft_node.with_metrics(|metrics| metrics.current_term);
+    let term = raft_node.term();
     let index = node
         .propose(Command::new(None), inner.config.progress_timeout())
         .await?
         .index;
-    let has_entry = |metrics: &RaftMetrics| membership::match_index(metrics, successor.id.0).filter(|at| *at >= index);
+    let has_entry = || raft_node.status().match_index(successor.id.0) >= Some(index);
     let wait = raft_node.timeouts.durable_step(raft_node.links.latency(successor.id.0));
-    let is_flushed = matches!(timeout(wait, raft_node.wait_for_metrics(has_entry)).await, Ok(Some(_)));
+    let is_flushed = matches!(timeout(wait, raft_node.wait_until(has_entry)).await, Ok(Ok(())));
     let reports = control::fetch_health_reports(raft_node, std::slice::from_ref(successor)).await;
     let is_healthy = reports.values().any(|report| report.fitness.is_healthy);
-    let is_same_term = raft_node.with_metrics(|metrics| metrics.current_term == term);
+    let is_same_term = raft_node.term() == term;
     if is_flushed && is_healthy && is_same_term && !raft_node.is_transferring_leadership(term) {
         return Ok(());
     }

@@ -24,14 +24,15 @@ use tokio::time::Instant;
 use tracing::info;
 
 use crate::apply::load::Generations;
-use crate::apply::{Applier, GenerationSwitch};
+use crate::apply::{Applier, EntryBody, GenerationSwitch};
 use crate::database::Databases;
 use crate::error::Error;
+use crate::member::Leadership;
 use crate::node::proposal_queue::WriteOptions;
 use crate::node::write_lock::WriteAccess;
 use crate::node::{Node, maintenance};
-use crate::raft::codec;
-use crate::raft::state_machine::command_action;
+use crate::raft::ClusterMembership;
+use crate::raft::state_machine::decode_apply_entry;
 
 /// Maximum number of bytes to read at a time when the log is scanned at startup.
 const LOG_SCAN_BYTES: usize = 4 * 1024 * 1024;
@@ -109,7 +110,7 @@ impl Node {
     /// See [`Node::write`]. An invalid file is reported in the reply.
     pub fn finish_load(&self, request: LoadRequest, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
-            self.inner.raft_node.ensure_elected()?;
+            self.inner.raft_node.require_leadership(Leadership::Elected)?;
             if let LoadFormat::File | LoadFormat::Restore = request.form {
                 // This empty entry is a barrier. It ensures that chunks staged under a previous leader have been
                 // applied on this node.
@@ -257,10 +258,7 @@ impl Node {
                 "replaced the database with the file uploaded to /boot"
             );
             maintenance::purge_through(&self.inner, reply.index).await?;
-            let purged = self.inner.raft_node.wait_for_metrics(|metrics| {
-                let at = metrics.purged.as_ref().map_or(0, |at| at.index);
-                (at >= reply.index).then_some(())
-            });
+            let purged = self.inner.raft_node.wait_for_purge(reply.index);
             // A timeout is harmless. If a new node replays the log before the purge, the new node cannot apply the
             // `/boot` entry, because the uploaded file is not in the log. That node then receives a snapshot.
             let _ = tokio::time::timeout(PURGE_TIMEOUT, purged).await;
@@ -269,7 +267,7 @@ impl Node {
     }
 
     fn ensure_single_node_leader(&self) -> Result<(), Error> {
-        self.inner.raft_node.ensure_active_leader()?;
+        self.inner.raft_node.require_leadership(Leadership::Active)?;
         if self.members().len() > 1 {
             return Err(Error::Membership(NOT_SINGLE_NODE_MESSAGE.to_owned()));
         }
@@ -413,13 +411,16 @@ pub(crate) fn resume_loads(
         next = record.position.index + 1;
         for record in records {
             let at = record.position;
-            let entry = codec::decode_entry(at, record.bytes).map_err(|source| Error::Io {
+            let entry = decode_apply_entry(at, record.bytes).map_err(|source| Error::Io {
                 what: format!("could not decode log entry {}", at.index),
                 source,
             })?;
+            let EntryBody::Command(command) = entry.body else {
+                continue;
+            };
             // Restage applied chunks, which may not have been fsynced. Keep the files of loads whose final entry is
             // still to be applied.
-            match command_action(&entry) {
+            match &command.action {
                 Some(CommandAction::Chunk(chunk)) if at.index <= applied => applier.restage_chunk(chunk)?,
                 Some(CommandAction::Load(load)) if at.index > applied => pending_loads.push(load.load_id),
                 _ => {}
@@ -446,6 +447,6 @@ impl Generations for Databases {
     fn is_single_node(&self, membership: &[u8]) -> bool {
         // Treating a decoding error as `false` is safe. The membership was either encoded by this process or already
         // decoded successfully at startup.
-        codec::decode_stored_membership(membership).is_ok_and(|stored| stored.membership().nodes().count() == 1)
+        ClusterMembership::decode(membership).is_ok_and(|stored| stored.ids().count() == 1)
     }
 }

@@ -16,13 +16,13 @@ use tracing::{debug, info, warn};
 use crate::apply::Applier;
 use crate::config::Config;
 use crate::error::{Error, error_chain};
+use crate::member::Leadership;
 use crate::node::consistency_check::PersistentSchedule;
 use crate::node::leadership::LeadershipRule;
 use crate::node::observer::EventObserver;
 use crate::node::stalls::StallMonitor;
 use crate::node::{Inner, Node, changes, retention};
-use crate::raft::proposal::LogId;
-use crate::raft::{RaftMetrics, RaftNode, membership};
+use crate::raft::{RaftNode, RaftStatus};
 use crate::state::MaintenanceTimes;
 
 #[cfg(test)]
@@ -82,7 +82,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         mut purges,
     ] = <[TaskSlot; 5]>::default();
     loop {
-        let is_polling = observed.has_membership_change || stalls.is_timing_fsync();
+        let is_polling = observed.has_learner || stalls.is_timing_fsync();
         // `changed` returns immediately if entries were applied since the last iteration.
         if is_polling || tokio::time::timeout(IDLE_INTERVAL_MAX, applied.changed()).await.is_ok() {
             tokio::time::sleep(BUSY_INTERVAL).await;
@@ -91,22 +91,22 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         if inner.state.stopped.borrow().is_some() || *inner.closing.borrow() {
             return;
         }
-        observe_cluster(&inner, &mut observed);
+        let status = inner.raft_node.status();
+        observe_cluster(&inner, &status, &mut observed);
         // Check the free disk space on every iteration. At 100 MB/s, free space can fall below the watermark and run
         // out within a second.
         inner.disk_space.update();
         if inner.disk_space.headroom_bytes() < CHANGES_HEADROOM_BYTES && inner.changes.delete_oldest_segment() {
             inner.disk_space.update();
         }
-        let metrics = inner.raft_node.metrics();
-        retention::review(&inner, &metrics);
+        retention::review(&inner, &status);
         purges.spawn_if_idle(|| retention::catch_up_on_purges(inner.clone()));
         inner.databases.jobs.log_progress();
-        leadership.assess(&inner, &metrics, stalls.observe(&inner, &metrics));
-        event_observer.observe(&inner, &metrics);
+        leadership.assess(&inner, &status, stalls.observe(&inner, &status));
+        event_observer.observe(&inner, &status);
         if let Some(transfer) = transfers
             .is_idle()
-            .then(|| leadership.decide(&inner, &metrics))
+            .then(|| leadership.decide(&inner, &status))
             .flatten()
         {
             transfers.spawn_if_idle(|| transfer);
@@ -152,43 +152,33 @@ struct ObservedCluster {
     /// The last known leader and its term, and whether it is still presumed to be alive.
     leader: Option<(u64, u64)>,
     has_leader: bool,
-    /// Log ID of the latest membership entry.
-    membership: Option<LogId>,
     /// The term in which this node is the leader, and when that was first observed.
     leader_since: Option<(u64, Instant)>,
-    /// Whether this leader has a membership change to finish, e.g. a learner to promote. No log entry signals that the
-    /// other nodes have caught up, so the loop must poll.
-    has_membership_change: bool,
+    /// Whether this leader has a learner to promote. No log entry signals that the learner has caught up, so the loop
+    /// must poll.
+    has_learner: bool,
 }
 
 /// Handles leader and membership changes.
-fn observe_cluster(inner: &Inner, observed: &mut ObservedCluster) {
-    log_leader_change(inner, observed);
+fn observe_cluster(inner: &Inner, status: &RaftStatus, observed: &mut ObservedCluster) {
+    log_leader_change(inner, status, observed);
     inner.raft_node.record_leadership();
     inner.raft_node.maintain_links();
-    let leader_term = |metrics: &RaftMetrics| membership::is_openraft_leader(metrics).then_some(metrics.current_term);
     let was_leader = observed.leader_since.is_some();
-    observed.leader_since = update_leader_since(observed.leader_since, inner.raft_node.with_metrics(leader_term));
-    if inner.config.stops_when_removed && was_leader && inner.raft_node.with_metrics(membership::is_removed) {
+    observed.leader_since = update_leader_since(observed.leader_since, status.is_elected.then_some(status.term));
+    if inner.config.stops_when_removed && was_leader && status.is_removed {
         info!("this node was removed from the cluster while it was the leader; stopping Raft");
         let raft_node = inner.raft_node.clone();
         tokio::spawn(async move { raft_node.shutdown().await });
         observed.leader_since = None;
     }
-    inner.raft_node.with_metrics(|metrics| {
-        observed.has_membership_change = membership::is_membership_changing(metrics);
-        let config = &metrics.membership_config;
-        if *config.log_id() != observed.membership {
-            observed.membership = *config.log_id();
-            inner.raft_node.links.dialer.addresses.update(config.membership());
-            // Adopt the cluster ID only from a membership that includes this node. After quorum-loss recovery, a node
-            // may receive entries from before the recovery, which list the old cluster's members.
-            if config.membership().get_node(&inner.peer.id.0).is_some() {
-                let cluster = membership::cluster_id(config.membership());
-                inner.environment.transport.set_cluster_id(cluster);
-            }
-        }
-    });
+    let membership = &status.membership;
+    observed.has_learner = status.is_elected && membership.members().iter().any(|member| member.catching_up);
+    // Adopt the cluster ID only from a membership that includes this node. After quorum-loss recovery, a node may
+    // receive entries from before the recovery, which list the old cluster's members.
+    if membership.contains(inner.peer.id.0) {
+        inner.environment.transport.set_cluster_id(membership.cluster_id());
+    }
 }
 
 /// Returns the term in which this node is the leader, if any, and when its leadership in that term was first observed.
@@ -203,21 +193,18 @@ fn update_leader_since(before: Option<(u64, Instant)>, term: Option<u64>) -> Opt
 }
 
 /// Logs leader changes and updates the election metrics.
-fn log_leader_change(inner: &Inner, observed: &mut ObservedCluster) {
-    let raft_node = &inner.raft_node;
+fn log_leader_change(inner: &Inner, status: &RaftStatus, observed: &mut ObservedCluster) {
     let counters = &inner.state.metrics;
-    let metrics = raft_node.metrics();
-    let term = metrics.current_term.max(raft_node.last_leader_contact().term);
-    let leader = raft_node.find_leader(&metrics);
-    let had_leader = std::mem::replace(&mut observed.has_leader, leader.is_some());
-    let Some(id) = leader else {
+    let term = status.leader_term;
+    let had_leader = std::mem::replace(&mut observed.has_leader, status.leader.is_some());
+    let Some(id) = status.leader else {
         if had_leader {
             info!(term, "this node does not know of a leader");
         }
         return;
     };
     let is_new = observed.leader.replace((id, term)) != Some((id, term));
-    let is_own = id == metrics.id;
+    let is_own = id == inner.peer.id.0;
     if is_new {
         counters.leader_changes.fetch_add(1, Ordering::Relaxed);
         counters.elections_won.fetch_add(is_own.into(), Ordering::Relaxed);
@@ -225,11 +212,7 @@ fn log_leader_change(inner: &Inner, observed: &mut ObservedCluster) {
     if is_own && is_new {
         info!(term, "became leader");
     } else if !is_own && (is_new || !had_leader) {
-        info!(
-            term,
-            leader = membership::describe_member(&metrics, id),
-            "following leader"
-        );
+        info!(term, leader = status.membership.describe_member(id), "following leader");
     }
 }
 
@@ -238,9 +221,13 @@ fn log_leader_change(inner: &Inner, observed: &mut ObservedCluster) {
 fn member_to_reap(inner: &Inner, observed: &ObservedCluster) -> Option<String> {
     let leader_for = observed.leader_since?.1.elapsed();
     let links = &inner.raft_node.links;
-    let timeouts = inner.config.reap_timeouts;
-    let find_member = |metrics: &RaftMetrics| membership::find_member_to_reap(metrics, links, timeouts, leader_for);
-    inner.raft_node.with_metrics(find_member)
+    let downtime = |id| {
+        let since_response = links.find(id).map(|link| link.status.time_since_response());
+        since_response.unwrap_or_default().min(leader_for)
+    };
+    inner
+        .raft_node
+        .find_member_to_reap(inner.config.reap_timeouts, downtime)
 }
 
 /// Performs at most one pending membership change, and waits until it is committed, fails or times out.
@@ -387,36 +374,27 @@ async fn take_snapshot(inner: &Arc<Inner>, applied: u64) -> Result<u64, Error> {
 /// Raft drops a request that arrives while another snapshot is in progress, and the snapshot in progress may not cover
 /// `applied`.
 async fn request_snapshot(inner: &Arc<Inner>, applied: u64) -> Result<u64, Error> {
-    let index = |metrics: &RaftMetrics| metrics.snapshot.as_ref().map_or(0, |at| at.index);
     loop {
-        let before = inner.raft_node.with_metrics(index);
+        let before = inner.raft_node.snapshot_index();
         if before >= applied {
             return Ok(before);
         }
         inner.raft_node.trigger_snapshot().await?;
-        // Raft can purge the log only after the snapshot appears in its metrics.
-        let published = inner
-            .raft_node
-            .wait_for_metrics(|metrics| (index(metrics) > before).then_some(()));
-        match tokio::time::timeout(SNAPSHOT_RETRY_INTERVAL, published).await {
-            Ok(Some(())) | Err(_) => {}
-            Ok(None) => return Err(Error::Stopped("Raft has stopped".to_owned())),
+        // Raft can purge the log only after it has learned of the snapshot.
+        let published = inner.raft_node.wait_for_snapshot_after(before);
+        if let Ok(result) = tokio::time::timeout(SNAPSHOT_RETRY_INTERVAL, published).await {
+            result?;
         }
     }
 }
 
 /// Returns whether this node knows a leader and has applied everything that it knew to be committed at startup.
 ///
-/// A leader is ready once it has applied an entry from its own term. A follower is ready once it has applied the first
+/// A leader is ready once it is [`Leadership::Current`]. A follower is ready once it has applied the first
 /// commit index that the leader reported. A follower that joins as a voter must also have been promoted. Once ready, a
 /// node is unready only while it has no leader. Replication lag does not make the node unready.
 pub(crate) fn is_ready(inner: &Inner) -> bool {
-    let leader = inner.raft_node.with_metrics(|metrics| {
-        let is_from_current_term = |id: &LogId| id.leader_id.term == metrics.current_term;
-        let leader = inner.raft_node.find_leader(metrics)?;
-        Some((leader, metrics.last_applied.as_ref().is_some_and(is_from_current_term)))
-    });
-    let Some((leader, has_applied_current_term)) = leader else {
+    let Some(leader) = inner.raft_node.leader_id() else {
         return false;
     };
     if inner.has_been_ready.load(Ordering::Acquire) {
@@ -424,32 +402,16 @@ pub(crate) fn is_ready(inner: &Inner) -> bool {
     }
     let applied = *inner.state.applied.borrow();
     let caught_up = if leader == inner.peer.id.0 {
-        has_applied_current_term
+        inner.raft_node.is_leader(Leadership::Current)
     } else {
         let contact = inner.raft_node.last_leader_contact();
         contact.committed > 0 && applied >= contact.first_committed
     };
-    let has_joined = || inner.raft_node.with_metrics(membership::has_joined);
-    let ready = caught_up && applied >= inner.committed_at_start && has_joined();
+    let ready = caught_up && applied >= inner.committed_at_start && inner.raft_node.has_joined();
     if ready {
         inner.has_been_ready.store(true, Ordering::Release);
     }
     ready
-}
-
-/// Starts an election immediately if this node is the only voter, instead of waiting for the election timeout.
-pub(crate) async fn elect_if_only_voter(inner: &Inner) {
-    let metrics = inner.raft_node.metrics();
-    let voters: Vec<u64> = metrics.membership_config.membership().voter_ids().collect();
-    if voters != [inner.peer.id.0] {
-        return;
-    }
-    if let Err(error) = inner.raft_node.trigger_election().await {
-        warn!(%error, "could not start an election");
-    }
-    let elected = inner.raft_node.wait_for_metrics(|metrics| metrics.current_leader);
-    // A timeout is harmless, because the election timer keeps running.
-    let _ = tokio::time::timeout(Duration::from_secs(1), elected).await;
 }
 
 /// Stops the node if Raft exits unexpectedly.
@@ -547,7 +509,7 @@ impl ScheduledStatement {
     async fn run_if_due(&mut self, inner: &Arc<Inner>) {
         let last = (self.last_applied_at)(&inner.state.last_maintenance.lock());
         self.schedule.record_run(last, inner.environment.clock.now_us());
-        if !inner.raft_node.is_active_leader() || !self.schedule.is_due(Instant::now()) {
+        if !inner.raft_node.is_leader(Leadership::Current) || !self.schedule.is_due(Instant::now()) {
             return;
         }
         info!(statement = self.statement, "running scheduled statement");

@@ -6,12 +6,13 @@
 
 use std::sync::atomic::Ordering;
 
+use protocol::Position;
+
 use crate::events::{Event, EventKind, EventLog};
 use crate::member::ClusterMember;
 use crate::node::Inner;
 use crate::node::status::Stall;
-use crate::raft::proposal::LogId;
-use crate::raft::{RaftMetrics, membership};
+use crate::raft::RaftStatus;
 
 /// A leader that this node has observed.
 struct ObservedLeader {
@@ -25,7 +26,7 @@ struct ObservedLeader {
 pub(super) struct EventObserver {
     leader: Option<ObservedLeader>,
     /// The latest committed membership entry, and its members.
-    membership: Option<LogId>,
+    membership: Option<Position>,
     members: Vec<ClusterMember>,
     installed_count: u64,
     quarantine_count: u64,
@@ -37,24 +38,19 @@ pub(super) struct EventObserver {
 
 impl EventObserver {
     /// Records an event for each change since the last call.
-    pub(super) fn observe(&mut self, inner: &Inner, metrics: &RaftMetrics) {
+    pub(super) fn observe(&mut self, inner: &Inner, status: &RaftStatus) {
         let events = &inner.state.events;
-        self.observe_leader(inner, metrics, events);
-        self.observe_members(inner, metrics, events);
+        self.observe_leader(inner, status, events);
+        self.observe_members(inner, status, events);
         self.observe_health(inner, events);
         self.observe_stalls(inner, events);
     }
 
-    fn observe_leader(&mut self, inner: &Inner, metrics: &RaftMetrics, events: &EventLog) {
-        let Some(id) = inner.raft_node.find_leader(metrics) else {
+    fn observe_leader(&mut self, inner: &Inner, status: &RaftStatus, events: &EventLog) {
+        let Some(id) = status.leader else {
             return;
         };
-        let term = if id == metrics.id {
-            metrics.current_term
-        } else {
-            inner.raft_node.last_leader_contact().term
-        };
-        let members = metrics.membership_config.membership();
+        let term = status.leader_term;
         let is_known = self
             .leader
             .as_ref()
@@ -62,19 +58,19 @@ impl EventObserver {
         if is_known {
             return;
         }
-        let Some(name) = members.get_node(&id).map(|record| record.name.clone()) else {
+        let Some(name) = status.membership.peer(id).map(|peer| peer.name) else {
             return;
         };
         let summary = format!("{name} was elected leader in term {term}");
         let previous = self.leader.replace(ObservedLeader { id, name, term });
         // A read replica is not notified of a leadership transfer, so it would report a wrong reason.
-        if !members.voter_ids().any(|voter| voter == metrics.id) {
+        if !status.membership.is_voter(inner.peer.id.0) {
             return;
         }
         let transfer = inner.state.last_leadership_transfer.lock().clone();
         events.record(match previous {
             // The election took place before this node started.
-            None if id != metrics.id => return,
+            None if id != inner.peer.id.0 => return,
             None => Event::info(EventKind::Election, summary).with_detail("no leader was known after startup"),
             Some(previous) if (previous.term..term).contains(&transfer.term) => {
                 // The reason is in the previous leader's words, e.g. "this node is shutting down".
@@ -89,18 +85,18 @@ impl EventObserver {
         });
     }
 
-    fn observe_members(&mut self, inner: &Inner, metrics: &RaftMetrics, events: &EventLog) {
-        let config = &metrics.committed_membership_config;
-        if *config.log_id() == self.membership {
+    fn observe_members(&mut self, inner: &Inner, status: &RaftStatus, events: &EventLog) {
+        let config = &status.committed_membership;
+        if config.position() == self.membership {
             return;
         }
-        self.membership = *config.log_id();
-        let previous = std::mem::replace(&mut self.members, membership::members(config.membership()));
+        self.membership = config.position();
+        let previous = std::mem::replace(&mut self.members, config.members());
         // A node that starts or joins replays old changes. Its first membership is a change only in a new cluster.
         let replayed_index = inner
             .committed_at_start
             .max(inner.raft_node.last_leader_contact().first_committed);
-        let is_replayed = self.membership.is_none_or(|id| id.index <= replayed_index);
+        let is_replayed = self.membership.is_none_or(|at| at.index <= replayed_index);
         if is_replayed || previous.is_empty() && replayed_index > 0 {
             return;
         }

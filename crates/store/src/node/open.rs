@@ -30,22 +30,14 @@ use crate::environment::{Clock, Environment, Random, Runner};
 use crate::error::{Error, error_chain};
 use crate::events::{Event, EventKind};
 use crate::health::ReplicaHealth;
-use crate::member::{NodeId, Peer};
+use crate::member::Peer;
 use crate::node::disk_space::DiskSpace;
 use crate::node::load::{self, LoadChecks};
 use crate::node::maintenance;
 use crate::node::proposal_queue::{ProposalQueue, proposer};
 use crate::node::write_lock::WriteLock;
 use crate::node::{Inner, Node, consistency_check, extensions};
-use crate::raft::dialer::PeerDialer;
-use crate::raft::link::PeerLinks;
-use crate::raft::log_check::LogConsistencyCheck;
-use crate::raft::log_storage::{self, LogStorage};
-use crate::raft::network::NetworkFactory;
-use crate::raft::proposal::Membership;
-use crate::raft::snapshot::outgoing::OutgoingTransfers;
-use crate::raft::state_machine::{EntrySource, StateMachine};
-use crate::raft::{self, Raft, RaftNode, election, membership};
+use crate::raft::{ClusterMembership, RaftNode, RaftParts, election, log_storage};
 use crate::recovery::identity::{self, NodeIdentity};
 use crate::recovery::{self, DatabaseRecovery, new_membership};
 use crate::state::NodeState;
@@ -91,7 +83,7 @@ impl Node {
         recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
         let identity = recover_cluster(identity, &log, &applied, &config, &environment, &state, &health).await?;
         let committed_at_start = log.status().committed.map_or(0, |at| at.index);
-        let raft_node = start_raft(RaftParts {
+        let raft_node = RaftNode::start(RaftParts {
             config: &config,
             environment: &environment,
             id: identity.id(),
@@ -132,7 +124,7 @@ impl Node {
             flush_thread: Mutex::new(flush_thread),
             lock: Mutex::new(Some(lock)),
         });
-        maintenance::elect_if_only_voter(&inner).await;
+        inner.raft_node.elect_if_only_voter().await;
         start_background_tasks(&inner).await;
         Ok(Self { inner })
     }
@@ -333,11 +325,11 @@ async fn claim_identity(
     let membership =
         log_storage::last_membership(log, applied).map_err(Error::io("could not read the latest membership"))?;
     let ids = [Some(identity.id), identity.former.as_ref().map(|former| former.id)];
-    let is_own = |membership: &&Membership| ids.iter().flatten().any(|id| membership.get_node(id).is_some());
+    let is_own = |membership: &&ClusterMembership| ids.iter().flatten().any(|id| membership.contains(*id));
     let own = membership.as_ref().filter(is_own);
     environment
         .transport
-        .set_cluster_id(own.map_or(0, membership::cluster_id));
+        .set_cluster_id(own.map_or(0, ClusterMembership::cluster_id));
     identity::resolve_identity(identity, membership.as_ref(), config, environment).await
 }
 
@@ -388,89 +380,6 @@ async fn recover_cluster(
     }
     state.metrics.recoveries.store(is_recovered.into(), Ordering::Relaxed);
     claim_identity(recovered, log, applied, config, environment).await
-}
-
-/// The components needed to start Raft.
-#[derive(Clone, Copy)]
-struct RaftParts<'a> {
-    config: &'a Config,
-    environment: &'a Environment,
-    id: NodeId,
-    log: &'a Log,
-    executor: &'a Executor,
-    databases: &'a Arc<Databases>,
-    state: &'a Arc<NodeState>,
-    health: &'a Arc<ReplicaHealth>,
-    flags: &'a FlagSettings,
-}
-
-/// Applies the committed part of the log and starts Raft.
-async fn start_raft(parts: RaftParts<'_>) -> Result<Arc<RaftNode>, Error> {
-    let RaftParts {
-        config,
-        environment,
-        id,
-        log,
-        executor,
-        databases,
-        state,
-        health,
-        flags: _,
-    } = parts;
-    let raft_config = raft::make_openraft_config()
-        .validate()
-        .map_err(|error| Error::Membership(format!("invalid Raft configuration: {error}")))?;
-    let network = NetworkFactory {
-        links: Arc::new(PeerLinks::new(PeerDialer::new(id, config, environment))),
-        runner: environment.runner,
-        random: environment.random.clone(),
-        state: state.clone(),
-        health: health.clone(),
-        outgoing: Arc::default(),
-        databases: databases.clone(),
-    };
-    let log_check = LogConsistencyCheck::new(log.clone()).map_err(Error::io("could not read the persisted vote"))?;
-    let storage = LogStorage::new(log.clone(), Arc::new(executor.clone()), state.metrics.clone());
-    let mut state_machine = build_state_machine(&parts, storage.clone(), network.outgoing.clone());
-    state_machine
-        .replay_committed()
-        .await
-        .map_err(Error::io("could not apply the committed entries"))?;
-    let raft = Raft::new(
-        id.0,
-        Arc::new(raft_config),
-        network.clone(),
-        storage.clone(),
-        state_machine,
-    )
-    .await
-    .map_err(|error| Error::Stopped(format!("could not start Raft: {}", error_chain(&error))))?;
-    let raft_node = RaftNode::new(raft, network, storage, log_check);
-    // Raft's metrics are empty until its core task has run once. Without this wait, a node that is already a cluster
-    // member would briefly appear to be uninitialized.
-    let last = log.status().last.map(|at| at.index);
-    let started = raft_node.wait_for_metrics(|metrics| (metrics.last_log_index >= last).then_some(()));
-    started
-        .await
-        .ok_or_else(|| Error::Stopped("Raft stopped during startup".to_owned()))?;
-    Ok(Arc::new(raft_node))
-}
-
-fn build_state_machine(parts: &RaftParts<'_>, log: LogStorage, outgoing: Arc<OutgoingTransfers>) -> StateMachine {
-    let source = EntrySource {
-        id: parts.id,
-        log,
-        runner: parts.environment.runner,
-    };
-    StateMachine::new(
-        parts.executor.clone(),
-        parts.databases.clone(),
-        parts.state.clone(),
-        parts.health.clone(),
-        outgoing,
-        parts.flags.clone(),
-        source,
-    )
 }
 
 /// Starts the background tasks of a node.

@@ -50,7 +50,7 @@ use tokio::task::JoinError;
 use tokio::time::{Instant, timeout_at};
 
 use crate::error::Error;
-use crate::member::Peer;
+use crate::member::{Leadership, Peer};
 use crate::node::write_lock::{LOCK_TIMEOUT_ERROR, WriteAccess, WriteLockGuard, busy_deadline};
 use crate::node::{Inner, Node};
 use crate::raft::control;
@@ -416,7 +416,7 @@ impl Node {
         }
         let permit = self.inner.write_lock.try_acquire_permit();
         let access = WriteAccess { permit, lock_guard };
-        if access.is_granted() || !self.is_active_leader() {
+        if access.is_granted() || !self.is_leader(Leadership::Active) {
             return self.submit(command, options, deadline, access).await;
         }
         if !has_own_key(&command) {

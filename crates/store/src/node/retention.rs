@@ -14,7 +14,7 @@ use tracing::{debug, warn};
 
 use crate::error::Error;
 use crate::node::Inner;
-use crate::raft::RaftMetrics;
+use crate::raft::RaftStatus;
 
 #[cfg(test)]
 mod tests;
@@ -24,7 +24,7 @@ mod tests;
 const SLOW_FOLLOWER_BYTES_MIN: u64 = 256 * 1024 * 1024;
 
 /// Releases the disk space that is no longer needed or that exceeds the budget. Called several times per second.
-pub(super) fn review(inner: &Inner, metrics: &RaftMetrics) {
+pub(super) fn review(inner: &Inner, status: &RaftStatus) {
     let databases = &inner.databases;
     let log = inner.log.status();
     let outgoing = &inner.raft_node.outgoing;
@@ -33,7 +33,7 @@ pub(super) fn review(inner: &Inner, metrics: &RaftMetrics) {
     if inner.health.is_quarantined() {
         outgoing.discard_all();
     }
-    outgoing.review(metrics, databases);
+    outgoing.review(status, databases);
     inner
         .raft_node
         .incoming

@@ -14,10 +14,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use crate::member::NodeId;
 use crate::node::Inner;
 use crate::node::status::{Stall, StallCause};
-use crate::raft::{RaftMetrics, membership};
+use crate::raft::RaftStatus;
 
 #[cfg(test)]
 mod tests;
@@ -75,7 +74,7 @@ impl StallMonitor {
     }
 
     /// Updates and publishes the list of stalls. Called several times per second.
-    pub(super) fn observe(&mut self, inner: &Inner, metrics: &RaftMetrics) -> LocalCondition {
+    pub(super) fn observe(&mut self, inner: &Inner, status: &RaftStatus) -> LocalCondition {
         let log = inner.log.status();
         let progress_timeout = inner.config.progress_timeout();
         self.fsync
@@ -83,15 +82,15 @@ impl StallMonitor {
         if !log.is_flushing {
             self.probe_disk_if_stuck(inner);
         }
-        self.observe_followers(inner, metrics);
+        self.observe_followers(inner, status);
         let has_progress = |id| self.time_without_progress(id) < progress_timeout;
         let condition = LocalCondition {
             is_fsync_slow: self.fsync.is_slow(),
             is_disk_stalled: self.fsync.running_for >= progress_timeout,
             is_disk_full: inner.disk_space.is_full(),
-            is_replication_stalled: !self.followers.is_empty() && !membership::is_quorum(metrics, has_progress),
+            is_replication_stalled: !self.followers.is_empty() && !status.membership.is_quorum(has_progress),
         };
-        let stalls = self.find_stalls(inner, metrics, condition);
+        let stalls = self.find_stalls(inner, status, condition);
         self.report(inner, stalls);
         condition
     }
@@ -112,23 +111,22 @@ impl StallMonitor {
         self.applied = (applied, Instant::now());
     }
 
-    fn observe_followers(&mut self, inner: &Inner, metrics: &RaftMetrics) {
+    fn observe_followers(&mut self, inner: &Inner, status: &RaftStatus) {
         let previous = std::mem::take(&mut self.followers);
         let now = Instant::now();
-        if !inner.raft_node.is_elected(metrics) {
+        if !status.is_elected {
             return;
         }
-        let members = metrics.membership_config.membership().nodes();
-        for (id, _) in members.filter(|(id, _)| **id != metrics.id) {
-            let matched = membership::match_index(metrics, *id);
-            let progress_at = match previous.get(id) {
-                Some((before, at)) if *before == matched && matched < metrics.last_log_index => *at,
+        for id in status.membership.ids().filter(|id| *id != inner.peer.id.0) {
+            let matched = status.match_index(id);
+            let progress_at = match previous.get(&id) {
+                Some((before, at)) if *before == matched && matched < status.last_log_index => *at,
                 _ => now,
             };
-            let link = inner.raft_node.links.find(*id);
+            let link = inner.raft_node.links.find(id);
             let delivered_at = link.and_then(|link| link.status.delivered_at());
             let progress_at = delivered_at.map_or(progress_at, |at| at.max(progress_at));
-            self.followers.insert(*id, (matched, progress_at));
+            self.followers.insert(id, (matched, progress_at));
         }
     }
 
@@ -137,9 +135,10 @@ impl StallMonitor {
         self.followers.get(&id).map_or(Duration::ZERO, |(_, at)| at.elapsed())
     }
 
-    fn find_stalls(&self, inner: &Inner, metrics: &RaftMetrics, own: LocalCondition) -> Vec<(String, StallCause)> {
+    fn find_stalls(&self, inner: &Inner, status: &RaftStatus, own: LocalCondition) -> Vec<(String, StallCause)> {
         let raft_node = &inner.raft_node;
-        let members = metrics.membership_config.membership();
+        let me = inner.peer.id.0;
+        let members = &status.membership;
         let mut stalls = Vec::new();
         let mut add = |name: &str, cause, is_present: bool| stalls.extend(is_present.then(|| (name.to_owned(), cause)));
         add(&inner.peer.name, StallCause::SlowFsync, own.is_fsync_slow);
@@ -151,24 +150,23 @@ impl StallMonitor {
         );
         let is_over_budget = inner.databases.budget.was_exceeded_recently();
         add(&inner.peer.name, StallCause::DiskBudget, is_over_budget);
-        if members.get_node(&metrics.id).is_none() {
+        if !members.contains(me) {
             return stalls;
         }
-        let is_voter = |id| members.get_joint_config().iter().any(|voters| voters.contains(&id));
-        let is_elected = raft_node.is_elected(metrics);
-        let has_leader = raft_node.find_leader(metrics).is_some();
-        for (id, record) in members.nodes().filter(|(id, _)| **id != metrics.id) {
+        for peer in members.ids().filter(|id| *id != me).filter_map(|id| members.peer(id)) {
+            let id = peer.id.0;
             // A read replica needs a route only to the leader, and a follower needs none to the read replicas.
-            let is_needed = is_elected || is_voter(*id) && (is_voter(metrics.id) || !has_leader);
-            let silence = raft_node.links.find(*id).map(|link| link.status.time_since_response());
+            let is_needed =
+                status.is_elected || members.is_voter(id) && (members.is_voter(me) || status.leader.is_none());
+            let silence = raft_node.links.find(id).map(|link| link.status.time_since_response());
             if is_needed && silence >= Some(REPORT_DELAY) {
-                add(&record.name, StallCause::Unreachable, true);
-            } else if is_elected {
-                let peer = raft_node.health.peer_fitness(NodeId(*id)).unwrap_or_default();
-                let is_stuck = self.time_without_progress(*id) >= REPORT_DELAY && raft_node.links.is_reachable(*id);
-                add(&record.name, StallCause::SlowFsync, peer.is_fsync_slow);
-                add(&record.name, StallCause::DiskFull, peer.is_disk_full);
-                add(&record.name, StallCause::Replication, is_stuck && !peer.is_fsync_slow);
+                add(&peer.name, StallCause::Unreachable, true);
+            } else if status.is_elected {
+                let fitness = raft_node.health.peer_fitness(peer.id).unwrap_or_default();
+                let is_stuck = self.time_without_progress(id) >= REPORT_DELAY && raft_node.links.is_reachable(id);
+                add(&peer.name, StallCause::SlowFsync, fitness.is_fsync_slow);
+                add(&peer.name, StallCause::DiskFull, fitness.is_disk_full);
+                add(&peer.name, StallCause::Replication, is_stuck && !fitness.is_fsync_slow);
             }
         }
         stalls

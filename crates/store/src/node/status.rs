@@ -15,7 +15,6 @@ use crate::member::{ClusterMember, Peer, Role};
 use crate::metrics::jobs::JobStatus;
 use crate::node::load::LoadCheck;
 use crate::node::{Node, extensions};
-use crate::raft::membership;
 
 pub use crate::database::budget::DiskBudgetStatus;
 pub use crate::node::extensions::ExtensionStatus;
@@ -100,39 +99,40 @@ impl Node {
     /// Returns this node's current status without blocking.
     pub fn status(&self) -> NodeStatus {
         let inner = &self.inner;
-        let metrics = inner.raft_node.metrics();
+        let raft = inner.raft_node.status();
         let log = inner.log.status();
         let voter = self.is_voter();
         let snapshot = *inner.state.last_snapshot.borrow();
-        let applied_term = metrics.last_applied.as_ref().map_or(0, |id| id.leader_id.term);
-        let members = membership::members(metrics.membership_config.membership());
+        let applied_term = raft.applied.map_or(0, |at| at.term);
+        let members = raft.membership.members();
         let round_trip = |member: &ClusterMember| {
             let link = inner.raft_node.links.find(member.peer.id.0)?;
             Some((member.peer.name.clone(), link.status.round_trip()?))
         };
+        let named_match_index = |(id, index): (&u64, &Option<u64>)| Some((raft.membership.peer(*id)?.name, *index));
         NodeStatus {
             peer: inner.peer.clone(),
             leader: inner.raft_node.leader(),
             role: inner.raft_node.role(),
             voter,
             ready: self.is_ready(),
-            term: metrics.current_term,
+            term: raft.term,
             last_log: log.last.or(log.purged).unwrap_or_default(),
             flushed: log.flushed.map_or(0, |at| at.index),
-            committed: metrics.cluster_committed.as_ref().map_or(0, |id| id.index),
+            committed: raft.committed.unwrap_or(0),
             applied: Position {
                 term: applied_term,
-                index: *inner.state.applied.borrow(),
+                index: self.applied(),
             },
             snapshot: cmp::max_by_key(snapshot, inner.snapshot_at_start, |at| at.index),
             purged: log.purged.map_or(0, |at| at.index),
             stalls: inner.stalls.lock().clone(),
             round_trips: members.iter().filter_map(round_trip).collect(),
             members,
-            cluster_id: membership::cluster_id(metrics.membership_config.membership()),
-            is_changing_membership: metrics.membership_config != metrics.committed_membership_config,
-            membership_index: metrics.membership_config.log_id().as_ref().map_or(0, |id| id.index),
-            last_contact: if self.is_elected() {
+            cluster_id: raft.membership.cluster_id(),
+            is_changing_membership: raft.membership != raft.committed_membership,
+            membership_index: raft.membership.position().map_or(0, |at| at.index),
+            last_contact: if raft.is_elected {
                 Some(Duration::ZERO)
             } else {
                 inner.raft_node.last_leader_contact().at.map(|at| at.elapsed())
@@ -147,7 +147,7 @@ impl Node {
                 .map(|(index, since)| (index, since.elapsed())),
             apply_wait_reason: inner.state.apply_wait.reason(),
             blocked_entry: inner.state.apply_wait.blocked_index(),
-            matched: membership::follower_match_indexes(&metrics, inner.peer.id),
+            matched: raft.match_indexes.iter().filter_map(named_match_index).collect(),
             health: inner.health.summary(inner.state.clocks.now_us()),
             clock_skews_us: inner.state.clocks.skews_us(),
             known_keys: *inner.state.known_keys.lock(),

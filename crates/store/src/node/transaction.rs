@@ -40,11 +40,12 @@ use sqlite::{CONFLICT_CODE, Fork, ForkError, ForkHandle, ForkOptions, ForkStatem
 use tokio::time::Instant;
 
 use crate::error::{Error, WriteOutcome};
+use crate::member::Leadership;
 use crate::node::maintenance::wait_for_transaction_pause;
 use crate::node::proposal_queue::{ActiveWrite, Completion, WriteOptions};
 use crate::node::write_lock::{RunningRequest, WriteLockGuard, busy_deadline};
 use crate::node::{Node, ReadRequest};
-use crate::raft::proposal::{COMMAND_BYTES_MAX, position};
+use crate::raft::proposal::COMMAND_BYTES_MAX;
 
 // Reasons why a transaction has ended. Each follows "transaction aborted: " in the error message.
 const REQUEST_CANCELED_REASON: &str = "a request in the transaction was canceled";
@@ -169,7 +170,7 @@ impl Node {
         Box::pin(async move {
             self.check_quarantine()?;
             if matches!(mode, TransactionMode::Write | TransactionMode::Deferred) {
-                self.inner.raft_node.ensure_elected()?;
+                self.inner.raft_node.require_leadership(Leadership::Elected)?;
             }
             let mut transaction = InteractiveTransaction {
                 node: self.clone(),
@@ -237,19 +238,6 @@ impl Node {
     /// Returns the maximum number of open transactions on this node.
     pub fn transactions_max(&self) -> usize {
         self.inner.config.transactions.open_max
-    }
-
-    /// Returns the current term if this node is the leader and has applied an entry from that term. Its database then
-    /// contains every acknowledged write, unless a newer leader exists that this node does not know about.
-    fn caught_up_leader_term(&self) -> Option<u64> {
-        let last_applied = self.inner.raft_node.with_metrics(|metrics| {
-            let last = position(metrics.last_applied.as_ref()?);
-            (self.inner.raft_node.is_elected(metrics) && last.term == metrics.current_term).then_some(last)
-        })?;
-        // During a quarantine and a resync, the database lags behind what Raft considers applied.
-        // It also lags while Raft has committed only part of a pending commit, which is harmless.
-        let last_pending = self.inner.executor.publisher.last_pending_index();
-        (self.applied().max(last_pending.unwrap_or(0)) >= last_applied.index).then_some(last_applied.term)
     }
 
     async fn open_fork(&self, options: ForkOptions) -> Result<Fork, Error> {
@@ -500,7 +488,7 @@ impl InteractiveTransaction {
         let phase = mem::replace(&mut self.phase, Phase::Ended(REQUEST_CANCELED_REASON.to_owned()));
         let deadline = Instant::now() + timeout;
         while let Some(index) = fork.unpublished_read_index() {
-            if fork.is_discarded() || !self.node.is_active_leader() || Instant::now() >= deadline {
+            if fork.is_discarded() || !self.node.is_leader(Leadership::Active) || Instant::now() >= deadline {
                 self.head_fork = None;
                 return Err(self.end_with_reason(UNREPLICATED_REASON));
             }
@@ -543,7 +531,7 @@ impl InteractiveTransaction {
     async fn acquire_write_lock(&mut self, deadline: Instant) -> Result<(), Error> {
         self.mode = TransactionMode::Write;
         let inner = &self.node.inner;
-        if inner.config.transactions.uses_write_lock && self.node.is_active_leader() {
+        if inner.config.transactions.uses_write_lock && self.node.is_leader(Leadership::Active) {
             let deadline = busy_deadline(self.busy_timeout_ms, deadline).unwrap_or(deadline);
             self.lock_guard = inner.write_lock.acquire(deadline).await;
             if self.lock_guard.is_none() {
@@ -571,7 +559,7 @@ impl InteractiveTransaction {
         // openraft can append and commit an entry between two updates of its metrics.
         let log_end = inner.log.status().last.map_or(0, |last| last.index);
         let mut unconfirmed_term = if options.starts_at_head {
-            self.node.caught_up_leader_term()
+            inner.raft_node.leader_term(Leadership::Current)
         } else {
             None
         };
@@ -790,7 +778,7 @@ impl InteractiveTransaction {
             .confirm_read(ReadRequest::new(ReadLevel::Linearizable, timeout))
             .await;
         let raft_node = &self.node.inner.raft_node;
-        let term = raft_node.with_metrics(|metrics| raft_node.is_elected(metrics).then_some(metrics.current_term));
+        let term = raft_node.leader_term(Leadership::Elected);
         if confirmed.is_ok() && term == unconfirmed_term {
             Ok(())
         } else {

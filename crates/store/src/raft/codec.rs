@@ -64,8 +64,11 @@ pub(crate) struct NodeMessage {
     pub cluster: u64,
 }
 
-impl From<&Vote> for VoteMessage {
-    fn from(vote: &Vote) -> Self {
+/// The same type as [`Vote`], whose name involves a private type and so cannot appear in these public conversions.
+type PlainVote = openraft::impls::Vote<LeaderId<u64, u64>>;
+
+impl From<&PlainVote> for VoteMessage {
+    fn from(vote: &PlainVote) -> Self {
         Self {
             term: vote.leader_id.term,
             node: vote.leader_id.voted_for,
@@ -74,7 +77,7 @@ impl From<&Vote> for VoteMessage {
     }
 }
 
-impl From<VoteMessage> for Vote {
+impl From<VoteMessage> for PlainVote {
     fn from(message: VoteMessage) -> Self {
         let leader_id = LeaderId {
             term: message.term,
@@ -93,12 +96,17 @@ pub(crate) fn encode_command(command: &Command) -> Bytes {
 }
 
 /// Returns the body of an entry's log record. A command reuses its existing encoding.
-pub(crate) fn encode_entry(entry: &RaftEntry) -> Bytes {
+pub(super) fn encode_entry(entry: &RaftEntry) -> Bytes {
     match &entry.payload {
         EntryPayload::Blank => Bytes::from_static(&[KIND_BLANK]),
         EntryPayload::Normal(proposal) => proposal.bytes().clone(),
-        EntryPayload::Membership(membership) => encode_body(KIND_MEMBERSHIP, &to_membership_message(membership, None)),
+        EntryPayload::Membership(membership) => encode_membership(membership),
     }
+}
+
+/// Encodes a membership as the body of a log record.
+pub(super) fn encode_membership(membership: &Membership) -> Bytes {
+    encode_body(KIND_MEMBERSHIP, &to_membership_message(membership, None))
 }
 
 /// Decodes an entry from its position and body.
@@ -106,7 +114,7 @@ pub(crate) fn encode_entry(entry: &RaftEntry) -> Bytes {
 /// # Errors
 ///
 /// Returns `InvalidData`, including the position, if the body is malformed or has an unknown kind.
-pub(crate) fn decode_entry(at: Position, mut bytes: Bytes) -> io::Result<RaftEntry> {
+pub(super) fn decode_entry(at: Position, mut bytes: Bytes) -> io::Result<RaftEntry> {
     let invalid = |what: String| {
         let text = format!("entry {} of term {}: {what}", at.index, at.term);
         io::Error::new(io::ErrorKind::InvalidData, text)
@@ -138,7 +146,7 @@ pub(crate) fn decode_entry(at: Position, mut bytes: Bytes) -> io::Result<RaftEnt
 }
 
 /// Decodes the entry at `at` if it is a membership entry, and returns `None` otherwise.
-pub(crate) fn decode_if_membership(at: Position, body: &Bytes) -> io::Result<Option<Membership>> {
+pub(super) fn decode_if_membership(at: Position, body: &Bytes) -> io::Result<Option<Membership>> {
     if body.first() != Some(&KIND_MEMBERSHIP) {
         return Ok(None);
     }
@@ -201,11 +209,16 @@ pub(crate) fn decode_timestamp(body: &[u8]) -> io::Result<Option<i64>> {
     Ok(write_us.or(transaction_us).or(load.map(|load| load.clock_us)))
 }
 
-pub(crate) fn encode_vote(vote: &Vote) -> Bytes {
+pub(super) fn encode_vote(vote: &Vote) -> Bytes {
     VoteMessage::from(vote).encode_to_vec().into()
 }
 
-pub(crate) fn decode_vote(bytes: &[u8]) -> io::Result<Vote> {
+/// Returns the term of an encoded vote.
+pub(crate) fn decode_vote_term(bytes: &[u8]) -> io::Result<u64> {
+    Ok(decode_vote(bytes)?.leader_id.term)
+}
+
+pub(super) fn decode_vote(bytes: &[u8]) -> io::Result<Vote> {
     VoteMessage::decode(bytes)
         .map(Vote::from)
         .map_err(|e| io::Error::new(io::ErrorKind::InvalidData, format!("could not decode vote: {e}")))
@@ -213,7 +226,7 @@ pub(crate) fn decode_vote(bytes: &[u8]) -> io::Result<Vote> {
 
 /// Converts a membership to its message. `at` is the position of its log entry, which is needed when the message is
 /// stored outside that entry.
-pub(crate) fn to_membership_message(membership: &Membership, at: Option<&LogId>) -> MembershipMessage {
+pub(super) fn to_membership_message(membership: &Membership, at: Option<&LogId>) -> MembershipMessage {
     let voter_sets = membership
         .get_joint_config()
         .iter()
@@ -239,12 +252,12 @@ pub(crate) fn to_membership_message(membership: &Membership, at: Option<&LogId>)
 }
 
 /// Encodes a membership and the position of its log entry, in the form that the state machine stores.
-pub(crate) fn encode_stored_membership(membership: &Membership, at: &LogId) -> Bytes {
+pub(super) fn encode_stored_membership(membership: &Membership, at: &LogId) -> Bytes {
     to_membership_message(membership, Some(at)).encode_to_vec().into()
 }
 
 /// Decodes the output of [`encode_stored_membership`].
-pub(crate) fn decode_stored_membership(bytes: &[u8]) -> io::Result<StoredMembership> {
+pub(super) fn decode_stored_membership(bytes: &[u8]) -> io::Result<StoredMembership> {
     let message = MembershipMessage::decode(bytes)
         .map_err(|e| io::Error::new(io::ErrorKind::InvalidData, format!("could not decode membership: {e}")))?;
     Ok(StoredMembership::new(

@@ -9,8 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::error::Error;
-use crate::member::Peer;
+use crate::member::{Leadership, Peer};
 use crate::raft::{RaftMetrics, RaftNode, membership};
 
 /// The last contact with a leader, and the commit index that leaders have reported.
@@ -59,8 +58,13 @@ impl RaftNode {
     }
 
     /// Returns the identity of [`Self::leader`], without checking that it is a member.
-    pub(crate) fn find_leader(&self, metrics: &RaftMetrics) -> Option<u64> {
-        if self.is_elected_with_quorum(metrics) {
+    pub(crate) fn leader_id(&self) -> Option<u64> {
+        self.with_metrics(|metrics| self.find_leader(metrics))
+    }
+
+    /// Like [`Self::leader_id`], for a caller that already has the `metrics`.
+    pub(super) fn find_leader(&self, metrics: &RaftMetrics) -> Option<u64> {
+        if self.has_leadership(metrics, Leadership::Active) {
             return Some(self.id.0);
         }
         let contact = self.last_leader_contact();
@@ -69,46 +73,6 @@ impl RaftNode {
         let is_alive = silence < self.timeouts.silence(Duration::ZERO)
             || silence < self.timeouts.silence(self.links.latency(contact.leader));
         (is_alive && contact.term >= metrics.current_term).then_some(contact.leader)
-    }
-
-    /// Returns whether [`Self::leader`] is this node, i.e. it is a member and [`Self::is_elected_with_quorum`] is true.
-    pub(crate) fn is_active_leader(&self) -> bool {
-        self.with_metrics(|metrics| {
-            let is_member = metrics.membership_config.membership().get_node(&self.id.0).is_some();
-            is_member && self.is_elected_with_quorum(metrics)
-        })
-    }
-
-    /// Returns whether this node was elected, has not stepped down, and knows of no newer leader.
-    pub(crate) fn is_elected(&self, metrics: &RaftMetrics) -> bool {
-        membership::is_openraft_leader(metrics) && metrics.current_term > self.ended_term.load(Ordering::Relaxed)
-    }
-
-    /// Returns whether this node is elected, and a quorum has recently responded to it.
-    pub(super) fn is_elected_with_quorum(&self, metrics: &RaftMetrics) -> bool {
-        let has_quorum_contact = || {
-            // A heartbeat is acknowledged only after the follower's pending fsync, so on slow disks the keepalives count
-            // too. They count only after the first heartbeat, before which openraft rejects writes.
-            let Some(sent_at) = &metrics.last_quorum_acked else {
-                return false;
-            };
-            openraft::Instant::elapsed(&**sent_at) < self.timeouts.silence(Duration::ZERO)
-                || self.last_leader_contact().quorum_until > Some((metrics.current_term, Instant::now()))
-        };
-        self.is_elected(metrics) && (membership::is_only_voter(metrics) || has_quorum_contact())
-    }
-
-    /// Returns true if this node is the leader, and false if another node is.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::NotLeader`] if no leader is known.
-    pub(crate) fn check_leadership(&self) -> Result<bool, Error> {
-        if self.is_active_leader() {
-            return Ok(true);
-        }
-        let leader = self.leader().ok_or(Error::NotLeader { leader: None })?;
-        Ok(leader.id == self.id)
     }
 
     /// Returns whether any node, including this one, was recently an active leader, or a leader is being elected. If
@@ -124,7 +88,7 @@ impl RaftNode {
     /// Records the current time as the last time that this node was the leader and in contact with a quorum, if that is
     /// the case now. Called periodically.
     pub(crate) fn record_leadership(&self) {
-        if self.with_metrics(|metrics| self.is_elected_with_quorum(metrics)) {
+        if self.is_leader(Leadership::Active) {
             self.leader_contact.lock().last_led_at = Some(Instant::now());
         }
     }

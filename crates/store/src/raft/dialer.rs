@@ -95,7 +95,7 @@ pub(crate) struct AddressBook(RwLock<BTreeMap<u64, String>>);
 
 impl AddressBook {
     /// Replaces all addresses with the addresses in `membership`.
-    pub(crate) fn update(&self, membership: &Membership) {
+    pub(super) fn update(&self, membership: &Membership) {
         let addresses = membership.nodes().map(|(id, record)| (*id, record.address.clone()));
         *self.0.write() = addresses.collect();
     }

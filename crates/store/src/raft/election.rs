@@ -31,12 +31,14 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
 use tracing::{debug, warn};
 
-use crate::member::Peer;
+use crate::member::{Leadership, Peer};
 use crate::raft::codec::VoteMessage;
 use crate::raft::log_storage::SavedVote;
 use crate::raft::messages::{self, ControlRequestKind, ControlResponseKind, VoteRequestMessage, VoteResponseMessage};
 use crate::raft::proposal::{TypeConfig, log_id};
-use crate::raft::{RaftMetrics, RaftNode, RaftStopped, ServerMetricsWatcher, heartbeats, membership};
+use crate::raft::{
+    ClusterMembership, RaftMetrics, RaftNode, RaftStopped, ServerMetricsWatcher, heartbeats, membership,
+};
 
 /// The candidate in a vote that only raises the term. No node has this identity.
 const NO_CANDIDATE: u64 = 0;
@@ -227,7 +229,7 @@ impl RaftNode {
 
     /// Returns whether this node is the leader, or its leader's lease is valid.
     fn has_live_leader(&self) -> bool {
-        self.with_metrics(|metrics| self.is_elected(metrics)) || self.lease_end() > Some(Instant::now())
+        self.is_leader(Leadership::Elected) || self.lease_end() > Some(Instant::now())
     }
 
     /// Returns when the election in which this node last voted should be over. The other nodes need up to three more
@@ -270,9 +272,10 @@ impl RaftNode {
         let mut responses: FuturesUnordered<_> = self.other_voters().into_iter().map(ask).collect();
         // Do not wait long for an unreachable voter, because a voter that has denied the pre-vote may soon grant it.
         let deadline = Instant::now() + self.timeouts.lease(2 * self.voter_latency());
+        let voters = ClusterMembership(metrics.membership_config.clone());
         let mut granted = BTreeSet::from([self.id.0]);
         let mut term = metrics.current_term;
-        while !membership::is_quorum(&metrics, |id| granted.contains(&id)) {
+        while !voters.is_quorum(|id| granted.contains(&id)) {
             match timeout_at(deadline, responses.next()).await.ok()?? {
                 (voter, Ok(ControlResponseKind::Vote(response))) if response.granted => {
                     self.check_term(response.vote.as_ref()).ok()?;

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::events::{Event, EventKind};
+use crate::member::Leadership;
 use crate::raft::messages::KeepaliveRequest;
 use crate::raft::transfer::TransferOrigin;
 use crate::raft::{RaftMetrics, RaftNode, RaftStopped, ServerMetricsWatcher, membership};
@@ -68,7 +69,7 @@ pub(super) async fn lead(node: &RaftNode, changes: &mut ServerMetricsWatcher) ->
             record_step_down(node, &metrics, reason);
             node.ended_term.fetch_max(timer.term, Ordering::Relaxed);
         }
-        if !node.is_elected(&metrics) {
+        if !node.has_leadership(&metrics, Leadership::Elected) {
             // Raft has no message for stepping down, but a vote in a later term has that effect.
             node.abstain(timer.term + 1).await?;
             let has_moved_on = |metrics: &RaftMetrics| (metrics.current_term > timer.term).then_some(());
@@ -142,7 +143,7 @@ impl LeaderTimer<'_> {
             return false;
         }
         let contact_until = |earliest: Option<Instant>| {
-            membership::quorum_value(metrics, |id| {
+            membership::quorum_value(metrics.membership_config.membership(), |id| {
                 let link = self.node.links.find(id);
                 let acknowledged_at = match &link {
                     _ if id == metrics.id => Some(now),

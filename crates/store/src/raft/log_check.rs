@@ -66,7 +66,7 @@ impl<L: LogView> LogConsistencyCheck<L> {
     /// # Errors
     ///
     /// Returns a message that describes the missing or conflicting entries, and how to recover.
-    pub(crate) fn check(&self, request: &AppendRequest, acknowledged: u64, applied: u64) -> Result<(), String> {
+    pub(super) fn check(&self, request: &AppendRequest, acknowledged: u64, applied: u64) -> Result<(), String> {
         let term = request.vote.leader_id.term;
         self.startup_extent.check(term, acknowledged)?;
         // Read the log's status before its entries. An uncommitted entry can be replaced, and its replacement

@@ -31,8 +31,9 @@ use crate::apply::LastApplied;
 use crate::apply::thread::Executor;
 use crate::member::NodeId;
 use crate::metrics::StoreMetrics;
+use crate::raft::ClusterMembership;
 use crate::raft::codec::{self, VoteMessage};
-use crate::raft::proposal::{EntryPayload, LogId, Membership, RaftEntry, TypeConfig, Vote, log_id, position};
+use crate::raft::proposal::{EntryPayload, LogId, RaftEntry, StoredMembership, TypeConfig, Vote, log_id, position};
 
 /// Maximum size of the entries in one append request. It is large enough to amortize a system call, and small enough
 /// not to delay the next frame.
@@ -109,6 +110,11 @@ impl LogStorage {
         status.last.or(status.purged)
     }
 
+    /// Returns the position of the entry at `index`, if it is in the log or is the last purged entry.
+    pub(super) fn position_at(&self, index: u64) -> Option<Position> {
+        self.log.position_at(index)
+    }
+
     /// Returns a receiver that is notified whenever entries have been appended or fsynced.
     pub(crate) fn subscribe(&self) -> watch::Receiver<()> {
         self.progress.subscribe()
@@ -136,7 +142,7 @@ impl LogStorage {
     }
 
     /// Returns the latest membership, given the database's `applied` state. See [`last_membership`].
-    pub(crate) fn last_membership(&self, applied: &LastApplied) -> io::Result<Option<Membership>> {
+    pub(crate) fn last_membership(&self, applied: &LastApplied) -> io::Result<Option<ClusterMembership>> {
         last_membership(&self.log, applied)
     }
 
@@ -147,7 +153,7 @@ impl LogStorage {
 
     /// Reads entries from `start..end` with a total size of up to about `bytes_max`. Returns at least one entry,
     /// regardless of its size, if the log has any in that range.
-    pub(crate) fn read_entries(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<RaftEntry>> {
+    pub(super) fn read_entries(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<RaftEntry>> {
         if start >= end {
             return Ok(Vec::new());
         }
@@ -388,18 +394,17 @@ pub(crate) async fn append(log: &Log, record: LogRecord) -> io::Result<()> {
 
 /// Returns the term of the stored vote, or 0 if there is none.
 pub(crate) fn voted_term(state: &raft_log::LogStatus) -> io::Result<u64> {
-    let vote = state.vote.as_ref().map(|bytes| codec::decode_vote(bytes)).transpose()?;
-    Ok(vote.map_or(0, |vote| vote.leader_id.term))
+    state.vote.as_deref().map_or(Ok(0), codec::decode_vote_term)
 }
 
 /// Returns a node's latest membership, committed or not. This is the last membership among the unapplied log entries
 /// or, if there is none, the last applied membership.
-pub(crate) fn last_membership(log: &Log, applied: &LastApplied) -> io::Result<Option<Membership>> {
-    let stored = applied
+pub(crate) fn last_membership(log: &Log, applied: &LastApplied) -> io::Result<Option<ClusterMembership>> {
+    let mut found = applied
         .membership
-        .as_ref()
-        .map(|bytes| codec::decode_stored_membership(bytes));
-    let mut found = stored.transpose()?.map(|stored| stored.membership().clone());
+        .as_deref()
+        .map(ClusterMembership::decode)
+        .transpose()?;
     let state = log.status();
     // A node that has applied nothing must scan from index 0, because the log's first entry is the initial membership.
     let after = |at: Option<Position>| at.map_or(0, |at| at.index + 1);
@@ -410,7 +415,10 @@ pub(crate) fn last_membership(log: &Log, applied: &LastApplied) -> io::Result<Op
         let Some(last) = records.last() else { break };
         next = last.position.index + 1;
         for record in &records {
-            found = codec::decode_if_membership(record.position, &record.bytes)?.or(found);
+            if let Some(membership) = codec::decode_if_membership(record.position, &record.bytes)? {
+                let stored = StoredMembership::new(Some(log_id(record.position)), membership);
+                found = Some(ClusterMembership(Arc::new(stored)));
+            }
         }
     }
     Ok(found)
@@ -491,7 +499,7 @@ impl Default for CacheState {
 
 impl EntryCache {
     /// Adds entries that were just appended to the log. Clears the cache first if they are not contiguous with it.
-    pub(crate) fn push(&self, entries: impl IntoIterator<Item = RaftEntry>) {
+    pub(super) fn push(&self, entries: impl IntoIterator<Item = RaftEntry>) {
         let mut state = self.state.lock();
         for entry in entries {
             let is_contiguous = state
@@ -531,7 +539,7 @@ impl EntryCache {
 
     /// Removes the entries up to and including `through`. Clears the whole cache if the cached entry at that index has
     /// a different term.
-    pub(crate) fn purge(&self, through: &LogId) {
+    pub(super) fn purge(&self, through: &LogId) {
         let mut state = self.state.lock();
         let mut has_conflict = false;
         while state
@@ -548,7 +556,7 @@ impl EntryCache {
 
     /// Returns entries from `start..end` with a total size of up to about `bytes_max`, but at least one entry. Returns
     /// `None` if the entry at `start` is not cached.
-    pub(crate) fn read(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<RaftEntry>> {
+    pub(super) fn read(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<RaftEntry>> {
         let state = self.state.lock();
         let first = state.entries.front()?.log_id.index;
         let offset = usize::try_from(start.checked_sub(first)?).ok()?;

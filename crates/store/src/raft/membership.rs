@@ -24,8 +24,7 @@ use tracing::{info, warn};
 
 use crate::config::ReapTimeouts;
 use crate::error::Error;
-use crate::member::{AddMemberOutcome, ClusterMember, NodeId, Peer, RemovalPolicy};
-use crate::raft::link::PeerLinks;
+use crate::member::{AddMemberOutcome, ClusterMember, Leadership, NodeId, Peer, RemovalPolicy};
 use crate::raft::proposal::{MemberRecord, Membership, TypeConfig};
 use crate::raft::{Raft, RaftMetrics, RaftNode, control, convert_write_error};
 
@@ -202,7 +201,7 @@ impl RaftNode {
         let Some(record) = membership.get_node(&id) else {
             return Ok(());
         };
-        info!(node = describe_member(&metrics, id), "removing node");
+        info!(node = self.membership().describe_member(id), "removing node");
         if !voters.contains(&id) {
             return self
                 .change_membership(ChangeMembers::RemoveNodes(BTreeSet::from([id])))
@@ -251,7 +250,7 @@ impl RaftNode {
             if !control::wait_for_peer_to_apply(self, &candidate, last.unwrap_or(0)).await {
                 return;
             }
-            info!(node = describe_member(&metrics, id), "promoting node to voter");
+            info!(node = self.membership().describe_member(id), "promoting node to voter");
             let promotion = ChangeMembers::AddVoterIds(BTreeSet::from([id]));
             if let Err(error) = self.change_membership(promotion).await {
                 warn!(%error, "could not promote node, will retry");
@@ -290,36 +289,37 @@ impl RaftNode {
         })
     }
 
-    /// Returns [`Error::NotLeader`] unless this node was elected and knows of no newer leader. Unlike
-    /// [`Self::ensure_active_leader`], this does not require recent contact with a quorum. The check is cheap enough to run
-    /// for every request.
-    pub(crate) fn ensure_elected(&self) -> Result<(), Error> {
-        if self.with_metrics(|metrics| self.is_elected(metrics)) {
-            return Ok(());
-        }
-        Err(Error::NotLeader { leader: self.leader() })
+    /// Returns openraft's metrics if this node is an active leader, or [`Error::NotLeader`] otherwise.
+    fn leader_metrics(&self) -> Result<RaftMetrics, Error> {
+        self.require_leadership(Leadership::Active)?;
+        Ok(self.metrics())
     }
 
-    /// Returns [`Error::NotLeader`] unless this node is the leader and has had recent contact with a quorum. Reads at
-    /// consistency level `weak` require this check.
-    pub(crate) fn ensure_active_leader(&self) -> Result<(), Error> {
-        if self.check_leadership()? {
-            return Ok(());
+    /// Returns the name of a member that has been unreachable for too long (`-raft-reap-node-timeout` and related
+    /// flags) and is safe to remove. `downtime` returns how long a member has been unreachable for this leader.
+    ///
+    /// A voter is removed only if at least [`VOTERS_AFTER_REAP_MIN`] voters remain and a quorum of them is reachable, so
+    /// a leader without a quorum removes no voters.
+    pub(crate) fn find_member_to_reap(
+        &self,
+        timeouts: ReapTimeouts,
+        downtime: impl Fn(u64) -> Duration,
+    ) -> Option<String> {
+        if timeouts == ReapTimeouts::default() || !self.is_leader(Leadership::Elected) {
+            return None;
         }
-        Err(Error::NotLeader { leader: self.leader() })
+        let to_liveness = |member: ClusterMember| MemberLiveness {
+            counts_for_quorum: member.is_active_voter(),
+            is_voter: member.voter,
+            is_reachable: member.peer.id == self.id || self.links.is_reachable(member.peer.id.0),
+            since_contact: downtime(member.peer.id.0),
+            name: member.peer.name,
+        };
+        let members: Vec<MemberLiveness> = self.membership().members().into_iter().map(to_liveness).collect();
+        choose_member_to_reap(&members, timeouts)
     }
 
-    /// Returns openraft's metrics if this node is the leader and has had recent contact with a quorum, or
-    /// [`Error::NotLeader`] otherwise.
-    pub(super) fn leader_metrics(&self) -> Result<RaftMetrics, Error> {
-        let metrics = self.metrics();
-        if self.is_elected_with_quorum(&metrics) {
-            return Ok(metrics);
-        }
-        Err(Error::NotLeader { leader: self.leader() })
-    }
-
-    /// Removes the unreachable member `name`, which was chosen by [`find_member_to_reap`].
+    /// Removes the unreachable member `name`, which was chosen by [`Self::find_member_to_reap`].
     pub(crate) async fn reap_member(&self, name: &str) {
         let metrics = &self.state.metrics;
         match self.remove_member(name, RemovalPolicy::PreserveQuorum).await {
@@ -381,7 +381,7 @@ async fn change_membership_under_lock(
 }
 
 /// Explains to an operator why openraft rejected a membership change.
-pub(crate) fn describe_rejection(error: &ChangeMembershipErrorOf<TypeConfig>) -> String {
+pub(super) fn describe_rejection(error: &ChangeMembershipErrorOf<TypeConfig>) -> String {
     let text = match error {
         ChangeMembershipError::InProgress(_) | ChangeMembershipError::UncommittedLeaderLog(_) => {
             "another membership change is still in progress; try again"
@@ -400,7 +400,7 @@ pub(crate) fn describe_rejection(error: &ChangeMembershipErrorOf<TypeConfig>) ->
 }
 
 /// Returns the members, sorted by name.
-pub(crate) fn members(membership: &Membership) -> Vec<ClusterMember> {
+pub(super) fn members(membership: &Membership) -> Vec<ClusterMember> {
     let voters: BTreeSet<u64> = membership.voter_ids().collect();
     let mut members: Vec<ClusterMember> = membership
         .nodes()
@@ -418,7 +418,7 @@ pub(crate) fn members(membership: &Membership) -> Vec<ClusterMember> {
 ///
 /// `cluster` is the random cluster ID. A cluster that is bootstrapped from the data of an earlier cluster gets a new
 /// ID, and therefore rejects the earlier cluster's nodes.
-pub(crate) fn initial_members(voters: Vec<Peer>, cluster: u64) -> BTreeMap<u64, MemberRecord> {
+pub(super) fn initial_members(voters: Vec<Peer>, cluster: u64) -> BTreeMap<u64, MemberRecord> {
     let record = |peer: Peer| {
         let record = MemberRecord {
             name: peer.name,
@@ -432,29 +432,12 @@ pub(crate) fn initial_members(voters: Vec<Peer>, cluster: u64) -> BTreeMap<u64, 
 }
 
 /// Returns the cluster ID, or 0 if the membership is empty.
-pub(crate) fn cluster_id(membership: &Membership) -> u64 {
+pub(super) fn cluster_id(membership: &Membership) -> u64 {
     membership.nodes().next().map_or(0, |(_, record)| record.cluster)
 }
 
-/// Returns each follower's name and match index, if known. The result is empty unless `me` is the leader.
-pub(crate) fn follower_match_indexes(metrics: &RaftMetrics, me: NodeId) -> Vec<(String, Option<u64>)> {
-    let name = |id: u64| {
-        let mut nodes = metrics.membership_config.membership().nodes();
-        nodes
-            .find(|(known, _)| **known == id)
-            .map(|(_, record)| record.name.clone())
-    };
-    metrics
-        .replication
-        .iter()
-        .flatten()
-        .filter(|(id, _)| **id != me.0)
-        .filter_map(|(id, at)| Some((name(*id)?, at.as_ref().map(|at| at.index))))
-        .collect()
-}
-
 /// Builds a [`Peer`] from a member's ID and membership record.
-pub(crate) fn peer(id: u64, record: &MemberRecord) -> Peer {
+pub(super) fn peer(id: u64, record: &MemberRecord) -> Peer {
     Peer {
         id: NodeId(id),
         name: record.name.clone(),
@@ -462,51 +445,35 @@ pub(crate) fn peer(id: u64, record: &MemberRecord) -> Peer {
     }
 }
 
-/// Describes a member for log messages, e.g. `n2 at db2:4002`.
-pub(crate) fn describe_member(metrics: &RaftMetrics, id: u64) -> String {
-    let record = metrics.membership_config.membership().get_node(&id);
-    record.map_or_else(|| "a non-member node".to_owned(), |record| peer(id, record).to_string())
-}
-
-/// Returns whether openraft considers this node the leader. See also [`RaftNode::is_elected`].
+/// Returns whether openraft considers this node the leader. That is less than [`Leadership::Elected`].
 ///
 /// openraft still reports a node as its own leader after the node was removed or shut down, so this function also
 /// checks that the node's Raft role (openraft's server state) is leader.
-pub(crate) fn is_openraft_leader(metrics: &RaftMetrics) -> bool {
+pub(super) fn is_openraft_leader(metrics: &RaftMetrics) -> bool {
     metrics.current_leader == Some(metrics.id) && metrics.state == ServerState::Leader
 }
 
 /// Returns whether there are no voters other than this node.
-pub(crate) fn is_only_voter(metrics: &RaftMetrics) -> bool {
+pub(super) fn is_only_voter(metrics: &RaftMetrics) -> bool {
     // This runs for every request, so avoid `voter_ids`, which allocates a set.
     let configs = metrics.membership_config.membership().get_joint_config();
     configs.iter().flatten().all(|id| *id == metrics.id)
 }
 
 /// Returns the highest value that a quorum of voters has reached, or `None` if there are no voters.
-pub(crate) fn quorum_value<T: Ord>(metrics: &RaftMetrics, value_of: impl Fn(u64) -> T) -> Option<T> {
+pub(super) fn quorum_value<T: Ord>(membership: &Membership, value_of: impl Fn(u64) -> T) -> Option<T> {
     let reached_by_majority = |voters: &BTreeSet<u64>| {
         let mut values: Vec<T> = voters.iter().map(|id| value_of(*id)).collect();
         values.sort_unstable();
         values.into_iter().rev().nth(voters.len() / 2)
     };
-    let configs = metrics.membership_config.membership().get_joint_config();
+    let configs = membership.get_joint_config();
     configs.iter().map(reached_by_majority).min().flatten()
-}
-
-/// Returns whether the voters for which `counts` returns true form a quorum.
-pub(crate) fn is_quorum(metrics: &RaftMetrics, counts: impl Fn(u64) -> bool) -> bool {
-    quorum_value(metrics, counts) == Some(true)
-}
-
-/// Returns whether there is a voter other than `me`.
-pub(crate) fn has_other_voters(membership: &Membership, me: NodeId) -> bool {
-    membership.voter_ids().any(|voter| voter != me.0)
 }
 
 /// Returns the leader according to openraft's metrics. Returns `None` if the metrics name this node but [`is_openraft_leader`]
 /// is false.
-pub(crate) fn leader(metrics: &RaftMetrics) -> Option<Peer> {
+pub(super) fn leader(metrics: &RaftMetrics) -> Option<Peer> {
     let id = metrics.current_leader?;
     if id == metrics.id && !is_openraft_leader(metrics) {
         return None;
@@ -516,20 +483,20 @@ pub(crate) fn leader(metrics: &RaftMetrics) -> Option<Peer> {
 }
 
 /// Returns the index through which a node's log is known to match the leader's.
-pub(crate) fn match_index(metrics: &RaftMetrics, id: u64) -> Option<u64> {
+pub(super) fn match_index(metrics: &RaftMetrics, id: u64) -> Option<u64> {
     let replication = metrics.replication.as_ref()?;
     replication.get(&id)?.as_ref().map(|at| at.index)
 }
 
 /// Returns whether this node is a voter in the latest membership in its log, committed or not. Only such a node may
 /// request a membership change from openraft.
-pub(crate) fn may_change_membership(metrics: &RaftMetrics) -> bool {
+pub(super) fn may_change_membership(metrics: &RaftMetrics) -> bool {
     let membership = metrics.membership_config.membership();
     membership.voter_ids().any(|id| id == metrics.id)
 }
 
 /// Returns whether this node is in the committed membership and, if it is configured as a voter, has been promoted.
-pub(crate) fn has_joined(metrics: &RaftMetrics) -> bool {
+pub(super) fn has_joined(metrics: &RaftMetrics) -> bool {
     let membership = metrics.committed_membership_config.membership();
     let is_voter = || {
         membership
@@ -543,7 +510,7 @@ pub(crate) fn has_joined(metrics: &RaftMetrics) -> bool {
 }
 
 /// Returns whether a committed membership change has removed this node.
-pub(crate) fn is_removed(metrics: &RaftMetrics) -> bool {
+pub(super) fn is_removed(metrics: &RaftMetrics) -> bool {
     let membership = metrics.committed_membership_config.membership();
     membership.nodes().next().is_some() && membership.get_node(&metrics.id).is_none()
 }
@@ -559,14 +526,6 @@ fn remaining_voter_status(metrics: &RaftMetrics, id: u64, has_responded: impl Fn
     (remaining.len(), unreachable.filter_map(name).collect())
 }
 
-/// Returns whether this node is the leader and a learner is awaiting promotion.
-pub(crate) fn is_membership_changing(metrics: &RaftMetrics) -> bool {
-    let membership = metrics.membership_config.membership();
-    let voters: BTreeSet<u64> = membership.voter_ids().collect();
-    let mut nodes = membership.nodes();
-    is_openraft_leader(metrics) && nodes.any(|(id, record)| record.voter && !voters.contains(id))
-}
-
 /// Returns whether this node (`me`) is the leader and its address or name differs from its membership record. This
 /// happens when a cluster's only voter is restarted with a new address or node ID.
 fn has_address_or_name_changed(metrics: &RaftMetrics, me: &Peer) -> bool {
@@ -576,7 +535,7 @@ fn has_address_or_name_changed(metrics: &RaftMetrics, me: &Peer) -> bool {
 
 /// Returns a learner that is awaiting promotion, has caught up and is reachable. Promoting an unreachable node could
 /// cause quorum loss.
-pub(crate) fn find_promotable_learner(metrics: &RaftMetrics, is_reachable: impl Fn(u64) -> bool) -> Option<u64> {
+pub(super) fn find_promotable_learner(metrics: &RaftMetrics, is_reachable: impl Fn(u64) -> bool) -> Option<u64> {
     let membership = metrics.membership_config.membership();
     let voters: BTreeSet<u64> = membership.voter_ids().collect();
     let last = metrics.last_log_index.unwrap_or(0);
@@ -586,37 +545,6 @@ pub(crate) fn find_promotable_learner(metrics: &RaftMetrics, is_reachable: impl 
         .filter(|(id, _)| match_index(metrics, **id).is_some_and(|at| at + PROMOTION_LAG_MAX >= last))
         .find(|(id, _)| is_reachable(**id))
         .map(|(id, _)| *id)
-}
-
-/// Returns the name of a member that has been unreachable for too long (`-raft-reap-node-timeout` and related flags)
-/// and is safe to remove. `leader_for` is how long this node has been the leader.
-///
-/// A voter is removed only if at least [`VOTERS_AFTER_REAP_MIN`] voters remain and a quorum of them is reachable, so a
-/// leader without a quorum removes no voters. Only the time since the election counts as downtime, so a leader that was
-/// only just elected removes no members.
-pub(crate) fn find_member_to_reap(
-    metrics: &RaftMetrics,
-    links: &PeerLinks,
-    timeouts: ReapTimeouts,
-    leader_for: Duration,
-) -> Option<String> {
-    if timeouts == ReapTimeouts::default() || !is_openraft_leader(metrics) {
-        return None;
-    }
-    let config = metrics.membership_config.membership();
-    let voters: BTreeSet<u64> = config.voter_ids().collect();
-    let since_contact = |id: u64| {
-        let since_response = links.find(id).map(|link| link.status.time_since_response());
-        since_response.unwrap_or_default().min(leader_for)
-    };
-    let liveness = config.nodes().map(|(id, record)| MemberLiveness {
-        name: record.name.clone(),
-        counts_for_quorum: voters.contains(id),
-        is_voter: record.voter,
-        is_reachable: *id == metrics.id || links.is_reachable(*id),
-        since_contact: since_contact(*id),
-    });
-    choose_member_to_reap(&liveness.collect::<Vec<_>>(), timeouts)
 }
 
 /// A member's role and liveness, as seen by the leader.

@@ -465,7 +465,7 @@ pub(crate) fn decode_frame<M: Message + Default>(frame: Bytes) -> io::Result<M> 
 }
 
 /// Returns a message's mandatory vote, or `InvalidData` if it is missing.
-pub(crate) fn required_vote(vote: Option<VoteMessage>) -> io::Result<Vote> {
+pub(super) fn required_vote(vote: Option<VoteMessage>) -> io::Result<Vote> {
     vote.map(Vote::from)
         .ok_or_else(|| invalid_data("Raft message is missing the vote field"))
 }
@@ -581,7 +581,7 @@ impl From<&AppendResult> for AppendResponse {
 }
 
 /// Converts a response back to openraft's result. Returns `InvalidData` if the response is incomplete.
-pub(crate) fn to_append_result(message: AppendResponse) -> io::Result<AppendResult> {
+pub(super) fn to_append_result(message: AppendResponse) -> io::Result<AppendResult> {
     Ok(match message.kind() {
         AppendResponseKind::Success => Ok(message.position.map(log_id)),
         AppendResponseKind::Conflict => {

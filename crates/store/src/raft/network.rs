@@ -335,7 +335,7 @@ pub(crate) struct AppendPipeline {
 
 impl AppendPipeline {
     /// Starts a task that sends the requests of `input`. An error in `input` fails the pipeline.
-    pub(crate) fn start<S>(follower: FollowerProgress, input: S, duplex: Duplex) -> Self
+    pub(super) fn start<S>(follower: FollowerProgress, input: S, duplex: Duplex) -> Self
     where
         S: Stream<Item = io::Result<AppendRequest>> + OptionalSend + Unpin + 'static,
     {
@@ -361,7 +361,7 @@ impl AppendPipeline {
     }
 
     /// Returns the next response, or `None` once the input is exhausted and all responses have arrived.
-    pub(crate) async fn next(&mut self) -> Option<Result<AppendResult, RpcError>> {
+    pub(super) async fn next(&mut self) -> Option<Result<AppendResult, RpcError>> {
         if self.failed {
             return None;
         }
@@ -420,7 +420,7 @@ impl AppendPipeline {
 
 /// Identifies the follower at the other end of a pipeline, and refers to the shared state in which the follower's
 /// acknowledgments are recorded.
-pub(crate) struct FollowerProgress {
+pub(super) struct FollowerProgress {
     pub id: u64,
     /// The term in which this node is the follower's leader.
     pub term: u64,

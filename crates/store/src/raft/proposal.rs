@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use crate::raft::codec;
 use crate::raft::runtime::BatchingRuntime;
 
-pub(crate) use openraft::EntryPayload;
+pub(super) use openraft::EntryPayload;
 
 /// Maximum [`Proposal::size`]. A limit is needed because an entry is always read, sent and applied as a whole.
 pub(crate) const COMMAND_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -119,7 +119,7 @@ impl fmt::Display for ProposalReply {
 
 /// The description of a member that is stored in each membership entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct MemberRecord {
+pub(super) struct MemberRecord {
     /// The user-assigned node ID.
     pub name: String,
     /// The advertised inter-node address.
@@ -135,7 +135,7 @@ pub(crate) struct MemberRecord {
 /// With the standard leader ID, a log ID contains only a term and an index. Log IDs are therefore `Copy`, and ordered
 /// by term and then index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct TypeConfig;
+pub(super) struct TypeConfig;
 
 impl openraft::RaftTypeConfig for TypeConfig {
     type D = Proposal;
@@ -161,18 +161,18 @@ impl openraft::RaftTypeConfig for TypeConfig {
     type ErrorSource = openraft::impls::BoxedErrorSource;
 }
 
-pub(crate) type LogId = openraft::type_config::alias::LogIdOf<TypeConfig>;
-pub(crate) type Vote = openraft::type_config::alias::VoteOf<TypeConfig>;
-pub(crate) type RaftEntry = openraft::type_config::alias::EntryOf<TypeConfig>;
-pub(crate) type Membership = openraft::Membership<u64, MemberRecord>;
-pub(crate) type StoredMembership = openraft::type_config::alias::StoredMembershipOf<TypeConfig>;
-pub(crate) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<TypeConfig>;
-pub(crate) type AppendRequest = openraft::raft::AppendEntriesRequest<TypeConfig>;
-pub(crate) type AppendResult = openraft::raft::AppendResult<TypeConfig>;
-pub(crate) type Responder = ApplyResponder<TypeConfig>;
+pub(super) type LogId = openraft::type_config::alias::LogIdOf<TypeConfig>;
+pub(super) type Vote = openraft::type_config::alias::VoteOf<TypeConfig>;
+pub(super) type RaftEntry = openraft::type_config::alias::EntryOf<TypeConfig>;
+pub(super) type Membership = openraft::Membership<u64, MemberRecord>;
+pub(super) type StoredMembership = openraft::type_config::alias::StoredMembershipOf<TypeConfig>;
+pub(super) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<TypeConfig>;
+pub(super) type AppendRequest = openraft::raft::AppendEntriesRequest<TypeConfig>;
+pub(super) type AppendResult = openraft::raft::AppendResult<TypeConfig>;
+pub(super) type Responder = ApplyResponder<TypeConfig>;
 
 /// Converts a position to an openraft log ID.
-pub(crate) fn log_id(position: Position) -> LogId {
+pub(super) fn log_id(position: Position) -> LogId {
     LogId {
         leader_id: position.term.into(),
         index: position.index,
@@ -180,7 +180,7 @@ pub(crate) fn log_id(position: Position) -> LogId {
 }
 
 /// Converts an openraft log ID to a position.
-pub(crate) fn position(log_id: &LogId) -> Position {
+pub(super) fn position(log_id: &LogId) -> Position {
     Position {
         term: log_id.leader_id.term,
         index: log_id.index,

@@ -41,7 +41,7 @@ use tracing::{info, warn};
 
 use crate::database::Databases;
 use crate::error::{Error, error_chain};
-use crate::member::{NodeId, Peer};
+use crate::member::{Leadership, NodeId, Peer};
 use crate::metrics::jobs::{Job, JobKind, JobPhase};
 use crate::raft::codec::{self, VoteMessage};
 use crate::raft::messages::{self, BulkFrameKind, ResyncRequest, SnapshotHeader};
@@ -61,7 +61,7 @@ pub(crate) enum SnapshotData {
     Received(PendingGeneration),
 }
 
-pub(crate) type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotData>;
+pub(super) type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotData>;
 
 /// Converts snapshot data to a generation that can be installed, copying the database if it is local.
 pub(crate) fn into_generation(data: SnapshotData, databases: &Databases) -> Result<PendingGeneration, Error> {
@@ -311,7 +311,7 @@ fn check_resync_source(raft_node: &RaftNode, request: ResyncRequest) -> io::Resu
     if raft_node.health.is_quarantined() {
         return Err(io::Error::other("the source node is also in quarantine"));
     }
-    if !raft_node.is_active_leader() {
+    if !raft_node.is_leader(Leadership::Active) {
         return Err(io::Error::other("the source node is not the leader"));
     }
     let applied = *raft_node.state.applied.borrow();

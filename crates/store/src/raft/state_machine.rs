@@ -43,13 +43,13 @@ use crate::error::error_chain;
 use crate::health::ReplicaHealth;
 use crate::health::verification::scan;
 use crate::member::NodeId;
+use crate::raft::codec;
 use crate::raft::log_storage::LogStorage;
 use crate::raft::proposal::{
     LogId, ProposalReply, RaftEntry, Responder, SnapshotMeta, StoredMembership, TypeConfig, log_id, position,
 };
 use crate::raft::snapshot::outgoing::OutgoingTransfers;
 use crate::raft::snapshot::{self, Snapshot, SnapshotData};
-use crate::raft::{codec, membership};
 use crate::state::{ApplyRetryMode, NodeState, RetryBackoff};
 
 /// Maximum number of entries per SQLite transaction. Larger batches were slower in benchmarks, because each entry needs
@@ -61,7 +61,7 @@ pub(crate) const BATCH_ENTRIES_MAX: usize = 128;
 pub(crate) const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// openraft's state machine on this node.
-pub(crate) struct StateMachine {
+pub(super) struct StateMachine {
     executor: Executor,
     databases: Arc<Databases>,
     state: Arc<NodeState>,
@@ -300,7 +300,7 @@ impl StateMachine {
         // Use the latest membership in the log. The failed entry may be an old one that is being replayed, so the
         // membership at that entry may be out of date.
         let last = self.entry_source.log.last_membership(applied).unwrap_or_default();
-        let has_other_voters = last.is_some_and(|last| membership::has_other_voters(&last, self.entry_source.id));
+        let has_other_voters = last.is_some_and(|last| last.has_other_voters(self.entry_source.id));
         let quarantined = self
             .health
             .quarantine_if_corrupt(&error, &self.databases, has_other_voters);
@@ -571,7 +571,7 @@ fn as_verify_entry(entry: &RaftEntry) -> Option<&VerifyEntry> {
 
 /// Returns the action of `entry`, or `None` if the entry is not a command, is empty, or is not at the log position for
 /// which the leader executed it.
-pub(crate) fn command_action(entry: &RaftEntry) -> Option<&CommandAction> {
+fn command_action(entry: &RaftEntry) -> Option<&CommandAction> {
     match &entry.payload {
         EntryPayload::Normal(proposal) if proposal.command().is_valid_at(position(&entry.log_id)) => {
             proposal.command().action.as_ref()
@@ -637,9 +637,15 @@ impl Batch {
     }
 }
 
+/// Decodes the log record at `at` into the form that the [`apply`] module expects. Returns `InvalidData` if `body` is
+/// malformed.
+pub(crate) fn decode_apply_entry(at: Position, body: Bytes) -> io::Result<apply::Entry> {
+    Ok(to_apply_entry(&codec::decode_entry(at, body)?))
+}
+
 /// Converts a Raft log entry to the form that the [`apply`] module expects. A command that is not at the position
 /// for which the leader executed it becomes a blank entry.
-pub(crate) fn to_apply_entry(entry: &RaftEntry) -> apply::Entry {
+pub(super) fn to_apply_entry(entry: &RaftEntry) -> apply::Entry {
     let body = match &entry.payload {
         EntryPayload::Normal(proposal) if proposal.command().is_valid_at(position(&entry.log_id)) => {
             EntryBody::Command(proposal.command().clone())

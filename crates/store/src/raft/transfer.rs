@@ -12,9 +12,9 @@ use tokio::time::{Instant, timeout_at};
 use tracing::info;
 
 use crate::error::Error;
-use crate::member::NodeId;
+use crate::member::{Leadership, NodeId};
 use crate::raft::heartbeats::PendingTransfer;
-use crate::raft::membership::{PROMOTION_LAG_MAX, describe_member, match_index};
+use crate::raft::membership::{PROMOTION_LAG_MAX, match_index};
 use crate::raft::{RaftMetrics, RaftNode};
 use crate::state::LeadershipTransfer;
 
@@ -51,7 +51,8 @@ impl RaftNode {
 
     /// Waits until the successor has the entries that are committed now.
     async fn wait_for_successor(&self, target: Option<&str>) -> Result<(), Error> {
-        let before = self.leader_metrics()?;
+        self.require_leadership(Leadership::Active)?;
+        let before = self.metrics();
         let committed = before.cluster_committed.as_ref().map(|entry| entry.index);
         let is_done = |now: &RaftMetrics| match self.choose_successor(now, target) {
             Ok(successor) => now.current_term != before.current_term || match_index(now, successor) >= committed,
@@ -70,10 +71,14 @@ impl RaftNode {
     ) -> Result<(), Error> {
         let stopped = || Error::Stopped("consensus has stopped".to_owned());
         loop {
-            let metrics = self.leader_metrics()?;
+            self.require_leadership(Leadership::Active)?;
+            let metrics = self.metrics();
             let term = metrics.current_term;
             let successor = self.choose_successor(&metrics, target)?;
-            info!(to = describe_member(&metrics, successor), "transferring leadership");
+            info!(
+                to = self.membership().describe_member(successor),
+                "transferring leadership"
+            );
             self.record_transfer_origin(term, origin);
             *self.pending_transfer.lock() = Some(PendingTransfer {
                 term,

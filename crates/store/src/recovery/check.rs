@@ -27,6 +27,7 @@ use crate::error::Error;
 use crate::health::Quarantine;
 use crate::member::NodeId;
 use crate::raft::codec;
+use crate::raft::state_machine::decode_apply_entry;
 use crate::recovery::identity::{self, NodeIdentity};
 use crate::recovery::{self, LogAndDatabase, invalid_data_dir};
 
@@ -333,7 +334,7 @@ fn wrong_salt_finding(segment: &CheckedSegment, salt: u64) -> CheckFinding {
 }
 
 fn check_record(file: &str, offset: u64, record: &LogRecord) -> Option<CheckFinding> {
-    let error = codec::decode_entry(record.position, record.bytes.clone()).err()?;
+    let error = decode_apply_entry(record.position, record.bytes.clone()).err()?;
     Some(
         corrupt_finding(CheckedComponent::Log, error.to_string(), REPLACE_FILE_HINT)
             .with_offset(Path::new(file), offset),
@@ -373,8 +374,8 @@ fn check_term_order(terms: &[Position]) -> Option<CheckFinding> {
 /// than the last record's term. A crash cannot cause that, because a term's vote is always fsynced before the term's
 /// first record is written.
 fn check_vote(checked: &LogCheckReport, findings: &mut Vec<CheckFinding>) -> Option<u64> {
-    let vote_term = match checked.vote.as_deref().map(codec::decode_vote).transpose() {
-        Ok(vote) => vote.map_or(0, |vote| vote.leader_id.term),
+    let vote_term = match checked.vote.as_deref().map(codec::decode_vote_term).transpose() {
+        Ok(term) => term.unwrap_or(0),
         Err(error) => {
             findings.push(corrupt_finding(
                 CheckedComponent::Log,

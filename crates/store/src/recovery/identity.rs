@@ -24,8 +24,7 @@ use crate::environment::{Environment, Random};
 use crate::error::Error;
 use crate::member::{NodeId, Peer};
 use crate::raft::dialer::PeerDialer;
-use crate::raft::proposal::Membership;
-use crate::raft::{control, membership};
+use crate::raft::{ClusterMembership, control};
 use crate::recovery::invalid_data_dir;
 
 #[cfg(test)]
@@ -83,6 +82,16 @@ impl From<FormerIdentity> for Peer {
     }
 }
 
+impl From<Peer> for FormerIdentity {
+    fn from(peer: Peer) -> Self {
+        Self {
+            id: peer.id.0,
+            name: peer.name,
+            address: peer.address,
+        }
+    }
+}
+
 impl NodeIdentity {
     /// Generates a new identity for a process at `address`.
     fn generate(address: &str, random: &dyn Random) -> Self {
@@ -101,14 +110,15 @@ impl NodeIdentity {
     }
 
     /// Durably switches to the identity `id` after quorum-loss recovery. `last` is the old cluster's final membership.
-    pub(crate) fn switch_after_recovery(self, id: NodeId, last: &Membership, config: &Config) -> Result<Self, Error> {
-        let former = last.get_node(&self.id).map(|record| FormerIdentity {
-            id: self.id,
-            name: record.name.clone(),
-            address: record.address.clone(),
-        });
+    pub(crate) fn switch_after_recovery(
+        self,
+        id: NodeId,
+        last: &ClusterMembership,
+        config: &Config,
+    ) -> Result<Self, Error> {
+        let former = last.peer(self.id).map(FormerIdentity::from);
         let mut former_clusters = self.former_clusters;
-        let recovered_from = membership::cluster_id(last);
+        let recovered_from = last.cluster_id();
         // This function runs again if the node crashes before the recovery completes, so avoid adding the cluster ID
         // twice.
         if !former_clusters.contains(&recovered_from) {
@@ -266,7 +276,7 @@ pub(crate) fn derive_identity_from_name(dir: &Path, name: &str, address: &str) -
 /// cluster's only voter that is still running.
 pub(crate) async fn resolve_identity(
     identity: NodeIdentity,
-    membership: Option<&Membership>,
+    membership: Option<&ClusterMembership>,
     config: &Config,
     environment: &Environment,
 ) -> Result<NodeIdentity, Error> {
@@ -329,42 +339,38 @@ enum IdentityDecision {
 }
 
 /// Chooses an identity by comparing the stored identity with the last membership and this process's address.
-fn decide_identity(identity: &NodeIdentity, membership: Option<&Membership>, config: &Config) -> IdentityDecision {
+fn decide_identity(
+    identity: &NodeIdentity,
+    membership: Option<&ClusterMembership>,
+    config: &Config,
+) -> IdentityDecision {
     let former = identity.former.as_ref().map(|former| former.id);
-    let ids = [Some(identity.id), former].into_iter().flatten();
-    let member = ids.filter_map(|id| Some((id, membership?.get_node(&id)?))).next();
+    let mut ids = [Some(identity.id), former].into_iter().flatten();
+    let member = ids.find_map(|id| membership?.peer(id));
     let is_same_address = identity.address == config.address;
-    let Some((id, record)) = member else {
+    let Some(member) = member else {
         return if is_same_address {
             IdentityDecision::NotJoined
         } else {
             IdentityDecision::New(identity.former.clone())
         };
     };
-    let is_only_voter = membership.is_some_and(|membership| membership.voter_ids().all(|voter| voter == id));
-    if record.address == config.address {
-        return if record.name == config.name || is_only_voter {
-            IdentityDecision::Member(id)
+    let is_only_voter = membership.is_some_and(|membership| !membership.has_other_voters(member.id));
+    if member.address == config.address {
+        return if member.name == config.name || is_only_voter {
+            IdentityDecision::Member(member.id.0)
         } else {
-            IdentityDecision::Renamed(record.name.clone())
+            IdentityDecision::Renamed(member.name)
         };
     }
     if is_only_voter {
-        return IdentityDecision::Moved(Peer {
-            id: NodeId(id),
-            name: record.name.clone(),
-            address: record.address.clone(),
-        });
+        return IdentityDecision::Moved(member);
     }
-    if id != identity.id && is_same_address {
+    if member.id != identity.id() && is_same_address {
         // An earlier startup already generated an identity for this address, but that identity has not joined yet.
         return IdentityDecision::NotJoined;
     }
-    IdentityDecision::New(Some(FormerIdentity {
-        id,
-        name: record.name.clone(),
-        address: record.address.clone(),
-    }))
+    IdentityDecision::New(Some(member.into()))
 }
 
 /// Updates the identity file, if necessary, to record that the directory belongs to member `id` at the configured

@@ -34,7 +34,6 @@
 //! * Nodes of the same cluster that are given the same members derive the same new cluster ID and node identities, none
 //!   of which were used before. An old member that comes back is rejected.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use protocol::Position;
@@ -46,9 +45,8 @@ use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::{Runner, open_log_disk};
 use crate::error::Error;
-use crate::member::{ClusterMember, NodeId, RecoveryMember};
-use crate::raft::proposal::{EntryPayload, MemberRecord, Membership, RaftEntry, log_id};
-use crate::raft::{codec, log_storage, membership};
+use crate::member::{ClusterMember, NodeId, Peer, RecoveryMember};
+use crate::raft::{ClusterMembership, log_storage};
 use crate::recovery::identity::{self, NodeIdentity};
 use crate::recovery::invalid_data_dir;
 
@@ -99,7 +97,7 @@ pub(crate) async fn force_new_membership(
         );
         return Err(invalid_data_dir(&config.dir, what));
     }
-    let cluster = derive_cluster_id(membership::cluster_id(&last), members);
+    let cluster = derive_cluster_id(last.cluster_id(), members);
     let me = derive_node_id(cluster, &config.name);
     let (entry_term, vote_term) = recovery_terms(end.term);
     let last_kept = match discard_from {
@@ -174,10 +172,11 @@ fn recovery_terms(term: u64) -> (u64, u64) {
 }
 
 /// Returns whether `membership` consists of exactly these members.
-fn has_exact_members(membership: &Membership, members: &[RecoveryMember]) -> bool {
-    let mut known: Vec<(&str, &str, bool)> = membership
-        .nodes()
-        .map(|(_, record)| (record.name.as_str(), record.address.as_str(), record.voter))
+fn has_exact_members(membership: &ClusterMembership, members: &[RecoveryMember]) -> bool {
+    let current = membership.members();
+    let mut known: Vec<(&str, &str, bool)> = current
+        .iter()
+        .map(|member| (member.peer.name.as_str(), member.peer.address.as_str(), member.voter))
         .collect();
     known.sort_unstable();
     known == sorted_members(members)
@@ -230,28 +229,19 @@ fn make_membership_record(
     cluster: u64,
     members: &[RecoveryMember],
 ) -> Result<raft_log::LogRecord, Error> {
-    let id = |member: &RecoveryMember| derive_node_id(cluster, &member.name).0;
-    let nodes: BTreeMap<u64, MemberRecord> = members
-        .iter()
-        .map(|member| {
-            let record = MemberRecord {
-                name: member.name.clone(),
-                address: member.address.clone(),
-                voter: member.voter,
-                cluster,
-            };
-            (id(member), record)
-        })
-        .collect();
-    let voters: BTreeSet<u64> = members.iter().filter(|member| member.voter).map(id).collect();
-    let membership = Membership::new(vec![voters], nodes).map_err(|error| Error::Membership(error.to_string()))?;
-    let entry = RaftEntry {
-        log_id: log_id(at),
-        payload: EntryPayload::Membership(membership),
+    let to_member = |member: &RecoveryMember| ClusterMember {
+        peer: Peer {
+            id: derive_node_id(cluster, &member.name),
+            name: member.name.clone(),
+            address: member.address.clone(),
+        },
+        voter: member.voter,
+        catching_up: false,
     };
+    let members: Vec<ClusterMember> = members.iter().map(to_member).collect();
     Ok(raft_log::LogRecord {
         position: at,
-        bytes: codec::encode_entry(&entry),
+        bytes: ClusterMembership::new(cluster, &members)?.encode_entry(),
     })
 }
 
@@ -295,7 +285,7 @@ pub fn preview_recovery(dir: &Path, discard_from: Option<u64>) -> Result<Recover
     };
     Ok(RecoveryPreview {
         id: identity.id(),
-        members: membership::members(&last.ok_or_else(no_member)?),
+        members: last.ok_or_else(no_member)?.members(),
         discarded: discard_from.map(find_discarded).transpose()?,
     })
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use protocol::request::ReadLevel;
 use store::environment::Runner;
-use store::member::Role;
+use store::member::{Leadership, Role};
 use store::node::ReadRequest;
 use store::node::status::StallCause;
 use store::{Error, Node};
@@ -43,7 +43,7 @@ async fn measure_failover(cluster: &Cluster) -> Duration {
     let old = cluster.leader().await;
     let started = Instant::now();
     partition(cluster, &[&old]);
-    let is_successor = |node: &&Node| node.is_active_leader() && node.peer() != old.peer();
+    let is_successor = |node: &&Node| node.is_leader(Leadership::Active) && node.peer() != old.peer();
     let new = wait_for("a new leader", || cluster.nodes.iter().find(is_successor)).await;
     execute_ok(new, &["INSERT INTO t DEFAULT VALUES"]).await;
     started.elapsed()
@@ -93,7 +93,7 @@ async fn leader_is_kept_when_the_network_and_the_disks_suddenly_become_slow() {
         let rows = query(&follower, "SELECT count(*) FROM t", ReadLevel::Linearizable).await;
         assert_eq!(rows.unwrap(), [count.to_string()]);
     }
-    assert!(leader.is_active_leader() && leader.status().term == term);
+    assert!(leader.is_leader(Leadership::Active) && leader.status().term == term);
     assert_eq!(leader.status().stalls, []);
     leader
         .transfer_leadership(Some(&follower.peer().name), 10 * SECOND)
@@ -173,7 +173,7 @@ async fn two_voters_recover_if_the_old_leader_has_the_only_complete_log() {
     let writer = leader.clone();
     let write = tokio::spawn(async move { execute(&writer, &["INSERT INTO t VALUES(1)"]).await });
     wait(20 * SECOND).await;
-    assert!(!leader.is_elected());
+    assert!(!leader.is_leader(Leadership::Elected));
     partition(&cluster, &[]);
     let index = write.await.unwrap().expect("committed in the next term").index;
     cluster.assert_converged(index).await;
@@ -200,9 +200,15 @@ async fn late_acknowledgments_do_not_confirm_a_read_on_a_deposed_leader() {
     let depose_and_read = async {
         wait(Duration::from_millis(10)).await;
         others.iter().for_each(|node| delay(&old, node, 60_000));
-        let new = wait_for("a new leader", || others.iter().find(|node| node.is_active_leader())).await;
+        let new = wait_for("a new leader", || {
+            others.iter().find(|node| node.is_leader(Leadership::Active))
+        })
+        .await;
         execute_ok(new, &["INSERT INTO t VALUES(2)"]).await;
-        assert!(old.is_active_leader(), "the old leader must not have noticed yet");
+        assert!(
+            old.is_leader(Leadership::Active),
+            "the old leader must not have noticed yet"
+        );
         query(&old, "SELECT id FROM t", ReadLevel::Linearizable).await
     };
     let (_, read) = tokio::join!(write, depose_and_read);

@@ -2,7 +2,7 @@
 
 use protocol::request::ReadLevel;
 use store::Error;
-use store::member::{AddMemberOutcome, RemovalPolicy};
+use store::member::{AddMemberOutcome, Leadership, RemovalPolicy};
 
 use crate::support::{
     Cluster, TIMEOUT, config, execute, execute_ok, installed_snapshots, open, query, remove_member_ok, reopen,
@@ -157,7 +157,10 @@ async fn leadership_is_transferred_on_request() {
         Err(Error::AlreadyLeader)
     ));
     transfer_leadership_ok(&leader, &follower).await;
-    wait_for("the new leader", || follower.is_elected().then_some(())).await;
+    wait_for("the new leader", || {
+        follower.is_leader(Leadership::Elected).then_some(())
+    })
+    .await;
     let single = Cluster::form(&["x"]).await;
     assert!(matches!(
         single.leader().await.transfer_leadership(None, TIMEOUT).await,

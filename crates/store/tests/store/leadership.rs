@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use store::config::Config;
 use store::environment::Runner;
+use store::member::Leadership;
 use store::node::status::StallCause;
 use store::{Error, Node};
 use tokio::time::Instant;
@@ -76,7 +77,7 @@ async fn leader_stays_if_all_disks_hang() {
     execute_ok(leader, &["INSERT INTO t VALUES(1, 0)"]).await;
     assert_eq!(stalls(leader).len(), 3);
     wait(30 * SECOND).await;
-    assert!(leader.is_active_leader() && leader.status().term == term);
+    assert!(leader.is_leader(Leadership::Active) && leader.status().term == term);
 }
 
 #[tokio::test(start_paused = true)]
@@ -191,5 +192,5 @@ async fn idle_voter_with_hung_disk_does_not_take_over_by_priority() {
     wait(SECOND).await;
     hang_disks(&cluster, &["c"], 200 * SECOND);
     wait(70 * SECOND).await;
-    assert!(cluster.nodes[0].is_active_leader() && cluster.nodes[0].status().term == term);
+    assert!(cluster.nodes[0].is_leader(Leadership::Active) && cluster.nodes[0].status().term == term);
 }

@@ -10,6 +10,7 @@ use protocol::entry::{LoadChunk, LoadFormat};
 use protocol::request::ReadLevel;
 use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, WriteReply};
 use sqlite::{JournalMode, QueryCancelToken};
+use store::member::Leadership;
 use store::node::backup::{self, BackupChunk};
 use store::node::load::LoadRequest;
 use store::{Error, Node};
@@ -359,7 +360,7 @@ async fn pending_load_survives_restarts_log_purges_and_node_joins() {
     let position = cluster
         .nodes
         .iter()
-        .position(|node| !node.is_elected())
+        .position(|node| !node.is_leader(Leadership::Elected))
         .expect("a follower");
     restart_node(&mut cluster, position).await;
     cluster.assert_converged(reply.index).await;
@@ -535,7 +536,7 @@ async fn concurrently_finished_load_is_applied_once() {
 async fn node_that_lost_staged_chunks_and_log_resyncs() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    let is_follower = |node: &Node| !node.is_elected();
+    let is_follower = |node: &Node| !node.is_leader(Leadership::Elected);
     let position = cluster.nodes.iter().position(is_follower).expect("a follower");
     let log = cluster.dirs[position].path().join("log");
     let flushed = tempfile::tempdir().expect("a directory");

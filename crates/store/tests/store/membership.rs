@@ -5,7 +5,7 @@ use std::sync::Arc;
 use protocol::request::ReadLevel;
 use store::Error;
 use store::config::Config;
-use store::member::{AddMemberOutcome, NodeId, RemovalPolicy};
+use store::member::{AddMemberOutcome, Leadership, NodeId, RemovalPolicy};
 use store::recovery::new_membership;
 
 use crate::crashes::copy_dir;
@@ -26,7 +26,10 @@ async fn removed_leader_steps_down_and_rejects_weak_reads() {
     cluster.assert_converged(index).await;
     assert_eq!(next.members().len(), 2);
 
-    wait_for("the end of its leadership", || (!removed.is_elected()).then_some(())).await;
+    wait_for("the end of its leadership", || {
+        (!removed.is_leader(Leadership::Elected)).then_some(())
+    })
+    .await;
     let read = query(&removed, "SELECT count(*) FROM t", ReadLevel::Weak).await;
     assert!(matches!(read, Err(Error::NotLeader { .. })), "{read:?}");
     assert_ne!(removed.leader().as_ref(), Some(removed.peer()));
@@ -102,7 +105,7 @@ async fn node_is_not_leader_after_shutdown() {
     let cluster = Cluster::form(&["a"]).await;
     let node = cluster.leader().await;
     node.shutdown().await;
-    assert!(!node.is_elected());
+    assert!(!node.is_leader(Leadership::Elected));
     assert_eq!(node.leader(), None);
     assert!(query(&node, "SELECT 1", ReadLevel::Weak).await.is_err());
 }
@@ -246,7 +249,7 @@ async fn membership_of_stopped_node_is_read_from_its_log() {
     let old = config.dir.join("old");
     copy_dir(&db, &old);
     let restarted = reopen(config.clone(), &cluster.network).await;
-    wait_for("leadership", || restarted.is_active_leader().then_some(())).await;
+    wait_for("leadership", || restarted.is_leader(Leadership::Active).then_some(())).await;
     let mut joiner = restarted.peer().clone();
     joiner.id = NodeId(7);
     joiner.name = "b".to_owned();

@@ -5,6 +5,7 @@ use std::time::Duration;
 use protocol::request::ReadLevel;
 
 use store::environment::Runner;
+use store::member::Leadership;
 
 use crate::support::{Cluster, Fault, TIMEOUT, config, execute, execute_ok, open_with_runner, query, reopen, wait_for};
 
@@ -27,7 +28,10 @@ async fn heartbeats_work_when_connect_time_exceeds_heartbeat_interval() {
     let leader = cluster.leader().await;
     // With no concurrent writes, a read index can be confirmed only by a heartbeat response. A successful linearizable
     // read therefore shows that heartbeats work.
-    wait_for("a confirmed read", || leader.is_elected().then_some(())).await;
+    wait_for("a confirmed read", || {
+        leader.is_leader(Leadership::Elected).then_some(())
+    })
+    .await;
     let mut confirmed = false;
     for _ in 0..20 {
         confirmed |= query(&leader, "SELECT count(*) FROM t", ReadLevel::Linearizable)

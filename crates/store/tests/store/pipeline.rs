@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement, StatementResult, WriteReply};
+use store::member::Leadership;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 use store::{Error, Node};
 use tokio::task::JoinHandle;
@@ -157,7 +158,7 @@ async fn write_that_a_failover_loses_is_never_visible() {
     };
     assert_eq!(read().await, ["10"]);
 
-    let is_successor = |node: &&Node| node.is_active_leader() && node.peer() != old.peer();
+    let is_successor = |node: &&Node| node.is_leader(Leadership::Active) && node.peer() != old.peer();
     let new = wait_for("a new leader", || cluster.nodes.iter().find(is_successor)).await;
     let last = execute_ok(new, &["UPDATE t SET n=n+1 WHERE id=1"]).await;
     partition(&cluster, &[]);

@@ -17,7 +17,7 @@ use store::config::Config;
 use store::environment::{
     BoxFuture, Channel, Clock, Duplex, Environment, HostMachine, QUEUED_FRAMES_MAX, Random, Runner, Transport,
 };
-use store::member::{Peer, RemovalPolicy};
+use store::member::{Leadership, Peer, RemovalPolicy};
 use store::node::ReadRequest;
 use store::{Error, Node};
 use tempfile::TempDir;
@@ -242,7 +242,7 @@ impl Cluster {
         wait_for("a leader", || {
             self.nodes
                 .iter()
-                .find(|node| node.is_active_leader() && node.is_ready())
+                .find(|node| node.is_leader(Leadership::Active) && node.is_ready())
                 .cloned()
         })
         .await

@@ -7,6 +7,7 @@ use futures_util::FutureExt;
 use protocol::request::{
     ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, RequestKind, SessionCounters, Statement,
 };
+use store::member::Leadership;
 use store::node::proposal_queue::WriteOptions;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 use store::{Error, Node};
@@ -79,7 +80,7 @@ async fn a_follower_runs_transactions_that_the_leader_commits() {
     let follower = cluster
         .nodes
         .iter()
-        .find(|node| !node.is_elected())
+        .find(|node| !node.is_leader(Leadership::Elected))
         .expect("a follower");
     let rejected = follower
         .begin_transaction(TransactionMode::Write, SessionCounters::default(), TIMEOUT)

@@ -100,6 +100,10 @@ pub enum Mutation {
     /// Corruption that a write finds before it is in the log quarantines or stops the leader instead of failing the
     /// statement, and the write is resent to the next leader (invariant D13).
     QuarantineOnStatementCorruption,
+    /// A new leader serves `weak` reads before it has applied the entries of earlier terms (invariant D10).
+    ReadBeforeCurrent,
+    /// The leader takes a backup without confirming that it has every acknowledged write (invariant D8).
+    BackupWithoutConfirmation,
 }
 
 /// The `--mutate` name of each mutation.
@@ -134,6 +138,8 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("publish-before-quorum", Mutation::PublishBeforeQuorum),
     ("no-withheld-checksum", Mutation::NoWithheldChecksum),
     ("keep-pending-commits", Mutation::KeepPendingCommits),
+    ("read-before-current", Mutation::ReadBeforeCurrent),
+    ("backup-without-confirmation", Mutation::BackupWithoutConfirmation),
     ("no-page-gate", Mutation::NoPageGate),
     ("propose-without-executing", Mutation::ProposeWithoutExecuting),
     (

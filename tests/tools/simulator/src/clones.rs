@@ -19,6 +19,7 @@ use cluster::SecretFile;
 use raft_log::testing::MemDisk;
 use store::Node;
 use store::environment::{Environment, Runner};
+use store::member::Leadership;
 use tokio::time::timeout;
 
 use crate::clock::ProcessRandom;
@@ -205,7 +206,7 @@ async fn join_and_run_while_member(world: &Arc<World>, name: &str, node: &Node, 
     world.trace.record_line(name, format_args!("join: {summary}"));
     tokio::time::sleep(rng.millis(100, 6_000)).await;
     while is_member(world, node).await {
-        if node.is_elected() {
+        if node.is_leader(Leadership::Elected) {
             // Transfer leadership away, because the simulated operator only contacts leaders on the regular machines.
             let _ = timeout(STEP_TIMEOUT, node.transfer_leadership(None, Duration::from_secs(5))).await;
         }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use store::member::RemovalPolicy;
+use store::member::{Leadership, RemovalPolicy};
 
 use crate::bit_rot::CorruptionKind;
 use crate::clones;
@@ -195,7 +195,7 @@ impl Nemesis {
                 ..
             } = running;
             guard.expect_exit();
-            if node.is_elected() {
+            if node.is_leader(Leadership::Elected) {
                 // Ignore a failed transfer. A node that is the only voter or is partitioned must still shut down.
                 let _ =
                     tokio::time::timeout(OPERATION_TIMEOUT, node.transfer_leadership(None, OPERATION_TIMEOUT)).await;

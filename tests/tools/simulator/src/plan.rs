@@ -484,6 +484,8 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::KeepPendingCommits
         | Mutation::ProposeWithoutExecuting
         | Mutation::QuarantineOnStatementCorruption
+        | Mutation::ReadBeforeCurrent
+        | Mutation::BackupWithoutConfirmation
         | Mutation::KeepRolledBackChanges => None,
     }
 }

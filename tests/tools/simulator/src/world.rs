@@ -22,7 +22,7 @@ use cluster::secret::SecretRecord;
 use inspect::ObservedState;
 use parking_lot::Mutex;
 use protocol::request::{RequestKind, Statement};
-use store::member::Peer;
+use store::member::{Leadership, Peer};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -263,7 +263,7 @@ impl World {
             .iter()
             .filter_map(|machine| Some((machine.id, machine.running()?)));
         running
-            .filter(|(_, running)| running.node.is_elected())
+            .filter(|(_, running)| running.node.is_leader(Leadership::Elected))
             .max_by_key(|(_, running)| running.node.status().term)
     }
 

@@ -24,11 +24,12 @@ use tokio::time::{sleep, timeout};
 
 use crate::apply::Applier;
 use crate::error::{Error, error_chain};
+use crate::member::Leadership;
 use crate::node::Inner;
 use crate::node::proposal_queue::Ticket;
 use crate::node::proposal_queue::batch::{Batch, BatchBuilder, BatchItem};
+use crate::raft::ProposalResults;
 use crate::raft::proposal::Proposal;
-use crate::raft::{ProposalResults, membership};
 
 /// How often the task checks timeouts and leadership while a batch is in progress.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
@@ -138,7 +139,7 @@ async fn wait_for_base(inner: &Inner, pipeline_end: Option<PipelineEnd>, last_ba
                     .position_at(applied_index)
                     .is_some_and(|at| at.term < last.term)
         };
-        if let Some(last) = log.last.filter(|last| last.term == inner.current_term())
+        if let Some(last) = log.last.filter(|last| last.term == inner.raft_node.term())
             && (applied_index >= last.index || pipeline_end.is_some_and(can_follow) || is_only_blank_unapplied(last))
         {
             return Some(last);
@@ -255,7 +256,7 @@ async fn execute_batch(inner: &Inner, base: Position) -> Batch {
 /// waiting requests.
 async fn handle_node_failure(inner: &Inner, error: &sqlite::Error) {
     let raft_node = &inner.raft_node;
-    let has_other_voters = !raft_node.with_metrics(membership::is_only_voter);
+    let has_other_voters = raft_node.membership().has_other_voters(inner.peer.id);
     if let Err(reason) = inner
         .health
         .quarantine_if_corrupt(error, &inner.databases, has_other_voters)
@@ -306,13 +307,8 @@ impl Inner {
     /// Unless the node has stopped, the error guarantees that nothing was appended.
     pub(super) fn check_can_propose(&self) -> Result<(), Error> {
         let raft_node = &self.raft_node;
-        if let Some(reason) = raft_node.with_metrics(|metrics| metrics.running_state.clone().err()) {
-            return Err(Error::Stopped(reason.to_string()));
-        }
-        if !raft_node.is_active_leader() {
-            let leader = raft_node.leader().filter(|leader| leader.id != self.peer.id);
-            return Err(Error::NotLeader { leader });
-        }
+        raft_node.check_running()?;
+        raft_node.require_leadership(Leadership::Active)?;
         if self.health.is_quarantined() {
             // A quarantined leader is about to transfer leadership.
             return Err(Error::TransferInProgress);
@@ -330,14 +326,10 @@ impl Inner {
         false
     }
 
-    fn current_term(&self) -> u64 {
-        self.raft_node.with_metrics(|metrics| metrics.current_term)
-    }
-
     /// Returns whether the next entry that this node proposes would directly follow `base`, in the same term.
     fn can_append_after(&self, base: Position) -> bool {
         self.reject_unless_leader()
-            && self.current_term() == base.term
+            && self.raft_node.term() == base.term
             && self.raft_node.storage.last_position() == Some(base)
     }
 

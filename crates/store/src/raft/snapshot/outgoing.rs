@@ -36,9 +36,9 @@ use crate::database::Databases;
 use crate::database::budget::DiskClaim;
 use crate::environment::Runner;
 use crate::member::NodeId;
+use crate::raft::RaftStatus;
 use crate::raft::dialer::AbortOnDrop;
 use crate::raft::snapshot::copy::{self, SharedCopy};
-use crate::raft::{RaftMetrics, membership};
 
 /// How long the copy and the log are kept for a receiver that is disconnected or makes no progress in the log. This is
 /// enough for its machine to reboot.
@@ -202,27 +202,27 @@ impl OutgoingTransfers {
 
     /// Releases what is no longer needed or has exceeded the disk budget, and spills copies whose snapshots have become
     /// expensive.
-    pub(crate) fn review(&self, metrics: &RaftMetrics, databases: &Databases) {
+    pub(crate) fn review(&self, status: &RaftStatus, databases: &Databases) {
         let generation = databases.current().number();
-        let is_member = |id: &NodeId| metrics.membership_config.membership().get_node(&id.0).is_some();
+        let is_member = |id: &NodeId| status.membership.contains(id.0);
         let mut state = self.state.lock();
         state.copies.retain_mut(|entry| {
             entry.receivers.retain(|id, receiver| {
                 receiver.leases > 0 || is_member(id) && receiver.absent_since.elapsed() < ABSENCE_TIMEOUT
             });
-            entry.term >= metrics.current_term && entry.is_valid(generation) && !entry.receivers.is_empty()
+            entry.term >= status.term && entry.is_valid(generation) && !entry.receivers.is_empty()
         });
         state.copies.iter_mut().for_each(CopyEntry::release_or_spill);
         let purge_requested = state.purge_requested;
         state.catching_up.retain(|id, follower| {
-            let matched = membership::match_index(metrics, id.0).unwrap_or(0);
+            let matched = status.match_index(id.0).unwrap_or(0);
             if matched > follower.retained_after {
                 follower.retained_after = matched;
                 follower.advanced_at = Instant::now();
             }
             let has_caught_up = matched >= follower.retained_after.max(purge_requested);
             let is_absent = !is_member(id) || follower.advanced_at.elapsed() >= ABSENCE_TIMEOUT;
-            follower.term >= metrics.current_term && !has_caught_up && !is_absent && !follower.claim.is_revoked()
+            follower.term >= status.term && !has_caught_up && !is_absent && !follower.claim.is_revoked()
         });
     }
 

@@ -57,7 +57,12 @@ impl DatabaseSender<'_> {
     ///
     /// Returns `InvalidData` if the follower found the database to be invalid, and `WouldBlock` if the transfer has to
     /// wait for its turn.
-    pub(crate) async fn push(&self, duplex: Duplex, vote: Vote, requirement: CopyRequirement) -> io::Result<Vote> {
+    pub(in crate::raft) async fn push(
+        &self,
+        duplex: Duplex,
+        vote: Vote,
+        requirement: CopyRequirement,
+    ) -> io::Result<Vote> {
         let lease = self.lease_copy(vote.leader_id.term, requirement).await?;
         let response = self.transfer(duplex, lease, Some(VoteMessage::from(&vote))).await?;
         messages::required_vote(response.vote)

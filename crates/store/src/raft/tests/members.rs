@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 use crate::config::Config;
 use crate::environment::{Clock, Environment, HostMachine, Random, Runner, Transport};
-use crate::member::Peer;
+use crate::member::{Leadership, Peer};
 use crate::node::Node;
 use crate::raft::codec::VoteMessage;
 use crate::raft::messages::{
@@ -131,7 +131,7 @@ async fn implausibly_high_term_is_rejected() {
         };
         assert!(reason.contains("too far ahead"), "{reason}");
     }
-    assert!(node.is_active_leader() && node.status().term == own);
+    assert!(node.is_leader(Leadership::Active) && node.status().term == own);
 }
 
 /// Returns a leader's metrics for a cluster with one voter and one learner awaiting promotion. `matched` is the

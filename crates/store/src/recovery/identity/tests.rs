@@ -1,10 +1,9 @@
 //! Tests for choosing a process's identity from the contents of its data directory.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use super::*;
-use crate::raft::proposal::MemberRecord;
+use crate::member::ClusterMember;
 
 fn make_identity(id: u64, address: &str, former: Option<u64>) -> NodeIdentity {
     NodeIdentity {
@@ -21,24 +20,23 @@ fn make_identity(id: u64, address: &str, former: Option<u64>) -> NodeIdentity {
 }
 
 /// Builds a membership from IDs and addresses. The first `voters` members are voters, and node 1 is named `n1`.
-fn make_membership(members: &[(u64, &str)], voters: usize) -> Membership {
-    let ids: BTreeSet<u64> = members.iter().take(voters).map(|(id, _)| *id).collect();
-    let record = |(id, address): &(u64, &str)| {
-        let record = MemberRecord {
+fn make_membership(members: &[(u64, &str)], voters: usize) -> ClusterMembership {
+    let member = |(place, (id, address)): (usize, &(u64, &str))| ClusterMember {
+        peer: Peer {
+            id: NodeId(*id),
             name: format!("n{id}"),
             address: (*address).to_owned(),
-            voter: ids.contains(id),
-            cluster: 0,
-        };
-        (*id, record)
+        },
+        voter: place < voters,
+        catching_up: false,
     };
-    let nodes: BTreeMap<u64, MemberRecord> = members.iter().map(record).collect();
-    Membership::new(vec![ids.clone()], nodes).expect("all voters are members")
+    let members: Vec<ClusterMember> = members.iter().enumerate().map(member).collect();
+    ClusterMembership::new(0, &members).expect("there is a voter")
 }
 
 fn decide_identity_for(
     identity: &NodeIdentity,
-    membership: Option<&Membership>,
+    membership: Option<&ClusterMembership>,
     name: &str,
     address: &str,
 ) -> IdentityDecision {

@@ -10,6 +10,7 @@ use checkers::client::{ClientOperation, WRITE_ATTEMPTS_MAX};
 use checkers::transport::StatementResults;
 use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, RequestKind, SessionCounters, Statement};
 use store::Error;
+use store::member::Leadership;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 
 use super::transport::{SimTransport, convert_results};
@@ -69,7 +70,7 @@ impl SimTransport {
         let is_leader = |id: &MachineId| {
             self.world.machines[*id]
                 .running()
-                .is_some_and(|it| it.node.is_elected())
+                .is_some_and(|it| it.node.is_leader(Leadership::Elected))
         };
         (0..self.world.machines.len()).filter(is_leader).collect()
     }

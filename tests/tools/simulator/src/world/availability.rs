@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use protocol::request::{ReadLevel, RequestKind, Statement};
+use store::member::Leadership;
 use store::node::ReadRequest;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -89,7 +90,7 @@ impl World {
                 return self.write_after_failover(term, time_max).await;
             }
         };
-        if leader.node.status().term == term && leader.node.is_elected() {
+        if leader.node.status().term == term && leader.node.is_leader(Leadership::Elected) {
             Ok(index)
         } else {
             Err("a healthy cluster lost its leader".to_owned())

@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use store::health::DatabaseHealth;
-use store::member::NodeId;
+use store::member::{Leadership, NodeId};
 use store::node::status::NodeStatus;
 
 use super::World;
@@ -53,7 +53,7 @@ impl World {
                 (
                     machine,
                     running.node.status(),
-                    running.node.is_elected(),
+                    running.node.is_leader(Leadership::Elected),
                     running.process.name.clone(),
                 )
             })
@@ -153,7 +153,7 @@ impl World {
             let needs_resync = if has_healthy {
                 machine.is_suspect()
             } else {
-                !node.is_elected()
+                !node.is_leader(Leadership::Elected)
             };
             if needs_resync && node.check_quarantine().is_ok() && node.request_resync().is_ok() {
                 self.counts.add("resynced by an operator");
