@@ -146,7 +146,7 @@ pub(crate) struct Fitness {
     /// False if the node has any problem that makes it a bad leader, including those below, or is shutting down.
     #[prost(bool, tag = "2")]
     pub is_healthy: bool,
-    /// How long the node has been healthy and in contact with a leader, in milliseconds.
+    /// How long the node has been healthy and in contact with a leader and a quorum, in milliseconds.
     #[prost(uint64, tag = "3")]
     pub healthy_for_ms: u64,
     #[prost(bool, tag = "4")]
@@ -159,6 +159,10 @@ pub(crate) struct Fitness {
     /// True if the node is the leader, and its replication to a quorum makes no progress.
     #[prost(bool, tag = "7")]
     pub is_replication_stalled: bool,
+    /// True if a quorum of voters responds on the connections that the node opens. Otherwise the node cannot request
+    /// votes, even if it replicates normally.
+    #[prost(bool, tag = "8")]
+    pub reaches_quorum: bool,
 }
 
 /// A node's report on the state of its database.

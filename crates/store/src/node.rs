@@ -65,7 +65,7 @@ use crate::node::open::FlushThread;
 use crate::node::proposal_queue::{ProposalQueue, WriteOptions};
 use crate::node::status::Stall;
 use crate::node::write_lock::{WriteAccess, WriteLock};
-use crate::raft::transfer::TransferOrigin;
+use crate::raft::successor::TransferReason;
 use crate::raft::{RaftNode, control};
 use crate::recovery::identity::DirectoryLock;
 use crate::state::NodeState;
@@ -545,7 +545,7 @@ impl Node {
         timeout: Duration,
     ) -> BoxFuture<'a, Result<(), Error>> {
         let raft_node = &self.inner.raft_node;
-        Box::pin(raft_node.transfer_leadership(target, TransferOrigin::Manual, timeout))
+        Box::pin(raft_node.transfer_leadership(target, TransferReason::Manual, timeout))
     }
 
     /// Reports to the other nodes that this node is shutting down, so that they do not choose it as the next leader.
@@ -562,7 +562,7 @@ impl Node {
     pub fn hand_over_leadership(&self) -> BoxFuture<'_, Result<(), Error>> {
         let raft_node = &self.inner.raft_node;
         let timeout = self.progress_timeout();
-        Box::pin(raft_node.transfer_leadership(None, TransferOrigin::Automatic("this node is shutting down"), timeout))
+        Box::pin(raft_node.transfer_leadership(None, TransferReason::Shutdown, timeout))
     }
 
     /// Returns [`Config::progress_timeout`].

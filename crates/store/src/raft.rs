@@ -39,6 +39,7 @@ pub(crate) mod snapshot;
 mod start;
 pub(crate) mod state_machine;
 mod status;
+pub(crate) mod successor;
 pub(crate) mod testing;
 pub(crate) mod timeouts;
 pub(crate) mod transfer;

@@ -29,13 +29,26 @@ const BACKOFF_MIN: Duration = Duration::from_millis(100);
 /// Maximum backoff before retrying a batch. This bounds how long an operator waits after freeing disk space.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
+/// How much a leadership transfer is needed. The discriminants are part of the wire format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub(crate) enum TransferKind {
+    /// The leader cannot continue, e.g. because its disk is full or it is shutting down.
+    Necessary = 0,
+    /// A necessary transfer that an operator has requested. The voters' priorities do not undo it.
+    Manual = 1,
+    /// The leader could continue, but another voter is preferred.
+    Optional = 2,
+}
+
 /// The latest leadership transfer that this node has started, or that a leader has announced to it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LeadershipTransfer {
     /// The term of the leader that gave up leadership, or 0 if there was no transfer.
     pub term: u64,
-    /// Whether an operator requested the transfer.
-    pub is_manual: bool,
+    /// The identity of the voter that the leader has chosen.
+    pub successor: u64,
+    pub kind: TransferKind,
     /// The leader's explanation, e.g. `this node is shutting down`.
     pub reason: String,
 }

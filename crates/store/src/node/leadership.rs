@@ -5,12 +5,15 @@
 //!
 //! ```text
 //!  stalls ──► own problem ──┐
-//!  health reports of peers ─┴─► choose_successor ──► transfer ── no progress ──► step down; the others hold an election
+//!  health reports of peers ─┴─► raft::successor ───► transfer ── no progress ──► step down; the others hold an election
 //! ```
 //!
 //! Leadership must not bounce when all voters have the same problem. Each node therefore reports whether it is healthy
 //! ([`Fitness`]), and an unhealthy node is not chosen. A node cannot know whether it could replicate until it is the
 //! leader, so a node that gave way for that reason stays unhealthy until the cluster has replicated well for a minute.
+//!
+//! A transfer by priority is optional, but interrupts writes if the successor fails to take over. Any voter may be the
+//! leader afterward, so every voter that has seen such a failure backs off before the next attempt.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,23 +21,18 @@ use std::time::Duration;
 
 use common::Backoff;
 use protocol::entry::Command;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::error::Error;
 use crate::health::Fitness;
-use crate::member::{Leadership, NodeId, Peer};
+use crate::member::{Leadership, NodeId};
 use crate::node::stalls::LocalCondition;
 use crate::node::{Inner, Node};
+use crate::raft::RaftStatus;
 use crate::raft::election::RELUCTANT_ELECTION_TIMEOUTS;
-use crate::raft::transfer::TransferOrigin;
-use crate::raft::{RaftStatus, control};
-
-#[cfg(test)]
-mod tests;
-
-/// How long a node must be healthy before it takes over by priority, or after it has failed to replicate.
-const PROBATION_TIME: Duration = Duration::from_secs(60);
+use crate::raft::successor::{PROBATION_TIME, Problem, TransferReason};
+use crate::state::TransferKind;
 
 /// How long a leader's disk must be full before it gives way. The other disks are likely to fill up at the same time,
 /// and their reports need time to arrive.
@@ -47,82 +45,53 @@ const SUCCESSOR_HEADROOM_BYTES: u64 = 16 * 1024 * 1024;
 /// Initial delay between attempts to give way. It doubles with each attempt, up to [`PROBATION_TIME`].
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(2);
 
+/// Delay after a preferred voter has failed to take over. It doubles with each failure, up to [`TAKEOVER_DELAY_MAX`].
+const TAKEOVER_DELAY_MIN: Duration = Duration::from_secs(2 * 60);
+
+const TAKEOVER_DELAY_MAX: Duration = Duration::from_secs(6 * 3600);
+
 /// A voter waits for this many extra election timeouts if a voter with a higher priority is likely to run for election.
 const LOW_PRIORITY_ELECTION_TIMEOUTS: u32 = 3;
 
-/// Why a leader should give way, most serious first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Problem {
-    Quarantined,
-    /// The node is blocked on an entry, e.g. because the entry crashed it.
-    Blocked,
-    DiskStalled,
-    /// The node has paused applying entries, e.g. because its disk is full or an extension is missing.
-    ApplyPaused,
-    DiskFull,
-    ReplicationStalled,
+/// When the next attempt is allowed.
+struct RetrySchedule {
+    delays: Backoff,
+    not_before: Instant,
 }
 
-/// What the leader knows about another voter.
-#[derive(Clone, Debug)]
-struct Voter {
-    peer: Peer,
-    /// The default value, which is unhealthy, if the voter has not reported.
-    fitness: Fitness,
-    is_reachable: bool,
-    is_quarantined: bool,
-    is_blocked: bool,
-    /// True if the voter's database passed its latest integrity check.
-    is_known_intact: bool,
-    has_committed_entries: bool,
-}
-
-/// Chooses the voter that should replace a leader with `problem` and `priority`. Health outranks priority.
-fn choose_successor(problem: Option<Problem>, priority: i64, voters: &[Voter]) -> Option<&Voter> {
-    let is_better = |voter: &&Voter| {
-        let fitness = voter.fitness;
-        let is_ready = voter.fitness.is_healthy && voter.has_committed_entries;
-        match problem {
-            // Such a leader cannot serve any write, so even a voter with a lesser problem is an improvement.
-            Some(Problem::Quarantined) => true,
-            Some(Problem::Blocked) => !voter.is_blocked && fitness != Fitness::default(),
-            Some(Problem::DiskFull) => is_ready && fitness.has_disk_headroom,
-            Some(Problem::DiskStalled | Problem::ApplyPaused | Problem::ReplicationStalled) => is_ready,
-            // Under load, a distant voter always lags a little. `check_before_takeover` lets it catch up.
-            None => fitness.priority > priority && u128::from(fitness.healthy_for_ms) >= PROBATION_TIME.as_millis(),
+impl RetrySchedule {
+    fn new(delay_min: Duration, delay_max: Duration) -> Self {
+        Self {
+            delays: Backoff::new(delay_min, delay_max),
+            not_before: Instant::now(),
         }
-    };
-    let candidates = voters
-        .iter()
-        .filter(|voter| voter.is_reachable && !voter.is_quarantined);
-    candidates.filter(is_better).max_by_key(|voter| {
-        let Fitness {
-            is_healthy, priority, ..
-        } = voter.fitness;
-        // A quarantined leader resyncs from its successor, whose copy may have the same corruption.
-        let can_repair = problem == Some(Problem::Quarantined) && voter.is_known_intact;
-        (
-            can_repair,
-            !voter.is_blocked,
-            is_healthy,
-            problem.is_none() || voter.has_committed_entries,
-            priority,
-            voter.has_committed_entries,
-        )
-    })
+    }
+
+    fn is_due(&self) -> bool {
+        Instant::now() >= self.not_before
+    }
+
+    fn back_off(&mut self) {
+        self.not_before = Instant::now() + self.delays.next_delay();
+    }
 }
 
 /// State carried from one application of the rule to the next.
 pub(super) struct LeadershipRule {
-    /// Since when this node has been healthy and in contact with a leader.
+    /// Since when this node has been healthy and in contact with a leader and a quorum.
     healthy_since: Option<Instant>,
     /// This node's problem, and since when it has had it.
     problem: Option<(Problem, Instant)>,
     /// Set if this node gave way because it could not replicate: when the cluster last had no leader that replicates.
     on_probation_since: Option<Instant>,
-    retry_delays: Backoff,
-    /// When this node may next try to give way.
-    retry_at: Instant,
+    /// The attempts to give way because of a problem.
+    necessary_attempts: RetrySchedule,
+    /// The attempts to give way by priority. Most end without a transfer, because the successor is not up to date.
+    optional_attempts: RetrySchedule,
+    /// The transfers by priority, from any leader, after which the successor did not become the leader.
+    failed_takeovers: RetrySchedule,
+    /// The term that ended with the last transfer by priority whose outcome this node has seen.
+    observed_transfer_term: u64,
 }
 
 impl LeadershipRule {
@@ -131,8 +100,10 @@ impl LeadershipRule {
             healthy_since: None,
             problem: None,
             on_probation_since: None,
-            retry_delays: Backoff::new(RETRY_DELAY_MIN, PROBATION_TIME),
-            retry_at: Instant::now(),
+            necessary_attempts: RetrySchedule::new(RETRY_DELAY_MIN, PROBATION_TIME),
+            optional_attempts: RetrySchedule::new(RETRY_DELAY_MIN, PROBATION_TIME),
+            failed_takeovers: RetrySchedule::new(TAKEOVER_DELAY_MIN, TAKEOVER_DELAY_MAX),
+            observed_transfer_term: 0,
         }
     }
 
@@ -156,7 +127,10 @@ impl LeadershipRule {
             && !condition.is_fsync_slow
             && self.on_probation_since.is_none()
             && !inner.is_leaving.load(Ordering::Relaxed);
-        self.healthy_since = (is_healthy && leader.is_some()).then(|| self.healthy_since.unwrap_or(now));
+        let has_responded = |id| id == inner.peer.id.0 || health.peer_fitness(NodeId(id)).is_some();
+        let reaches_quorum = status.membership.is_quorum(has_responded);
+        self.healthy_since =
+            (is_healthy && leader.is_some() && reaches_quorum).then(|| self.healthy_since.unwrap_or(now));
         let healthy_for = self.healthy_since.map_or(Duration::ZERO, |at| at.elapsed());
         health.set_fitness(Fitness {
             priority: inner.config.leader_priority,
@@ -166,8 +140,26 @@ impl LeadershipRule {
             is_disk_full: condition.is_disk_full,
             has_disk_headroom: inner.disk_space.headroom_bytes() >= SUCCESSOR_HEADROOM_BYTES,
             is_replication_stalled: condition.is_replication_stalled,
+            reaches_quorum,
         });
         raft_node.set_election_delay(election_delay(inner, status, is_healthy));
+        self.observe_takeover(inner, status);
+    }
+
+    /// Backs off if a transfer by priority has resulted in a leader other than its successor.
+    fn observe_takeover(&mut self, inner: &Inner, status: &RaftStatus) {
+        let Some(leader) = status.leader else { return };
+        let transfer = inner.state.last_leadership_transfer.lock();
+        let has_ended = self.observed_transfer_term < transfer.term && transfer.term < status.leader_term;
+        if transfer.kind != TransferKind::Optional || !has_ended {
+            return;
+        }
+        self.observed_transfer_term = transfer.term;
+        if leader == transfer.successor {
+            self.failed_takeovers = RetrySchedule::new(TAKEOVER_DELAY_MIN, TAKEOVER_DELAY_MAX);
+        } else {
+            self.failed_takeovers.back_off();
+        }
     }
 
     /// Returns the work that makes this node give way, if it is the leader and should do so now.
@@ -177,21 +169,19 @@ impl LeadershipRule {
         status: &RaftStatus,
     ) -> Option<impl Future<Output = ()> + use<>> {
         let raft_node = &inner.raft_node;
-        let now = Instant::now();
-        if !raft_node.is_leader(Leadership::Active)
-            || raft_node.is_transferring_leadership(status.term)
-            || now < self.retry_at
-        {
+        if !raft_node.is_leader(Leadership::Active) || raft_node.is_transferring_leadership(status.term) {
             return None;
         }
         let problem = self.problem.map(|(problem, _)| problem);
-        let voters = observe_voters(inner, status);
-        let can_vote = |id: u64| match voters.iter().find(|voter| voter.peer.id.0 == id) {
-            Some(voter) => voter.is_reachable && !voter.fitness.is_fsync_slow,
-            None => problem != Some(Problem::DiskStalled),
+        let can_vote = |id: u64| {
+            if id == inner.peer.id.0 {
+                return problem != Some(Problem::DiskStalled);
+            }
+            let fitness = inner.health.peer_fitness(NodeId(id)).unwrap_or_default();
+            raft_node.links.is_reachable(id) && !fitness.is_fsync_slow
         };
         let may_give_way = match self.problem {
-            None => !raft_node.follows_manual_transfer(),
+            None => self.failed_takeovers.is_due() && !raft_node.follows_manual_transfer(),
             Some((Problem::Quarantined | Problem::Blocked, _)) => true,
             Some((Problem::DiskFull | Problem::ApplyPaused, since)) => since.elapsed() >= FULL_DISK_DELAY,
             // Without a quorum that can fsync its votes, the cluster would be left without any leader.
@@ -200,18 +190,22 @@ impl LeadershipRule {
                 self.on_probation_since.is_none() && status.membership.is_quorum(can_vote)
             }
         };
-        if !may_give_way {
+        let own_priority = inner.config.leader_priority;
+        let (reason, attempts) = match problem {
+            Some(problem) => (TransferReason::Problem(problem), &mut self.necessary_attempts),
+            None => (TransferReason::Priority { own_priority }, &mut self.optional_attempts),
+        };
+        if !may_give_way || !attempts.is_due() || !raft_node.may_have_successor(reason) {
             return None;
         }
-        let successor = choose_successor(problem, inner.config.leader_priority, &voters)?;
-        if now > self.retry_at + PROBATION_TIME {
-            self.retry_delays = Backoff::new(RETRY_DELAY_MIN, PROBATION_TIME);
+        if attempts.not_before.elapsed() > PROBATION_TIME {
+            *attempts = RetrySchedule::new(RETRY_DELAY_MIN, PROBATION_TIME);
         }
-        self.retry_at = now + self.retry_delays.next_delay();
+        attempts.back_off();
         if problem == Some(Problem::ReplicationStalled) {
-            self.on_probation_since = Some(now);
+            self.on_probation_since = Some(Instant::now());
         }
-        Some(give_way(inner.clone(), successor.peer.clone(), problem))
+        Some(give_way(inner.clone(), reason))
     }
 }
 
@@ -227,21 +221,6 @@ fn find_problem(inner: &Inner, condition: LocalCondition) -> Option<Problem> {
     problems
         .into_iter()
         .find_map(|(problem, is_present)| is_present.then_some(problem))
-}
-
-fn observe_voters(inner: &Inner, status: &RaftStatus) -> Vec<Voter> {
-    let raft_node = &inner.raft_node;
-    let health = &inner.health;
-    let observe = |peer: Peer| Voter {
-        fitness: health.peer_fitness(peer.id).unwrap_or_default(),
-        is_reachable: raft_node.links.is_reachable(peer.id.0),
-        is_quarantined: health.is_peer_quarantined(peer.id),
-        is_known_intact: health.is_known_intact(peer.id),
-        is_blocked: health.has_blocked_entry(peer.id),
-        has_committed_entries: status.match_index(peer.id.0) >= status.committed,
-        peer,
-    };
-    raft_node.other_voters().into_iter().map(observe).collect()
 }
 
 /// Returns how long this node should leave an election to the other voters.
@@ -268,63 +247,23 @@ fn election_delay(inner: &Inner, status: &RaftStatus, is_healthy: bool) -> Durat
     timeouts * raft_node.timeouts.lease(raft_node.voter_latency())
 }
 
-/// Transfers leadership to `successor`, because of `problem` or else because of the successor's priority.
-async fn give_way(inner: Arc<Inner>, successor: Peer, problem: Option<Problem>) {
-    let to = &successor.name;
-    let reason = problem.map_or("another voter has a higher priority", describe_problem);
+/// Transfers leadership to the best successor, and logs a failure.
+async fn give_way(inner: Arc<Inner>, reason: TransferReason) {
+    let node = Node { inner };
+    let timeout = node.progress_timeout();
     let transfer = async {
-        match problem {
-            Some(_) => warn!(%to, reason, "giving up leadership"),
-            None => {
-                check_before_takeover(&inner, &successor).await?;
-                info!(%to, "giving up leadership to a voter with a higher priority");
-            }
+        if reason.kind() == TransferKind::Optional {
+            // The successor must then fsync and apply this entry. On an idle cluster, a disk that hangs is otherwise
+            // indistinguishable from a healthy one.
+            node.propose(Command::new(None), timeout).await?;
+        } else {
+            warn!(reason = reason.describe(), "giving up leadership");
         }
-        let raft_node = &inner.raft_node;
-        let timeout = inner.config.progress_timeout();
-        raft_node
-            .transfer_leadership(Some(to), TransferOrigin::Automatic(reason), timeout)
-            .await
+        node.inner.raft_node.transfer_leadership(None, reason, timeout).await
     };
-    if let Err(error) = transfer.await
-        && inner.raft_node.is_leader(Leadership::Active)
-    {
-        warn!(%to, %error, "could not transfer leadership, will retry");
-    }
-}
-
-/// Checks that `successor` can fsync a new entry, and is still healthy. On an idle cluster, a disk that hangs is
-/// otherwise indistinguishable from a healthy one.
-async fn check_before_takeover(inner: &Arc<Inner>, successor: &Peer) -> Result<(), Error> {
-    let raft_node = &inner.raft_node;
-    let node = Node { inner: inner.clone() };
-    let term = raft_node.term();
-    let index = node
-        .propose(Command::new(None), inner.config.progress_timeout())
-        .await?
-        .index;
-    let has_entry = || raft_node.status().match_index(successor.id.0) >= Some(index);
-    let wait = raft_node.timeouts.durable_step(raft_node.links.latency(successor.id.0));
-    let is_flushed = matches!(timeout(wait, raft_node.wait_until(has_entry)).await, Ok(Ok(())));
-    let reports = control::fetch_health_reports(raft_node, std::slice::from_ref(successor)).await;
-    let is_healthy = reports.values().any(|report| report.fitness.is_healthy);
-    let is_same_term = raft_node.term() == term;
-    if is_flushed && is_healthy && is_same_term && !raft_node.is_transferring_leadership(term) {
-        return Ok(());
-    }
-    Err(Error::Membership(format!(
-        "node {} has a higher priority, but is not ready to take over",
-        successor.name
-    )))
-}
-
-fn describe_problem(problem: Problem) -> &'static str {
-    match problem {
-        Problem::Quarantined => "this node is in quarantine",
-        Problem::Blocked => "this node is blocked on a log entry",
-        Problem::DiskStalled => "an fsync on this node does not return",
-        Problem::ApplyPaused => "this node cannot apply log entries",
-        Problem::DiskFull => "this node's disk is nearly full",
-        Problem::ReplicationStalled => "replication to a quorum makes no progress",
+    match transfer.await {
+        Err(Error::NoPeer) => info!("no voter is ready to take over leadership, will retry"),
+        Err(error) if node.is_leader(Leadership::Active) => warn!(%error, "could not transfer leadership, will retry"),
+        Ok(()) | Err(_) => {}
     }
 }

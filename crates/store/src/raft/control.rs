@@ -36,12 +36,13 @@ use crate::raft::messages::{
 };
 use crate::raft::proposal::{AppendRequest, Proposal};
 use crate::raft::{RaftNode, snapshot};
+use crate::state::TransferKind;
 
 /// Maximum number of requests from one control stream that are handled concurrently.
 const CONCURRENT_REQUESTS_MAX: usize = 64;
 
 /// Interval for polling a peer until it has applied an entry.
-const APPLY_POLL_INTERVAL: Duration = Duration::from_millis(20);
+pub(super) const APPLY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Serves one incoming stream until it is closed.
 ///
@@ -201,7 +202,8 @@ async fn handle_transfer(raft_node: &RaftNode, message: TransferRequest) -> io::
         let term = message.from.map_or(0, |from| from.term);
         if term >= known.term {
             known.term = term;
-            known.is_manual = message.is_manual;
+            known.successor = message.to;
+            known.kind = message.kind();
             known.reason = message.reason.clone();
         }
     }
@@ -210,7 +212,7 @@ async fn handle_transfer(raft_node: &RaftNode, message: TransferRequest) -> io::
             "this node is in quarantine and cannot become the leader".to_owned(),
         ));
     }
-    if message.is_manual
+    if message.kind() == TransferKind::Manual
         && let Some(from) = message.from
     {
         raft_node.manually_ended_term.fetch_max(from.term, Ordering::Relaxed);
@@ -315,7 +317,8 @@ pub(crate) async fn fetch_health_reports(raft_node: &RaftNode, peers: &[Peer]) -
     join_all(requests).await.into_iter().flatten().collect()
 }
 
-async fn fetch_health_report(link: &PeerLink) -> io::Result<StateHashesResponse> {
+/// Fetches the health report of one peer, in its wire form.
+pub(super) async fn fetch_health_report(link: &PeerLink) -> io::Result<StateHashesResponse> {
     match link
         .call(ControlRequestKind::StateHashes(StateHashesRequest {}))
         .await?

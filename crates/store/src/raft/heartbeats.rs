@@ -9,16 +9,18 @@
 //! no progress, or if it was removed from the cluster. It then stops sending requests, so that the nodes that it can
 //! still reach no longer appear fresh or ready. See the Raft dissertation, §6.2.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::events::{Event, EventKind};
 use crate::member::Leadership;
 use crate::raft::messages::KeepaliveRequest;
-use crate::raft::transfer::TransferOrigin;
+use crate::raft::successor::TransferReason;
 use crate::raft::{RaftMetrics, RaftNode, RaftStopped, ServerMetricsWatcher, membership};
 
 /// A leadership transfer that this node has started. openraft accepts no more writes in that term.
@@ -41,30 +43,38 @@ enum StepDownReason {
 
 /// The state of the timer during one term.
 struct LeaderTimer<'a> {
-    node: &'a RaftNode,
+    node: &'a Arc<RaftNode>,
     term: u64,
     /// When this node became the leader, or when its process resumed after a pause. Silence before that does not count.
     listening_since: Instant,
     ticked_at: Instant,
-    /// When this node first saw that it is no longer a member.
-    removed_at: Option<Instant>,
+    /// Set once this node is no longer a member.
+    departure: Option<Departure>,
+}
+
+/// How far a leader that was removed from the cluster has got with handing over.
+enum Departure {
+    /// This task is choosing the successor.
+    Choosing(JoinHandle<()>),
+    /// The transfer began at this time, or turned out to be impossible.
+    HandedOver(Instant),
 }
 
 /// Sends heartbeats until this node is no longer the leader of its current term.
-pub(super) async fn lead(node: &RaftNode, changes: &mut ServerMetricsWatcher) -> Result<(), RaftStopped> {
+pub(super) async fn lead(node: &Arc<RaftNode>, changes: &mut ServerMetricsWatcher) -> Result<(), RaftStopped> {
     let mut timer = LeaderTimer {
         node,
         term: node.with_metrics(|metrics| metrics.current_term),
         listening_since: Instant::now(),
         ticked_at: Instant::now(),
-        removed_at: None,
+        departure: None,
     };
     loop {
         let metrics = node.metrics();
         if !membership::is_openraft_leader(&metrics) || metrics.current_term != timer.term {
             return Ok(());
         }
-        if let Some(reason) = timer.find_step_down_reason(&metrics).await? {
+        if let Some(reason) = timer.find_step_down_reason(&metrics) {
             log_step_down(reason, timer.term);
             record_step_down(node, &metrics, reason);
             node.ended_term.fetch_max(timer.term, Ordering::Relaxed);
@@ -104,31 +114,40 @@ impl LeaderTimer<'_> {
         Ok(followers)
     }
 
-    async fn find_step_down_reason(&mut self, metrics: &RaftMetrics) -> Result<Option<StepDownReason>, RaftStopped> {
+    fn find_step_down_reason(&mut self, metrics: &RaftMetrics) -> Option<StepDownReason> {
         if self.has_lost_quorum(metrics) {
-            return Ok(Some(StepDownReason::QuorumLost));
+            return Some(StepDownReason::QuorumLost);
         }
         if self.is_transfer_stalled(metrics) {
-            return Ok(Some(StepDownReason::TransferStalled));
+            return Some(StepDownReason::TransferStalled);
         }
-        if !membership::is_removed(metrics) || metrics.membership_config != metrics.committed_membership_config {
-            return Ok(None);
-        }
-        // A removed leader hands over to a voter that has the entry that removed it. It receives no vote request, so it
-        // steps down automatically, after the followers have had time to learn that the entry is committed.
-        if self.removed_at.is_none() {
-            self.removed_at = Some(Instant::now());
-            let voters = metrics.membership_config.membership().voter_ids();
-            let is_reachable = |id: &u64| self.node.links.is_reachable(*id);
-            if let Some(successor) = voters.max_by_key(|id| (is_reachable(id), membership::match_index(metrics, *id))) {
-                let origin = TransferOrigin::Automatic("this node was removed from the cluster");
-                self.node.record_transfer_origin(self.term, origin);
-                self.node.raft().trigger().transfer_leader(successor).await?;
+        let is_removed =
+            membership::is_removed(metrics) && metrics.membership_config == metrics.committed_membership_config;
+        (is_removed && self.advance_departure()).then_some(StepDownReason::Removed)
+    }
+
+    /// Makes a removed leader hand over, and returns whether it is time to step down. It receives no vote request, so it
+    /// steps down automatically, after the followers have had time to learn that the removal is committed.
+    fn advance_departure(&mut self) -> bool {
+        match &self.departure {
+            None => {
+                // Use a task, because the heartbeats must continue while the successor is being chosen.
+                let node = self.node.clone();
+                self.departure = Some(Departure::Choosing(tokio::spawn(async move {
+                    // If the transfer fails, the voters hold an election.
+                    let _ = node
+                        .transfer_leadership(None, TransferReason::Removed, node.timeouts.stall)
+                        .await;
+                })));
             }
+            Some(Departure::Choosing(task)) => {
+                if task.is_finished() || self.node.is_transferring_leadership(self.term) {
+                    self.departure = Some(Departure::HandedOver(Instant::now()));
+                }
+            }
+            Some(Departure::HandedOver(at)) => return at.elapsed() >= self.node.timeouts.heartbeat_interval,
         }
-        let delay = self.node.timeouts.heartbeat_interval;
-        let is_due = self.removed_at.is_some_and(|at| at.elapsed() >= delay);
-        Ok(is_due.then_some(StepDownReason::Removed))
+        false
     }
 
     /// Publishes when the contact with a quorum expires, and returns whether it has expired.

@@ -33,7 +33,7 @@ mod tests;
 
 /// Maximum number of entries by which a learner may lag behind the leader when it is promoted. A single append request
 /// can carry this many entries.
-pub(super) const PROMOTION_LAG_MAX: u64 = 512;
+const PROMOTION_LAG_MAX: u64 = 512;
 
 /// Minimum time to wait for the remaining voters to respond before a voter is removed.
 const QUORUM_CHECK_TIME_MIN: Duration = Duration::from_secs(1);

@@ -20,6 +20,7 @@ use crate::health::Fitness;
 use crate::health::verification::PassReport;
 use crate::raft::codec::{self, VoteMessage};
 use crate::raft::proposal::{AppendResult, TypeConfig, Vote, log_id, position};
+use crate::state::TransferKind;
 
 /// The version of the inter-node protocol that this build implements.
 pub(crate) const PROTOCOL_VERSION: u32 = 1;
@@ -128,9 +129,8 @@ pub(crate) struct TransferRequest {
     pub to: u64,
     #[prost(message, optional, tag = "3")]
     pub last_log: Option<Position>,
-    /// True if an operator requested the transfer, so that the voters' priorities must not undo it.
-    #[prost(bool, tag = "4")]
-    pub is_manual: bool,
+    #[prost(enumeration = "TransferKind", tag = "4")]
+    pub kind: i32,
     /// Why the leader gives up leadership, for the list of events.
     #[prost(string, tag = "5")]
     pub reason: String,
@@ -606,7 +606,7 @@ impl From<&TransferLeaderRequest<TypeConfig>> for TransferRequest {
             from: Some(VoteMessage::from(request.from_leader())),
             to: *request.to_node_id(),
             last_log: request.last_log_id().map(position),
-            is_manual: false,
+            kind: TransferKind::Necessary.into(),
             reason: String::new(),
         }
     }

@@ -281,7 +281,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
         let transfer = self.state.last_leadership_transfer.lock().clone();
         let request = ControlRequestKind::Transfer(TransferRequest {
-            is_manual: transfer.is_manual,
+            kind: transfer.kind.into(),
             reason: transfer.reason,
             ..TransferRequest::from(&rpc)
         });

@@ -73,7 +73,7 @@ fn reencode_control_request(message: ControlRequest) -> io::Result<ControlReques
         Some(ControlRequestKind::Heartbeat(message)) => Some(ControlRequestKind::Heartbeat(reencode_append(message)?)),
         Some(ControlRequestKind::Transfer(message)) => {
             let reencoded = TransferRequest {
-                is_manual: message.is_manual,
+                kind: message.kind,
                 reason: message.reason.clone(),
                 ..TransferRequest::from(&TransferLeaderRequest::<TypeConfig>::try_from(message.clone())?)
             };

@@ -12,94 +12,41 @@ use tokio::time::{Instant, timeout_at};
 use tracing::info;
 
 use crate::error::Error;
-use crate::member::{Leadership, NodeId};
+use crate::member::{Leadership, Peer};
+use crate::raft::RaftNode;
 use crate::raft::heartbeats::PendingTransfer;
-use crate::raft::membership::{PROMOTION_LAG_MAX, match_index};
-use crate::raft::{RaftMetrics, RaftNode};
-use crate::state::LeadershipTransfer;
-
-/// Who requested a leadership transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TransferOrigin {
-    /// An operator. The successor keeps leadership even if another voter has a higher priority.
-    Manual,
-    /// The leader itself, for the given reason, e.g. because its disk is full or it is shutting down.
-    Automatic(&'static str),
-}
+use crate::raft::successor::TransferReason;
+use crate::state::{LeadershipTransfer, TransferKind};
 
 impl RaftNode {
-    /// Transfers leadership. See [`crate::node::Node::transfer_leadership`].
+    /// Transfers leadership to the voter named `target`, or else to the best [successor](super::successor). See
+    /// [`crate::node::Node::transfer_leadership`].
     pub(crate) async fn transfer_leadership(
         &self,
         target: Option<&str>,
-        origin: TransferOrigin,
+        reason: TransferReason,
         timeout: Duration,
     ) -> Result<(), Error> {
         let deadline = Instant::now() + timeout;
-        timeout_at(deadline, self.wait_for_successor(target)).await.map_err(|_| {
-            Error::Membership(format!(
-                "the next leader did not catch up within {timeout:?}, so leadership was not transferred; try again later"
-            ))
-        })??;
-        match timeout_at(deadline, self.transfer_until_successor_is_elected(target, origin)).await {
-            Ok(done) => done,
-            Err(_) => Err(Error::Membership(format!(
-                "no node took over leadership within {timeout:?}; the transfer may still complete"
-            ))),
-        }
-    }
-
-    /// Waits until the successor has the entries that are committed now.
-    async fn wait_for_successor(&self, target: Option<&str>) -> Result<(), Error> {
-        self.require_leadership(Leadership::Active)?;
-        let before = self.metrics();
-        let committed = before.cluster_committed.as_ref().map(|entry| entry.index);
-        let is_done = |now: &RaftMetrics| match self.choose_successor(now, target) {
-            Ok(successor) => now.current_term != before.current_term || match_index(now, successor) >= committed,
-            // The next step reports the error.
-            Err(_) => true,
-        };
-        let done = self.wait_for_metrics(|now| is_done(now).then_some(())).await;
-        done.ok_or_else(|| Error::Stopped("consensus has stopped".to_owned()))
-    }
-
-    /// Starts a transfer, and starts another one whenever this node is reelected instead.
-    async fn transfer_until_successor_is_elected(
-        &self,
-        target: Option<&str>,
-        origin: TransferOrigin,
-    ) -> Result<(), Error> {
-        let stopped = || Error::Stopped("consensus has stopped".to_owned());
         loop {
-            self.require_leadership(Leadership::Active)?;
-            let metrics = self.metrics();
-            let term = metrics.current_term;
-            let successor = self.choose_successor(&metrics, target)?;
-            info!(
-                to = self.membership().describe_member(successor),
-                "transferring leadership"
-            );
-            self.record_transfer_origin(term, origin);
-            *self.pending_transfer.lock() = Some(PendingTransfer {
-                term,
-                successor,
-                progress_at: Instant::now(),
-                match_index: match_index(&metrics, successor),
-            });
-            let requested = self.raft().trigger().transfer_leader(successor).await;
-            requested.map_err(|_| stopped())?;
-            let decided = self.wait_for_metrics(|now| {
-                if now.current_term > term {
-                    self.find_leader(now)
-                } else {
-                    None
-                }
-            });
-            let leader = decided.await.ok_or_else(stopped)?;
-            if leader == successor || (target.is_none() && leader != self.id().0) {
+            let (term, successor) = timeout_at(deadline, self.prepare_successor(target, reason)).await.map_err(|_| {
+                Error::Membership(format!(
+                    "the next leader did not catch up within {timeout:?}, so leadership was not transferred; try again later"
+                ))
+            })??;
+            let leader = timeout_at(deadline, self.hand_over(term, &successor, reason))
+                .await
+                .map_err(|_| {
+                    Error::Membership(format!(
+                        "no node took over leadership within {timeout:?}; the transfer may still complete"
+                    ))
+                })??;
+            let is_reelected = leader == self.id.0;
+            if leader == successor.id.0 || (target.is_none() && !is_reelected) {
                 return Ok(());
             }
-            if leader != self.id().0 {
+            // If this node was reelected instead, a necessary transfer starts again.
+            if !is_reelected || reason.kind() == TransferKind::Optional {
                 return Err(Error::Membership(
                     "a different node was elected instead of the requested target; send the request to the new leader"
                         .to_owned(),
@@ -108,65 +55,88 @@ impl RaftNode {
         }
     }
 
-    /// Records why this node is about to give up its leadership of `term`, so that it can announce that to the voters.
-    pub(super) fn record_transfer_origin(&self, term: u64, origin: TransferOrigin) {
-        let reason = match origin {
-            TransferOrigin::Manual => "an operator requested it",
-            TransferOrigin::Automatic(reason) => reason,
-        };
+    /// Waits until the successor's log has the entries that are committed now. Returns the current term and the
+    /// successor.
+    async fn prepare_successor(&self, target: Option<&str>, reason: TransferReason) -> Result<(u64, Peer), Error> {
+        let before = self.status();
+        loop {
+            self.require_leadership(Leadership::Elected)?;
+            let successor = match target {
+                Some(name) => self.check_successor(name)?,
+                None => self.find_successor(reason).await.ok_or(Error::NoPeer)?,
+            };
+            let has_caught_up = || self.status().match_index(successor.id.0) >= before.committed;
+            // Choose again after a while, because the successor may have failed.
+            let caught_up =
+                tokio::time::timeout(self.timeouts.heartbeat_interval, self.wait_until(has_caught_up)).await;
+            if let Ok(result) = caught_up
+                && let Some(term) = self.leader_term(Leadership::Elected)
+            {
+                result?;
+                let is_superseded = term != before.term || self.is_transferring_leadership(term);
+                if is_superseded && reason.kind() == TransferKind::Optional {
+                    return Err(Error::TransferInProgress);
+                }
+                return Ok((term, successor));
+            }
+        }
+    }
+
+    /// Gives up the leadership of `term` in favor of `successor`, and returns the identity of the next leader.
+    async fn hand_over(&self, term: u64, successor: &Peer, reason: TransferReason) -> Result<u64, Error> {
+        let stopped = || Error::Stopped("consensus has stopped".to_owned());
+        info!(to = %successor, reason = reason.describe(), "transferring leadership");
         *self.state.last_leadership_transfer.lock() = LeadershipTransfer {
             term,
-            is_manual: origin == TransferOrigin::Manual,
-            reason: reason.to_owned(),
+            successor: successor.id.0,
+            kind: reason.kind(),
+            reason: reason.describe().to_owned(),
         };
+        let match_index = self.status().match_index(successor.id.0);
+        *self.pending_transfer.lock() = Some(PendingTransfer {
+            term,
+            successor: successor.id.0,
+            progress_at: Instant::now(),
+            match_index,
+        });
+        let requested = self.raft().trigger().transfer_leader(successor.id.0).await;
+        requested.map_err(|_| stopped())?;
+        let decided = self.wait_for_metrics(|now| {
+            if now.current_term > term {
+                self.find_leader(now)
+            } else {
+                None
+            }
+        });
+        decided.await.ok_or_else(stopped)
     }
 
-    /// Chooses the next leader: the voter named `target`, or by default the best voter that is not in quarantine.
-    fn choose_successor(&self, metrics: &RaftMetrics, target: Option<&str>) -> Result<u64, Error> {
-        if let Some(name) = target {
-            return self.check_successor(metrics, name);
-        }
+    /// Returns the member `name`, if that member can take over leadership. It need not have applied its log.
+    fn check_successor(&self, name: &str) -> Result<Peer, Error> {
         let health = &self.health;
-        let rank = |id: &u64| {
-            let fitness = health.peer_fitness(NodeId(*id));
-            let matched = match_index(metrics, *id);
-            (
-                self.links.is_reachable(*id),
-                !health.has_blocked_entry(NodeId(*id)),
-                matched.map(|index| index + PROMOTION_LAG_MAX) >= metrics.last_log_index,
-                fitness.map(|fitness| (fitness.is_healthy, fitness.priority)),
-                matched,
-            )
-        };
-        let voters = metrics.membership_config.membership().voter_ids();
-        let candidates = voters.filter(|id| *id != self.id().0 && !health.is_peer_quarantined(NodeId(*id)));
-        candidates.max_by_key(rank).ok_or(Error::NoPeer)
-    }
-
-    /// Returns the identity of the member `name`, if that member can take over leadership.
-    fn check_successor(&self, metrics: &RaftMetrics, name: &str) -> Result<u64, Error> {
-        let membership = metrics.membership_config.membership();
-        let health = &self.health;
-        let found = membership.nodes().find(|(_, record)| record.name == name);
-        let id = *found.ok_or(Error::UnknownNode)?.0;
-        if id == self.id().0 {
+        let mut members = self.membership().members().into_iter();
+        let member = members
+            .find(|member| member.peer.name == name)
+            .ok_or(Error::UnknownNode)?;
+        let id = member.peer.id;
+        if id == self.id {
             return Err(Error::AlreadyLeader);
         }
-        if !membership.voter_ids().any(|voter| voter == id) {
+        if !member.is_active_voter() {
             return Err(Error::Membership(format!(
                 "node {name} is not a voter, so it cannot become the leader"
             )));
         }
-        let problem = if health.is_peer_quarantined(NodeId(id)) {
+        let problem = if health.is_peer_quarantined(id) {
             "is in quarantine"
-        } else if health.has_blocked_entry(NodeId(id)) && self.state.apply_wait.blocked_index().is_none() {
+        } else if health.has_blocked_entry(id) && self.state.apply_wait.blocked_index().is_none() {
             "is blocked by a log entry that it cannot apply"
-        } else if !self.links.is_reachable(id) {
+        } else if !self.links.is_reachable(id.0) {
             // Stepping down for an unreachable node would leave the cluster unable to accept writes until the next
             // election.
             "has not responded recently"
         } else {
-            return Ok(id);
+            return Ok(member.peer);
         };
         Err(Error::Membership(format!(
             "node {name} {problem}; choose another node or omit the target"

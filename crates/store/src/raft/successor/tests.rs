@@ -1,9 +1,12 @@
 //! Tests for choosing the successor of a leader.
 
 use super::*;
+use crate::member::NodeId;
 
-fn healthy_voter(name: &str, priority: i64) -> Voter {
-    Voter {
+const PRIORITY: TransferReason = TransferReason::Priority { own_priority: 0 };
+
+fn healthy_voter(name: &str, priority: i64) -> Candidate {
+    Candidate {
         peer: Peer {
             id: NodeId(1),
             name: name.to_owned(),
@@ -14,6 +17,7 @@ fn healthy_voter(name: &str, priority: i64) -> Voter {
             is_healthy: true,
             healthy_for_ms: 60_000,
             has_disk_headroom: true,
+            reaches_quorum: true,
             ..Fitness::default()
         },
         is_reachable: true,
@@ -21,28 +25,29 @@ fn healthy_voter(name: &str, priority: i64) -> Voter {
         is_blocked: false,
         is_known_intact: true,
         has_committed_entries: true,
+        progress: ApplyProgress::UpToDate,
     }
 }
 
 /// Returns the successor of a leader with priority 0, given a healthy voter `b` with priority -1, and a voter `c` with
 /// priority 5 that `change` has modified.
-fn successor(problem: Option<Problem>, change: impl Fn(&mut Voter)) -> Option<String> {
+fn successor(reason: TransferReason, change: impl Fn(&mut Candidate)) -> Option<String> {
     let mut voters = [healthy_voter("b", -1), healthy_voter("c", 5)];
     change(&mut voters[1]);
-    choose_successor(problem, 0, &voters).map(|voter| voter.peer.name.clone())
+    choose_successor(reason, &voters).map(|voter| voter.peer.name.clone())
 }
 
 #[test]
 fn priority_counts_only_after_a_healthy_minute() {
-    assert_eq!(successor(None, |_| {}).as_deref(), Some("c"));
-    assert_eq!(successor(None, |c| c.fitness.healthy_for_ms = 59_000), None);
-    assert_eq!(successor(None, |c| c.fitness.priority = 0), None);
-    assert_eq!(successor(None, |c| c.is_reachable = false), None);
+    assert_eq!(successor(PRIORITY, |_| {}).as_deref(), Some("c"));
+    assert_eq!(successor(PRIORITY, |c| c.fitness.healthy_for_ms = 59_000), None);
+    assert_eq!(successor(PRIORITY, |c| c.fitness.priority = 0), None);
+    assert_eq!(successor(PRIORITY, |c| c.is_reachable = false), None);
 }
 
 #[test]
 fn health_outranks_priority() {
-    let full = Some(Problem::DiskFull);
+    let full = TransferReason::Problem(Problem::DiskFull);
     assert_eq!(successor(full, |c| c.fitness.healthy_for_ms = 0).as_deref(), Some("c"));
     assert_eq!(successor(full, |c| c.fitness.is_healthy = false).as_deref(), Some("b"));
     assert_eq!(
@@ -56,13 +61,35 @@ fn health_outranks_priority() {
 }
 
 #[test]
+fn optional_transfer_needs_a_voter_that_is_up_to_date_and_reaches_a_quorum() {
+    assert_eq!(
+        successor(PRIORITY, |c| c.progress = ApplyProgress::Behind { applied: 9 }),
+        None
+    );
+    assert_eq!(successor(PRIORITY, |c| c.fitness.reaches_quorum = false), None);
+}
+
+#[test]
+fn necessary_transfer_takes_the_voter_that_lags_least() {
+    let mut voters = [healthy_voter("b", -1), healthy_voter("c", 5)];
+    voters[1].progress = ApplyProgress::Behind { applied: 8 };
+    for progress in [ApplyProgress::UpToDate, ApplyProgress::Behind { applied: 9 }] {
+        voters[0].progress = progress;
+        for reason in [TransferReason::Shutdown, TransferReason::Problem(Problem::DiskFull)] {
+            let chosen = choose_successor(reason, &voters).map(|voter| voter.peer.name.as_str());
+            assert_eq!(chosen, Some("b"), "{reason:?} with {progress:?}");
+        }
+    }
+}
+
+#[test]
 fn quarantined_leader_prefers_an_intact_copy() {
-    let quarantined = Some(Problem::Quarantined);
+    let quarantined = TransferReason::Problem(Problem::Quarantined);
     assert_eq!(
         successor(quarantined, |c| c.is_known_intact = false).as_deref(),
         Some("b")
     );
-    assert_eq!(successor(None, |c| c.is_known_intact = false).as_deref(), Some("c"));
+    assert_eq!(successor(PRIORITY, |c| c.is_known_intact = false).as_deref(), Some("c"));
 }
 
 #[test]
@@ -79,7 +106,7 @@ fn only_a_leader_that_cannot_apply_gives_way_to_an_unhealthy_voter() {
         (Problem::ReplicationStalled, false),
     ] {
         assert_eq!(
-            choose_successor(Some(problem), 0, &voters).is_some(),
+            choose_successor(TransferReason::Problem(problem), &voters).is_some(),
             gives_way,
             "{problem:?}"
         );

@@ -1,0 +1,223 @@
+//! Chooses the voter that takes over from a leader. Every transfer without a named target gets its successor here.
+//!
+//! A voter that has the whole log may still need minutes to apply it, and would serve no write until then. Counting
+//! entries does not reveal that, because a single entry can take a minute. The leader therefore measures the lag: a voter
+//! is *up to date* if it applies the entries that are committed now within about a second.
+//!
+//! A *necessary* transfer takes the best voter that there is. An *optional* transfer takes only a voter that is up to
+//! date and can reach a quorum.
+
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+
+use crate::health::Fitness;
+use crate::member::Peer;
+use crate::raft::RaftNode;
+use crate::raft::control::{self, APPLY_POLL_INTERVAL};
+use crate::state::TransferKind;
+
+#[cfg(test)]
+mod tests;
+
+/// How long a node must be healthy before it takes over by priority, or after it has failed to replicate.
+pub(crate) const PROBATION_TIME: Duration = Duration::from_secs(60);
+
+/// How long a voter that is up to date may take to fsync and apply the committed entries, in addition to its latency.
+/// This is twice the supported duration of an fsync.
+const APPLY_LAG_MAX: Duration = Duration::from_secs(1);
+
+/// Why a leader should give way, most serious first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Problem {
+    Quarantined,
+    /// The node is blocked on an entry, e.g. because the entry crashed it.
+    Blocked,
+    DiskStalled,
+    /// The node has paused applying entries, e.g. because its disk is full or an extension is missing.
+    ApplyPaused,
+    DiskFull,
+    ReplicationStalled,
+}
+
+/// Why a leader transfers leadership.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TransferReason {
+    Manual,
+    Shutdown,
+    Removed,
+    Problem(Problem),
+    /// Another voter's priority is higher than the leader's, which is `own_priority`.
+    Priority {
+        own_priority: i64,
+    },
+}
+
+impl TransferReason {
+    pub(crate) fn kind(self) -> TransferKind {
+        match self {
+            Self::Manual => TransferKind::Manual,
+            Self::Shutdown | Self::Removed | Self::Problem(_) => TransferKind::Necessary,
+            Self::Priority { .. } => TransferKind::Optional,
+        }
+    }
+
+    /// Describes the reason for the log and the list of events.
+    pub(crate) fn describe(self) -> &'static str {
+        match self {
+            Self::Manual => "an operator requested it",
+            Self::Shutdown => "this node is shutting down",
+            Self::Removed => "this node was removed from the cluster",
+            Self::Problem(Problem::Quarantined) => "this node is in quarantine",
+            Self::Problem(Problem::Blocked) => "this node is blocked on a log entry",
+            Self::Problem(Problem::DiskStalled) => "an fsync on this node does not return",
+            Self::Problem(Problem::ApplyPaused) => "this node cannot apply log entries",
+            Self::Problem(Problem::DiskFull) => "this node's disk is nearly full",
+            Self::Problem(Problem::ReplicationStalled) => "replication to a quorum makes no progress",
+            Self::Priority { .. } => "another voter has a higher priority",
+        }
+    }
+}
+
+/// What the leader knows about another voter.
+#[derive(Clone, Debug)]
+struct Candidate {
+    peer: Peer,
+    /// The default value, which is unhealthy, if the voter has not reported.
+    fitness: Fitness,
+    is_reachable: bool,
+    is_quarantined: bool,
+    is_blocked: bool,
+    /// True if the voter's database passed its latest integrity check.
+    is_known_intact: bool,
+    /// True if the committed entries are in the voter's log.
+    has_committed_entries: bool,
+    progress: ApplyProgress,
+}
+
+/// How far a voter has applied the committed entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ApplyProgress {
+    /// The voter is assumed to be up to date until the measurement has finished.
+    Unmeasured,
+    UpToDate,
+    Behind {
+        applied: u64,
+    },
+}
+
+/// Returns whether `candidate` would be an improvement on a leader that wants to give way for `reason`.
+fn is_eligible(reason: TransferReason, candidate: &Candidate) -> bool {
+    let fitness = candidate.fitness;
+    let is_ready = candidate.is_reachable && fitness.is_healthy && candidate.has_committed_entries;
+    let is_improvement = match reason {
+        TransferReason::Manual | TransferReason::Shutdown | TransferReason::Removed => true,
+        // Such a leader cannot serve any write, so even a voter with a lesser problem is an improvement.
+        TransferReason::Problem(Problem::Quarantined) => candidate.is_reachable,
+        TransferReason::Problem(Problem::Blocked) => {
+            candidate.is_reachable && !candidate.is_blocked && fitness != Fitness::default()
+        }
+        TransferReason::Problem(Problem::DiskFull) => is_ready && fitness.has_disk_headroom,
+        TransferReason::Problem(Problem::DiskStalled | Problem::ApplyPaused | Problem::ReplicationStalled) => is_ready,
+        TransferReason::Priority { own_priority } => {
+            fitness.priority > own_priority
+                && u128::from(fitness.healthy_for_ms) >= PROBATION_TIME.as_millis()
+                && fitness.reaches_quorum
+                && candidate.is_reachable
+                && !matches!(candidate.progress, ApplyProgress::Behind { .. })
+        }
+    };
+    is_improvement && !candidate.is_quarantined
+}
+
+/// Chooses the best of the eligible `candidates`. Health outranks apply lag, which outranks priority.
+fn choose_successor(reason: TransferReason, candidates: &[Candidate]) -> Option<&Candidate> {
+    let eligible = candidates.iter().filter(|candidate| is_eligible(reason, candidate));
+    eligible.max_by_key(|candidate| {
+        // A quarantined leader resyncs from its successor, whose copy may have the same corruption.
+        let can_repair = reason == TransferReason::Problem(Problem::Quarantined) && candidate.is_known_intact;
+        let progress = match candidate.progress {
+            ApplyProgress::Unmeasured | ApplyProgress::UpToDate => (true, u64::MAX),
+            ApplyProgress::Behind { applied } => (candidate.has_committed_entries, applied),
+        };
+        (
+            candidate.is_reachable,
+            can_repair,
+            !candidate.is_blocked,
+            candidate.fitness.is_healthy,
+            candidate.fitness.reaches_quorum,
+            progress,
+            candidate.fitness.priority,
+            candidate.progress != ApplyProgress::Unmeasured,
+        )
+    })
+}
+
+impl RaftNode {
+    /// Returns whether [`Self::find_successor`] may find a voter, according to the latest health reports.
+    pub(crate) fn may_have_successor(&self, reason: TransferReason) -> bool {
+        choose_successor(reason, &self.list_candidates()).is_some()
+    }
+
+    /// Measures the apply lag of the voters, and returns the best successor. Returns `None` if no voter is eligible.
+    pub(super) async fn find_successor(&self, reason: TransferReason) -> Option<Peer> {
+        let committed = self.commit_index();
+        let mut candidates = self.list_candidates();
+        let measure = async |(place, candidate)| (place, self.measure_candidate(candidate, committed).await);
+        let mut measurements: FuturesUnordered<_> = candidates.clone().into_iter().enumerate().map(measure).collect();
+        while let Some((place, measured)) = measurements.next().await {
+            candidates[place] = measured;
+            // Do not wait for a voter that would not be chosen even if it were up to date.
+            let best = choose_successor(reason, &candidates);
+            if let Some(best) = best.filter(|best| best.progress != ApplyProgress::Unmeasured) {
+                return Some(best.peer.clone());
+            }
+        }
+        None
+    }
+
+    fn list_candidates(&self) -> Vec<Candidate> {
+        let status = self.status();
+        let health = &self.health;
+        let to_candidate = |peer: Peer| Candidate {
+            fitness: health.peer_fitness(peer.id).unwrap_or_default(),
+            is_reachable: self.links.is_reachable(peer.id.0),
+            is_quarantined: health.is_peer_quarantined(peer.id),
+            is_known_intact: health.is_known_intact(peer.id),
+            is_blocked: health.has_blocked_entry(peer.id),
+            has_committed_entries: status.match_index(peer.id.0) >= status.committed,
+            progress: ApplyProgress::Unmeasured,
+            peer,
+        };
+        self.other_voters().into_iter().map(to_candidate).collect()
+    }
+
+    /// Updates `candidate` from its health reports, until it has fsynced and applied the entry `committed`, or has turned
+    /// out not to be up to date.
+    async fn measure_candidate(&self, mut candidate: Candidate, committed: u64) -> Candidate {
+        let link = self.links.link_to(&candidate.peer);
+        let id = candidate.peer.id.0;
+        candidate.progress = ApplyProgress::Behind { applied: 0 };
+        let polling = async {
+            while let Ok(report) = control::fetch_health_report(&link).await {
+                candidate.fitness = report.fitness.unwrap_or_default();
+                candidate.is_reachable = true;
+                candidate.is_quarantined = !report.quarantine.is_empty();
+                candidate.is_blocked = report.blocked_index != 0;
+                candidate.has_committed_entries = self.status().match_index(id) >= Some(committed);
+                if candidate.has_committed_entries && report.applied >= committed {
+                    candidate.progress = ApplyProgress::UpToDate;
+                    return;
+                }
+                candidate.progress = ApplyProgress::Behind {
+                    applied: report.applied,
+                };
+                tokio::time::sleep(APPLY_POLL_INTERVAL).await;
+            }
+        };
+        // After a timeout, the candidate remains behind.
+        let _ = tokio::time::timeout(APPLY_LAG_MAX + 2 * link.status.latency(), polling).await;
+        candidate
+    }
+}
