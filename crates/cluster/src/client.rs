@@ -133,8 +133,8 @@ impl PeerClient {
     ///
     /// # Errors
     ///
-    /// After [`Error::NoLeader`] or [`PeerError::Rejected`], the node has not joined. After [`PeerError::NoResponse`],
-    /// the outcome is unknown. Errors from `store_secret` are passed through.
+    /// After [`Error::NoLeader`], [`Error::JoinPostponed`] or [`PeerError::Rejected`], the node has not joined. After
+    /// [`PeerError::NoResponse`], the outcome is unknown. Errors from `store_secret` are passed through.
     pub async fn join(
         &self,
         address: &str,
@@ -159,6 +159,7 @@ impl PeerClient {
                 PeerResponseKind::Done(_) => return Ok(address),
                 PeerResponseKind::Redirect(leader) => address = leader.address,
                 PeerResponseKind::NoLeader(_) => return Err(Error::NoLeader),
+                PeerResponseKind::Postponed(_) => return Err(Error::JoinPostponed),
                 other => return Err(unexpected_response_error(&address, other).into()),
             }
         }
@@ -598,6 +599,7 @@ fn unexpected_response_error(address: &str, response: PeerResponseKind) -> PeerE
         | PeerResponseKind::Description(_)
         | PeerResponseKind::Activity(_)
         | PeerResponseKind::Done(_)
+        | PeerResponseKind::Postponed(_)
         | PeerResponseKind::Released(_)
         | PeerResponseKind::Head(_)
         | PeerResponseKind::Fragment(_)

@@ -12,6 +12,9 @@ pub enum Error {
     /// No leader is known.
     #[error("leader not found")]
     NoLeader,
+    /// The leader cannot add this node until its running write has ended.
+    #[error("the leader is executing a long write")]
+    JoinPostponed,
     /// A peer was unreachable or rejected the request.
     #[error(transparent)]
     Peer(#[from] PeerError),

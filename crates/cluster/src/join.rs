@@ -269,7 +269,8 @@ pub fn make_join_request(node: &Node, voter: bool) -> JoinRequest {
     }
 }
 
-/// Makes one attempt to join through `target`, and returns the leader's address.
+/// Makes one attempt to join through `target`, and returns the leader's address. The attempt lasts for as long as
+/// the leader is waiting for a running write.
 ///
 /// While the join is in progress, this node grants no bootstrap reservations, because it could otherwise end up in two
 /// clusters. The node resumes granting reservations only if the join definitely failed.
@@ -282,10 +283,16 @@ pub async fn join_through(
 ) -> Result<String, Error> {
     bootstrap.begin_join(node).await?;
     let store_secret = |secret: &SecretRecord| bootstrap.store_secret(node, secret);
-    match client
-        .join(target, request, client.request_timeout(), store_secret)
-        .await
-    {
+    let result = loop {
+        match client
+            .join(target, request, client.request_timeout(), store_secret)
+            .await
+        {
+            Err(Error::JoinPostponed) => info!(%target, "waiting for the leader to finish a write before joining"),
+            result => break result,
+        }
+    };
+    match result {
         Ok(leader) => Ok(leader),
         // The join may have succeeded, so leave the `joining` flag set in the reservation file.
         Err(error @ Error::Peer(PeerError::NoResponse { .. } | PeerError::InvalidResponse(_))) => Err(error),
@@ -339,6 +346,8 @@ pub enum JoinOutcome {
     Redirect(Peer),
     /// No leader is known.
     NoLeader,
+    /// The leader is still executing a write, or has just added a conflicting node. The request must be repeated.
+    Postponed,
     /// The join was rejected. Contains the reason.
     Rejected(String),
 }
@@ -451,6 +460,7 @@ fn outcome_from_error(peer: &Peer, error: store::Error) -> JoinOutcome {
     match error {
         store::Error::NotLeader { leader: Some(leader) } => JoinOutcome::Redirect(leader),
         store::Error::NotLeader { leader: None } => JoinOutcome::NoLeader,
+        store::Error::Overloaded(_) => JoinOutcome::Postponed,
         error => {
             warn!(name = %peer.name, address = %peer.address, %error, "join failed");
             JoinOutcome::Rejected(error.to_string())
@@ -532,12 +542,15 @@ async fn remove_with_retries(service: &Service, name: &str, timeout: Duration) -
             name: name.to_owned(),
             force: false,
         };
-        let error = match service.remove_node(&caller, request).await {
-            Ok(_) => return Ok(()),
-            Err(error) => error,
+        let error = match tokio::time::timeout_at(deadline, service.remove_node(&caller, request)).await {
+            Ok(Ok(_)) => return Ok(()),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => {
+                format!("the removal was not confirmed within {timeout:?}; the leader may be executing a long write")
+            }
         };
         if attempts == REMOVE_ATTEMPTS_MAX || Instant::now() >= deadline {
-            return Err(Error::LeaveFailed(error.to_string()));
+            return Err(Error::LeaveFailed(error));
         }
         attempts += 1;
         tokio::time::sleep(backoff.next_delay()).await;

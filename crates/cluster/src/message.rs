@@ -169,7 +169,10 @@ pub struct ReleaseRequest {
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct PeerResponse {
     /// The response, or `None` if this release does not recognize it.
-    #[prost(oneof = "PeerResponseKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13, 14, 20")]
+    #[prost(
+        oneof = "PeerResponseKind",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13, 14, 15, 20"
+    )]
     pub kind: Option<PeerResponseKind>,
     /// The ID of the corresponding request.
     #[prost(uint64, tag = "11")]
@@ -220,6 +223,9 @@ pub enum PeerResponseKind {
     /// second request. The membership has not changed yet.
     #[prost(message, tag = "14")]
     Admitted(SecretRecord),
+    /// The join has waited for a running write, and had no effect. The joining node repeats its request.
+    #[prost(message, tag = "15")]
+    Postponed(Done),
     /// The response to an [`ActivityRequest`].
     #[prost(message, boxed, tag = "20")]
     Activity(Box<NodeActivity>),

@@ -493,6 +493,7 @@ impl From<JoinOutcome> for PeerResponseKind {
         match outcome {
             JoinOutcome::Joined(_) => Self::Done(Done {}),
             JoinOutcome::Redirect(leader) => Self::Redirect((&leader).into()),
+            JoinOutcome::Postponed => Self::Postponed(Done {}),
             JoinOutcome::NoLeader => Self::NoLeader(Done {}),
             JoinOutcome::Rejected(message) => Self::rejected(message),
         }

@@ -58,6 +58,11 @@ impl Operation for RemoveNodeRequest {
         OperationMessage::Remove(self.clone())
     }
 
+    fn execution_time_max(&self, _: &Node) -> Duration {
+        // The removal of a read replica waits for the running write.
+        Duration::MAX
+    }
+
     fn audit_description(&self) -> Option<String> {
         Some(format!("remove node {}", self.name))
     }

@@ -517,11 +517,17 @@ impl Node {
     }
 
     /// Adds a node as a learner (leader only). If `voter` is true, the node is later promoted in the background.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Overloaded`] if the running write does not end within [`Self::progress_timeout`]. The caller
+    /// should then repeat the request.
     pub fn add_member(&self, peer: Peer, voter: bool) -> BoxFuture<'_, Result<AddMemberOutcome, Error>> {
         Box::pin(async move { self.inner.raft_node.add_member(peer, voter).await })
     }
 
-    /// Removes a node by name (leader only). Removing an unknown node succeeds.
+    /// Removes a node by name (leader only). Removing an unknown node succeeds. The removal of a node that does not
+    /// vote waits for the running write.
     ///
     /// # Errors
     ///

@@ -129,8 +129,9 @@ pub(crate) struct RaftNode {
     pub(crate) storage: LogStorage,
     log_check: LogConsistencyCheck,
     random: Arc<dyn Random>,
-    /// Serializes the addition of members.
-    join_lock: Semaphore,
+    /// Held while the leader executes and appends a batch of writes. Any other entry would interrupt the batch, so the
+    /// membership changes that are not urgent take this lock too.
+    pub(crate) execution_lock: tokio::sync::Mutex<()>,
     /// Serializes membership changes.
     membership_lock: Arc<Semaphore>,
     pub(crate) links: Arc<PeerLinks>,
@@ -182,7 +183,7 @@ impl RaftNode {
             storage,
             log_check,
             random: network.random,
-            join_lock: Semaphore::new(1),
+            execution_lock: tokio::sync::Mutex::default(),
             membership_lock: Arc::new(Semaphore::new(1)),
             links,
             timeouts,

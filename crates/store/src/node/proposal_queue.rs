@@ -77,7 +77,7 @@ const QUEUE_FULL_ERROR: Error = Error::Overloaded("too many writes in progress; 
 /// How the leader schedules a write.
 #[derive(Clone, Copy, Debug)]
 pub struct WriteOptions {
-    /// Maximum execution time of the whole request; see [`Node::execution_time_max`].
+    /// Maximum execution time of the whole request, over all attempts; see [`Node::execution_time_max`].
     pub execution_time_max: Duration,
     /// The client's limit on the wait for the write lock. When it expires, the write fails with
     /// [`Error::TransactionBusy`].
@@ -149,6 +149,8 @@ struct Request {
     submitted_at: Instant,
     /// When the request times out. The deadline is extended by the time that the request spends executing.
     deadline: Instant,
+    /// The execution time of the attempts that have ended, e.g. because they were preempted.
+    executed_for: Duration,
     phase: Phase,
     completion: oneshot::Sender<Completion>,
     access: WriteAccess,
@@ -510,6 +512,7 @@ impl Node {
             bytes,
             submitted_at: Instant::now(),
             deadline,
+            executed_for: Duration::ZERO,
             phase: Phase::Waiting,
             completion,
             access,
@@ -562,12 +565,14 @@ impl Node {
 }
 
 impl Inner {
-    /// Fails a request that is past its deadline, unless its statements are running or it is being sent over a slow link.
+    /// Fails a request that is past its deadline, unless its statements are running or its own entry is being sent over
+    /// a slow link.
     fn expire_unless_running(&self, ticket: Ticket) {
         let applying = self.state.applying.lock().map(|(index, _)| index);
         let is_paused = self.state.apply_wait.reason().is_some();
         let applying = if is_paused { None } else { applying };
-        let is_being_sent = self.raft_node.is_delivering_to_voter();
+        let being_sent = self.raft_node.entries_being_delivered();
+        let is_being_sent = |index| being_sent.iter().any(|entries| entries.contains(&index));
         let mut state = self.proposal_queue.state.lock();
         let expired = state
             .requests
@@ -578,7 +583,7 @@ impl Inner {
             Some(Phase::Waiting) => Error::EnqueueTimeout,
             // The entry is being applied, which also counts as running. VACUUM, for example, runs only after it is
             // committed.
-            Some(Phase::Executed { index }) if applying == Some(index) || is_being_sent => return,
+            Some(Phase::Executed { index }) if applying == Some(index) || is_being_sent(index) => return,
             Some(Phase::Executed { .. }) => Error::ApplyTimeout,
         };
         state.complete(ticket, Err(error));

@@ -4,6 +4,7 @@
 //! openraft's own view is not sufficient. It reports the leader of the current term until another leader is elected,
 //! which never happens after quorum loss, and it reports nothing new while it waits for an fsync.
 
+use std::ops::Range;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -141,17 +142,11 @@ impl RaftNode {
         *self.leader_contact.lock()
     }
 
-    /// Returns whether a slow append request has recently made progress toward a voter.
-    pub(crate) fn is_delivering_to_voter(&self) -> bool {
-        let config = self.with_metrics(|metrics| metrics.membership_config.clone());
-        config
-            .membership()
-            .voter_ids()
-            .filter_map(|id| self.links.find(id))
-            .any(|link| {
-                let silence_max = self.timeouts.durable_step(link.status.latency());
-                link.status.delivered_at().is_some_and(|at| at.elapsed() < silence_max)
-            })
+    /// Returns the indexes of the entries in each slow append request that has recently made progress toward a voter.
+    pub(crate) fn entries_being_delivered(&self) -> Vec<Range<u64>> {
+        let membership = self.membership();
+        let links = membership.voter_ids().filter_map(|id| self.links.find(id));
+        links.filter_map(|link| link.status.entries_being_delivered()).collect()
     }
 
     /// Returns the highest latency to another voter.

@@ -19,6 +19,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -220,6 +221,8 @@ struct LinkState {
     heartbeat_at: Option<Instant>,
     /// When a part of a slow append request last reached the peer.
     delivered_at: Option<Instant>,
+    /// The indexes of the entries in that request.
+    delivered_entries: Range<u64>,
     /// Number of database transfers to the peer that are running.
     transfers: usize,
     /// An append stream with no request in flight.
@@ -286,10 +289,19 @@ impl LinkStatus {
         self.state.lock().heartbeat_at = Some(Instant::now());
     }
 
-    /// Records that a part of a slow append request from `term` has reached the peer.
-    pub(crate) fn record_delivery(&self, term: u64) {
+    /// Records that a part of a slow append request from `term` has reached the peer. The request has the `entries`.
+    pub(crate) fn record_delivery(&self, term: u64, entries: Range<u64>) {
         self.record_acknowledgment(term);
-        self.state.lock().delivered_at = Some(Instant::now());
+        let mut state = self.state.lock();
+        state.delivered_at = Some(Instant::now());
+        state.delivered_entries = entries;
+    }
+
+    /// Returns the indexes of the entries in a slow append request that has recently made progress.
+    pub(crate) fn entries_being_delivered(&self) -> Option<Range<u64>> {
+        let silence_max = self.timeouts.durable_step(self.latency());
+        let state = self.state.lock();
+        (state.delivered_at?.elapsed() < silence_max).then(|| state.delivered_entries.clone())
     }
 
     /// Returns when a part of a slow append request last reached the peer, or the current time during a database

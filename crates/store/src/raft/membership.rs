@@ -4,7 +4,9 @@
 //! on the leader promotes it later. Otherwise, adding an empty node to a single-node cluster would block writes until
 //! the node had received the whole database.
 //!
-//! Each change adds or removes at most one voter, so it takes a single log entry (Raft dissertation, §4.1).
+//! Each change adds or removes at most one voter, so it takes a single log entry (Raft dissertation, §4.1). That entry
+//! would make the write that the leader is executing start over. Joins, promotions and the removal of read replicas
+//! therefore wait for that write. The removal of a voter does not, because it may be urgent.
 //!
 //! Node identities are never reused. A wiped node rejoins with a new identity, and its old identity is removed first.
 
@@ -44,15 +46,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Minimum number of voters that must remain after an unreachable voter is automatically removed (reaped).
 const VOTERS_AFTER_REAP_MIN: usize = 2;
 
+const JOIN_POSTPONED_ERROR: Error = Error::Overloaded("a write or another join is in progress; try again");
+
 impl RaftNode {
     /// Adds a member. See [`crate::node::Node::add_member`].
     pub(crate) async fn add_member(&self, peer: Peer, voter: bool) -> Result<AddMemberOutcome, Error> {
-        // Serialize joins, so that if two nodes join with the same name, the second join sees the first node.
-        let _permit = self
-            .join_lock
-            .acquire()
-            .await
-            .map_err(|e| Error::Stopped(e.to_string()))?;
         self.rule_out_removal(peer.id.0).await?;
         let metrics = self.leader_metrics()?;
         let membership = metrics.membership_config.membership().clone();
@@ -73,21 +71,30 @@ impl RaftNode {
                 record.name, record.address, peer.address
             )));
         }
-        let cluster = cluster_id(&membership);
-        let replaced = self.remove_conflicting_members(&membership, &peer).await?;
+        // The lock also serializes joins. The wait is limited, so that the joining node learns that the leader is alive.
+        let executed = tokio::time::timeout(self.timeouts.stall, self.execution_lock.lock()).await;
+        let _executing = executed.map_err(|_| JOIN_POSTPONED_ERROR)?;
+        let conflicting = find_conflicting_members(&membership, &peer);
+        if find_conflicting_members(self.leader_metrics()?.membership_config.membership(), &peer) != conflicting {
+            // The caller has not checked whether a node that has joined in the meantime may be replaced.
+            return Err(JOIN_POSTPONED_ERROR);
+        }
+        for id in &conflicting {
+            self.remove_member_by_id(*id).await?;
+        }
         info!(node = %peer, voter, "adding node");
         let record = MemberRecord {
             name: peer.name,
             address: peer.address,
             voter,
-            cluster,
+            cluster: cluster_id(&membership),
         };
         self.change_membership(ChangeMembers::AddNodes(BTreeMap::from([(peer.id.0, record)])))
             .await?;
-        Ok(if replaced {
-            AddMemberOutcome::Replaced
-        } else {
+        Ok(if conflicting.is_empty() {
             AddMemberOutcome::Added
+        } else {
+            AddMemberOutcome::Replaced
         })
     }
 
@@ -127,19 +134,6 @@ impl RaftNode {
         self.change_membership(ChangeMembers::SetNodes(nodes)).await
     }
 
-    /// Removes any members that have the same name or address as `peer`. Returns whether there were any.
-    async fn remove_conflicting_members(&self, membership: &Membership, peer: &Peer) -> Result<bool, Error> {
-        let conflicting: Vec<u64> = membership
-            .nodes()
-            .filter(|(_, record)| record.name == peer.name || record.address == peer.address)
-            .map(|(id, _)| *id)
-            .collect();
-        for id in &conflicting {
-            self.remove_member_by_id(*id).await?;
-        }
-        Ok(!conflicting.is_empty())
-    }
-
     /// Removes a member. See [`crate::node::Node::remove_member`].
     pub(crate) async fn remove_member(&self, name: &str, policy: RemovalPolicy) -> Result<(), Error> {
         let metrics = self.leader_metrics()?;
@@ -150,6 +144,11 @@ impl RaftNode {
             .map(|(id, _)| *id)
             .collect();
         for id in ids {
+            let _executing = if self.membership().is_voter(id) {
+                None
+            } else {
+                Some(self.execution_lock.lock().await)
+            };
             if policy == RemovalPolicy::PreserveQuorum {
                 self.check_quorum_without(id, name).await?;
             }
@@ -248,6 +247,11 @@ impl RaftNode {
                 return;
             };
             if !control::wait_for_peer_to_apply(self, &candidate, last.unwrap_or(0)).await {
+                return;
+            }
+            let _executing = self.execution_lock.lock().await;
+            // The learner may have failed during the wait.
+            if find_promotable_learner(&self.metrics(), |other| other == id && self.links.is_reachable(id)).is_none() {
                 return;
             }
             info!(node = self.membership().describe_member(id), "promoting node to voter");
@@ -354,16 +358,8 @@ async fn change_membership_under_lock(
         if !may_change_membership(&raft.metrics().borrow_watched()) {
             return Err(Error::NotLeader { leader: None });
         }
-        let error = match raft.change_membership(change.clone(), false).await {
-            Ok(response) => {
-                // openraft can respond before it updates its metrics, from which this node reads the membership. The
-                // wait fails only if Raft has stopped, and the change is committed regardless.
-                let committed = Some(response.log_id);
-                let is_visible = |metrics: &RaftMetrics| *metrics.membership_config.log_id() >= committed;
-                let _ = raft.wait(None).metrics(is_visible, "membership change").await;
-                return Ok(());
-            }
-            Err(error) => error,
+        let Err(error) = commit_membership_change(&raft, change.clone()).await else {
+            return Ok(());
         };
         // An earlier leader's change, or this leader's first entry, may not be committed yet. Nothing was appended, so it
         // is safe to retry.
@@ -378,6 +374,42 @@ async fn change_membership_under_lock(
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Proposes `change`, and waits until openraft's metrics show that it is committed. No other change may be running.
+///
+/// openraft responds only after it has applied the entry, which can take minutes on a leader that is not
+/// [`Leadership::Current`].
+async fn commit_membership_change(
+    raft: &Raft,
+    change: ChangeMembers<u64, MemberRecord>,
+) -> Result<(), RaftError<TypeConfig, ClientWriteError<TypeConfig>>> {
+    let before = raft.metrics().borrow_watched().clone();
+    let is_committed = |now: &RaftMetrics| {
+        let committed = *now.committed_membership_config.log_id();
+        committed > *before.membership_config.log_id()
+            && committed.is_some_and(|id| id.leader_id.term == before.current_term)
+    };
+    let wait = raft.wait(None);
+    let response = tokio::select! {
+        biased;
+        response = raft.change_membership(change, false) => response?,
+        Ok(_) = wait.metrics(is_committed, "membership change") => return Ok(()),
+    };
+    // openraft can also respond before it updates its metrics, from which this node reads the membership. The wait fails
+    // only if Raft has stopped, and the change is committed regardless.
+    let is_visible = |now: &RaftMetrics| *now.membership_config.log_id() >= Some(response.log_id);
+    let _ = wait.metrics(is_visible, "membership change").await;
+    Ok(())
+}
+
+/// Returns the members that have the same name or address as `peer`.
+fn find_conflicting_members(membership: &Membership, peer: &Peer) -> Vec<u64> {
+    membership
+        .nodes()
+        .filter(|(_, record)| record.name == peer.name || record.address == peer.address)
+        .map(|(id, _)| *id)
+        .collect()
 }
 
 /// Explains to an operator why openraft rejected a membership change.

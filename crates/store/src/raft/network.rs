@@ -15,6 +15,7 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -408,7 +409,9 @@ impl AppendPipeline {
                     self.is_input_done = true;
                     sent.map_err(io::Error::other)??;
                 }
-                () = self.duplex.delivery.wait_for_progress() => self.follower.link.record_delivery(self.follower.term),
+                () = self.duplex.delivery.wait_for_progress() => {
+                    self.follower.link.record_delivery(self.follower.term, self.window.oldest_entries());
+                }
                 () = tokio::time::sleep(timeout) => if outstanding {
                     let text = format!("append request made no progress for {timeout:?}");
                     return Err(io::Error::new(io::ErrorKind::TimedOut, text));
@@ -451,29 +454,44 @@ impl FollowerProgress {
 /// Flow control for the requests in flight on one pipeline.
 struct SendWindow {
     free: Semaphore,
-    /// For each request in flight, oldest first, the number of window bytes that it occupies.
-    in_flight: Mutex<VecDeque<usize>>,
+    /// The requests in flight, oldest first.
+    in_flight: Mutex<VecDeque<SentRequest>>,
+}
+
+struct SentRequest {
+    /// The number of window bytes that the request occupies.
+    cost: usize,
+    /// The indexes of the request's entries.
+    entries: Range<u64>,
 }
 
 impl SendWindow {
     /// Waits until a frame that is `bytes` bytes long fits in the window, and counts the frame as in flight.
-    async fn acquire(&self, bytes: usize) {
+    async fn acquire(&self, bytes: usize, entries: Range<u64>) {
         let cost = bytes.min(WINDOW_BYTES);
         // Acquiring cannot fail, because the semaphore is never closed.
         if let Ok(permit) = self.free.acquire_many(u32::try_from(cost).unwrap_or(u32::MAX)).await {
             permit.forget();
-            self.in_flight.lock().push_back(cost);
+            self.in_flight.lock().push_back(SentRequest { cost, entries });
         }
     }
 
     /// Frees the window capacity of the oldest request after its response has arrived. Returns false if no request was
     /// in flight.
     fn release_oldest(&self) -> bool {
-        let Some(cost) = self.in_flight.lock().pop_front() else {
+        let Some(request) = self.in_flight.lock().pop_front() else {
             return false;
         };
-        self.free.add_permits(cost);
+        self.free.add_permits(request.cost);
         true
+    }
+
+    /// Returns the indexes of the entries in the oldest request that has any, which is the request that is being
+    /// delivered or fsynced.
+    fn oldest_entries(&self) -> Range<u64> {
+        let in_flight = self.in_flight.lock();
+        let mut entries = in_flight.iter().map(|request| request.entries.clone());
+        entries.find(|entries| !entries.is_empty()).unwrap_or_default()
     }
 
     fn is_empty(&self) -> bool {
@@ -495,15 +513,17 @@ async fn send_requests<S>(
 where
     S: Stream<Item = io::Result<AppendRequest>> + OptionalSend + Unpin + 'static,
 {
-    let mut encode = |request: &AppendRequest| {
-        messages::encode_frame(&AppendMessage {
+    let mut send = |request: &AppendRequest| {
+        let frame = messages::encode_frame(&AppendMessage {
             acknowledged: std::mem::take(&mut acknowledged),
             ..AppendMessage::from(request)
-        })
-    };
-    let send = async |frame: Bytes| {
-        window.acquire(frame.len()).await;
-        tx.send(frame).await.is_ok()
+        });
+        let first = request.entries.first().map_or(0, |entry| entry.log_id.index);
+        let admitted = window.acquire(frame.len(), first..first + request.entries.len() as u64);
+        async {
+            admitted.await;
+            tx.send(frame).await.is_ok()
+        }
     };
     let mut pacing = AppendPacing::default();
     let mut is_open = true;
@@ -512,7 +532,7 @@ where
             let later = tokio::time::timeout(COMMIT_UPDATE_DELAY, input.next()).await;
             // openraft expects a response to every request, so the empty request is still sent, but in the same network
             // write as the next request.
-            is_open = send(encode(&request)).await;
+            is_open = send(&request).await;
             match later {
                 Ok(Some(next)) => request = next?,
                 Ok(None) => break,
@@ -522,7 +542,7 @@ where
         if !request.entries.is_empty() {
             pacing.record_send();
         }
-        is_open = is_open && send(encode(&request)).await;
+        is_open = is_open && send(&request).await;
     }
     Ok(())
 }

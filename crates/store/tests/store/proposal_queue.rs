@@ -4,15 +4,15 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use protocol::request::{ReadLevel, RequestKind, Statement, WriteReply};
+use protocol::request::{ForwardKey, IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, Statement, WriteReply};
 use store::apply::changes::reader::{ChangeItem, WithoutValues};
 use store::config::Config;
-use store::member::{NodeId, Peer};
+use store::member::{NodeId, Peer, RemovalPolicy};
 use store::node::proposal_queue::WriteOptions;
 use store::{Error, Node};
 use tokio::task::JoinHandle;
 
-use crate::support::{Cluster, TIMEOUT, execute, execute_ok, installed_snapshots, query, wait_for};
+use crate::support::{Cluster, TIMEOUT, execute, execute_ok, installed_snapshots, query, remove_member_ok, wait_for};
 use crate::transactions::make_commit_key;
 
 const ENDLESS_INSERT: &str =
@@ -132,19 +132,69 @@ async fn abandoned_write_with_a_key_is_kept_only_until_its_deadline() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn running_write_yields_to_a_membership_change_and_runs_again() {
+async fn join_and_removal_of_a_replica_wait_for_the_running_write() {
     let (_cluster, leader) = form_cluster_with_table(&["a"]).await;
-    let (endless, id) = start_endless_write(&leader).await;
     let replica = Peer {
         id: NodeId(7),
         name: "b".to_owned(),
         address: "b:4002".to_owned(),
     };
-    leader.add_member(replica, false).await.expect("a new member");
+    let join = leader.add_member(replica, false).map(|joined| joined.map(drop)).boxed();
+    let removal = leader.remove_member("b", RemovalPolicy::PreserveQuorum);
+    for mut change in [join, removal] {
+        let (endless, id) = start_endless_write(&leader).await;
+        let waited = tokio::time::timeout(Duration::from_millis(300), &mut change).await;
+        assert!(waited.is_err(), "{waited:?}");
+        assert!(leader.cancel_write(id));
+        assert!(matches!(endless.await.expect("no panic"), Err(Error::WriteCanceled)));
+        change.await.expect("a membership change");
+    }
+    assert_eq!(leader.members().len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn running_write_yields_to_the_removal_of_a_voter_and_runs_again() {
+    let (cluster, leader) = form_cluster_with_table(&["a", "b", "c"]).await;
+    let (endless, id) = start_endless_write(&leader).await;
+    remove_member_ok(&leader, &cluster.follower().await.peer().name).await;
     let is_running = || leader.active_writes().iter().any(|write| write.is_running);
     wait_for("a second attempt", || is_running().then_some(())).await;
     assert!(leader.cancel_write(id));
     assert!(matches!(endless.await.expect("no panic"), Err(Error::WriteCanceled)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn execution_timeout_counts_all_attempts() {
+    let (_cluster, leader) = form_cluster_with_table(&["a"]).await;
+    let limited = WriteOptions {
+        execution_time_max: Duration::from_secs(2),
+        ..WriteOptions::default()
+    };
+    let slow = spawn_write(&leader, ENDLESS_INSERT, limited);
+    leader.expedite_writes(7, TIMEOUT);
+    let mut interrupts = tokio::time::interval(Duration::from_millis(100));
+    for sequence in 1..=200 {
+        interrupts.tick().await;
+        if slow.is_finished() {
+            break;
+        }
+        let mut write = leader.stamp(
+            vec![Statement::new("INSERT INTO t VALUES(1)")],
+            RequestKind::Execute,
+            true,
+        );
+        let key = ForwardKey {
+            series_id: 7,
+            sequence,
+            ..ForwardKey::default()
+        };
+        write.key = Some(IdempotencyKey {
+            origin: Some(KeyOrigin::Forward(key)),
+        });
+        leader.write(write, TIMEOUT).await.expect("an expedited write");
+    }
+    let result = slow.now_or_never().expect("a timeout in spite of the interrupts");
+    assert!(matches!(result.expect("no panic"), Err(Error::WriteTimeout)));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -226,7 +226,7 @@ impl BatchBuilder {
             position,
             submitted_at: request.submitted_at,
         };
-        let time_max = request.options.execution_time_max;
+        let time_max = request.options.execution_time_max.saturating_sub(request.executed_for);
         let running = RunningRequest {
             ticket,
             interrupt: interrupt.clone(),
@@ -337,7 +337,9 @@ impl BatchBuilder {
         let is_interrupted = running.interrupt.is_requested();
         running.interrupt.clear();
         if let Some(request) = state.requests.get_mut(&running.ticket) {
-            request.deadline += running.started_at.elapsed();
+            let elapsed = running.started_at.elapsed();
+            request.deadline += elapsed;
+            request.executed_for += elapsed;
         }
         if is_interrupted {
             return Some(if running.is_preemptible {

@@ -72,10 +72,17 @@ pub(in crate::node) async fn run(inner: Weak<Inner>) {
         }
         let Some(inner) = inner.upgrade() else { return };
         while queue.state.lock().peek().is_some() {
-            if let Some(base) = wait_for_base(&inner, pipeline_end, last_batch_term).await {
-                last_batch_term = base.term;
-                pipeline_end = run_batch(&inner, base, pipeline_end).await;
-            }
+            let Some(base) = wait_for_base(&inner, pipeline_end, last_batch_term).await else {
+                continue;
+            };
+            let execution_lock = &inner.raft_node.execution_lock;
+            let Ok(_executing) = execution_lock.try_lock() else {
+                // A membership change is about to move the base.
+                drop(timeout(CHECK_INTERVAL, execution_lock.lock()).await);
+                continue;
+            };
+            last_batch_term = base.term;
+            pipeline_end = run_batch(&inner, base, pipeline_end).await;
         }
     }
 }
