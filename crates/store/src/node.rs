@@ -17,6 +17,7 @@ pub mod backup;
 mod changes;
 mod consistency_check;
 mod disk_space;
+mod downtime;
 pub mod extensions;
 mod leadership;
 pub mod load;

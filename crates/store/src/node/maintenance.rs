@@ -18,6 +18,7 @@ use crate::config::Config;
 use crate::error::{Error, error_chain};
 use crate::member::Leadership;
 use crate::node::consistency_check::PersistentSchedule;
+use crate::node::downtime::Downtimes;
 use crate::node::leadership::LeadershipRule;
 use crate::node::observer::EventObserver;
 use crate::node::stalls::StallMonitor;
@@ -72,6 +73,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
     let mut event_observer = EventObserver::default();
     let mut snapshot_checked = Instant::now();
     let mut forks_trimmed = Instant::now();
+    let mut downtimes = Downtimes::new(Instant::now());
     let mut stalls = StallMonitor::new();
     let mut leadership = LeadershipRule::new();
     let [
@@ -93,6 +95,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         }
         let status = inner.raft_node.status();
         observe_cluster(&inner, &status, &mut observed);
+        observe_downtimes(&inner, &status, &mut downtimes);
         // Check the free disk space on every iteration. At 100 MB/s, free space can fall below the watermark and run
         // out within a second.
         inner.disk_space.update();
@@ -102,7 +105,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         retention::review(&inner, &status);
         purges.spawn_if_idle(|| retention::catch_up_on_purges(inner.clone()));
         inner.databases.jobs.log_progress();
-        leadership.assess(&inner, &status, stalls.observe(&inner, &status));
+        leadership.assess(&inner, &status, stalls.observe(&inner, &status, &downtimes));
         event_observer.observe(&inner, &status);
         if let Some(transfer) = transfers
             .is_idle()
@@ -124,7 +127,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         snapshots.spawn_if_idle(|| checkpoint_and_snapshot(inner.clone(), can_snapshot));
         if inner.raft_node.has_pending_change(&inner.peer) {
             membership_changes.spawn_if_idle(|| finish_membership_changes(inner.clone()));
-        } else if let Some(name) = member_to_reap(&inner, &observed) {
+        } else if let Some(name) = member_to_reap(&inner, &downtimes) {
             membership_changes.spawn_if_idle(|| async move { inner.raft_node.reap_member(&name).await });
         }
     }
@@ -152,8 +155,7 @@ struct ObservedCluster {
     /// The last known leader and its term, and whether it is still presumed to be alive.
     leader: Option<(u64, u64)>,
     has_leader: bool,
-    /// The term in which this node is the leader, and when that was first observed.
-    leader_since: Option<(u64, Instant)>,
+    was_elected: bool,
     /// Whether this leader has a learner to promote. No log entry signals that the learner has caught up, so the loop
     /// must poll.
     has_learner: bool,
@@ -164,13 +166,12 @@ fn observe_cluster(inner: &Inner, status: &RaftStatus, observed: &mut ObservedCl
     log_leader_change(inner, status, observed);
     inner.raft_node.record_leadership();
     inner.raft_node.maintain_links();
-    let was_leader = observed.leader_since.is_some();
-    observed.leader_since = update_leader_since(observed.leader_since, status.is_elected.then_some(status.term));
+    let was_leader = std::mem::replace(&mut observed.was_elected, status.is_elected);
     if inner.config.stops_when_removed && was_leader && status.is_removed {
         info!("this node was removed from the cluster while it was the leader; stopping Raft");
         let raft_node = inner.raft_node.clone();
         tokio::spawn(async move { raft_node.shutdown().await });
-        observed.leader_since = None;
+        observed.was_elected = false;
     }
     let membership = &status.membership;
     observed.has_learner = status.is_elected && membership.members().iter().any(|member| member.catching_up);
@@ -181,15 +182,11 @@ fn observe_cluster(inner: &Inner, status: &RaftStatus, observed: &mut ObservedCl
     }
 }
 
-/// Returns the term in which this node is the leader, if any, and when its leadership in that term was first observed.
-///
-/// The node may have been deposed and reelected between two calls. The start time is then reset, because the automatic
-/// removal of unreachable members (reaping) counts only the time since the current leadership began.
-fn update_leader_since(before: Option<(u64, Instant)>, term: Option<u64>) -> Option<(u64, Instant)> {
-    let term = term?;
-    before
-        .filter(|(previous_term, _)| *previous_term == term)
-        .or_else(|| Some((term, Instant::now())))
+fn observe_downtimes(inner: &Inner, status: &RaftStatus, downtimes: &mut Downtimes) {
+    let links = &inner.raft_node.links;
+    let silence = |id| Some((id, links.find(id)?.status.time_since_response()));
+    let leader_term = status.is_elected.then_some(status.term);
+    downtimes.observe(Instant::now(), leader_term, status.membership.ids().filter_map(silence));
 }
 
 /// Logs leader changes and updates the election metrics.
@@ -218,13 +215,8 @@ fn log_leader_change(inner: &Inner, status: &RaftStatus, observed: &mut Observed
 
 /// Returns the name of a member to remove automatically because it has been unreachable for longer than the reap
 /// timeout.
-fn member_to_reap(inner: &Inner, observed: &ObservedCluster) -> Option<String> {
-    let leader_for = observed.leader_since?.1.elapsed();
-    let links = &inner.raft_node.links;
-    let downtime = |id| {
-        let since_response = links.find(id).map(|link| link.status.time_since_response());
-        since_response.unwrap_or_default().min(leader_for)
-    };
+fn member_to_reap(inner: &Inner, downtimes: &Downtimes) -> Option<String> {
+    let downtime = |id| downtimes.downtime_for_leader(id);
     inner
         .raft_node
         .find_member_to_reap(inner.config.reap_timeouts, downtime)

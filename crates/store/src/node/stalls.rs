@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::node::Inner;
+use crate::node::downtime::Downtimes;
 use crate::node::status::{Stall, StallCause};
 use crate::raft::RaftStatus;
 
@@ -74,7 +75,7 @@ impl StallMonitor {
     }
 
     /// Updates and publishes the list of stalls. Called several times per second.
-    pub(super) fn observe(&mut self, inner: &Inner, status: &RaftStatus) -> LocalCondition {
+    pub(super) fn observe(&mut self, inner: &Inner, status: &RaftStatus, downtimes: &Downtimes) -> LocalCondition {
         let log = inner.log.status();
         let progress_timeout = inner.config.progress_timeout();
         self.fsync
@@ -82,7 +83,7 @@ impl StallMonitor {
         if !log.is_flushing {
             self.probe_disk_if_stuck(inner);
         }
-        self.observe_followers(inner, status);
+        self.observe_followers(inner, status, downtimes.last_pause());
         let has_progress = |id| self.time_without_progress(id) < progress_timeout;
         let condition = LocalCondition {
             is_fsync_slow: self.fsync.is_slow(),
@@ -90,7 +91,7 @@ impl StallMonitor {
             is_disk_full: inner.disk_space.is_full(),
             is_replication_stalled: !self.followers.is_empty() && !status.membership.is_quorum(has_progress),
         };
-        let stalls = self.find_stalls(inner, status, condition);
+        let stalls = self.find_stalls(inner, status, downtimes, condition);
         self.report(inner, stalls);
         condition
     }
@@ -111,7 +112,8 @@ impl StallMonitor {
         self.applied = (applied, Instant::now());
     }
 
-    fn observe_followers(&mut self, inner: &Inner, status: &RaftStatus) {
+    /// Updates the followers' progress. `pause` is how long this process was paused since the last call.
+    fn observe_followers(&mut self, inner: &Inner, status: &RaftStatus, pause: Duration) {
         let previous = std::mem::take(&mut self.followers);
         let now = Instant::now();
         if !status.is_elected {
@@ -120,7 +122,7 @@ impl StallMonitor {
         for id in status.membership.ids().filter(|id| *id != inner.peer.id.0) {
             let matched = status.match_index(id);
             let progress_at = match previous.get(&id) {
-                Some((before, at)) if *before == matched && matched < status.last_log_index => *at,
+                Some((before, at)) if *before == matched && matched < status.last_log_index => now.min(*at + pause),
                 _ => now,
             };
             let link = inner.raft_node.links.find(id);
@@ -135,7 +137,13 @@ impl StallMonitor {
         self.followers.get(&id).map_or(Duration::ZERO, |(_, at)| at.elapsed())
     }
 
-    fn find_stalls(&self, inner: &Inner, status: &RaftStatus, own: LocalCondition) -> Vec<(String, StallCause)> {
+    fn find_stalls(
+        &self,
+        inner: &Inner,
+        status: &RaftStatus,
+        downtimes: &Downtimes,
+        own: LocalCondition,
+    ) -> Vec<(String, StallCause)> {
         let raft_node = &inner.raft_node;
         let me = inner.peer.id.0;
         let members = &status.membership;
@@ -158,8 +166,7 @@ impl StallMonitor {
             // A read replica needs a route only to the leader, and a follower needs none to the read replicas.
             let is_needed =
                 status.is_elected || members.is_voter(id) && (members.is_voter(me) || status.leader.is_none());
-            let silence = raft_node.links.find(id).map(|link| link.status.time_since_response());
-            if is_needed && silence >= Some(REPORT_DELAY) {
+            if is_needed && downtimes.downtime(id) >= REPORT_DELAY {
                 add(&peer.name, StallCause::Unreachable, true);
             } else if status.is_elected {
                 let fitness = raft_node.health.peer_fitness(peer.id).unwrap_or_default();

@@ -1,20 +1,7 @@
-//! Tests log retention and leadership tracking.
+//! Tests log retention.
 
-use std::time::Duration;
-
-use tokio::time::Instant;
-
-use super::{TRAILING_BYTES_MAX, trailing_entry_count, update_leader_since};
+use super::{TRAILING_BYTES_MAX, trailing_entry_count};
 use crate::config::Config;
-
-#[test]
-fn reelection_resets_leadership_start_time() {
-    let long_ago = Instant::now() - Duration::from_secs(1);
-    let before = Some((3, long_ago));
-    assert_eq!(update_leader_since(before, Some(3)), before);
-    assert!(update_leader_since(before, Some(4)).is_some_and(|(term, since)| term == 4 && since > long_ago));
-    assert_eq!(update_leader_since(before, None), None);
-}
 
 #[test]
 fn fewer_entries_are_retained_when_they_are_large() {
