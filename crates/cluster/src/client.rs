@@ -194,8 +194,8 @@ impl PeerClient {
     }
 
     /// Requests a description from the node at `address` without authenticating as a cluster member. The response is
-    /// redacted: it contains only the node's identity, its cluster ID, and whether it belongs to a cluster and knows a
-    /// leader.
+    /// redacted: it contains only the node's identity, its process ID, its cluster ID, its standing in that cluster, and
+    /// whether it knows a leader.
     pub async fn probe(&self, address: &str, timeout: Duration) -> Result<NodeDescription, PeerError> {
         self.describe_over_channel(Channel::Admission, address, timeout).await
     }

@@ -1,5 +1,6 @@
 //! The errors of this crate.
 
+use std::fmt;
 use std::io;
 use std::path::PathBuf;
 
@@ -23,15 +24,15 @@ pub enum Error {
     HttpAddress(String),
     /// This node is a single-node cluster, which cannot be merged into another cluster.
     #[error(
-        "this node already has its own data, and the node at {target} belongs to another cluster ({cluster:016x}); \
-         start without -join to use the existing data, or move this data directory aside and start with an empty \
-         one to join that cluster"
+        "this node already has its own data, and the node at {target} belongs to another cluster ({cluster}); \
+         start without -join or -disco-mode to use the existing data, or move this data directory aside and start with \
+         an empty one to join that cluster"
     )]
     SingleNodeCluster {
         /// The address of the node that belongs to another cluster.
         target: String,
-        /// The other cluster's ID.
-        cluster: u64,
+        /// How that cluster relates to this node's cluster.
+        cluster: OtherCluster,
     },
     /// A read replica was started without `-join` or discovery, so it has no cluster to join.
     #[error("a read replica cannot form a cluster; use -join or -disco-mode to join an existing cluster")]
@@ -110,6 +111,24 @@ pub enum Error {
     /// The store returned an error.
     #[error(transparent)]
     Store(#[from] store::Error),
+}
+
+/// A cluster other than this node's, found at a `-join` or discovery address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OtherCluster {
+    /// The cluster has this ID, which differs from the ID of this node's cluster.
+    Unrelated(u64),
+    /// A single-node cluster with the same ID as this node's cluster.
+    Clone,
+}
+
+impl fmt::Display for OtherCluster {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unrelated(id) => write!(f, "cluster {id:016x}"),
+            Self::Clone => f.write_str("a clone that was started from a copy of the same data directory"),
+        }
+    }
 }
 
 impl Error {

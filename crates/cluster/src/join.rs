@@ -16,7 +16,7 @@ use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use service::message::RemoveNodeRequest;
-use service::peers::{NodeDescription, PeerError};
+use service::peers::{NodeDescription, PeerError, Standing};
 use service::{Caller, Service};
 use store::Node;
 use store::member::{AddMemberOutcome, NodeId, Peer, RemovalPolicy};
@@ -27,9 +27,9 @@ use tracing::{debug, info, warn};
 
 use crate::bootstrap::Bootstrap;
 use crate::client::PeerClient;
-use crate::error::Error;
+use crate::error::{Error, OtherCluster};
 use crate::formation::Formation;
-use crate::membership::{is_member, is_member_at_any_address, is_single_node};
+use crate::membership::{is_foreign_to_member, is_member, is_member_at_any_address, is_single_node};
 use crate::message::JoinRequest;
 use crate::secret::SecretRecord;
 
@@ -54,13 +54,12 @@ pub struct JoinOptions {
 /// Joins a cluster, or updates this node's address if the node is already a member.
 ///
 /// A node that is the only member of its own cluster does not join, and keeps its data instead. If every attempt fails
-/// but this node is already a member and knows a leader, the function still returns `Ok`, unless a target belongs to
-/// another cluster. A member whose cluster is only unreachable, or has no leader, keeps trying after the last pass.
+/// but this node is already a member and knows a leader, the function still returns `Ok`. A member whose cluster is only
+/// unreachable, or has no leader, keeps trying after the last pass.
 ///
 /// # Errors
 ///
-/// Returns [`Error::SingleNodeCluster`] immediately if this node is a single-node cluster and a target belongs to
-/// another cluster. Returns [`Error::JoinFailed`] after the last pass over the addresses.
+/// Returns [`Error::JoinFailed`] after the last pass over the addresses.
 pub async fn join(
     node: &Node,
     bootstrap: &Bootstrap,
@@ -69,7 +68,11 @@ pub async fn join(
     options: &JoinOptions,
 ) -> Result<(), Error> {
     if is_single_node(node) {
-        return continue_as_single_node(node, client, &options.targets).await;
+        warn!(
+            targets = options.targets.join(","),
+            "this node is the only member of its cluster; keeping its data and not joining other nodes"
+        );
+        return Ok(());
     }
     let request = make_join_request(node, voter);
     let mut pass = 0_u32;
@@ -89,14 +92,15 @@ pub async fn join(
             if pass <= options.passes.max(1) || !error.is_cluster_unavailable() {
                 warn!(%target, pass, %error, "join failed");
             }
-            is_unavailable &= error.is_cluster_unavailable();
+            is_unavailable &= error.is_cluster_unavailable()
+                || matches!(&error, Error::Peer(error) if is_foreign_to_member(node, error));
             last_error = error;
         }
         rejected_passes = if is_unavailable { 0 } else { rejected_passes + 1 };
         if pass >= options.passes {
             let targets = options.targets.join(",");
             let has_leader = node.leader().is_some();
-            if is_member(node) && has_leader && !any_target_in_other_cluster(node, client, &options.targets).await {
+            if is_member(node) && has_leader {
                 warn!(
                     targets,
                     "could not join through these addresses; continuing because this node is already a member and has \
@@ -209,44 +213,20 @@ pub(crate) async fn confirm_membership(formation: &Formation) {
     }
 }
 
-async fn any_target_in_other_cluster(node: &Node, client: &PeerClient, targets: &[String]) -> bool {
-    let probes = targets.iter().map(|target| probe_other_cluster(node, client, target));
-    join_all(probes).await.iter().any(Option::is_some)
-}
-
-/// Lets a single-node cluster keep running on its own, unless one of `targets` belongs to another cluster.
-///
-/// Each target is probed only once, and an unreachable target is not an error. This node may be the result of a
-/// recovery after quorum loss, in which case `-join` still lists members that are permanently gone or that still belong
-/// to the old cluster.
-async fn continue_as_single_node(node: &Node, client: &PeerClient, targets: &[String]) -> Result<(), Error> {
-    let probes = targets.iter().map(async |target| {
-        let other = probe_other_cluster(node, client, target).await;
-        other.map(|cluster| (target, cluster))
-    });
-    if let Some((target, cluster)) = join_all(probes).await.into_iter().flatten().next() {
-        return Err(Error::SingleNodeCluster {
-            target: target.clone(),
-            cluster,
-        });
-    }
-    warn!(
-        targets = targets.join(","),
-        "this node is the only member of its cluster; keeping its data and not joining other nodes"
-    );
-    Ok(())
-}
-
-/// Returns the cluster ID of the node at `target` if that node belongs to another cluster. Returns `None` if that node
-/// is unreachable, has no cluster, or belongs to this node's cluster. Also returns `None` if that node belongs to a
-/// cluster of which this node was a member before a recovery from quorum loss.
-pub(crate) async fn probe_other_cluster(node: &Node, client: &PeerClient, target: &str) -> Option<u64> {
+/// Returns the cluster of the node at `target`, if it is unrelated to this node's cluster or is a clone of it. Returns
+/// `None` if that node is unreachable, is empty, was removed, or belongs to a cluster of which this node was a member
+/// before a recovery from quorum loss.
+pub(crate) async fn probe_other_cluster(node: &Node, client: &PeerClient, target: &str) -> Option<OtherCluster> {
     let cluster = match client.probe(target, client.request_timeout()).await {
-        Ok(description) => description.cluster,
+        // A clone has this node's identity and may even advertise its address, so only the process ID tells them apart.
+        Ok(other) if other.standing() == Standing::NotMember || other.process_id == node.process_id() => return None,
+        Ok(other) if other.cluster == node.cluster_id() => {
+            return (other.standing() == Standing::OnlyMember).then_some(OtherCluster::Clone);
+        }
+        Ok(other) => other.cluster,
         Err(error) => error.foreign_cluster_id()?,
     };
-    let is_other = cluster != 0 && cluster != node.cluster_id() && !node.former_cluster_ids().contains(&cluster);
-    is_other.then_some(cluster)
+    (!node.former_cluster_ids().contains(&cluster)).then_some(OtherCluster::Unrelated(cluster))
 }
 
 /// Returns a message that explains why a node may not find a leader after its address changed. `former` is the

@@ -16,6 +16,7 @@
 //! A module imports only modules that are on the same line or below it:
 //!
 //! ```text
+//!  split                   detects nodes that should be in this cluster, but have formed another one
 //!  plan, server            selects and runs one way to find the cluster; handles the requests of other nodes
 //!  search, registry        finds the cluster through a list of addresses, or through Consul or etcd
 //!  join                    joins, admits and leaves
@@ -48,11 +49,12 @@ pub mod registry;
 pub mod search;
 pub mod secret;
 pub mod server;
+pub mod split;
 
 pub use crate::bootstrap::Bootstrap;
 pub use crate::client::PeerClient;
 pub use crate::counters::RpcCounters;
-pub use crate::error::Error;
+pub use crate::error::{Error, OtherCluster};
 pub use crate::formation::Formation;
 pub use crate::plan::FormationPlan;
 pub use crate::secret::SecretFile;

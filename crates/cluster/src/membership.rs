@@ -2,6 +2,7 @@
 //!
 //! The log may be out of date. For example, a node that was removed while it was down still finds itself in its log.
 
+use service::peers::{PeerError, Standing};
 use store::Node;
 use store::member::Peer;
 
@@ -21,4 +22,21 @@ pub(crate) fn is_single_node(node: &Node) -> bool {
     let me = node.peer();
     let members = node.members();
     node.is_initialized() && members.iter().all(|member| member.peer.id == me.id) && !members.is_empty()
+}
+
+/// Returns this node's place in its cluster, as it reports it to a probe.
+pub(crate) fn standing(node: &Node) -> Standing {
+    if is_single_node(node) {
+        Standing::OnlyMember
+    } else if is_member_at_any_address(node) {
+        Standing::Member
+    } else {
+        Standing::NotMember
+    }
+}
+
+/// Returns whether this node is a member, and `error` only shows that an address belongs to another cluster. A member
+/// reports such an address, but keeps running.
+pub(crate) fn is_foreign_to_member(node: &Node, error: &PeerError) -> bool {
+    error.foreign_cluster_id().is_some() && is_member(node)
 }

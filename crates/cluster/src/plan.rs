@@ -45,7 +45,7 @@ impl Formation {
     ///
     /// # Errors
     ///
-    /// All errors are fatal to the process: [`Error::HttpAddress`], [`Error::SingleNodeCluster`],
+    /// All errors are fatal to the process: [`Error::HttpAddress`],
     /// [`Error::ReplicaWithoutCluster`], [`Error::JoinFailed`], [`Error::FormationTimeout`], [`Error::Reserved`],
     /// [`Error::JoinOutcomeUnknown`] and [`Error::AddressChanged`].
     pub async fn run(self, plan: FormationPlan) -> Result<(), Error> {

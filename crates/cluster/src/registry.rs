@@ -243,7 +243,7 @@ pub async fn publish_leader(node: Node, client: PeerClient, service: Service, re
             warn!(
                 place = registry.location(),
                 address = found.addr,
-                cluster = format!("{cluster:016x}"),
+                %cluster,
                 "another cluster uses the same discovery key; set a different -disco-key for one of the clusters"
             );
             reported_conflict = found.addr;
@@ -251,7 +251,8 @@ pub async fn publish_leader(node: Node, client: PeerClient, service: Service, re
     }
 }
 
-fn make_leader_record(node: &Node, service: &Service) -> LeaderRecord {
+/// Returns the record that names this node as the leader.
+pub(crate) fn make_leader_record(node: &Node, service: &Service) -> LeaderRecord {
     let Peer { id, name, address } = node.peer();
     LeaderRecord {
         id: name.clone(),

@@ -11,8 +11,7 @@
 //! running cluster in step 1. Read replicas skip steps 2 and 3. So does every node once it has found a target that
 //! belongs to a cluster, even if that cluster has no leader.
 //!
-//! Two monitors run after the search. [`watch_leader`] diagnoses why there is no leader, and [`watch_other_clusters`]
-//! reports addresses that belong to other clusters.
+//! After the search, [`watch_leader`] diagnoses why there is no leader.
 
 use std::convert::Infallible;
 use std::io;
@@ -23,17 +22,15 @@ use futures_util::future::join_all;
 use net::BoxFuture;
 use service::Service;
 use service::peers::{NodeDescription, PeerError};
-use store::Node;
 use store::member::{ClusterMember, Peer};
 use tokio::time::Instant;
 use tracing::{debug, info, warn};
 
 use crate::bootstrap::{BootstrapAction, BootstrapEvent};
-use crate::client::PeerClient;
 use crate::error::Error;
 use crate::formation::Formation;
-use crate::join::{self, TargetProbe, probe_other_cluster};
-use crate::membership::{is_member_at_any_address, is_single_node};
+use crate::join::{self, TargetProbe};
+use crate::membership::{is_foreign_to_member, is_member_at_any_address, is_single_node};
 use crate::message::{BootstrapAttempt, NotifyRequest};
 use crate::secret::SecretRecord;
 
@@ -188,7 +185,7 @@ impl ClusterSearch<'_> {
                 Some(Err(error)) => {
                     debug!(%target, %error, "could not probe node at join address");
                     let incompatibility = error.incompatibility_reason();
-                    is_rejected |= incompatibility.is_some();
+                    is_rejected |= incompatibility.is_some() && !is_foreign_to_member(&self.formation.node, &error);
                     match incompatibility {
                         Some(incompatibility) => reasons.push(incompatibility),
                         None => unreachable.push(target.as_str()),
@@ -455,37 +452,4 @@ fn quorum_loss_reason(responses: &[(Peer, DescribeResult)]) -> Option<String> {
             unreachable.join(", ")
         )
     })
-}
-
-/// How often [`watch_other_clusters`] repeats the address lookup.
-const OTHER_CLUSTER_CHECK_INTERVAL: Duration = Duration::from_secs(60);
-
-/// Reports any `targets` that belong to other clusters, in the log and in the discovery section of `/status`. This can
-/// happen when an address is reassigned or two clusters share a configuration. Runs until it is aborted.
-pub async fn watch_other_clusters(node: Node, client: PeerClient, service: Service, targets: Arc<dyn TargetSource>) {
-    // A node that has just joined learns its cluster ID only with the first membership that it receives. Until then, its
-    // own cluster would look like another one.
-    while node.cluster_id() == 0 {
-        tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
-    }
-    let mut reported = String::new();
-    loop {
-        // The `TargetSource` implementation reports lookup failures itself.
-        let found = targets.resolve_addresses().await.unwrap_or_default();
-        let probes = found.iter().map(async |target| {
-            let cluster = probe_other_cluster(&node, &client, target).await?;
-            Some(format!("{target} (cluster {cluster:016x})"))
-        });
-        let others: Vec<String> = join_all(probes).await.into_iter().flatten().collect();
-        let others = others.join(", ");
-        if !others.is_empty() {
-            let text = format!("ignoring addresses that belong to other clusters: {others}");
-            if others != reported {
-                warn!("{text}");
-            }
-            service.cluster_search().record_error(text);
-        }
-        reported = others;
-        tokio::time::sleep(OTHER_CLUSTER_CHECK_INTERVAL).await;
-    }
 }

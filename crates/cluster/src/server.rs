@@ -26,13 +26,14 @@ use service::peers::{NodeDescription, Payload, PeerRecord};
 use service::{Credentials, Error, FailureKind, Permission, ResponseBody, Service, VERSION};
 use store::Node;
 use store::member::AddMemberOutcome;
-use tokio::sync::{Notify, Semaphore, mpsc};
+use tokio::sync::{Notify, Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 use tracing::{debug, warn};
 
 use crate::bootstrap::Bootstrap;
 use crate::client::PeerClient;
 use crate::join::{self, JoinOutcome};
+use crate::membership::standing;
 use crate::message::{
     Done, FRAGMENT_BYTES_MAX, Fragment, PayloadKind, PeerRequest, PeerRequestKind, PeerResponse, PeerResponseKind,
     ResponseHead, WINDOW_FRAGMENTS,
@@ -61,6 +62,7 @@ pub struct PeerServer {
     service: Service,
     bootstrap: Arc<Bootstrap>,
     client: PeerClient,
+    is_open: watch::Receiver<bool>,
 }
 
 /// The server side of a connection.
@@ -88,7 +90,14 @@ impl PeerServer {
             service,
             bootstrap,
             client,
+            is_open: watch::channel(true).1,
         }
+    }
+
+    /// Makes a node that belongs to a cluster delay the requests on [`Channel::Admission`] until `is_open` is true. Probes
+    /// are not delayed, because other nodes need them for [`crate::split::check_at_startup`].
+    pub fn with_open_signal(self, is_open: watch::Receiver<bool>) -> Self {
+        Self { is_open, ..self }
     }
 
     /// Serves one connection on [`Channel::Service`] or [`Channel::Admission`] until it closes. Requests
@@ -259,23 +268,17 @@ impl PeerServer {
         connection.lock_streams().remove(&id);
     }
 
-    /// Handles a request from a node that may not be a cluster member. The response to a describe request is redacted,
-    /// e.g. it does not identify the leader. A valid join request returns the cluster secret but does not change the
-    /// membership.
+    /// Handles a request from a node that may not be a cluster member. A valid join request returns the cluster secret
+    /// but does not change the membership.
     async fn handle_unauthenticated(&self, kind: Option<PeerRequestKind>, from: SocketAddr) -> PeerResponseKind {
+        if let Some(PeerRequestKind::Describe(_)) = kind {
+            return self.handle_probe();
+        }
+        if self.node.is_initialized() && self.is_open.clone().wait_for(|is_open| *is_open).await.is_err() {
+            return PeerResponseKind::NoLeader(Done {});
+        }
         let Some(PeerRequestKind::Join(join)) = kind else {
-            return match self.handle_cluster_request(kind, from).await {
-                PeerResponseKind::Description(description) => {
-                    PeerResponseKind::Description(Box::new(NodeDescription {
-                        peer: description.peer,
-                        leader: description.leader.map(|_| PeerRecord::default()),
-                        initialized: description.initialized,
-                        cluster: description.cluster,
-                        ..NodeDescription::default()
-                    }))
-                }
-                response => response,
-            };
+            return self.handle_cluster_request(kind, from).await;
         };
         increment_counter(&self.client.counters().join_req);
         match join::validate_join(&self.node, &self.client, &join).await {
@@ -285,6 +288,28 @@ impl PeerServer {
             },
             Err(response) => response.into(),
         }
+    }
+
+    /// Describes this node to a node that may not be a cluster member. The description is redacted, e.g. it does not
+    /// identify the leader.
+    fn handle_probe(&self) -> PeerResponseKind {
+        let node = &self.node;
+        let counters = self.client.counters();
+        increment_counter(&counters.describe_req);
+        if !node.is_initialized() && !*self.is_open.borrow() {
+            // The node may be downloading a backup, and must not take part in a bootstrap yet.
+            return PeerResponseKind::rejected(Error::from(FailureKind::NotOpen).to_string());
+        }
+        increment_counter(&counters.describe_resp);
+        PeerResponseKind::Description(Box::new(NodeDescription {
+            peer: Some(node.peer().into()),
+            leader: node.leader().map(|_| PeerRecord::default()),
+            initialized: node.is_initialized(),
+            cluster: node.cluster_id(),
+            standing: standing(node).into(),
+            process_id: node.process_id(),
+            ..NodeDescription::default()
+        }))
     }
 
     /// Handles any request other than a forwarded operation.

@@ -35,7 +35,7 @@ use backup::archive::{Archiver, PastStateBuilder};
 use backup::{AutoBackup, AutoRestore, Restore, StoredBackups, Uploader};
 use cluster::join::{self, JoinOptions};
 use cluster::registry::{self, Registry};
-use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, SecretFile, search};
+use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, SecretFile, search, split};
 use discovery::DiscoveryBackend;
 use http_api::server::{self, ShutdownHandle};
 use http_api::{ApiOptions, ApiState};
@@ -147,8 +147,16 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let bootstrap = Arc::new(bootstrap.map_err(error_with_causes)?);
     let server = PeerServer::new(node.clone(), service.clone(), Arc::clone(&bootstrap), client.clone());
     let (inter_node, is_open) = serve_inter_node(listeners.inter_node, node.clone(), server);
+    let prepare = async {
+        let checked = split::check_at_startup(&join_method.plan, &node, &client, &service).await;
+        checked
+            .inspect_err(|_| crash_guard.expect_exit())
+            .map_err(error_with_causes)?;
+        let find_cluster = join_method.find_cluster(&node, &client);
+        anyhow::Ok(backups.download_backup(dir, &node, &service, find_cluster).await?)
+    };
     let restore = tokio::select! {
-        fetched = backups.download_backup(dir, &node, &service, join_method.find_cluster(&node, &client)) => fetched?,
+        prepared = prepare => prepared?,
         name = signals.next() => return Err(interrupted_error(name)),
     };
     service.open(node.clone(), Arc::new(client.clone()), random.next());
@@ -516,22 +524,21 @@ impl Listeners {
 /// Spawns the task that accepts connections from other nodes. It passes each connection to the handler for its channel,
 /// which identifies the type of traffic, e.g. Raft messages or join requests.
 ///
-/// Connections wait until the returned sender reports that the service is open. Only a node without a cluster responds
-/// to probes before that, with an error. Otherwise new nodes that start together with `-auto-restore` would wait for
-/// each other's responses until their probes time out.
+/// Connections wait until the returned sender reports that the service is open. Probes are the exception, because nodes
+/// that start together would otherwise wait for each other's responses until their probes time out.
 fn serve_inter_node(
     listener: net::PeerListener,
     node: Node,
     server: PeerServer,
 ) -> (JoinHandle<()>, watch::Sender<bool>) {
     let (open_sender, is_open) = watch::channel(false);
+    let server = server.with_open_signal(is_open.clone());
     let accept = move |channel: Channel, duplex: Duplex, from: SocketAddr| {
         let node = node.clone();
         let server = server.clone();
         let mut is_open = is_open.clone();
         tokio::spawn(async move {
-            let must_wait = channel != Channel::Admission || node.is_initialized();
-            if must_wait && is_open.wait_for(|is_open| *is_open).await.is_err() {
+            if channel != Channel::Admission && is_open.wait_for(|is_open| *is_open).await.is_err() {
                 return;
             }
             match channel {
@@ -711,8 +718,7 @@ impl JoinMethod {
     /// Joins, bootstraps or resumes the cluster. Must run only after the inter-node port has started to accept
     /// connections. Afterward, starts a background task if the join method needs one:
     ///
-    /// * With `-bootstrap-expect` or DNS discovery, the task warns if a `-join` address or a discovered address belongs
-    ///   to a different cluster.
+    /// * With `-join` or DNS discovery, the task warns if an address belongs to a different cluster.
     /// * With Consul or etcd discovery, the task publishes this node's address while this node is the leader.
     async fn run(self, formation: Formation) -> Result<(), cluster::Error> {
         let node = formation.node.clone();
@@ -720,12 +726,14 @@ impl JoinMethod {
         let service = formation.service.clone();
         let targets = match &self.plan {
             FormationPlan::Bootstrap { targets, .. } => Some(Arc::clone(targets)),
+            // A new node is about to join the cluster at these addresses.
+            FormationPlan::Join(options) if node.is_initialized() => Some(Arc::new(options.targets.clone()) as _),
             FormationPlan::Resume | FormationPlan::Join(_) | FormationPlan::DiscoverLeader(_) => None,
         };
         formation.run(self.plan).await?;
         if let Some(targets) = targets {
             let watch = move || {
-                search::watch_other_clusters(node.clone(), client.clone(), service.clone(), Arc::clone(&targets))
+                split::watch_other_clusters(node.clone(), client.clone(), service.clone(), Arc::clone(&targets))
             };
             tokio::spawn(restart_on_panic("discovery check", watch));
         } else if let Some(registry) = self.registry {

@@ -175,6 +175,24 @@ pub struct NodeDescription {
     /// The stalls that the node observes, on itself or on other nodes.
     #[prost(message, repeated, tag = "20")]
     pub stalls: Vec<StallRecord>,
+    /// The node's place in its cluster. Only set in the response to a probe, which does not list the members.
+    #[prost(enumeration = "Standing", tag = "21")]
+    pub standing: i32,
+    /// A random number that identifies the node's process. Only set in the response to a probe.
+    #[prost(fixed64, tag = "22")]
+    pub process_id: u64,
+}
+
+/// A node's place in its cluster, according to its own log. The discriminants are part of the wire format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum Standing {
+    /// The node has no cluster yet, or was removed from it.
+    NotMember = 0,
+    /// The node is one of several members.
+    Member = 1,
+    /// The node is a single-node cluster.
+    OnlyMember = 2,
 }
 
 /// A [`Stall`], as it is encoded in messages between nodes and in the HTTP API.

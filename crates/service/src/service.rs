@@ -296,6 +296,7 @@ impl Service {
                 Ok(()) => self.0.restore_index.load(Ordering::Acquire),
                 Err(_) => u64::MAX,
             },
+            ..NodeDescription::default()
         })
     }
 

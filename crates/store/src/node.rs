@@ -630,6 +630,12 @@ impl Node {
         &self.inner.peer
     }
 
+    /// Returns a random number that identifies this process. It distinguishes nodes that run on copies of one data
+    /// directory.
+    pub fn process_id(&self) -> u64 {
+        self.inner.raft_node.links.dialer.process_id
+    }
+
     /// Returns whether this node has ever been part of a cluster.
     ///
     /// A node has been part of a cluster if its log has ever contained an entry, because the first entry is always a

@@ -17,8 +17,9 @@ use tokio::sync::mpsc;
 use super::{TestNode, make_peer, start_cluster, wait_until, with_timeout};
 use crate::join::{self, JoinOptions};
 use crate::message::JoinRequest;
-use crate::search::{self, TargetSource};
+use crate::search::TargetSource;
 use crate::secret::SecretRecord;
+use crate::split;
 use crate::{Error, FormationPlan};
 
 pub(super) fn join_options(targets: &[&TestNode]) -> JoinOptions {
@@ -77,7 +78,7 @@ async fn check_for_other_clusters_waits_until_the_node_knows_its_own_cluster() {
     let node = joiner.node.clone();
     let client = joiner.client.clone();
     let service = joiner.service.clone();
-    let watching = tokio::spawn(search::watch_other_clusters(node, client, service, targets));
+    let watching = tokio::spawn(split::watch_other_clusters(node, client, service, targets));
     join_ok(&joiner, &leader).await;
     assert_eq!(with_timeout(lookups.recv()).await, Some(leader.node.cluster_id()));
     watching.abort();
@@ -145,18 +146,19 @@ async fn join_retries_all_addresses() {
 async fn single_node_cluster_does_not_join_another() {
     let leader = TestNode::start_leader("n1").await;
     let joiner = TestNode::start_leader("n2").await;
-    let error = run_join(&joiner, &join_options(&[&leader])).await.unwrap_err();
-    assert!(matches!(&error, Error::SingleNodeCluster { target, .. } if target == leader.address()));
-    assert!(error.to_string().contains("start without -join"), "{error}");
+    let check = async |plan| split::check_at_startup(&plan, &joiner.node, &joiner.client, &joiner.service).await;
+    for bootstrap_expect in [0, 3] {
+        let error = check(make_plan(&[&leader], bootstrap_expect)).await.unwrap_err();
+        assert!(matches!(&error, Error::SingleNodeCluster { target, .. } if target == leader.address()));
+        assert!(error.to_string().contains("start without -join"), "{error}");
+    }
+    run_join(&joiner, &join_options(&[&leader])).await.unwrap();
     assert_eq!(leader.cluster_counter("num_join_req"), 0);
-    // The node keeps running if no reachable target belongs to another cluster.
+    // An unreachable node, an empty node and the node itself do not count.
     let newcomer = TestNode::start("n3").await;
-    let options = join_options(&[&leader]);
+    let plan = make_plan(&[&leader, &newcomer, &joiner], 0);
     leader.stop().await;
-    run_join(&joiner, &options).await.unwrap();
-    run_join(&joiner, &self::join_options(&[&newcomer, &joiner]))
-        .await
-        .unwrap();
+    check(plan).await.unwrap();
 }
 
 #[tokio::test]

@@ -225,15 +225,19 @@ async fn node_warns_when_dns_points_to_another_cluster() {
     names.set_a_records("nodes.test", &["127.0.0.1", "127.0.0.2"]);
     let [first, second, ..] = addresses_with_same_raft_port();
     let other = second.raft.clone();
-    let foreign = Machine::new("other", second, &[]).start();
+    let foreign = Machine::new("other", second, &[]);
+    let foreign = foreign.start();
     foreign.wait_ready().await;
     let mut machine = Machine::new("n1", first, &[]);
     let node = machine.start();
     node.wait_ready().await;
+    let replica = Machine::new("n2", Addresses::free(), &["-raft-non-voter", "-join", &node.raft]);
+    replica.start().wait_ready().await;
     node.stop().await;
     let config = format!(r#"{{"name":"nodes.test","server":"{}"}}"#, names.address);
     let args = ["-disco-mode=dns", "-disco-config", &config, "-bootstrap-expect=2"];
     machine.args.extend(args.map(str::to_owned));
+    // The node is not the only member of its cluster, so it keeps running.
     let node = machine.start();
     node.wait_ready().await;
     let expected = format!("ignoring addresses that belong to other clusters: {other} (cluster ");
@@ -244,15 +248,40 @@ async fn node_warns_when_dns_points_to_another_cluster() {
 }
 
 #[tokio::test]
+async fn single_nodes_that_share_a_discovery_key_do_not_all_serve() {
+    let store = FakeKvStore::start().await;
+    let config = format!(r#"{{"endpoints":["{}"]}}"#, store.address);
+    let args = ["-disco-mode=etcd-kv", "-disco-config", &config];
+    let mut machines = ["n1", "n2"].map(|name| Machine::new(name, Addresses::free(), &[]));
+    for machine in &mut machines {
+        // Each node first forms its own cluster.
+        let node = machine.start();
+        node.wait_ready().await;
+        node.stop().await;
+        machine.args.extend(args.map(str::to_owned));
+    }
+    let [mut first, mut second] = machines.each_ref().map(Machine::start);
+    let status = tokio::select! {
+        status = first.wait_for_exit() => status,
+        status = second.wait_for_exit() => status,
+    };
+    let logs = first.log() + &second.log();
+    assert_eq!(status.code(), Some(1), "{logs}");
+    assert!(logs.contains("this node already has its own data"), "{logs}");
+}
+
+#[tokio::test]
 async fn clusters_that_share_a_discovery_key_log_a_warning() {
     let store = FakeKvStore::start().await;
     let config = format!(r#"{{"endpoints":["{}"]}}"#, store.address);
     let args = ["-disco-mode=etcd-kv", "-disco-config", &config];
-    // Each node first forms its own cluster.
+    // Each node first forms its own cluster, with a read replica.
     let nodes = ["n1", "n2"].map(async |name| {
         let mut machine = Machine::new(name, Addresses::free(), &[]);
         let node = machine.start();
         node.wait_ready().await;
+        let replica = Machine::new("replica", Addresses::free(), &["-raft-non-voter", "-join", &node.raft]);
+        replica.start().wait_ready().await;
         node.stop().await;
         machine.args.extend(args.map(str::to_owned));
         let node = machine.start();

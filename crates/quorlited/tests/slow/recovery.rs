@@ -79,13 +79,14 @@ async fn sole_survivor_is_recovered_and_others_rejoin_with_empty_directories() {
 
     // The recovery removed n2 from the cluster, so n2 is rejected when it tries to join with its old data. It can
     // rejoin with an empty data directory.
-    let mut returned = TestServer::spawn(
+    let returned = TestServer::spawn(
         &cluster.dir(1),
         &addresses[1],
         &["-node-id", "n2", "-join", &addresses[0].raft, "-join-attempts", "1"],
     );
-    assert_eq!(returned.wait_for_exit().await.code(), Some(1), "{}", returned.log());
+    returned.wait_for_log("peer belongs to cluster").await;
     assert!(!returned.log().contains("empty"), "{}", returned.log());
+    drop(returned);
     // Restart the recovered node while the removed node is running.
     let returned = TestServer::spawn(&cluster.dir(1), &addresses[1], &["-node-id", "n2"]);
     returned
@@ -113,10 +114,38 @@ async fn single_node_with_data_cannot_join_another_cluster() {
     let output = rejected.log();
     assert!(
         output.contains("this node already has its own data")
-            && output.contains("start without -join to use the existing data"),
+            && output.contains("start without -join or -disco-mode to use the existing data"),
         "{output}"
     );
     TestServer::spawn(&dir, &addresses, &[]).wait_ready().await;
+}
+
+#[tokio::test]
+async fn clones_that_start_together_do_not_all_serve() {
+    let (_temp_dir, image) = temp_data_dir();
+    TestServer::start(&image, &[]).await.stop().await;
+    let addresses = [(); 2].map(|()| Addresses::free());
+    let join = format!("{},{}", addresses[0].raft, addresses[1].raft);
+    let dirs = ["first", "second"].map(|name| image.with_extension(name));
+    for dir in &dirs {
+        let copied = std::process::Command::new("cp").arg("-R").args([&image, dir]).status();
+        assert!(copied.unwrap().success());
+    }
+    let args = ["-join", &join, "-bootstrap-expect", "2"];
+    let [mut first, mut second] = [0, 1].map(|place| TestServer::spawn(&dirs[place], &addresses[place], &args));
+    let (place, status) = tokio::select! {
+        status = first.wait_for_exit() => (0, status),
+        status = second.wait_for_exit() => (1, status),
+    };
+    let log = [first, second][place].log();
+    assert_eq!(status.code(), Some(1), "{log}");
+    assert!(
+        log.contains("a clone") && log.contains("move this data directory aside"),
+        "{log}"
+    );
+    TestServer::spawn(&dirs[place], &addresses[place], &[])
+        .wait_ready()
+        .await;
 }
 
 #[tokio::test]

@@ -156,6 +156,8 @@ struct ObservedCluster {
     leader: Option<(u64, u64)>,
     has_leader: bool,
     was_elected: bool,
+    /// The ID of the cluster of which this node was last a member.
+    cluster_id: u64,
     /// Whether this leader has a learner to promote. No log entry signals that the learner has caught up, so the loop
     /// must poll.
     has_learner: bool,
@@ -178,7 +180,11 @@ fn observe_cluster(inner: &Inner, status: &RaftStatus, observed: &mut ObservedCl
     // Adopt the cluster ID only from a membership that includes this node. After quorum-loss recovery, a node may
     // receive entries from before the recovery, which list the old cluster's members.
     if membership.contains(inner.peer.id.0) {
-        inner.environment.transport.set_cluster_id(membership.cluster_id());
+        observed.cluster_id = membership.cluster_id();
+        inner.environment.transport.set_cluster_id(observed.cluster_id);
+    } else if observed.cluster_id != 0 && membership.cluster_id() == observed.cluster_id {
+        // As after a restart, a removed node no longer presents itself as a member of the cluster.
+        inner.environment.transport.set_cluster_id(0);
     }
 }
 

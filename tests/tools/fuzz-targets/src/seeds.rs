@@ -488,7 +488,7 @@ fn sample_peer_responses() -> impl Iterator<Item = PeerResponseKind> {
         members: vec![7, 8],
         cluster: 5,
         stalls: Vec::new(),
-        restore_index: 0,
+        ..NodeDescription::default()
     };
     let chunk = Fragment {
         bytes: "chunk".into(),

@@ -1,0 +1,142 @@
+//! Detects that the nodes which should form one cluster have formed several.
+//!
+//! For example, three machines are cloned from an image in which the server ran once. Each has a single-node cluster, so
+//! each would become a leader despite `-bootstrap-expect 3`, and a load balancer would spread the writes over three
+//! databases. Before such a node serves, it therefore probes its `-join` or discovery addresses, and exits if it finds
+//! another cluster. Every other node only reports such addresses, because stopping it would cause an outage.
+//!
+//! Invariant: a node responds to probes before it sends its own. Of two nodes that start together, the later one
+//! therefore finds the earlier one.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use service::Service;
+use store::Node;
+use tracing::warn;
+
+use crate::client::PeerClient;
+use crate::error::Error;
+use crate::join::probe_other_cluster;
+use crate::membership::is_single_node;
+use crate::plan::FormationPlan;
+use crate::registry::{Registry, make_leader_record};
+use crate::search::TargetSource;
+
+/// How long a node waits after writing the leader key, for the nodes that have read the key at the same moment to write
+/// it too.
+const KEY_SETTLE_TIME: Duration = Duration::from_secs(1);
+
+/// How often [`watch_other_clusters`] repeats the address lookup.
+const WATCH_INTERVAL: Duration = Duration::from_secs(60);
+
+/// How often [`watch_other_clusters`] checks whether this node has learned its cluster ID.
+const CLUSTER_ID_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Checks that a node that is the only member of its cluster finds no other cluster through `plan`. Does nothing on any
+/// other node. The node must already respond to probes, but must not serve clients yet.
+///
+/// # Errors
+///
+/// Returns [`Error::SingleNodeCluster`] as soon as an address belongs to another cluster.
+pub async fn check_at_startup(
+    plan: &FormationPlan,
+    node: &Node,
+    client: &PeerClient,
+    service: &Service,
+) -> Result<(), Error> {
+    if !is_single_node(node) {
+        return Ok(());
+    }
+    let addresses = match plan {
+        FormationPlan::Resume => return Ok(()),
+        FormationPlan::Join(options) => options.targets.clone(),
+        FormationPlan::Bootstrap { targets, .. } => targets.resolve_addresses().await.unwrap_or_default(),
+        FormationPlan::DiscoverLeader(registry) => {
+            return check_leader_key(registry.as_ref(), node, client, service).await;
+        }
+    };
+    check_addresses(node, client, &addresses).await
+}
+
+/// Probes each address once. An unreachable address is not an error: after a recovery from quorum loss, `-join` still
+/// lists members that are permanently gone.
+async fn check_addresses(node: &Node, client: &PeerClient, addresses: &[String]) -> Result<(), Error> {
+    let probe = async |target: &String| {
+        let cluster = probe_other_cluster(node, client, target).await?;
+        let target = target.clone();
+        Some(Error::SingleNodeCluster { target, cluster })
+    };
+    let mut probes: FuturesUnordered<_> = addresses.iter().map(probe).collect();
+    let found = async {
+        while let Some(found) = probes.next().await {
+            if let Some(error) = found {
+                return Err(error);
+            }
+        }
+        Ok(())
+    };
+    // The node is not serving yet, so a frozen peer must not delay it for longer than necessary.
+    tokio::time::timeout(node.progress_timeout(), found)
+        .await
+        .unwrap_or(Ok(()))
+}
+
+/// Probes the address in the leader key. The key may name none of the nodes that are starting, e.g. if they are clones.
+/// Each of them therefore writes the key, and then probes the last writer. An unreachable registry is not an error.
+async fn check_leader_key(
+    registry: &dyn Registry,
+    node: &Node,
+    client: &PeerClient,
+    service: &Service,
+) -> Result<(), Error> {
+    let own = make_leader_record(node, service);
+    let Ok(first) = registry.read().await else {
+        return Ok(());
+    };
+    if first.as_ref() == Some(&own) {
+        return Ok(());
+    }
+    let mut addresses = Vec::from_iter(first.map(|record| record.addr));
+    check_addresses(node, client, &addresses).await?;
+    if registry.write(&own).await.is_err() {
+        return Ok(());
+    }
+    tokio::time::sleep(KEY_SETTLE_TIME).await;
+    // Probe the first address again. If its node has started in the meantime, it found its own record and probed nothing.
+    addresses.extend(registry.read().await.ok().flatten().map(|record| record.addr));
+    check_addresses(node, client, &addresses).await
+}
+
+/// Reports any `targets` that belong to other clusters, in the log and in the discovery section of `/status`. This can
+/// happen when an address is reassigned or two clusters share a configuration. Runs until it is aborted.
+pub async fn watch_other_clusters(node: Node, client: PeerClient, service: Service, targets: Arc<dyn TargetSource>) {
+    // A node that has just joined learns its cluster ID only with the first membership that it receives. Until then, its
+    // own cluster would look like another one.
+    while node.cluster_id() == 0 {
+        tokio::time::sleep(CLUSTER_ID_POLL_INTERVAL).await;
+    }
+    let mut reported = String::new();
+    loop {
+        // The `TargetSource` implementation reports lookup failures itself.
+        let found = targets.resolve_addresses().await.unwrap_or_default();
+        let probes = found.iter().map(async |target| {
+            let cluster = probe_other_cluster(&node, &client, target).await?;
+            Some(format!("{target} ({cluster})"))
+        });
+        let others: Vec<String> = join_all(probes).await.into_iter().flatten().collect();
+        let others = others.join(", ");
+        if !others.is_empty() {
+            let text = format!("ignoring addresses that belong to other clusters: {others}");
+            if others != reported {
+                warn!("{text}");
+            }
+            service.cluster_search().record_error(text);
+        }
+        reported = others;
+        tokio::time::sleep(WATCH_INTERVAL).await;
+    }
+}
