@@ -95,6 +95,12 @@ pub trait Clock: Send + Sync + 'static {
         Duration::ZERO
     }
 
+    /// Returns how much longer than usual it takes to apply a batch of committed entries, e.g. because it has a slow
+    /// statement. Always zero outside the simulator and tests.
+    fn simulated_apply_lag(&self) -> Duration {
+        Duration::ZERO
+    }
+
     /// Decides from the arbitrary number `random` whether a request is treated as slow, and is therefore interrupted for
     /// delaying the earlier requests of its batch. Always false outside the simulator and tests.
     fn simulates_slow_request(&self, _random: u64) -> bool {
@@ -277,6 +283,11 @@ impl ClockMonitor {
     /// Returns this node's current time in microseconds since the Unix epoch.
     pub(crate) fn now_us(&self) -> i64 {
         self.local.now_us()
+    }
+
+    /// Returns [`Clock::simulated_apply_lag`] of this node's clock.
+    pub(crate) fn simulated_apply_lag(&self) -> Duration {
+        self.local.simulated_apply_lag()
     }
 
     /// Returns [`Clock::simulated_apply_delay`] of this node's clock.

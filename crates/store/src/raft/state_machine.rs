@@ -137,6 +137,10 @@ impl StateMachine {
             return Ok(());
         }
         batch.record_commits(batch.entries.len(), &self.state);
+        let lag = self.state.clocks.simulated_apply_lag();
+        if !lag.is_zero() && !batch.entries.is_empty() {
+            tokio::time::sleep(lag).await;
+        }
         self.apply_batch(std::mem::take(batch), committed).await
     }
 

@@ -36,6 +36,10 @@ pub struct Conditions {
     pub losing_large_frames: BTreeSet<String>,
     /// The nodes whose fsyncs do not return, and until when.
     pub hung_disks: BTreeMap<String, Instant>,
+    /// The nodes that apply no committed entry, and until when.
+    pub slow_appliers: BTreeMap<String, Instant>,
+    /// The nodes that accept connections but cannot open or keep their own, as with a wrong egress policy.
+    pub unable_to_dial: BTreeSet<String>,
 }
 
 impl Conditions {
@@ -74,22 +78,25 @@ pub async fn relay_frames(
 ) -> io::Result<Duplex> {
     let round_trip = conditions.lock().round_trip;
     wait(HANDSHAKE_ROUND_TRIPS * round_trip).await;
-    if !conditions.lock().delivers(&names, 0) {
+    let can_dial = !conditions.lock().unable_to_dial.contains(&names[0]);
+    if !can_dial || !conditions.lock().delivers(&names, 0) {
         wait(CONNECT_TIMEOUT).await;
         return Err(io::ErrorKind::TimedOut.into());
     }
     let (tx, outgoing) = mpsc::channel(QUEUED_FRAMES_MAX);
     let (incoming, rx) = mpsc::channel(QUEUED_FRAMES_MAX);
     let [from, to] = names.clone();
-    tokio::spawn(forward(conditions.clone(), names, outgoing, direct.tx));
-    tokio::spawn(forward(conditions, [to, from], direct.rx, incoming));
+    let dialer = from.clone();
+    tokio::spawn(forward(conditions.clone(), names, dialer.clone(), outgoing, direct.tx));
+    tokio::spawn(forward(conditions, [to, from], dialer, direct.rx, incoming));
     Ok(Duplex::new(tx, rx))
 }
 
-/// Forwards one direction of a stream. As in TCP, a lost frame blocks all later frames.
+/// Forwards one direction of a stream that `dialer` opened. As in TCP, a lost frame blocks all later frames.
 async fn forward(
     conditions: Arc<Mutex<Conditions>>,
     names: [String; 2],
+    dialer: String,
     mut from: mpsc::Receiver<Bytes>,
     to: mpsc::Sender<Bytes>,
 ) {
@@ -100,6 +107,7 @@ async fn forward(
     let send = async move {
         let mut is_blocked = false;
         while let Some(frame) = from.recv().await {
+            is_blocked |= conditions.lock().unable_to_dial.contains(&dialer);
             is_blocked |= !conditions.lock().delivers(names, frame.len());
             let transmission_time = conditions.lock().large_frame_time;
             if frame.len() > SMALL_FRAME_BYTES_MAX {

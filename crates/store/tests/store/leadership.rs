@@ -3,15 +3,19 @@
 
 use std::time::Duration;
 
+use protocol::request::{ReadLevel, RequestKind, Statement};
 use store::config::Config;
 use store::environment::Runner;
 use store::member::Leadership;
+use store::node::ReadRequest;
 use store::node::status::StallCause;
 use store::{Error, Node};
 use tokio::time::Instant;
 
 use crate::conditions::wait;
-use crate::support::{Cluster, TIMEOUT, execute, execute_ok, open_with_runner, read_ids, wait_for};
+use crate::support::{
+    Cluster, TIMEOUT, execute, execute_ok, open_with_runner, query, read_ids, remove_member_ok, wait_for,
+};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -193,4 +197,150 @@ async fn idle_voter_with_hung_disk_does_not_take_over_by_priority() {
     hang_disks(&cluster, &["c"], 200 * SECOND);
     wait(70 * SECOND).await;
     assert!(cluster.nodes[0].is_leader(Leadership::Active) && cluster.nodes[0].status().term == term);
+}
+
+fn delay_apply(cluster: &Cluster, names: &[&str], duration: Duration) {
+    let slow = names.iter().map(|name| ((*name).to_owned(), Instant::now() + duration));
+    cluster.network.conditions.lock().slow_appliers = slow.collect();
+}
+
+/// Forms a cluster in which `b` has just become the leader, and needs a minute to apply the row with the ID 1.
+async fn form_cluster_with_lagging_leader() -> Cluster {
+    let cluster = form_cluster(|_| {}).await;
+    wait(SECOND).await;
+    delay_apply(&cluster, &["b"], 60 * SECOND);
+    execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
+    cluster.nodes[0]
+        .transfer_leadership(Some("b"), 5 * SECOND)
+        .await
+        .unwrap();
+    let new = &cluster.nodes[1];
+    wait_for("an active leader", || new.is_leader(Leadership::Active).then_some(())).await;
+    assert!(!new.is_leader(Leadership::Current));
+    cluster
+}
+
+#[tokio::test(start_paused = true)]
+async fn weak_reads_and_backups_wait_for_a_current_leader() {
+    let cluster = form_cluster_with_lagging_leader().await;
+    let leader = &cluster.nodes[1];
+    assert!(read_ids(leader).await.is_empty(), "a read at level none does not wait");
+    let read = leader.confirm_read(ReadRequest::new(ReadLevel::Weak, SECOND)).await;
+    assert!(matches!(read, Err(Error::NotReady)), "{read:?}");
+    let backup = leader.confirm_backup(SECOND).await;
+    assert!(matches!(backup, Err(Error::ReadTimeout { .. })), "{backup:?}");
+    assert_eq!(query(leader, "SELECT id FROM t", ReadLevel::Weak).await.unwrap(), ["1"]);
+    leader.confirm_backup(SECOND).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn membership_changes_and_transfers_do_not_need_a_current_leader() {
+    let cluster = form_cluster_with_lagging_leader().await;
+    let leader = &cluster.nodes[1];
+    let started = Instant::now();
+    remove_member_ok(leader, "c").await;
+    leader.add_member(cluster.nodes[2].peer().clone(), false).await.unwrap();
+    leader.transfer_leadership(None, 5 * SECOND).await.unwrap();
+    execute_ok(&cluster.leader().await, &["INSERT INTO t VALUES(2, 0)"]).await;
+    assert!(started.elapsed() < 5 * SECOND, "{:?}", started.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn necessary_transfer_prefers_a_voter_that_has_applied_its_log() {
+    let cluster = form_cluster(prefer_c).await;
+    wait(5 * SECOND).await;
+    delay_apply(&cluster, &["c"], 60 * SECOND);
+    execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
+    cluster.nodes[0].hand_over_leadership().await.unwrap();
+    assert_eq!(leader_name(&cluster).await, "b");
+}
+
+#[tokio::test(start_paused = true)]
+async fn preferred_voter_takes_over_only_after_applying_its_log() {
+    let cluster = form_cluster(prefer_c).await;
+    wait(SECOND).await;
+    delay_apply(&cluster, &["c"], 80 * SECOND);
+    execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
+    wait(79 * SECOND).await;
+    assert!(cluster.nodes[0].is_leader(Leadership::Current));
+    wait_for("the takeover", || {
+        cluster.nodes[2].is_leader(Leadership::Current).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn preferred_voter_that_cannot_dial_does_not_take_over() {
+    let cluster = form_cluster(prefer_c).await;
+    let term = cluster.nodes[0].leader_term(Leadership::Current);
+    wait(5 * SECOND).await;
+    cluster.network.conditions.lock().unable_to_dial = ["c".to_owned()].into();
+    wait(75 * SECOND).await;
+    assert_eq!(cluster.nodes[0].leader_term(Leadership::Current), term);
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_voter_backs_off_after_a_failed_takeover() {
+    let cluster = form_cluster(prefer_c).await;
+    // Let `c` lose its connections too shortly before the transfer for the leader to notice.
+    let leader = &cluster.nodes[0];
+    wait(55 * SECOND).await;
+    let last_index = leader.status().last_log.index;
+    cluster.network.conditions.lock().round_trip = SECOND / 5;
+    wait_for("the probe of c", || {
+        (leader.status().last_log.index > last_index).then_some(())
+    })
+    .await;
+    cluster.network.conditions.lock().unable_to_dial = ["c".to_owned()].into();
+    let term = leader.status().term;
+    wait(15 * SECOND).await;
+    let next = cluster.leader().await;
+    assert!(next.peer().name != "c" && next.status().term > term);
+    cluster.network.conditions.lock().unable_to_dial.clear();
+    // Without the backoff, `c` would take over after a minute.
+    wait(90 * SECOND).await;
+    assert!(next.is_leader(Leadership::Current));
+    wait_for("the takeover", || {
+        cluster.nodes[2].is_leader(Leadership::Current).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn pause_of_all_nodes_does_not_count_as_downtime() {
+    let cluster = form_cluster(|config| config.reap_timeouts.voter = 10 * SECOND).await;
+    let leader = &cluster.nodes[0];
+    wait(SECOND).await;
+    cluster.network.conditions.lock().partitioned = ["c".to_owned()].into();
+    wait(SECOND).await;
+    tokio::time::advance(60 * SECOND).await;
+    wait(5 * SECOND).await;
+    assert_eq!((leader.members().len(), stalls(leader)), (3, Vec::new()));
+    wait(6 * SECOND).await;
+    assert_eq!(leader.members().len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn database_transfer_does_not_extend_the_timeout_of_a_write() {
+    let mut cluster = form_cluster(|_| {}).await;
+    let leader = cluster.leader().await;
+    let behind = cluster.stop_a_follower(&leader).await;
+    execute_ok(&leader, &["INSERT INTO t VALUES(1, randomblob(4000000))"]).await;
+    leader.take_snapshot(Some(0)).await.unwrap();
+    wait_for("a purge", || (leader.status().purged >= leader.applied()).then_some(())).await;
+    cluster.network.conditions.lock().large_frame_time = 3 * SECOND;
+    let _behind = open_with_runner(Runner::Inline, behind, &cluster.network)
+        .await
+        .unwrap();
+    wait_for("a transfer", || (!leader.status().jobs.is_empty()).then_some(())).await;
+    cluster.stop_a_follower(&leader).await;
+    let started = Instant::now();
+    let write = leader.stamp(
+        vec![Statement::new("INSERT INTO t VALUES(2, 0)")],
+        RequestKind::Execute,
+        true,
+    );
+    let result = leader.write(write, SECOND).await;
+    assert!(matches!(result, Err(Error::ApplyTimeout)), "{result:?}");
+    assert!(started.elapsed() < 2 * SECOND, "{:?}", started.elapsed());
 }

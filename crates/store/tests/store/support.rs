@@ -139,6 +139,13 @@ impl Clock for TestHost {
         *self.network.apply_delay.lock()
     }
 
+    fn simulated_apply_lag(&self) -> Duration {
+        let until = self.network.conditions.lock().slow_appliers.get(&self.name).copied();
+        until.map_or(Duration::ZERO, |until| {
+            until.duration_since(tokio::time::Instant::now())
+        })
+    }
+
     fn simulated_flush_delay(&self, _random: u64) -> Duration {
         self.network.conditions.lock().flush_delay(&self.name)
     }

@@ -20,6 +20,8 @@ pub struct MachineClock {
     drift_ppm: AtomicI64,
     /// No fsync completes before this time, in virtual microseconds since the start of the run.
     stalled_until_us: AtomicU64,
+    /// No committed entry is applied before this time, in the same unit.
+    applies_from_us: AtomicU64,
     sync_slowdown: AtomicU32,
     sync_time: Duration,
     apply_time: Duration,
@@ -34,6 +36,7 @@ impl MachineClock {
             error_us: AtomicI64::new(error_us),
             drift_ppm: AtomicI64::new(0),
             stalled_until_us: AtomicU64::new(0),
+            applies_from_us: AtomicU64::new(0),
             sync_slowdown: AtomicU32::new(1),
             sync_time,
             apply_time,
@@ -59,6 +62,13 @@ impl MachineClock {
         let pause = u64::try_from(pause.as_micros()).unwrap_or(u64::MAX);
         let until = self.trace.now_us().saturating_add(pause);
         self.stalled_until_us.fetch_max(until, Ordering::Relaxed);
+    }
+
+    /// Delays the application of committed entries for the duration of `lag`, as a slow statement does.
+    pub fn delay_apply(&self, lag: Duration) {
+        let lag = u64::try_from(lag.as_micros()).unwrap_or(u64::MAX);
+        self.applies_from_us
+            .fetch_max(self.trace.now_us().saturating_add(lag), Ordering::Relaxed);
     }
 
     fn elapsed_us(&self) -> i64 {
@@ -92,6 +102,11 @@ impl Clock for MachineClock {
 
     fn simulated_apply_delay(&self) -> Duration {
         self.apply_time
+    }
+
+    fn simulated_apply_lag(&self) -> Duration {
+        let applies_from_us = self.applies_from_us.load(Ordering::Relaxed);
+        Duration::from_micros(applies_from_us.saturating_sub(self.trace.now_us()))
     }
 
     fn simulates_slow_request(&self, random: u64) -> bool {

@@ -40,6 +40,9 @@ use crate::rng::SeededRng;
 use crate::world::World;
 use crate::write_budget::STARTS_MAX;
 
+/// The time after which a leader removes an unreachable member. No fault keeps a member down for this long.
+pub const REAP_TIMEOUT: Duration = Duration::from_secs(600);
+
 /// Maximum virtual time for shutting down the tasks of a crashed process.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -625,6 +628,8 @@ impl Machine {
         config.transactions.uses_write_lock = world.plan.uses_write_lock;
         config.log.segment_bytes = world.plan.segment_bytes;
         config.disk_watermark = 0; // Ignore the free space on the real disk.
+        config.reap_timeouts.voter = REAP_TIMEOUT;
+        config.reap_timeouts.replica = REAP_TIMEOUT;
         config.recovery = self.recovery.lock().clone();
         config
     }

@@ -48,6 +48,7 @@ mod release;
 mod resume;
 mod run;
 mod sql;
+mod takeover;
 mod trace;
 mod world;
 mod write_budget;

@@ -22,6 +22,7 @@ use crate::rejoin;
 use crate::release::Release;
 use crate::resume;
 use crate::rng::SeededRng;
+use crate::takeover;
 use crate::world::World;
 
 /// Timeout for an operation that the nemesis triggers or waits for, such as a snapshot, a leadership transfer or an
@@ -133,6 +134,8 @@ impl Nemesis {
             SimFault::HungDisk => self.hang_leader_disk(),
             SimFault::LargePacketLoss => self.drop_large_packets(),
             SimFault::InterruptedTransfer => self.interrupt_transfer(machine).await,
+            SimFault::SlowApply => self.slow_down_apply(machine).await,
+            SimFault::ClusterPause => self.pause_cluster().await,
         }
     }
 
@@ -315,26 +318,21 @@ impl Nemesis {
     /// Pauses a process: incoming data waits, fsyncs do not complete, and nothing is sent.
     fn pause_process(&mut self, machine: MachineId) {
         self.record_fault("pause", machine);
-        let mut routes = Vec::new();
-        for other in (0..self.world.machines.len()).filter(|other| *other != machine) {
-            routes.extend([(machine, other), (other, machine)]);
+        self.world.pause_machine(machine, self.rng.millis(50, 4000));
+    }
+
+    async fn pause_cluster(&mut self) {
+        self.record_fault("pause of all nodes", 0);
+        let pause = self.rng.millis(1_000, 8_000);
+        self.world.pause_all(pause, &mut self.rng).await;
+    }
+
+    /// Hands over to a follower that is still applying its log; see [`takeover`].
+    async fn slow_down_apply(&mut self, machine: MachineId) {
+        self.record_fault("slow apply", machine);
+        if let Some(takeover) = takeover::transfer_to_slow_follower(&self.world, &mut self.rng).await {
+            takeover::check_weak_read(&self.world, &takeover).await;
         }
-        for (from, to) in &routes {
-            self.world
-                .network
-                .update_route(*from, *to, |route| route.is_paused = true);
-        }
-        let pause = self.rng.millis(50, 4000);
-        self.world.machines[machine].pause();
-        self.world.machines[machine].clock.stall_syncs(pause);
-        let world = self.world.clone();
-        tokio::spawn(async move {
-            tokio::time::sleep(pause).await;
-            world.machines[machine].resume();
-            for (from, to) in routes {
-                world.network.update_route(from, to, |route| route.is_paused = false);
-            }
-        });
     }
 
     /// Crashes a process, and corrupts its Raft log or SQLite's WAL before the next start. The node must either report

@@ -10,14 +10,13 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use protocol::request::ReadLevel;
 use protocol::request::WriteReply;
 use store::Error;
-use store::node::ReadRequest;
 
 use crate::machine::RunningNode;
 use crate::network::MachineId;
 use crate::rng::SeededRng;
+use crate::takeover;
 use crate::world::World;
 
 pub mod backup;
@@ -31,6 +30,8 @@ pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 pub enum AdminOperation {
     /// Takes a backup from a random node.
     Backup,
+    /// Takes a backup from a new leader that is still applying its log.
+    BackupAfterTransfer,
     /// Loads SQL text atomically on every node.
     LoadText,
     /// Replaces every node's database with a file.
@@ -69,7 +70,17 @@ impl Administrator {
                     let Some(_permit) = self.world.client_permit().await else {
                         break;
                     };
-                    self.take_and_check_backup().await;
+                    let machine = self.rng.index(self.world.machines.len());
+                    self.take_and_check_backup(machine).await;
+                }
+                AdminOperation::BackupAfterTransfer => {
+                    let Some(_permit) = self.world.client_permit().await else {
+                        break;
+                    };
+                    if let Some(takeover) = takeover::transfer_to_slow_follower(&self.world, &mut self.rng).await {
+                        takeover::check_backup_start(&self.world, &takeover).await;
+                        self.take_and_check_backup(takeover.machine).await;
+                    }
                 }
                 AdminOperation::LoadText => {
                     let Some(_permit) = self.world.client_permit().await else {
@@ -101,18 +112,11 @@ pub async fn await_response<T>(
     running.process.is_alive().then_some(response)
 }
 
-/// Waits until the node on `machine` can serve a linearizable read, and returns that node. Returns `None` if the node
-/// is down, crashes or rejects the read.
+/// Waits until the node on `machine` can take a backup, and returns that node. Returns `None` if the node is down,
+/// crashes or rejects the backup.
 async fn wait_until_readable(world: &World, machine: MachineId) -> Option<RunningNode> {
     let running = world.machines[machine].running()?;
-    let request = ReadRequest {
-        level: ReadLevel::Linearizable,
-        freshness: None,
-        freshness_strict: false,
-        min_index: 0,
-        timeout: REQUEST_TIMEOUT,
-    };
-    let response = await_response(world, machine, &running, running.node.confirm_read(request)).await?;
+    let response = await_response(world, machine, &running, running.node.confirm_backup(REQUEST_TIMEOUT)).await?;
     response.is_ok().then_some(running)
 }
 

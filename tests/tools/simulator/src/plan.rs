@@ -95,6 +95,10 @@ pub enum SimFault {
     LargePacketLoss,
     /// A follower needs the leader's database, and crashes or loses its connection in the middle of the transfer.
     InterruptedTransfer,
+    /// The followers apply entries several seconds late, and one of them becomes the leader in the meantime.
+    SlowApply,
+    /// All processes are paused together, including their timers, and resume within a few seconds of each other.
+    ClusterPause,
 }
 
 /// The base weight of each fault, before the seed adjusts it.
@@ -154,6 +158,14 @@ const DISK_LOSS_ONE_IN: u64 = 4;
 /// In the seeds that enable them, about one fault in this many is a [`SimFault::HungDisk`], and as many are a
 /// [`SimFault::LargePacketLoss`].
 const LONG_STALL_ONE_IN: u64 = 12;
+
+/// In the seeds that enable it, about one fault in this many is a [`SimFault::SlowApply`].
+const SLOW_APPLY_ONE_IN: u64 = 6;
+/// In the seeds that enable it, about one fault in this many is a [`SimFault::ClusterPause`].
+const CLUSTER_PAUSE_ONE_IN: u64 = 12;
+
+/// The weight of [`AdminOperation::BackupAfterTransfer`] in the seeds that enable it.
+const BACKUP_AFTER_TRANSFER_WEIGHT: u64 = 4;
 
 /// The kind of requests that clients send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -286,7 +298,7 @@ impl SimPlan {
             fault_interval_max_ms: *rng.pick(&[300, 800, 1500]),
             faults,
             operations: match workload {
-                SimWorkload::Mixed => pick_operation_weights(seed),
+                SimWorkload::Mixed => pick_operation_weights(seed, mutation),
                 SimWorkload::Oracle => Vec::new(),
             },
             voters,
@@ -374,6 +386,8 @@ fn add_optional_faults(faults: &mut Vec<(u64, SimFault)>, seed: u64, workload: S
         ("removal", is_mixed, LEADER_REMOVAL_ONE_IN, SimFault::LeaderRemoval),
         ("stall", is_mixed, STALLED_LEADER_ONE_IN, SimFault::StalledLeader),
         ("hang", is_mixed, LONG_STALL_ONE_IN, SimFault::HungDisk),
+        ("slow apply", is_mixed, SLOW_APPLY_ONE_IN, SimFault::SlowApply),
+        ("cluster pause", is_mixed, CLUSTER_PAUSE_ONE_IN, SimFault::ClusterPause),
         ("mtu", is_mixed, LONG_STALL_ONE_IN, SimFault::LargePacketLoss),
         (
             "resume",
@@ -422,11 +436,18 @@ fn destroys_data(fault: SimFault) -> bool {
 }
 
 /// Picks the weights of the administrative operations. The oracle does not support these operations.
-fn pick_operation_weights(seed: u64) -> Vec<(u64, AdminOperation)> {
+fn pick_operation_weights(seed: u64, mutation: Option<Mutation>) -> Vec<(u64, AdminOperation)> {
     let mut rng = SeededRng::new(seed, "operations");
     let reweight =
         |(weight, operation): &(u64, AdminOperation)| (weight * rng.weighted(&[(2, 0), (4, 1), (1, 4)]), *operation);
-    let weights: Vec<_> = WEIGHTS_OF_OPERATIONS.iter().map(reweight).collect();
+    let mut weights: Vec<_> = WEIGHTS_OF_OPERATIONS.iter().map(reweight).collect();
+    // This operation changes the leader, which would make most other mutations harder to detect.
+    if mutation.map_or_else(
+        || rng.one_in(3),
+        |mutation| mutation == Mutation::BackupWithoutConfirmation,
+    ) {
+        weights.push((BACKUP_AFTER_TRANSFER_WEIGHT, AdminOperation::BackupAfterTransfer));
+    }
     weights.into_iter().filter(|(weight, _)| *weight > 0).collect()
 }
 
@@ -466,6 +487,7 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         Mutation::IgnoreForwardKey => Some(SimFault::ConnectionReset),
         Mutation::AgeByClock => Some(SimFault::WrongClock),
         Mutation::NoFinalConfirmation | Mutation::NoPageGate => Some(SimFault::Isolation),
+        Mutation::ReadBeforeCurrent => Some(SimFault::SlowApply),
         Mutation::NoWithheldChecksum => Some(SimFault::Kill),
         Mutation::NoLogFlush
         | Mutation::AckBeforeMajority
@@ -484,7 +506,6 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::KeepPendingCommits
         | Mutation::ProposeWithoutExecuting
         | Mutation::QuarantineOnStatementCorruption
-        | Mutation::ReadBeforeCurrent
         | Mutation::BackupWithoutConfirmation
         | Mutation::KeepRolledBackChanges => None,
     }

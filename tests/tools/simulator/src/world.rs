@@ -49,6 +49,7 @@ use crate::{archive, checker, clones, sql};
 
 mod availability;
 mod inspect;
+mod pauses;
 mod time;
 
 /// Number of machines in the cluster.

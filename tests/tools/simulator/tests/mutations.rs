@@ -100,6 +100,16 @@ fn detects_a_stale_read_in_a_transaction_on_a_deposed_leader() {
 }
 
 #[test]
+fn detects_a_weak_read_on_a_leader_that_is_not_current() {
+    assert_detected("read-before-current", "1..30", &["a weak read on"]);
+}
+
+#[test]
+fn detects_a_backup_that_omits_acknowledged_writes() {
+    assert_detected("backup-without-confirmation", "1..30", &["a backup on"]);
+}
+
+#[test]
 fn detects_a_purge_before_sqlite_is_durable() {
     assert_detected("purge-before-durable", "1..30", &["a log that starts after entry"]);
 }

@@ -103,9 +103,8 @@ pub fn take_backup_inline(node: &Node, rng: &mut SeededRng) -> Result<Vec<u8>, s
 }
 
 impl Administrator {
-    /// Takes a backup from a random node and validates it.
-    pub(super) async fn take_and_check_backup(&mut self) {
-        let machine = self.rng.index(self.world.machines.len());
+    /// Takes a backup from the node on `machine` and validates it.
+    pub(super) async fn take_and_check_backup(&mut self, machine: MachineId) {
         let kind = if self.rng.one_in(3) {
             BackupKind::Sql(Vec::new())
         } else {

@@ -3,6 +3,7 @@
 //! The checks after the faults only show that the cluster recovers eventually. These scenarios start from a converged
 //! cluster, so they can expect more: no election without a reason, and a prompt failover when there is one.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::request::{ReadLevel, RequestKind, Statement};
@@ -11,7 +12,7 @@ use store::node::ReadRequest;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{POLL_INTERVAL_MS, World, make_filler_write};
-use crate::machine::RunningNode;
+use crate::machine::{REAP_TIMEOUT, RunningNode};
 use crate::network::MachineId;
 use crate::process::CrashKind;
 use crate::rng::SeededRng;
@@ -37,6 +38,8 @@ enum Scenario {
     Steady,
     /// The leader commits a large write without an election.
     LargeWrite,
+    /// All nodes are paused for longer than the reap timeout, and all remain members.
+    ClusterPause,
     /// Another voter takes over after the leader loses power.
     Failover,
     /// Another voter takes over after the leader's disk hangs.
@@ -45,18 +48,19 @@ enum Scenario {
 
 impl World {
     /// Runs the seed's scenario. Returns the index of the last write, or `None` after a failure.
-    pub(super) async fn check_availability(&self) -> Option<u64> {
+    pub(super) async fn check_availability(self: &Arc<Self>) -> Option<u64> {
         let bandwidth = self.plan.conditions.bytes_per_second;
         self.network
             .update_all_routes(|route| route.bytes_per_second = bandwidth);
         let scenarios = [
             Scenario::Steady,
             Scenario::LargeWrite,
+            Scenario::ClusterPause,
             Scenario::Failover,
             Scenario::HungDisk,
         ];
         // A failover needs a quorum without the leader.
-        let possible = &scenarios[..if self.plan.voters > 2 { 4 } else { 2 }];
+        let possible = &scenarios[..if self.plan.voters > 2 { 5 } else { 3 }];
         let scenario = *SeededRng::new(self.plan.seed, "availability").pick(possible);
         self.trace
             .record_line("sim", format_args!("checking availability: {scenario:?}"));
@@ -65,7 +69,7 @@ impl World {
         result.map_err(|error| self.fail(describe(error))).ok()
     }
 
-    async fn run_scenario(&self, scenario: Scenario) -> Result<u64, String> {
+    async fn run_scenario(self: &Arc<Self>, scenario: Scenario) -> Result<u64, String> {
         let settled = timeout(REQUEST_TIMEOUT, self.wait_until_settled()).await;
         let (machine, leader) = settled.map_err(|_| "the nodes do not become ready and healthy")?;
         let term = leader.node.status().term;
@@ -75,6 +79,7 @@ impl World {
                 let sql = format!("{} -- {}", make_filler_write().sql, "x".repeat(LARGE_WRITE_BYTES));
                 write_once(&leader, Statement::new(sql)).await?
             }
+            Scenario::ClusterPause => return self.survive_pause().await,
             Scenario::Failover => {
                 self.network
                     .update_all_routes_of(machine, |route| route.is_partitioned = true);
@@ -95,6 +100,17 @@ impl World {
         } else {
             Err("a healthy cluster lost its leader".to_owned())
         }
+    }
+
+    async fn survive_pause(self: &Arc<Self>) -> Result<u64, String> {
+        let mut rng = SeededRng::new(self.plan.seed, "long pause");
+        self.pause_all(2 * REAP_TIMEOUT, &mut rng).await;
+        sleep(STEADY_DURATION).await;
+        let written = timeout(FAILOVER_TIMEOUT, self.write_until_success(vec![make_filler_write()])).await;
+        let index = written.map_err(|_| "no node acknowledged a write after the pause")?;
+        self.has_all_members()
+            .then_some(index)
+            .ok_or_else(|| "a member was removed after the pause".to_owned())
     }
 
     /// Waits until every node is ready and the leader reports no stall, and returns the leader.
