@@ -19,13 +19,13 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use net::{Channel, Duplex};
 use parking_lot::Mutex;
-use protocol::Position;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::debug;
@@ -221,10 +221,10 @@ struct LinkState {
     heartbeat_at: Option<Instant>,
     /// When a part of a slow append request last reached the peer.
     delivered_at: Option<Instant>,
+    /// The indexes of the entries in that request.
+    delivered_entries: Range<u64>,
     /// Number of database transfers to the peer that are running.
     transfers: usize,
-    /// The term in which the peer last voted for this node, and an entry that both logs contained at that time.
-    common_entry: Option<(u64, Position)>,
     /// An append stream with no request in flight.
     spare_stream: Option<Duplex>,
 }
@@ -289,10 +289,19 @@ impl LinkStatus {
         self.state.lock().heartbeat_at = Some(Instant::now());
     }
 
-    /// Records that a part of a slow append request from `term` has reached the peer.
-    pub(crate) fn record_delivery(&self, term: u64) {
+    /// Records that a part of a slow append request from `term` has reached the peer. The request has the `entries`.
+    pub(crate) fn record_delivery(&self, term: u64, entries: Range<u64>) {
         self.record_acknowledgment(term);
-        self.state.lock().delivered_at = Some(Instant::now());
+        let mut state = self.state.lock();
+        state.delivered_at = Some(Instant::now());
+        state.delivered_entries = entries;
+    }
+
+    /// Returns the indexes of the entries in a slow append request that has recently made progress.
+    pub(crate) fn entries_being_delivered(&self) -> Option<Range<u64>> {
+        let silence_max = self.timeouts.durable_step(self.latency());
+        let state = self.state.lock();
+        (state.delivered_at?.elapsed() < silence_max).then(|| state.delivered_entries.clone())
     }
 
     /// Returns when a part of a slow append request last reached the peer, or the current time during a database
@@ -306,18 +315,6 @@ impl LinkStatus {
     pub(crate) fn begin_transfer(&self) -> LinkTransferGuard<'_> {
         self.state.lock().transfers += 1;
         LinkTransferGuard(self)
-    }
-
-    /// Records that the peer has voted for this node in `term`, at a time when both logs contained `entry`.
-    pub(crate) fn record_common_entry(&self, term: u64, entry: Position) {
-        let mut state = self.state.lock();
-        state.common_entry = state.common_entry.max(Some((term, entry)));
-    }
-
-    /// Returns the entry that [`Self::record_common_entry`] has recorded for `term`.
-    pub(crate) fn common_entry(&self, term: u64) -> Option<Position> {
-        let common_entry = self.state.lock().common_entry;
-        common_entry.and_then(|(voted, entry)| (voted == term).then_some(entry))
     }
 
     /// Keeps an append stream that has no request in flight, for the next [`PeerLink::take_append_stream`].

@@ -4,6 +4,10 @@
 //! on the leader promotes it later. Otherwise, adding an empty node to a single-node cluster would block writes until
 //! the node had received the whole database.
 //!
+//! Each change adds or removes at most one voter, so it takes a single log entry (Raft dissertation, §4.1). That entry
+//! would make the write that the leader is executing start over. Joins, promotions and the removal of read replicas
+//! therefore wait for that write. The removal of a voter does not, because it may be urgent.
+//!
 //! Node identities are never reused. A wiped node rejoins with a new identity, and its old identity is removed first.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,8 +26,7 @@ use tracing::{info, warn};
 
 use crate::config::ReapTimeouts;
 use crate::error::Error;
-use crate::member::{AddMemberOutcome, ClusterMember, NodeId, Peer, RemovalPolicy};
-use crate::raft::link::PeerLinks;
+use crate::member::{AddMemberOutcome, ClusterMember, Leadership, NodeId, Peer, RemovalPolicy};
 use crate::raft::proposal::{MemberRecord, Membership, TypeConfig};
 use crate::raft::{Raft, RaftMetrics, RaftNode, control, convert_write_error};
 
@@ -32,7 +35,7 @@ mod tests;
 
 /// Maximum number of entries by which a learner may lag behind the leader when it is promoted. A single append request
 /// can carry this many entries.
-pub(super) const PROMOTION_LAG_MAX: u64 = 512;
+const PROMOTION_LAG_MAX: u64 = 512;
 
 /// Minimum time to wait for the remaining voters to respond before a voter is removed.
 const QUORUM_CHECK_TIME_MIN: Duration = Duration::from_secs(1);
@@ -43,23 +46,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Minimum number of voters that must remain after an unreachable voter is automatically removed (reaped).
 const VOTERS_AFTER_REAP_MIN: usize = 2;
 
+const JOIN_POSTPONED_ERROR: Error = Error::Overloaded("a write or another join is in progress; try again");
+
 impl RaftNode {
     /// Adds a member. See [`crate::node::Node::add_member`].
     pub(crate) async fn add_member(&self, peer: Peer, voter: bool) -> Result<AddMemberOutcome, Error> {
-        // Serialize joins, so that if two nodes join with the same name, the second join sees the first node.
-        let _permit = self
-            .join_lock
-            .acquire()
-            .await
-            .map_err(|e| Error::Stopped(e.to_string()))?;
-        self.complete_removal(peer.id.0).await?;
+        self.rule_out_removal(peer.id.0).await?;
         let metrics = self.leader_metrics()?;
         let membership = metrics.membership_config.membership().clone();
         if let Some(record) = membership.get_node(&peer.id.0) {
-            if is_being_removed(&metrics, peer.id.0) {
-                let text = format!("node {} is being removed; try again", record.name);
-                return Err(Error::Membership(text));
-            }
             if record.address == peer.address && record.name == peer.name {
                 return Ok(AddMemberOutcome::Unchanged);
             }
@@ -76,27 +71,35 @@ impl RaftNode {
                 record.name, record.address, peer.address
             )));
         }
-        let cluster = cluster_id(&membership);
-        let replaced = self.remove_conflicting_members(&membership, &peer).await?;
+        // The lock also serializes joins. The wait is limited, so that the joining node learns that the leader is alive.
+        let executed = tokio::time::timeout(self.timeouts.stall, self.execution_lock.lock()).await;
+        let _executing = executed.map_err(|_| JOIN_POSTPONED_ERROR)?;
+        let conflicting = find_conflicting_members(&membership, &peer);
+        if find_conflicting_members(self.leader_metrics()?.membership_config.membership(), &peer) != conflicting {
+            // The caller has not checked whether a node that has joined in the meantime may be replaced.
+            return Err(JOIN_POSTPONED_ERROR);
+        }
+        for id in &conflicting {
+            self.remove_member_by_id(*id).await?;
+        }
         info!(node = %peer, voter, "adding node");
         let record = MemberRecord {
             name: peer.name,
             address: peer.address,
             voter,
-            cluster,
+            cluster: cluster_id(&membership),
         };
-        self.change_membership(ChangeMembers::AddNodes(BTreeMap::from([(peer.id.0, record)])), true)
+        self.change_membership(ChangeMembers::AddNodes(BTreeMap::from([(peer.id.0, record)])))
             .await?;
-        Ok(if replaced {
-            AddMemberOutcome::Replaced
-        } else {
+        Ok(if conflicting.is_empty() {
             AddMemberOutcome::Added
+        } else {
+            AddMemberOutcome::Replaced
         })
     }
 
-    /// If the removal of the member `id` is in progress, completes it. A node that rejoins during its removal is still
-    /// listed in the membership, but must be added again.
-    async fn complete_removal(&self, id: u64) -> Result<(), Error> {
+    /// If `id` is listed as a member, ensures that no other leader has removed it, or can still do so.
+    async fn rule_out_removal(&self, id: u64) -> Result<(), Error> {
         let metrics = self.leader_metrics()?;
         if metrics.membership_config.membership().get_node(&id).is_none() {
             return Ok(());
@@ -111,11 +114,10 @@ impl RaftNode {
         // leader's log does not contain.
         let decided = self.wait_for_metrics(|now| {
             let committed_term = now.cluster_committed.as_ref().map(|entry| entry.leader_id.term);
-            (!is_openraft_leader(now) || committed_term == Some(now.current_term)).then(|| is_being_removed(now, id))
+            (!is_openraft_leader(now) || committed_term == Some(now.current_term)).then_some(())
         });
         match tokio::time::timeout(self.timeouts.stall, decided).await {
-            Ok(Some(true)) => self.change_membership(exit_joint_config(), false).await,
-            Ok(Some(false)) => Ok(()),
+            Ok(Some(())) => Ok(()),
             Ok(None) | Err(_) => Err(Error::NotLeader { leader: None }),
         }
     }
@@ -129,20 +131,7 @@ impl RaftNode {
             cluster: self.with_metrics(|metrics| cluster_id(metrics.membership_config.membership())),
         };
         let nodes = BTreeMap::from([(peer.id.0, record)]);
-        self.change_membership(ChangeMembers::SetNodes(nodes), true).await
-    }
-
-    /// Removes any members that have the same name or address as `peer`. Returns whether there were any.
-    async fn remove_conflicting_members(&self, membership: &Membership, peer: &Peer) -> Result<bool, Error> {
-        let conflicting: Vec<u64> = membership
-            .nodes()
-            .filter(|(_, record)| record.name == peer.name || record.address == peer.address)
-            .map(|(id, _)| *id)
-            .collect();
-        for id in &conflicting {
-            self.remove_member_by_id(*id).await?;
-        }
-        Ok(!conflicting.is_empty())
+        self.change_membership(ChangeMembers::SetNodes(nodes)).await
     }
 
     /// Removes a member. See [`crate::node::Node::remove_member`].
@@ -155,6 +144,11 @@ impl RaftNode {
             .map(|(id, _)| *id)
             .collect();
         for id in ids {
+            let _executing = if self.membership().is_voter(id) {
+                None
+            } else {
+                Some(self.execution_lock.lock().await)
+            };
             if policy == RemovalPolicy::PreserveQuorum {
                 self.check_quorum_without(id, name).await?;
             }
@@ -206,17 +200,17 @@ impl RaftNode {
         let Some(record) = membership.get_node(&id) else {
             return Ok(());
         };
-        info!(node = describe_member(&metrics, id), "removing node");
+        info!(node = self.membership().describe_member(id), "removing node");
         if !voters.contains(&id) {
             return self
-                .change_membership(ChangeMembers::RemoveNodes(BTreeSet::from([id])), false)
+                .change_membership(ChangeMembers::RemoveNodes(BTreeSet::from([id])))
                 .await;
         }
         if voters.len() == 1 {
             let text = format!("need at least one voter in configuration: {} is the last", record.name);
             return Err(Error::Membership(text));
         }
-        self.change_membership(ChangeMembers::RemoveVoters(BTreeSet::from([id])), false)
+        self.change_membership(ChangeMembers::RemoveVoters(BTreeSet::from([id])))
             .await
     }
 
@@ -224,24 +218,17 @@ impl RaftNode {
     /// [`Self::run_pending_change`] has work to do.
     pub(crate) fn has_pending_change(&self, me: &Peer) -> bool {
         let is_pending = |metrics: &RaftMetrics| {
-            is_stuck_in_joint_config(metrics)
-                || has_address_or_name_changed(metrics, me)
+            has_address_or_name_changed(metrics, me)
                 || find_promotable_learner(metrics, |id| self.links.is_reachable(id)).is_some()
         };
         self.membership_lock.available_permits() > 0
             && self.with_metrics(|metrics| is_openraft_leader(metrics) && is_pending(metrics))
     }
 
-    /// Performs at most one pending membership change. In order of priority, it completes a joint configuration that
-    /// another leader started, updates the address of this node (`me`), or promotes a learner that has caught up.
+    /// Performs at most one pending membership change. It updates the address of this node (`me`), or else promotes a
+    /// learner that has caught up.
     pub(crate) async fn run_pending_change(&self, me: &Peer) {
         let Ok(metrics) = self.leader_metrics() else { return };
-        if is_stuck_in_joint_config(&metrics) {
-            info!("completing membership change started by a previous leader");
-            self.try_change_membership(exit_joint_config(), false, "could not complete membership change")
-                .await;
-            return;
-        }
         if has_address_or_name_changed(&metrics, me) {
             info!(address = %me.address, "updating this node's address in the membership");
             if let Err(error) = self.update_member_record(me.clone(), true).await {
@@ -262,39 +249,29 @@ impl RaftNode {
             if !control::wait_for_peer_to_apply(self, &candidate, last.unwrap_or(0)).await {
                 return;
             }
-            info!(node = describe_member(&metrics, id), "promoting node to voter");
-            self.try_change_membership(
-                ChangeMembers::AddVoterIds(BTreeSet::from([id])),
-                true,
-                "could not promote node",
-            )
-            .await;
-        }
-    }
-
-    async fn try_change_membership(
-        &self,
-        change: ChangeMembers<u64, MemberRecord>,
-        retain: bool,
-        failure_message: &str,
-    ) {
-        if let Err(error) = self.change_membership(change, retain).await {
-            warn!(%error, "{failure_message}, will retry");
+            let _executing = self.execution_lock.lock().await;
+            // The learner may have failed during the wait.
+            if find_promotable_learner(&self.metrics(), |other| other == id && self.links.is_reachable(id)).is_none() {
+                return;
+            }
+            info!(node = self.membership().describe_member(id), "promoting node to voter");
+            let promotion = ChangeMembers::AddVoterIds(BTreeSet::from([id]));
+            if let Err(error) = self.change_membership(promotion).await {
+                warn!(%error, "could not promote node, will retry");
+            }
         }
     }
 
     /// Changes the membership after any change in progress has finished, and waits up to the stall timeout
-    /// for the commit. If `retain` is true, a removed voter stays in the cluster as a learner.
+    /// for the commit.
     ///
-    /// Changing the voters takes two entries (joint consensus). The change runs in its own task, so the second entry is
-    /// proposed even if the caller is canceled.
-    async fn change_membership(&self, change: ChangeMembers<u64, MemberRecord>, retain: bool) -> Result<(), Error> {
+    /// The change runs in its own task, which holds the membership lock even if the caller is canceled.
+    async fn change_membership(&self, change: ChangeMembers<u64, MemberRecord>) -> Result<(), Error> {
         let timeout = self.timeouts.stall;
         let changing = tokio::spawn(change_membership_under_lock(
             self.raft().clone(),
             self.membership_lock.clone(),
             change,
-            retain,
             timeout,
         ));
         match tokio::time::timeout(timeout, changing).await {
@@ -316,36 +293,37 @@ impl RaftNode {
         })
     }
 
-    /// Returns [`Error::NotLeader`] unless this node was elected and knows of no newer leader. Unlike
-    /// [`Self::ensure_active_leader`], this does not require recent contact with a quorum. The check is cheap enough to run
-    /// for every request.
-    pub(crate) fn ensure_elected(&self) -> Result<(), Error> {
-        if self.with_metrics(|metrics| self.is_elected(metrics)) {
-            return Ok(());
-        }
-        Err(Error::NotLeader { leader: self.leader() })
+    /// Returns openraft's metrics if this node is an active leader, or [`Error::NotLeader`] otherwise.
+    fn leader_metrics(&self) -> Result<RaftMetrics, Error> {
+        self.require_leadership(Leadership::Active)?;
+        Ok(self.metrics())
     }
 
-    /// Returns [`Error::NotLeader`] unless this node is the leader and has had recent contact with a quorum. Reads at
-    /// consistency level `weak` require this check.
-    pub(crate) fn ensure_active_leader(&self) -> Result<(), Error> {
-        if self.check_leadership()? {
-            return Ok(());
+    /// Returns the name of a member that has been unreachable for too long (`-raft-reap-node-timeout` and related
+    /// flags) and is safe to remove. `downtime` returns how long a member has been unreachable for this leader.
+    ///
+    /// A voter is removed only if at least [`VOTERS_AFTER_REAP_MIN`] voters remain and a quorum of them is reachable, so
+    /// a leader without a quorum removes no voters.
+    pub(crate) fn find_member_to_reap(
+        &self,
+        timeouts: ReapTimeouts,
+        downtime: impl Fn(u64) -> Duration,
+    ) -> Option<String> {
+        if timeouts == ReapTimeouts::default() || !self.is_leader(Leadership::Elected) {
+            return None;
         }
-        Err(Error::NotLeader { leader: self.leader() })
+        let to_liveness = |member: ClusterMember| MemberLiveness {
+            counts_for_quorum: member.is_active_voter(),
+            is_voter: member.voter,
+            is_reachable: member.peer.id == self.id || self.links.is_reachable(member.peer.id.0),
+            since_contact: downtime(member.peer.id.0),
+            name: member.peer.name,
+        };
+        let members: Vec<MemberLiveness> = self.membership().members().into_iter().map(to_liveness).collect();
+        choose_member_to_reap(&members, timeouts)
     }
 
-    /// Returns openraft's metrics if this node is the leader and has had recent contact with a quorum, or
-    /// [`Error::NotLeader`] otherwise.
-    pub(super) fn leader_metrics(&self) -> Result<RaftMetrics, Error> {
-        let metrics = self.metrics();
-        if self.is_elected_with_quorum(&metrics) {
-            return Ok(metrics);
-        }
-        Err(Error::NotLeader { leader: self.leader() })
-    }
-
-    /// Removes the unreachable member `name`, which was chosen by [`find_member_to_reap`].
+    /// Removes the unreachable member `name`, which was chosen by [`Self::find_member_to_reap`].
     pub(crate) async fn reap_member(&self, name: &str) {
         let metrics = &self.state.metrics;
         match self.remove_member(name, RemovalPolicy::PreserveQuorum).await {
@@ -361,13 +339,11 @@ impl RaftNode {
     }
 }
 
-/// Performs one membership change under `membership_lock`. A voter change takes two log entries. Without the lock, this
-/// change could run between the two entries of another change, and end that change's joint configuration early.
+/// Performs one membership change under `membership_lock`.
 async fn change_membership_under_lock(
     raft: Raft,
     membership_lock: Arc<Semaphore>,
     change: ChangeMembers<u64, MemberRecord>,
-    retain: bool,
     timeout: Duration,
 ) -> Result<(), Error> {
     let _permit = membership_lock
@@ -382,23 +358,15 @@ async fn change_membership_under_lock(
         if !may_change_membership(&raft.metrics().borrow_watched()) {
             return Err(Error::NotLeader { leader: None });
         }
-        let error = match raft.change_membership(change.clone(), retain).await {
-            Ok(response) => {
-                // openraft can respond before it updates its metrics, from which this node reads the membership. The
-                // wait fails only if Raft has stopped, and the change is committed regardless.
-                let committed = Some(response.log_id);
-                let is_visible = |metrics: &RaftMetrics| *metrics.membership_config.log_id() >= committed;
-                let _ = raft.wait(None).metrics(is_visible, "membership change").await;
-                return Ok(());
-            }
-            Err(error) => error,
+        let Err(error) = commit_membership_change(&raft, change.clone()).await else {
+            return Ok(());
         };
-        // `InProgress` means that an earlier leader's change is not committed yet. Nothing was appended, so it is safe
-        // to retry.
+        // An earlier leader's change, or this leader's first entry, may not be committed yet. Nothing was appended, so it
+        // is safe to retry.
         let in_progress = matches!(
             error,
             RaftError::APIError(ClientWriteError::ChangeMembershipError(
-                ChangeMembershipError::InProgress(_)
+                ChangeMembershipError::InProgress(_) | ChangeMembershipError::UncommittedLeaderLog(_)
             ))
         );
         if !in_progress || Instant::now() >= deadline {
@@ -408,13 +376,44 @@ async fn change_membership_under_lock(
     }
 }
 
-/// Returns an empty change, which makes openraft exit a joint configuration and switch to its target set of voters.
-fn exit_joint_config() -> ChangeMembers<u64, MemberRecord> {
-    ChangeMembers::AddVoterIds(BTreeSet::new())
+/// Proposes `change`, and waits until openraft's metrics show that it is committed. No other change may be running.
+///
+/// openraft responds only after it has applied the entry, which can take minutes on a leader that is not
+/// [`Leadership::Current`].
+async fn commit_membership_change(
+    raft: &Raft,
+    change: ChangeMembers<u64, MemberRecord>,
+) -> Result<(), RaftError<TypeConfig, ClientWriteError<TypeConfig>>> {
+    let before = raft.metrics().borrow_watched().clone();
+    let is_committed = |now: &RaftMetrics| {
+        let committed = *now.committed_membership_config.log_id();
+        committed > *before.membership_config.log_id()
+            && committed.is_some_and(|id| id.leader_id.term == before.current_term)
+    };
+    let wait = raft.wait(None);
+    let response = tokio::select! {
+        biased;
+        response = raft.change_membership(change, false) => response?,
+        Ok(_) = wait.metrics(is_committed, "membership change") => return Ok(()),
+    };
+    // openraft can also respond before it updates its metrics, from which this node reads the membership. The wait fails
+    // only if Raft has stopped, and the change is committed regardless.
+    let is_visible = |now: &RaftMetrics| *now.membership_config.log_id() >= Some(response.log_id);
+    let _ = wait.metrics(is_visible, "membership change").await;
+    Ok(())
+}
+
+/// Returns the members that have the same name or address as `peer`.
+fn find_conflicting_members(membership: &Membership, peer: &Peer) -> Vec<u64> {
+    membership
+        .nodes()
+        .filter(|(_, record)| record.name == peer.name || record.address == peer.address)
+        .map(|(id, _)| *id)
+        .collect()
 }
 
 /// Explains to an operator why openraft rejected a membership change.
-pub(crate) fn describe_rejection(error: &ChangeMembershipErrorOf<TypeConfig>) -> String {
+pub(super) fn describe_rejection(error: &ChangeMembershipErrorOf<TypeConfig>) -> String {
     let text = match error {
         ChangeMembershipError::InProgress(_) | ChangeMembershipError::UncommittedLeaderLog(_) => {
             "another membership change is still in progress; try again"
@@ -424,12 +423,16 @@ pub(crate) fn describe_rejection(error: &ChangeMembershipErrorOf<TypeConfig>) ->
         ChangeMembershipError::UnsupportedMembershipTransition(_) | ChangeMembershipError::NodeMetadataChanged(_) => {
             "the membership was changed concurrently; check the current members and try again"
         }
+        // These concern custom quorum rules, which Quorlite does not use.
+        ChangeMembershipError::UnprovenReadWriteIntersection(_)
+        | ChangeMembershipError::WriteVoterWithoutReceiveLogs(_)
+        | ChangeMembershipError::UserDefined(_) => return error.to_string(),
     };
     text.to_owned()
 }
 
 /// Returns the members, sorted by name.
-pub(crate) fn members(membership: &Membership) -> Vec<ClusterMember> {
+pub(super) fn members(membership: &Membership) -> Vec<ClusterMember> {
     let voters: BTreeSet<u64> = membership.voter_ids().collect();
     let mut members: Vec<ClusterMember> = membership
         .nodes()
@@ -447,7 +450,7 @@ pub(crate) fn members(membership: &Membership) -> Vec<ClusterMember> {
 ///
 /// `cluster` is the random cluster ID. A cluster that is bootstrapped from the data of an earlier cluster gets a new
 /// ID, and therefore rejects the earlier cluster's nodes.
-pub(crate) fn initial_members(voters: Vec<Peer>, cluster: u64) -> BTreeMap<u64, MemberRecord> {
+pub(super) fn initial_members(voters: Vec<Peer>, cluster: u64) -> BTreeMap<u64, MemberRecord> {
     let record = |peer: Peer| {
         let record = MemberRecord {
             name: peer.name,
@@ -461,29 +464,12 @@ pub(crate) fn initial_members(voters: Vec<Peer>, cluster: u64) -> BTreeMap<u64, 
 }
 
 /// Returns the cluster ID, or 0 if the membership is empty.
-pub(crate) fn cluster_id(membership: &Membership) -> u64 {
+pub(super) fn cluster_id(membership: &Membership) -> u64 {
     membership.nodes().next().map_or(0, |(_, record)| record.cluster)
 }
 
-/// Returns each follower's name and match index, if known. The result is empty unless `me` is the leader.
-pub(crate) fn follower_match_indexes(metrics: &RaftMetrics, me: NodeId) -> Vec<(String, Option<u64>)> {
-    let name = |id: u64| {
-        let mut nodes = metrics.membership_config.membership().nodes();
-        nodes
-            .find(|(known, _)| **known == id)
-            .map(|(_, record)| record.name.clone())
-    };
-    metrics
-        .replication
-        .iter()
-        .flatten()
-        .filter(|(id, _)| **id != me.0)
-        .filter_map(|(id, at)| Some((name(*id)?, at.as_ref().map(|at| at.index))))
-        .collect()
-}
-
 /// Builds a [`Peer`] from a member's ID and membership record.
-pub(crate) fn peer(id: u64, record: &MemberRecord) -> Peer {
+pub(super) fn peer(id: u64, record: &MemberRecord) -> Peer {
     Peer {
         id: NodeId(id),
         name: record.name.clone(),
@@ -491,52 +477,35 @@ pub(crate) fn peer(id: u64, record: &MemberRecord) -> Peer {
     }
 }
 
-/// Describes a member for log messages, e.g. `n2 at db2:4002`.
-pub(crate) fn describe_member(metrics: &RaftMetrics, id: u64) -> String {
-    let record = metrics.membership_config.membership().get_node(&id);
-    record.map_or_else(|| "a non-member node".to_owned(), |record| peer(id, record).to_string())
-}
-
-/// Returns whether openraft considers this node the leader. See also [`RaftNode::is_elected`].
+/// Returns whether openraft considers this node the leader. That is less than [`Leadership::Elected`].
 ///
 /// openraft still reports a node as its own leader after the node was removed or shut down, so this function also
 /// checks that the node's Raft role (openraft's server state) is leader.
-pub(crate) fn is_openraft_leader(metrics: &RaftMetrics) -> bool {
+pub(super) fn is_openraft_leader(metrics: &RaftMetrics) -> bool {
     metrics.current_leader == Some(metrics.id) && metrics.state == ServerState::Leader
 }
 
 /// Returns whether there are no voters other than this node.
-pub(crate) fn is_only_voter(metrics: &RaftMetrics) -> bool {
+pub(super) fn is_only_voter(metrics: &RaftMetrics) -> bool {
     // This runs for every request, so avoid `voter_ids`, which allocates a set.
     let configs = metrics.membership_config.membership().get_joint_config();
     configs.iter().flatten().all(|id| *id == metrics.id)
 }
 
-/// Returns the highest value that a quorum of voters has reached, or `None` if there are no voters. During a change of
-/// voters, both the old and the new set need a quorum.
-pub(crate) fn quorum_value<T: Ord>(metrics: &RaftMetrics, value_of: impl Fn(u64) -> T) -> Option<T> {
+/// Returns the highest value that a quorum of voters has reached, or `None` if there are no voters.
+pub(super) fn quorum_value<T: Ord>(membership: &Membership, value_of: impl Fn(u64) -> T) -> Option<T> {
     let reached_by_majority = |voters: &BTreeSet<u64>| {
         let mut values: Vec<T> = voters.iter().map(|id| value_of(*id)).collect();
         values.sort_unstable();
         values.into_iter().rev().nth(voters.len() / 2)
     };
-    let configs = metrics.membership_config.membership().get_joint_config();
+    let configs = membership.get_joint_config();
     configs.iter().map(reached_by_majority).min().flatten()
-}
-
-/// Returns whether the voters for which `counts` returns true form a quorum.
-pub(crate) fn is_quorum(metrics: &RaftMetrics, counts: impl Fn(u64) -> bool) -> bool {
-    quorum_value(metrics, counts) == Some(true)
-}
-
-/// Returns whether there is a voter other than `me`.
-pub(crate) fn has_other_voters(membership: &Membership, me: NodeId) -> bool {
-    membership.voter_ids().any(|voter| voter != me.0)
 }
 
 /// Returns the leader according to openraft's metrics. Returns `None` if the metrics name this node but [`is_openraft_leader`]
 /// is false.
-pub(crate) fn leader(metrics: &RaftMetrics) -> Option<Peer> {
+pub(super) fn leader(metrics: &RaftMetrics) -> Option<Peer> {
     let id = metrics.current_leader?;
     if id == metrics.id && !is_openraft_leader(metrics) {
         return None;
@@ -546,20 +515,20 @@ pub(crate) fn leader(metrics: &RaftMetrics) -> Option<Peer> {
 }
 
 /// Returns the index through which a node's log is known to match the leader's.
-pub(crate) fn match_index(metrics: &RaftMetrics, id: u64) -> Option<u64> {
+pub(super) fn match_index(metrics: &RaftMetrics, id: u64) -> Option<u64> {
     let replication = metrics.replication.as_ref()?;
     replication.get(&id)?.as_ref().map(|at| at.index)
 }
 
 /// Returns whether this node is a voter in the latest membership in its log, committed or not. Only such a node may
 /// request a membership change from openraft.
-pub(crate) fn may_change_membership(metrics: &RaftMetrics) -> bool {
+pub(super) fn may_change_membership(metrics: &RaftMetrics) -> bool {
     let membership = metrics.membership_config.membership();
     membership.voter_ids().any(|id| id == metrics.id)
 }
 
 /// Returns whether this node is in the committed membership and, if it is configured as a voter, has been promoted.
-pub(crate) fn has_joined(metrics: &RaftMetrics) -> bool {
+pub(super) fn has_joined(metrics: &RaftMetrics) -> bool {
     let membership = metrics.committed_membership_config.membership();
     let is_voter = || {
         membership
@@ -573,7 +542,7 @@ pub(crate) fn has_joined(metrics: &RaftMetrics) -> bool {
 }
 
 /// Returns whether a committed membership change has removed this node.
-pub(crate) fn is_removed(metrics: &RaftMetrics) -> bool {
+pub(super) fn is_removed(metrics: &RaftMetrics) -> bool {
     let membership = metrics.committed_membership_config.membership();
     membership.nodes().next().is_some() && membership.get_node(&metrics.id).is_none()
 }
@@ -589,29 +558,6 @@ fn remaining_voter_status(metrics: &RaftMetrics, id: u64, has_responded: impl Fn
     (remaining.len(), unreachable.filter_map(name).collect())
 }
 
-/// Returns whether the latest membership is a joint configuration that removes the voter `id`.
-fn is_being_removed(metrics: &RaftMetrics, id: u64) -> bool {
-    let configs = metrics.membership_config.membership().get_joint_config();
-    matches!(&configs[..], [old, new] if old.contains(&id) && !new.contains(&id))
-}
-
-/// Returns whether a voter change is stuck in its joint configuration. Such a change takes two log entries. It is stuck
-/// if the first entry is committed but the second entry is not in the log.
-fn is_stuck_in_joint_config(metrics: &RaftMetrics) -> bool {
-    let membership = &metrics.membership_config;
-    membership.membership().get_joint_config().len() > 1
-        && membership.log_id() == metrics.committed_membership_config.log_id()
-}
-
-/// Returns whether this node is the leader and either a voter change is incomplete or a learner is awaiting promotion.
-pub(crate) fn is_membership_changing(metrics: &RaftMetrics) -> bool {
-    let membership = metrics.membership_config.membership();
-    let voters: BTreeSet<u64> = membership.voter_ids().collect();
-    let mut nodes = membership.nodes();
-    is_openraft_leader(metrics)
-        && (is_stuck_in_joint_config(metrics) || nodes.any(|(id, record)| record.voter && !voters.contains(id)))
-}
-
 /// Returns whether this node (`me`) is the leader and its address or name differs from its membership record. This
 /// happens when a cluster's only voter is restarted with a new address or node ID.
 fn has_address_or_name_changed(metrics: &RaftMetrics, me: &Peer) -> bool {
@@ -621,7 +567,7 @@ fn has_address_or_name_changed(metrics: &RaftMetrics, me: &Peer) -> bool {
 
 /// Returns a learner that is awaiting promotion, has caught up and is reachable. Promoting an unreachable node could
 /// cause quorum loss.
-pub(crate) fn find_promotable_learner(metrics: &RaftMetrics, is_reachable: impl Fn(u64) -> bool) -> Option<u64> {
+pub(super) fn find_promotable_learner(metrics: &RaftMetrics, is_reachable: impl Fn(u64) -> bool) -> Option<u64> {
     let membership = metrics.membership_config.membership();
     let voters: BTreeSet<u64> = membership.voter_ids().collect();
     let last = metrics.last_log_index.unwrap_or(0);
@@ -631,37 +577,6 @@ pub(crate) fn find_promotable_learner(metrics: &RaftMetrics, is_reachable: impl 
         .filter(|(id, _)| match_index(metrics, **id).is_some_and(|at| at + PROMOTION_LAG_MAX >= last))
         .find(|(id, _)| is_reachable(**id))
         .map(|(id, _)| *id)
-}
-
-/// Returns the name of a member that has been unreachable for too long (`-raft-reap-node-timeout` and related flags)
-/// and is safe to remove. `leader_for` is how long this node has been the leader.
-///
-/// A voter is removed only if at least [`VOTERS_AFTER_REAP_MIN`] voters remain and a quorum of them is reachable, so a
-/// leader without a quorum removes no voters. Only the time since the election counts as downtime, so a leader that was
-/// only just elected removes no members.
-pub(crate) fn find_member_to_reap(
-    metrics: &RaftMetrics,
-    links: &PeerLinks,
-    timeouts: ReapTimeouts,
-    leader_for: Duration,
-) -> Option<String> {
-    if timeouts == ReapTimeouts::default() || !is_openraft_leader(metrics) {
-        return None;
-    }
-    let config = metrics.membership_config.membership();
-    let voters: BTreeSet<u64> = config.voter_ids().collect();
-    let since_contact = |id: u64| {
-        let since_response = links.find(id).map(|link| link.status.time_since_response());
-        since_response.unwrap_or_default().min(leader_for)
-    };
-    let liveness = config.nodes().map(|(id, record)| MemberLiveness {
-        name: record.name.clone(),
-        counts_for_quorum: voters.contains(id),
-        is_voter: record.voter,
-        is_reachable: *id == metrics.id || links.is_reachable(*id),
-        since_contact: since_contact(*id),
-    });
-    choose_member_to_reap(&liveness.collect::<Vec<_>>(), timeouts)
 }
 
 /// A member's role and liveness, as seen by the leader.

@@ -4,14 +4,18 @@
 //!
 //! | Channel | Traffic | Implementation |
 //! | --- | --- | --- |
-//! | control | votes, heartbeats, log probes, leadership transfers | [`PeerLink`] |
+//! | control | votes, heartbeats, leadership transfers | [`PeerLink`] |
 //! | append | log entries | [`AppendPipeline`] |
 //! | bulk | whole databases | [`crate::raft::snapshot`] |
+//!
+//! Every result that is passed to openraft must come from the peer, because openraft counts it toward confirming a read
+//! (invariant D8).
 //!
 //! The timeouts that openraft passes with its requests are ignored; see [`crate::raft::timeouts`].
 
 use std::collections::VecDeque;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,11 +23,10 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use net::{BoxFuture, Channel, Duplex};
 use openraft::OptionalSend;
-use openraft::error::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
@@ -42,8 +45,7 @@ use crate::raft::membership;
 use crate::raft::messages::{
     self, AppendMessage, AppendResponse, AppendResponseKind, ControlRequestKind, ControlResponseKind, TransferRequest,
 };
-use crate::raft::proposal::{AppendRequest, LogId, MemberRecord, TypeConfig, Vote, position};
-use crate::raft::read_index::ConfirmationLedger;
+use crate::raft::proposal::{AppendRequest, AppendResult, LogId, MemberRecord, TypeConfig, Vote};
 use crate::raft::snapshot::outgoing::{CopyRequirement, OutgoingTransfers};
 use crate::raft::snapshot::send::DatabaseSender;
 use crate::raft::snapshot::{Snapshot, SnapshotData};
@@ -114,8 +116,6 @@ impl RaftPeerClient {
     /// acknowledged, so that the peer can detect lost entries after a restart.
     pub(super) async fn send_without_entries(&self, request: &AppendRequest) -> io::Result<AppendResponse> {
         let term = request.vote.leader_id.term;
-        let confirmations = &self.dialer.confirmations;
-        let round = confirmations.current_round();
         let message = AppendMessage {
             acknowledged: self.dialer.acknowledged.acked_index(self.link.peer.id.0, term),
             ..AppendMessage::from(&AppendRequest {
@@ -129,43 +129,8 @@ impl RaftPeerClient {
         };
         if response.kind() != AppendResponseKind::HigherVote {
             self.link.status.record_acknowledgment(term);
-            confirmations.record(self.link.peer.id.0, term, round);
         }
         Ok(response)
-    }
-
-    /// Returns the result of `request` if the request is a probe, and `None` if its entries have to be sent.
-    ///
-    /// A new leader finds the end of each follower's log by binary search, and openraft attaches up to 512 entries to
-    /// every probe. On a slow link, that would delay the first commit by many seconds. A probe is therefore sent without
-    /// its entries, or not at all if the follower's vote has shown that it has the preceding entry.
-    ///
-    /// The result acknowledges none of the request's entries, so openraft does not count it toward confirming a read
-    /// (invariant D8).
-    async fn resolve_probe(&self, request: &AppendRequest) -> io::Result<Option<StreamAppendResult<TypeConfig>>> {
-        let follower = self.follower_progress(request);
-        let acknowledged = follower.acknowledged.acked_index(follower.id, follower.term);
-        let common_entry = self.link.status.common_entry(follower.term);
-        // If the request includes the end of the follower's log, the search is complete. Otherwise openraft would send the
-        // last few entries as a probe too, and would start to pipeline only after the response.
-        let mut entry_ids = request.entries.iter().map(|entry| entry.log_id);
-        if let Some(end) = entry_ids.find(|id| id.index > acknowledged && Some(position(id)) == common_entry) {
-            follower.record_match(Some(&end))?;
-            return Ok(Some(Ok(Some(end))));
-        }
-        let is_probe = |previous: &LogId| previous.index > acknowledged && !request.entries.is_empty();
-        let Some(previous) = request.prev_log_id.filter(is_probe) else {
-            return Ok(None);
-        };
-        if common_entry.is_none_or(|common| previous.index > common.index) {
-            match AppendEntriesResponse::<TypeConfig>::try_from(self.send_without_entries(request).await?)? {
-                AppendEntriesResponse::Conflict => return Ok(Some(Err(StreamAppendError::Conflict(previous)))),
-                AppendEntriesResponse::HigherVote(vote) => return Ok(Some(Err(StreamAppendError::HigherVote(vote)))),
-                AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_) => {}
-            }
-        }
-        follower.record_match(Some(&previous))?;
-        Ok(Some(Ok(Some(previous))))
     }
 
     fn follower_progress(&self, request: &AppendRequest) -> FollowerProgress {
@@ -174,7 +139,6 @@ impl RaftPeerClient {
             term: request.vote.leader_id.term,
             acknowledged: self.dialer.acknowledged.clone(),
             link: self.link.status.clone(),
-            confirmations: self.dialer.confirmations.clone(),
             state: self.state.clone(),
         }
     }
@@ -218,9 +182,6 @@ impl RaftPeerClient {
     }
 
     /// Sends the requests from `input` on a pipelined stream, and returns their results.
-    ///
-    /// The first request is taken from `input` before connecting. openraft implements its retry backoff by delaying
-    /// that request, so connecting first would cause a busy loop while the peer is down.
     async fn replicate<S>(&self, mut input: S) -> io::Result<AppendResults<'static>>
     where
         S: Stream<Item = AppendRequest> + OptionalSend + Unpin + 'static,
@@ -228,9 +189,6 @@ impl RaftPeerClient {
         let Some(first) = input.next().await else {
             return Ok(stream::empty().boxed());
         };
-        if let Some(result) = self.resolve_probe(&first).await? {
-            return Ok(stream::iter([Ok(result)]).boxed());
-        }
         let duplex = self.link.take_append_stream().await?;
         let follower = self.follower_progress(&first);
         let requests = stream::iter([first]).chain(input);
@@ -253,7 +211,7 @@ impl RaftPeerClient {
     }
 }
 
-type AppendResults<'s> = stream::BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcError>>;
+type AppendResults<'s> = stream::BoxStream<'s, Result<AppendResult, RpcError>>;
 
 impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     type SnapshotData = SnapshotData;
@@ -262,11 +220,11 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+    ) -> Result<AppendResult, RpcError> {
         self.link.status.record_heartbeat();
         let response = self.send_without_entries(&rpc).await;
         response
-            .and_then(AppendEntriesResponse::try_from)
+            .and_then(messages::to_append_result)
             .map_err(|error| to_rpc_error(&error))
     }
 
@@ -297,19 +255,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             Ok(_) => Err(messages::invalid_data("unexpected response to vote request")),
             Err(error) => Err(error),
         };
-        let response = response.map_err(|error| to_rpc_error(&error))?;
-        // A voter's log is no longer than the candidate's. If both end in the same term, they come from the same leader,
-        // so the voter's log is a prefix of the candidate's. It was fsynced before the vote, and from now on only this
-        // node or a later leader can change it.
-        let own_end = rpc.last_log_id;
-        let peer_end = response.last_log_id;
-        if let (Some(own_end), Some(peer_end)) = (own_end.as_ref().map(position), peer_end.as_ref().map(position))
-            && response.vote_granted
-            && own_end.term == peer_end.term
-        {
-            self.link.status.record_common_entry(rpc.vote.leader_id.term, peer_end);
-        }
-        Ok(response)
+        response.map_err(|error| to_rpc_error(&error))
     }
 
     async fn full_snapshot(
@@ -336,7 +282,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
         let transfer = self.state.last_leadership_transfer.lock().clone();
         let request = ControlRequestKind::Transfer(TransferRequest {
-            is_manual: transfer.is_manual,
+            kind: transfer.kind.into(),
             reason: transfer.reason,
             ..TransferRequest::from(&rpc)
         });
@@ -390,14 +336,13 @@ pub(crate) struct AppendPipeline {
 
 impl AppendPipeline {
     /// Starts a task that sends the requests of `input`. An error in `input` fails the pipeline.
-    pub(crate) fn start<S>(follower: FollowerProgress, input: S, duplex: Duplex) -> Self
+    pub(super) fn start<S>(follower: FollowerProgress, input: S, duplex: Duplex) -> Self
     where
         S: Stream<Item = io::Result<AppendRequest>> + OptionalSend + Unpin + 'static,
     {
         let window = Arc::new(SendWindow {
             free: Semaphore::new(WINDOW_BYTES),
             in_flight: Mutex::default(),
-            confirmations: follower.confirmations.clone(),
         });
         let acknowledged = follower.acknowledged.acked_index(follower.id, follower.term);
         let send_task = AbortOnDrop(tokio::spawn(send_requests(
@@ -417,17 +362,15 @@ impl AppendPipeline {
     }
 
     /// Returns the next response, or `None` once the input is exhausted and all responses have arrived.
-    pub(crate) async fn next(&mut self) -> Option<Result<StreamAppendResult<TypeConfig>, RpcError>> {
+    pub(super) async fn next(&mut self) -> Option<Result<AppendResult, RpcError>> {
         if self.failed {
             return None;
         }
         let result = match self.recv_response().await {
             Ok(None) => return None,
-            Ok(Some((response, round))) => messages::from_stream_response(response).and_then(|result| {
+            Ok(Some(response)) => messages::to_append_result(response).and_then(|result| {
                 if let Ok(matched) = &result {
-                    let FollowerProgress { id, term, .. } = self.follower;
-                    self.follower.link.record_acknowledgment(term);
-                    self.window.confirmations.record(id, term, round);
+                    self.follower.link.record_acknowledgment(self.follower.term);
                     self.follower.record_match(matched.as_ref())?;
                 }
                 Ok(result)
@@ -446,8 +389,7 @@ impl AppendPipeline {
         }
     }
 
-    /// Returns the next response, and the read confirmation round in which its request was sent.
-    async fn recv_response(&mut self) -> io::Result<Option<(AppendResponse, u64)>> {
+    async fn recv_response(&mut self) -> io::Result<Option<AppendResponse>> {
         let timeout = self.follower.link.timeouts.stall;
         loop {
             let outstanding = !self.window.is_empty();
@@ -458,16 +400,18 @@ impl AppendPipeline {
                 biased;
                 frame = self.duplex.rx.recv() => {
                     let response = messages::decode_frame(frame.ok_or_else(stream_closed_error)?)?;
-                    let Some(round) = self.window.release_oldest() else {
+                    if !self.window.release_oldest() {
                         return Err(messages::invalid_data("unsolicited append response"));
-                    };
-                    return Ok(Some((response, round)));
+                    }
+                    return Ok(Some(response));
                 }
                 sent = &mut self.send_task.0, if !self.is_input_done => {
                     self.is_input_done = true;
                     sent.map_err(io::Error::other)??;
                 }
-                () = self.duplex.delivery.wait_for_progress() => self.follower.link.record_delivery(self.follower.term),
+                () = self.duplex.delivery.wait_for_progress() => {
+                    self.follower.link.record_delivery(self.follower.term, self.window.oldest_entries());
+                }
                 () = tokio::time::sleep(timeout) => if outstanding {
                     let text = format!("append request made no progress for {timeout:?}");
                     return Err(io::Error::new(io::ErrorKind::TimedOut, text));
@@ -479,13 +423,12 @@ impl AppendPipeline {
 
 /// Identifies the follower at the other end of a pipeline, and refers to the shared state in which the follower's
 /// acknowledgments are recorded.
-pub(crate) struct FollowerProgress {
+pub(super) struct FollowerProgress {
     pub id: u64,
     /// The term in which this node is the follower's leader.
     pub term: u64,
     pub acknowledged: Arc<AckedIndexes>,
     pub link: Arc<LinkStatus>,
-    pub confirmations: Arc<ConfirmationLedger>,
     pub state: Arc<NodeState>,
 }
 
@@ -511,31 +454,44 @@ impl FollowerProgress {
 /// Flow control for the requests in flight on one pipeline.
 struct SendWindow {
     free: Semaphore,
-    /// For each request in flight, oldest first, the number of window bytes that it occupies and the read confirmation
-    /// round in which it was sent.
-    in_flight: Mutex<VecDeque<(usize, u64)>>,
-    confirmations: Arc<ConfirmationLedger>,
+    /// The requests in flight, oldest first.
+    in_flight: Mutex<VecDeque<SentRequest>>,
+}
+
+struct SentRequest {
+    /// The number of window bytes that the request occupies.
+    cost: usize,
+    /// The indexes of the request's entries.
+    entries: Range<u64>,
 }
 
 impl SendWindow {
     /// Waits until a frame that is `bytes` bytes long fits in the window, and counts the frame as in flight.
-    async fn acquire(&self, bytes: usize) {
+    async fn acquire(&self, bytes: usize, entries: Range<u64>) {
         let cost = bytes.min(WINDOW_BYTES);
         // Acquiring cannot fail, because the semaphore is never closed.
         if let Ok(permit) = self.free.acquire_many(u32::try_from(cost).unwrap_or(u32::MAX)).await {
             permit.forget();
-            self.in_flight
-                .lock()
-                .push_back((cost, self.confirmations.current_round()));
+            self.in_flight.lock().push_back(SentRequest { cost, entries });
         }
     }
 
-    /// Frees the window capacity of the oldest request after its response has arrived. Returns the request's round, or
-    /// `None` if no request was in flight.
-    fn release_oldest(&self) -> Option<u64> {
-        let (cost, round) = self.in_flight.lock().pop_front()?;
-        self.free.add_permits(cost);
-        Some(round)
+    /// Frees the window capacity of the oldest request after its response has arrived. Returns false if no request was
+    /// in flight.
+    fn release_oldest(&self) -> bool {
+        let Some(request) = self.in_flight.lock().pop_front() else {
+            return false;
+        };
+        self.free.add_permits(request.cost);
+        true
+    }
+
+    /// Returns the indexes of the entries in the oldest request that has any, which is the request that is being
+    /// delivered or fsynced.
+    fn oldest_entries(&self) -> Range<u64> {
+        let in_flight = self.in_flight.lock();
+        let mut entries = in_flight.iter().map(|request| request.entries.clone());
+        entries.find(|entries| !entries.is_empty()).unwrap_or_default()
     }
 
     fn is_empty(&self) -> bool {
@@ -557,15 +513,17 @@ async fn send_requests<S>(
 where
     S: Stream<Item = io::Result<AppendRequest>> + OptionalSend + Unpin + 'static,
 {
-    let mut encode = |request: &AppendRequest| {
-        messages::encode_frame(&AppendMessage {
+    let mut send = |request: &AppendRequest| {
+        let frame = messages::encode_frame(&AppendMessage {
             acknowledged: std::mem::take(&mut acknowledged),
             ..AppendMessage::from(request)
-        })
-    };
-    let send = async |frame: Bytes| {
-        window.acquire(frame.len()).await;
-        tx.send(frame).await.is_ok()
+        });
+        let first = request.entries.first().map_or(0, |entry| entry.log_id.index);
+        let admitted = window.acquire(frame.len(), first..first + request.entries.len() as u64);
+        async {
+            admitted.await;
+            tx.send(frame).await.is_ok()
+        }
     };
     let mut pacing = AppendPacing::default();
     let mut is_open = true;
@@ -574,7 +532,7 @@ where
             let later = tokio::time::timeout(COMMIT_UPDATE_DELAY, input.next()).await;
             // openraft expects a response to every request, so the empty request is still sent, but in the same network
             // write as the next request.
-            is_open = send(encode(&request)).await;
+            is_open = send(&request).await;
             match later {
                 Ok(Some(next)) => request = next?,
                 Ok(None) => break,
@@ -584,7 +542,7 @@ where
         if !request.entries.is_empty() {
             pacing.record_send();
         }
-        is_open = is_open && send(encode(&request)).await;
+        is_open = is_open && send(&request).await;
     }
     Ok(())
 }

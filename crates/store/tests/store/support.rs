@@ -17,7 +17,7 @@ use store::config::Config;
 use store::environment::{
     BoxFuture, Channel, Clock, Duplex, Environment, HostMachine, QUEUED_FRAMES_MAX, Random, Runner, Transport,
 };
-use store::member::{Peer, RemovalPolicy};
+use store::member::{Leadership, Peer, RemovalPolicy};
 use store::node::ReadRequest;
 use store::{Error, Node};
 use tempfile::TempDir;
@@ -139,6 +139,13 @@ impl Clock for TestHost {
         *self.network.apply_delay.lock()
     }
 
+    fn simulated_apply_lag(&self) -> Duration {
+        let until = self.network.conditions.lock().slow_appliers.get(&self.name).copied();
+        until.map_or(Duration::ZERO, |until| {
+            until.duration_since(tokio::time::Instant::now())
+        })
+    }
+
     fn simulated_flush_delay(&self, _random: u64) -> Duration {
         self.network.conditions.lock().flush_delay(&self.name)
     }
@@ -242,7 +249,7 @@ impl Cluster {
         wait_for("a leader", || {
             self.nodes
                 .iter()
-                .find(|node| node.is_active_leader() && node.is_ready())
+                .find(|node| node.is_leader(Leadership::Active) && node.is_ready())
                 .cloned()
         })
         .await
@@ -331,7 +338,10 @@ pub async fn execute_ok(node: &Node, statements: &[&str]) -> WriteReply {
 
 /// Transfers leadership to `successor`, and asserts that it takes over.
 pub async fn transfer_leadership_ok(leader: &Node, successor: &Node) {
-    wait_for("a settled membership", || (!leader.status().is_joint).then_some(())).await;
+    wait_for("a settled membership", || {
+        (!leader.status().is_changing_membership).then_some(())
+    })
+    .await;
     let transferred = retry_while_peers_are_slow(|| leader.transfer_leadership(Some(&successor.peer().name), TIMEOUT));
     transferred.await.expect("leadership transferred");
 }

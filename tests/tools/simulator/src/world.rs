@@ -22,7 +22,7 @@ use cluster::secret::SecretRecord;
 use inspect::ObservedState;
 use parking_lot::Mutex;
 use protocol::request::{RequestKind, Statement};
-use store::member::Peer;
+use store::member::{Leadership, Peer};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -49,6 +49,7 @@ use crate::{archive, checker, clones, sql};
 
 mod availability;
 mod inspect;
+mod pauses;
 mod time;
 
 /// Number of machines in the cluster.
@@ -263,7 +264,7 @@ impl World {
             .iter()
             .filter_map(|machine| Some((machine.id, machine.running()?)));
         running
-            .filter(|(_, running)| running.node.is_elected())
+            .filter(|(_, running)| running.node.is_leader(Leadership::Elected))
             .max_by_key(|(_, running)| running.node.status().term)
     }
 
@@ -273,7 +274,7 @@ impl World {
         let Some((_, leader)) = self.leader() else { return false };
         let status = leader.node.status();
         let members = status.members;
-        let is_complete = !status.is_joint && members.len() == self.machines.len();
+        let is_complete = !status.is_changing_membership && members.len() == self.machines.len();
         is_complete
             && self.machines.iter().all(|machine| {
                 machine.running().is_some_and(|running| {

@@ -7,13 +7,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use net::{BoxFuture, Channel, Duplex};
-use openraft::{EntryPayload, ServerState};
+use openraft::ServerState;
 use protocol::Position;
 use tempfile::TempDir;
 
 use crate::config::Config;
 use crate::environment::{Clock, Environment, HostMachine, Random, Runner, Transport};
-use crate::member::Peer;
+use crate::member::{Leadership, Peer};
 use crate::node::Node;
 use crate::raft::codec::VoteMessage;
 use crate::raft::messages::{
@@ -77,27 +77,6 @@ fn make_member_record(name: &str, voter: bool) -> MemberRecord {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn leader_completes_an_abandoned_joint_configuration() {
-    let (_dir, node) = start_single_node().await;
-    let me = node.peer().id.0;
-    let raft_node = &node.inner.raft_node;
-    let both = vec![BTreeSet::from([me]), BTreeSet::from([me])];
-    let own = raft_node.with_metrics(|metrics| metrics.membership_config.membership().get_node(&me).cloned());
-    let joint = Membership::new(both, BTreeMap::from([(me, own.expect("a member"))])).expect("valid");
-    raft_node
-        .raft()
-        .append_membership(joint, EntryPayload::Blank, [])
-        .await
-        .expect("a joint membership");
-    let uniform = raft_node.wait_for_metrics(|metrics| {
-        let sets = metrics.membership_config.membership().get_joint_config().len();
-        (sets == 1 && metrics.membership_config == metrics.committed_membership_config).then_some(())
-    });
-    tokio::time::timeout(TIMEOUT, uniform).await.expect("finished in time");
-    assert_eq!(node.members().len(), 1);
-}
-
 /// Sends a heartbeat for `term` from a non-member node, and returns the response.
 async fn send_heartbeat(node: &Node, term: u64) -> ControlResponseKind {
     let (to, requests) = tokio::sync::mpsc::channel(4);
@@ -152,7 +131,7 @@ async fn implausibly_high_term_is_rejected() {
         };
         assert!(reason.contains("too far ahead"), "{reason}");
     }
-    assert!(node.is_active_leader() && node.status().term == own);
+    assert!(node.is_leader(Leadership::Active) && node.status().term == own);
 }
 
 /// Returns a leader's metrics for a cluster with one voter and one learner awaiting promotion. `matched` is the
