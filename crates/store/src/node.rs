@@ -552,9 +552,12 @@ impl Node {
         target: Option<&'a str>,
         timeout: Duration,
     ) -> BoxFuture<'a, Result<(), Error>> {
-        let raft_node = &self.inner.raft_node;
-        let transfer = raft_node.transfer_leadership(target, TransferReason::Manual, timeout);
-        Box::pin(self.inner.write_lock.pause_during(transfer))
+        Box::pin(leadership::run_planned_transfer(
+            &self.inner,
+            target,
+            TransferReason::Manual,
+            timeout,
+        ))
     }
 
     /// Reports to the other nodes that this node is shutting down, so that they do not choose it as the next leader.

@@ -247,6 +247,24 @@ fn election_delay(inner: &Inner, status: &RaftStatus, is_healthy: bool) -> Durat
     timeouts * raft_node.timeouts.lease(raft_node.voter_latency())
 }
 
+/// Transfers leadership between two transactions. The write lock is paused only once a successor is ready, so that a
+/// lagging or missing successor does not delay any transaction.
+pub(super) async fn run_planned_transfer(
+    inner: &Inner,
+    target: Option<&str>,
+    reason: TransferReason,
+    timeout: Duration,
+) -> Result<(), Error> {
+    let raft_node = &inner.raft_node;
+    let started_at = Instant::now();
+    raft_node
+        .wait_for_successor(target, reason, started_at + timeout)
+        .await?;
+    let remaining = timeout.saturating_sub(started_at.elapsed());
+    let transfer = raft_node.transfer_leadership(target, reason, remaining);
+    inner.write_lock.pause_during(transfer).await
+}
+
 /// Transfers leadership to the best successor, and logs a failure.
 async fn give_way(inner: Arc<Inner>, reason: TransferReason) {
     let node = Node { inner };
@@ -256,15 +274,10 @@ async fn give_way(inner: Arc<Inner>, reason: TransferReason) {
             // The successor must then fsync and apply this entry. On an idle cluster, a disk that hangs is otherwise
             // indistinguishable from a healthy one.
             node.propose(Command::new(None), timeout).await?;
+            run_planned_transfer(&node.inner, None, reason, timeout).await
         } else {
             warn!(reason = reason.describe(), "giving up leadership");
-        }
-        let raft_node = &inner.raft_node;
-        let timeout = inner.config.progress_timeout();
-        let transfer = raft_node.transfer_leadership(Some(to), TransferOrigin::Automatic(reason), timeout);
-        match problem {
-            Some(_) => transfer.await,
-            None => inner.write_lock.pause_during(transfer).await,
+            node.inner.raft_node.transfer_leadership(None, reason, timeout).await
         }
     };
     match transfer.await {

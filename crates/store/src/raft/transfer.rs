@@ -29,17 +29,13 @@ impl RaftNode {
     ) -> Result<(), Error> {
         let deadline = Instant::now() + timeout;
         loop {
-            let (term, successor) = timeout_at(deadline, self.prepare_successor(target, reason)).await.map_err(|_| {
-                Error::Membership(format!(
-                    "the next leader did not catch up within {timeout:?}, so leadership was not transferred; try again later"
-                ))
-            })??;
+            let (term, successor) = self.wait_for_successor(target, reason, deadline).await?;
             let leader = timeout_at(deadline, self.hand_over(term, &successor, reason))
                 .await
                 .map_err(|_| {
-                    Error::Membership(format!(
-                        "no node took over leadership within {timeout:?}; the transfer may still complete"
-                    ))
+                    Error::Membership(
+                        "no node took over leadership in time; the transfer may still complete".to_owned(),
+                    )
                 })??;
             let is_reelected = leader == self.id.0;
             if leader == successor.id.0 || (target.is_none() && !is_reelected) {
@@ -57,6 +53,22 @@ impl RaftNode {
 
     /// Waits until the successor's log has the entries that are committed now. Returns the current term and the
     /// successor.
+    pub(crate) async fn wait_for_successor(
+        &self,
+        target: Option<&str>,
+        reason: TransferReason,
+        deadline: Instant,
+    ) -> Result<(u64, Peer), Error> {
+        timeout_at(deadline, self.prepare_successor(target, reason))
+            .await
+            .map_err(|_| {
+                Error::Membership(
+                    "the next leader did not catch up in time, so leadership was not transferred; try again later"
+                        .to_owned(),
+                )
+            })?
+    }
+
     async fn prepare_successor(&self, target: Option<&str>, reason: TransferReason) -> Result<(u64, Peer), Error> {
         let before = self.status();
         loop {
