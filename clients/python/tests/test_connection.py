@@ -1,7 +1,10 @@
 """The behavior of a connection that `sqlite3` has no equivalent for."""
 
+import contextlib
+import errno
 import gc
 import os
+import signal
 import socket
 import traceback
 import tracemalloc
@@ -11,11 +14,11 @@ import pytest
 from support import NUMBERS, is_write_lock_free, list_numbers, wait_for_free_write_lock
 
 import quorlite
+from quorlite._settings import parse_settings
 
 
-@pytest.mark.parametrize("consistency", ["linearizable", "weak"])
-def test_large_result_is_streamed(connect_any, consistency):
-    db = connect_any(consistency=consistency)
+def test_large_result_is_streamed(connect_any):
+    db = connect_any()
     tracemalloc.start()
     try:
         # The result has 200 GB.
@@ -28,19 +31,17 @@ def test_large_result_is_streamed(connect_any, consistency):
         tracemalloc.stop()
 
 
-@pytest.mark.parametrize("consistency", ["linearizable", "weak"])
-def test_error_late_in_a_result_is_raised(connect, consistency):
+def test_error_late_in_a_result_is_raised(connect):
     sql = f"SELECT *, iif(n = 10000, json('{{'), 0) FROM ({NUMBERS})"
-    cursor = connect(consistency=consistency).execute(sql, (20_000,))
+    cursor = connect().execute(sql, (20_000,))
     with pytest.raises(quorlite.OperationalError, match="malformed JSON"):
         cursor.fetchall()
     with pytest.raises(quorlite.OperationalError, match="incomplete"):
         cursor.fetchall()
 
 
-@pytest.mark.parametrize("consistency", ["linearizable", "weak"])
-def test_large_values(connect_any, consistency):
-    db = connect_any(consistency=consistency)
+def test_large_values(connect_any):
+    db = connect_any()
     for size in (20_000, 100_000, 300_000):
         values = (os.urandom(size), "é😀" * size)
         assert db.execute("SELECT ?, ?", values).fetchall() == [values]
@@ -201,6 +202,11 @@ def test_invalid_settings(url, options, message):
     assert "hunter2" not in "".join(traceback.format_exception(raised.value))
 
 
+def test_default_ports():
+    for url, ports in (("http://a,b:80", [4001, 80]), ("https://a,[::1],b:4001/db", [443, 443, 4001])):
+        assert [address.port for address in parse_settings(url, {}).cluster.addresses] == ports
+
+
 def test_first_connect_skips_dead_nodes_and_fails_at_once_without_any(connect_any, quorlite_url):
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
@@ -213,6 +219,38 @@ def test_first_connect_skips_dead_nodes_and_fails_at_once_without_any(connect_an
 def test_other_servers_are_rejected(quorlite_url):
     with pytest.raises(quorlite.UnavailableError, match="not a Quorlite node"):
         quorlite.connect(f"{quorlite_url}/other")
+
+
+@contextlib.contextmanager
+def expect_alarm(error):
+    """Checks that the block raises `error`, which a signal handler raises after 0.3 seconds."""
+
+    def expire(*_):
+        raise error
+
+    previous = signal.signal(signal.SIGALRM, expire)
+    signal.setitimer(signal.ITIMER_REAL, 0.3)
+    try:
+        with pytest.raises(type(error)) as raised:
+            yield
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, 0)
+        signal.signal(signal.SIGALRM, previous)
+    assert raised.value is error
+
+
+@pytest.mark.parametrize("error", [TimeoutError(), TimeoutError(errno.ETIMEDOUT, "too slow"), ValueError()])
+def test_exception_from_a_signal_handler_reaches_the_caller(connect, observer, error):
+    db = connect(timeout=5)
+    observer.executescript("BEGIN IMMEDIATE; INSERT INTO t VALUES (0)")
+    with expect_alarm(error):
+        db.execute("INSERT INTO t VALUES (1)")
+    observer.rollback()
+    with db:
+        db.execute("INSERT INTO t VALUES (2)")
+    assert list_numbers(observer) == [2]
+    with socket.create_server(("127.0.0.1", 0)) as silent, expect_alarm(error):
+        quorlite.connect(f"http://127.0.0.1:{silent.getsockname()[1]}", retry_timeout=0)
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")

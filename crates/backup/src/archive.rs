@@ -18,9 +18,11 @@
 mod archiver;
 mod contents;
 mod expiry;
+mod gaps;
 mod names;
 mod objects;
 mod recovery;
+mod text_filter;
 
 pub use crate::archive::archiver::Archiver;
 pub(crate) use crate::archive::contents::read_histories;

@@ -29,6 +29,7 @@ use service::transfer::BackupStream;
 use service::{Service, TruncatedBody};
 use store::Node;
 use store::history::Relation;
+use store::member::Leadership;
 use store::node::backup::Revision;
 use tokio::sync::watch;
 use tokio::time::Instant as TokioInstant;
@@ -177,7 +178,7 @@ impl Uploader {
             let (term, waiters) = tokio::select! {
                 biased;
                 _ = stop.changed() => return,
-                waiters = service.backup_requests().receive() => (self.find_leader_term(), waiters),
+                waiters = service.backup_requests().receive() => (service.leader_term(Leadership::Current), waiters),
                 term = self.wait_until_due() => (Some(term), Vec::new()),
             };
             let Some(term) = term else {
@@ -223,7 +224,8 @@ impl Uploader {
         let refresh_interval = (self.config.interval / 2).clamp(REFRESH_INTERVAL_MIN, REFRESH_INTERVAL_MAX);
         let mut refresh_at = TokioInstant::now();
         loop {
-            let leader_term = self.find_leader_term();
+            // Until a leader is current, its database may be older than the stored backup.
+            let leader_term = self.service.leader_term(Leadership::Current);
             if leader_term.is_some() && self.has_new_repair().await {
                 // The latest backup may have become suspect, so compute the schedule again.
                 self.due = None;
@@ -252,13 +254,6 @@ impl Uploader {
         std::mem::replace(&mut self.repair_index, index) != index
     }
 
-    /// Returns the current term if this node is the leader and has applied the entries of all earlier terms. Until
-    /// then, its database may be older than the stored backup.
-    fn find_leader_term(&self) -> Option<u64> {
-        let status = self.service.is_active_leader().then(|| self.service.status().ok())??;
-        (status.applied.term == status.term).then_some(status.term)
-    }
-
     /// Updates the schedule and the shared status. Returns false if this node cannot do so yet, e.g. because it has not
     /// joined a cluster.
     async fn refresh_status(&mut self, leader_term: Option<u64>) -> bool {
@@ -283,7 +278,7 @@ impl Uploader {
             } else {
                 None
             };
-            if !self.service.is_active_leader() {
+            if !self.service.is_leader(Leadership::Active) {
                 status.error = None;
             }
         });
@@ -325,7 +320,7 @@ impl Uploader {
 
     /// Takes a backup if this node is the leader. Returns its log index, or `None` if the backup was skipped.
     async fn back_up(&mut self, trigger: Trigger, stop: &watch::Receiver<()>) -> Result<Option<u64>, Error> {
-        if !self.service.is_active_leader() {
+        if !self.service.is_leader(Leadership::Active) {
             return match trigger {
                 Trigger::Schedule => Ok(None),
                 Trigger::Request => Err(Error::Invalid(LEADER_CHANGED_MESSAGE.to_owned())),
@@ -334,6 +329,7 @@ impl Uploader {
         let counters = self.service.counters();
         increment(&counters.copies.num_provider_checks);
         let copy_error = |error: service::Error| Error::Copy(error.to_string());
+        self.service.confirm_backup().await.map_err(copy_error)?;
         if !self.service.auto_backups_enabled().await.map_err(copy_error)? {
             return Err(Error::Invalid(BACKUPS_DISABLED_MESSAGE.to_owned()));
         }
@@ -578,9 +574,7 @@ impl Uploader {
         }
         let upload = ObjectUpload {
             metadata: Some(metadata.clone()),
-            body: fail_if_leadership_lost(body, move || {
-                service.is_active_leader() && service.status().is_ok_and(|status| status.term == term)
-            }),
+            body: fail_if_leadership_lost(body, move || service.leader_term(Leadership::Active) == Some(term)),
             bytes: database_bytes(&self.service),
             progress: &|sent| {
                 self.update_status(|backup| backup.uploaded_bytes = Some(sent));

@@ -4,8 +4,8 @@
 //!  startup   print banner ─► bind both ports ─► serve HTTP ("store not open") ─► open store
 //!            ─► respond to probes ─► download backup (new node only) ─► serve inter-node port
 //!            ─► join, bootstrap or resume ─► run
-//!  shutdown  cancel backup ─► leave cluster (optional) ─► transfer leadership ─► stop accepting HTTP and drain
-//!            ─► archive remaining entries ─► close inter-node port ─► close store
+//!  shutdown  cancel backup ─► drain transactions ─► leave cluster (optional) ─► transfer leadership
+//!            ─► stop accepting HTTP and drain ─► archive remaining entries ─► close inter-node port ─► close store
 //! ```
 //!
 //! `JoinMethod` determines how the node enters a cluster, and `BackupConfigs` starts automatic backups and restores.
@@ -16,8 +16,9 @@
 //!   (docs/reference/startup-and-shutdown.md, "Startup sequence").
 //! * Leadership is transferred while HTTP is still served, so requests that arrive during the transfer are forwarded to
 //!   the new leader.
-//! * Draining requests and closing the store both have timeouts, so neither can delay the exit indefinitely. With the
-//!   default flags, a healthy node exits within 8 seconds, before Docker kills it.
+//! * Open transactions finish before leadership is transferred, so they keep the write lock until they commit.
+//! * Draining and the transfer share one `DrainBudget`, and closing the store has its own timeout. With the default
+//!   flags, a node exits within 8 seconds, before Docker kills it.
 
 use std::convert::Infallible;
 use std::fmt::Display;
@@ -35,7 +36,7 @@ use backup::archive::{Archiver, PastStateBuilder};
 use backup::{AutoBackup, AutoRestore, Restore, StoredBackups, Uploader};
 use cluster::join::{self, JoinOptions};
 use cluster::registry::{self, Registry};
-use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, SecretFile, search};
+use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, SecretFile, search, split};
 use discovery::DiscoveryBackend;
 use http_api::server::{self, ShutdownHandle};
 use http_api::{ApiOptions, ApiState};
@@ -44,6 +45,7 @@ use service::{Service, VERSION};
 use store::environment::crash_guard::CrashGuard;
 use store::environment::{self, Environment, Random, Runner, open_log_disk};
 use store::error::error_chain;
+use store::member::Leadership;
 use store::node::is_data_directory;
 use store::supervisor::{restart_on_panic, stop_on_panic, wait_for_fatal_panic};
 use store::{Node, PageCacheBudget};
@@ -68,6 +70,9 @@ const STORE_CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The time that closing the store may take in addition to the unused part of `-drain-timeout`.
 const STORE_CLOSE_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+
+/// The time that a leadership transfer may take even if `-drain-timeout` is very short.
+const TRANSFER_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 /// Timeout for closing the store of an `-ephemeral` node, whose data is about to be deleted.
 const EPHEMERAL_CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
@@ -146,8 +151,16 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let bootstrap = Arc::new(bootstrap.map_err(error_with_causes)?);
     let server = PeerServer::new(node.clone(), service.clone(), Arc::clone(&bootstrap), client.clone());
     let (inter_node, is_open) = serve_inter_node(listeners.inter_node, node.clone(), server);
+    let prepare = async {
+        let checked = split::check_at_startup(&join_method.plan, &node, &client, &service).await;
+        checked
+            .inspect_err(|_| crash_guard.expect_exit())
+            .map_err(error_with_causes)?;
+        let find_cluster = join_method.find_cluster(&node, &client);
+        anyhow::Ok(backups.download_backup(dir, &node, &service, find_cluster).await?)
+    };
     let restore = tokio::select! {
-        fetched = backups.download_backup(dir, &node, &service, join_method.find_cluster(&node, &client)) => fetched?,
+        prepared = prepare => prepared?,
         name = signals.next() => return Err(interrupted_error(name)),
     };
     service.open(node.clone(), Arc::new(client.clone()), random.next());
@@ -315,7 +328,8 @@ impl RunningServer {
 
     /// Waits until the node accepts writes, and then prints its URL for the program that started the node.
     async fn print_url_when_ready(&self, url: &str) -> Infallible {
-        let is_ready = || self.node.is_active_leader() && self.service.status().is_ok_and(|status| status.ready);
+        let is_ready =
+            || self.node.is_leader(Leadership::Current) && self.service.status().is_ok_and(|status| status.ready);
         while !is_ready() || self.service.is_restoring() {
             tokio::time::sleep(READY_POLL_INTERVAL).await;
         }
@@ -359,27 +373,34 @@ impl RunningServer {
         if name == SIGTERM {
             tokio::time::sleep(shutdown.delay).await;
         }
-        self.backups.stop_uploader().await;
+        let budget = DrainBudget::start(shutdown.drain_timeout);
+        let (is_drained, ()) = tokio::join!(
+            self.service.drain_transactions(budget.transactions_deadline()),
+            self.backups.stop_uploader()
+        );
+        if !is_drained {
+            warn!("timed out waiting for open transactions (-drain-timeout)");
+        }
         if shutdown.leaves_cluster {
             // A node that has left the cluster cannot submit writes.
             queue.close();
-            self.service.drain(async {}, shutdown.drain_timeout).await;
+            self.service.drain(async {}, budget.time_before_reserve()).await;
             join::leave(&self.node, &self.service, config.progress_timeout())
                 .await
                 .map_err(error_with_causes)?;
             info!("left the cluster");
         }
         if shutdown.transfers_leadership {
-            transfer_leadership_before_shutdown(&self.node).await;
+            let timeout = budget.time_before_reserve().max(TRANSFER_TIMEOUT_MIN);
+            transfer_leadership_before_shutdown(&self.node, timeout).await;
         }
         self.http_shutdown.stop();
-        let drain_started = Instant::now();
         let requests = async {
             if let Err(error) = (&mut self.http).await {
                 warn!(%error, "HTTP listener failed");
             }
         };
-        if !self.service.drain(requests, shutdown.drain_timeout).await {
+        if !self.service.drain(requests, budget.final_timeout()).await {
             warn!(after = ?shutdown.drain_timeout, "timed out waiting for in-flight requests and queued writes (-drain-timeout); canceling the \
                  remaining requests and writes");
         }
@@ -391,10 +412,9 @@ impl RunningServer {
             cdc.stop().await.ok();
         }
         self.inter_node.abort();
-        let unused_time = shutdown.drain_timeout.saturating_sub(drain_started.elapsed());
         close_store(
             &self.node,
-            STORE_CLOSE_TIMEOUT.min(STORE_CLOSE_TIMEOUT_MIN + unused_time),
+            STORE_CLOSE_TIMEOUT.min(STORE_CLOSE_TIMEOUT_MIN + budget.remaining()),
         )
         .await;
         info!("stopped");
@@ -404,6 +424,45 @@ impl RunningServer {
                 "could not apply {lost} of the queued writes before stopping; they may be lost; see the log for the reason"
             )),
         }
+    }
+}
+
+/// Divides `-drain-timeout` among the steps of a shutdown. A step that ends early leaves its time to the later steps.
+///
+/// ```text
+///  0 ── open transactions ── 3/5 ── leadership transfer ── 4/5 ── requests and queued writes ── 1
+/// ```
+struct DrainBudget {
+    started_at: Instant,
+    timeout: Duration,
+}
+
+impl DrainBudget {
+    fn start(timeout: Duration) -> Self {
+        let started_at = Instant::now();
+        Self { started_at, timeout }
+    }
+
+    fn transactions_deadline(&self) -> Instant {
+        self.started_at + self.timeout / 5 * 3
+    }
+
+    fn remaining(&self) -> Duration {
+        self.timeout.saturating_sub(self.started_at.elapsed())
+    }
+
+    /// Returns the time that is reserved for running requests and queued writes.
+    fn reserve(&self) -> Duration {
+        self.timeout / 5
+    }
+
+    fn time_before_reserve(&self) -> Duration {
+        self.remaining().saturating_sub(self.reserve())
+    }
+
+    /// Returns the timeout of the last step, which keeps its reserve even if leaving the cluster was slow.
+    fn final_timeout(&self) -> Duration {
+        self.remaining().max(self.reserve())
     }
 }
 
@@ -432,15 +491,16 @@ async fn wait_for_restore_failure(restore_task: Option<JoinHandle<Result<(), bac
 
 /// Transfers leadership to another voter, so that the cluster does not have to wait for an election timeout. Does
 /// nothing unless this node is the leader and the cluster has other voters. A failure is only logged.
-async fn transfer_leadership_before_shutdown(node: &Node) {
+async fn transfer_leadership_before_shutdown(node: &Node, timeout: Duration) {
     let me = node.peer().id;
     let has_others = node.members().iter().any(|member| member.voter && member.peer.id != me);
-    if !node.is_elected() || !has_others {
+    if !node.is_leader(Leadership::Elected) || !has_others {
         return;
     }
-    match node.hand_over_leadership().await {
-        Ok(()) => info!("transferred leadership"),
-        Err(error) => warn!(%error, "could not transfer leadership"),
+    match tokio::time::timeout(timeout, node.hand_over_leadership()).await {
+        Ok(Ok(())) => info!("transferred leadership"),
+        Ok(Err(error)) => warn!(%error, "could not transfer leadership"),
+        Err(_) => warn!(after = ?timeout, "timed out transferring leadership (-drain-timeout)"),
     }
 }
 
@@ -517,22 +577,21 @@ impl Listeners {
 /// Spawns the task that accepts connections from other nodes. It passes each connection to the handler for its channel,
 /// which identifies the type of traffic, e.g. Raft messages or join requests.
 ///
-/// Connections wait until the returned sender reports that the service is open. Only a node without a cluster responds
-/// to probes before that, with an error. Otherwise new nodes that start together with `-auto-restore` would wait for
-/// each other's responses until their probes time out.
+/// Connections wait until the returned sender reports that the service is open. Probes are the exception, because nodes
+/// that start together would otherwise wait for each other's responses until their probes time out.
 fn serve_inter_node(
     listener: net::PeerListener,
     node: Node,
     server: PeerServer,
 ) -> (JoinHandle<()>, watch::Sender<bool>) {
     let (open_sender, is_open) = watch::channel(false);
+    let server = server.with_open_signal(is_open.clone());
     let accept = move |channel: Channel, duplex: Duplex, from: SocketAddr| {
         let node = node.clone();
         let server = server.clone();
         let mut is_open = is_open.clone();
         tokio::spawn(async move {
-            let must_wait = channel != Channel::Admission || node.is_initialized();
-            if must_wait && is_open.wait_for(|is_open| *is_open).await.is_err() {
+            if channel != Channel::Admission && is_open.wait_for(|is_open| *is_open).await.is_err() {
                 return;
             }
             match channel {
@@ -712,8 +771,7 @@ impl JoinMethod {
     /// Joins, bootstraps or resumes the cluster. Must run only after the inter-node port has started to accept
     /// connections. Afterward, starts a background task if the join method needs one:
     ///
-    /// * With `-bootstrap-expect` or DNS discovery, the task warns if a `-join` address or a discovered address belongs
-    ///   to a different cluster.
+    /// * With `-join` or DNS discovery, the task warns if an address belongs to a different cluster.
     /// * With Consul or etcd discovery, the task publishes this node's address while this node is the leader.
     async fn run(self, formation: Formation) -> Result<(), cluster::Error> {
         let node = formation.node.clone();
@@ -721,12 +779,14 @@ impl JoinMethod {
         let service = formation.service.clone();
         let targets = match &self.plan {
             FormationPlan::Bootstrap { targets, .. } => Some(Arc::clone(targets)),
+            // A new node is about to join the cluster at these addresses.
+            FormationPlan::Join(options) if node.is_initialized() => Some(Arc::new(options.targets.clone()) as _),
             FormationPlan::Resume | FormationPlan::Join(_) | FormationPlan::DiscoverLeader(_) => None,
         };
         formation.run(self.plan).await?;
         if let Some(targets) = targets {
             let watch = move || {
-                search::watch_other_clusters(node.clone(), client.clone(), service.clone(), Arc::clone(&targets))
+                split::watch_other_clusters(node.clone(), client.clone(), service.clone(), Arc::clone(&targets))
             };
             tokio::spawn(restart_on_panic("discovery check", watch));
         } else if let Some(registry) = self.registry {

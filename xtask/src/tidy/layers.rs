@@ -27,7 +27,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("service", &["auth", "store", "sqlite", "protocol", "sql-syntax", "net"]),
     ("cluster", &["service", "store", "protocol", "net"]),
-    ("backup", &["service", "store", "protocol"]),
+    ("backup", &["service", "store", "protocol", "sql-syntax"]),
     ("discovery", &["cluster", "service", "net"]),
     ("http-api", &["service", "protocol", "sql-syntax", "net"]),
     ("cdc", &["http-api", "service", "store", "net"]),
@@ -87,7 +87,7 @@ const LAYERS: &[(&str, &[&str])] = &[
 
 /// External crates that only the listed workspace crates may depend on.
 const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
-    ("openraft", &["store", "simulator"]),
+    ("openraft", &["store"]),
     ("rusqlite", &["sqlite", "bench", "simulator", "fuzz-targets"]),
     ("anyhow", &["quorlited", "quorlite", "bench", "simulator", "chaos"]),
     ("hyper", &["http-api", "client", "quorlite", "bench"]),

@@ -2,6 +2,9 @@
 
 The contract has one rule: send the same bytes with the same key to the next node, and mark the request as a resend.
 The server then applies the request's write or COMMIT at most once, and reports the true outcome.
+
+A status says something about a write only if it came from a node. Envoy, for example, responds with 503 if the node
+crashes after it has committed the write.
 """
 
 import contextlib
@@ -12,8 +15,6 @@ import os
 import random
 import sqlite3
 import time
-import uuid
-from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -33,6 +34,8 @@ from quorlite._nodes import Node, NodePool
 # The first timeout for connecting and for health checks. It doubles each time that it expires for the same request and
 # node, so a slow network delays a request but cannot make it fail forever.
 NODE_TIMEOUT_S = 3.0
+# That timeout is limited to the rest of the retry timeout, but a healthy node needs a chance to pass its health checks.
+_LAST_NODE_TIMEOUT_MIN_S = 1.0
 
 _BACKOFF_MIN_S = 0.005
 _BACKOFF_MAX_S = 0.2
@@ -40,8 +43,11 @@ _BACKOFF_MAX_S = 0.2
 # crashed leader, and one crash would count twice.
 _NODE_FAILURE_BACKOFF_S = 0.1
 # After this many node failures, a request is not executed again, because it may be what crashes the nodes.
-_NODE_FAILURES_MAX = 2
+NODE_FAILURES_MAX = 2
 
+_UNAVAILABLE_STATUSES = (502, 503, 504)
+
+_PROBE_PATH = "/readyz?noleader"
 _MEMBERS_PATH = "/nodes?ver=2&nonvoters&timeout=2s"
 _CLUSTER_ID_PATH = "/status?key=store.cluster_id"
 
@@ -49,10 +55,8 @@ _log = logging.getLogger("quorlite")
 
 
 def _generate_key() -> str:
-    """Returns a version 7 UUID (RFC 9562), whose timestamp lets the cluster detect that the key has expired."""
-    key = bytearray((time.time_ns() // 1_000_000).to_bytes(6, "big") + os.urandom(10))
-    key[6], key[8] = 0x70 | key[6] & 0x0F, 0x80 | key[8] & 0x3F
-    return str(uuid.UUID(bytes=bytes(key)))
+    # The key has no timestamp, because the client's clock may be wrong. `X-Quorlite-Key-Since` gives its age instead.
+    return os.urandom(16).hex()
 
 
 @dataclass
@@ -65,27 +69,29 @@ class Request:
     may_commit: bool = False
     # How much of a successful response is received while the request can still be resent.
     prefetch_bytes: float = math.inf
-    headers: tuple[tuple[str, str], ...] = field(default=(), repr=False)
     key: str = field(default_factory=_generate_key)
+    # A log index from before any attempt that may have run. The cluster uses it to detect that the key has expired.
+    key_since: int | None = None
     attempts: int = 0
     node_failures: int = 0
     may_have_run: bool = False
+    has_met_gateway_error: bool = False
 
     def forbid_execution(self) -> None:
         """Makes further attempts only determine the outcome of the earlier ones, and prevent them from committing."""
-        self.may_have_run, self.node_failures = True, _NODE_FAILURES_MAX
+        self.may_have_run, self.node_failures = True, NODE_FAILURES_MAX
 
-    def start_attempt(self) -> list[tuple[str, str]]:
+    def start_attempt(self, recent_index: int) -> str:
         """Returns the headers for the next attempt."""
-        mark = "resolve" if self.node_failures >= _NODE_FAILURES_MAX else "resend" if self.may_have_run else "first"
+        if not self.may_have_run or self.key_since is None:
+            self.key_since = recent_index
+        mark = "resolve" if self.node_failures >= NODE_FAILURES_MAX else "resend" if self.may_have_run else "first"
         self.attempts += 1
-        return [
-            *self.headers,
-            # Unlike `Idempotency-Key`, this header lets the server cancel the write if the caller is canceled.
-            ("X-Quorlite-Proxy-Key", self.key),
-            ("X-Quorlite-Attempt", mark),
-            ("X-Quorlite-Attempt-Number", str(self.attempts - 1)),
-        ]
+        # Unlike `Idempotency-Key`, this key header lets the server cancel the write if the caller is canceled.
+        return (
+            f"X-Quorlite-Proxy-Key: {self.key}\r\nX-Quorlite-Key-Since: {self.key_since}\r\n"
+            f"X-Quorlite-Attempt: {mark}\r\nX-Quorlite-Attempt-Number: {self.attempts - 1}\r\n"
+        )
 
     def make_error(self, reason: str, error_class: type[sqlite3.Error]) -> sqlite3.Error:
         """Returns the error for a request that will not be resent."""
@@ -103,16 +109,20 @@ class _Retry:
         self._timeout_s = timeout_s
         self._deadline: float | None = None
         self._backoff_s = _BACKOFF_MIN_S
-        self._timeouts: Counter[Node] = Counter()
+        self._timeouts: dict[Node, int] = {}
         self._reasons: dict[Node, str] = {}
 
     def node_timeout_s(self, node: Node) -> float:
-        return NODE_TIMEOUT_S * 2.0 ** self._timeouts[node]
+        if self._deadline is None:
+            return NODE_TIMEOUT_S
+        remaining_s = max(self._deadline - time.monotonic(), _LAST_NODE_TIMEOUT_MIN_S)
+        return min(NODE_TIMEOUT_S * 2.0 ** self._timeouts.get(node, 0), remaining_s)
 
     def record_failure(self, node: Node, error: AttemptError) -> None:
         _log.info("attempt failed: %s", error)
         self._reasons[node] = str(error)
-        self._timeouts[node] += isinstance(error, ConnectTimeoutError | UnresponsiveError)
+        if isinstance(error, ConnectTimeoutError | UnresponsiveError):
+            self._timeouts[node] = self._timeouts.get(node, 0) + 1
 
     def describe_failures(self) -> str:
         return "; ".join(self._reasons.values())
@@ -130,7 +140,7 @@ class _Retry:
 
 
 class _StatusError(AttemptError):
-    """The node responded, but could not handle the request."""
+    """A node or a gateway responded, but could not handle the request."""
 
 
 class FailoverClient:
@@ -156,8 +166,10 @@ class FailoverClient:
                 try:
                     response = yield from self._get(node, retry.node_timeout_s(node), "/version")
                     if not response.body.startswith(b"Quorlite "):
-                        may_recover |= response.status in (502, 503, 504)
+                        may_recover |= response.status in _UNAVAILABLE_STATUSES
                         raise _StatusError(node, f"not a Quorlite node, or not ready: {_describe(response)}")
+                    if not response.is_from_node:
+                        raise _StatusError(node, "a gateway has removed the response header X-RQLITE-VERSION")
                 except AttemptError as error:
                     may_recover |= isinstance(error, ConnectTimeoutError | UnresponsiveError)
                     retry.record_failure(node, error)
@@ -202,34 +214,73 @@ class FailoverClient:
                 raise request.make_error(reason, UnavailableError)
 
     def _attempt(self, request: Request, node: Node, timeout_s: float) -> Operation[Response]:
-        had_run = request.may_have_run
         try:
             yield from self._verify(node, timeout_s)
-            headers = request.start_attempt()
-            # Set this in advance, so that it is also correct if the caller is canceled.
-            request.may_have_run = True
+            if request.has_met_gateway_error:
+                yield from self._probe(node, timeout_s)
+            response = yield from self._exchange(request, node, timeout_s)
+            if _is_index_outdated(response):
+                # This is normal after a long idle period. The response has supplied a recent index.
+                response = yield from self._exchange(request, node, timeout_s)
+        except AttemptError:
+            self.pool.fail_over_from(node)
+            raise
+        if response.status == 200 and response.is_from_node:
+            return response
+        raise self._handle_error_status(request, node, response)
+
+    def _exchange(self, request: Request, node: Node, timeout_s: float) -> Operation[Response]:
+        """Sends `request` once, and records whether it may have run."""
+        headers = request.start_attempt(self.pool.recent_index)
+        # Set this in advance, so that it is also correct if the caller is canceled.
+        had_run, request.may_have_run = request.may_have_run, True
+        try:
             response = yield from self._http.request(node, timeout_s, request.path, request.body, headers)
             yield from response.receive(request.prefetch_bytes if response.status == 200 else math.inf)
         except AttemptError as error:
             request.may_have_run = had_run or not isinstance(error, ConnectError)
             request.node_failures += isinstance(error, ConnectionLostError)
-            self.pool.fail_over_from(node)
             raise
-        status = response.status
-        if status == 200:
-            return response
-        if status == 503 or (status < 500 and status != 422):
+        if (index := response.headers.get(b"x-quorlite-key-since", b"")).isdigit():
+            self.pool.recent_index = int(index)
+        if _had_no_effect(response):
             request.may_have_run = had_run
-        if status == 502:
+        return response
+
+    def _handle_error_status(self, request: Request, node: Node, response: Response) -> Exception:
+        """Prepares the next attempt and returns an `AttemptError`, or returns the final error."""
+        status = response.status
+        if status not in _UNAVAILABLE_STATUSES and not _is_index_outdated(response):
+            hint = "; check the user and password, or the token" if status == 401 else ""
+            sender = node.address if response.is_from_node else f"a gateway at {node.address}"
+            reason = f"{sender} rejected the request: {_describe(response)}{hint}"
+            return request.make_error(reason, sqlite3.DataError if status == 413 else sqlite3.OperationalError)
+        if not response.is_from_node:
+            # The gateway may have lost its connection because the request crashed the node.
+            request.node_failures += 1
+            request.has_met_gateway_error = True
+            self.pool.fail_over_from(node)
+        elif status == 502:
             # The node that responded is healthy. The leader behind it has failed.
             request.node_failures += 1
-        elif status in (503, 504):
-            self.pool.fail_over_from(node)
         else:
-            hint = "; check the user and password, or the token" if status == 401 else ""
-            reason = f"{node.address} rejected the request: {_describe(response)}{hint}"
-            raise request.make_error(reason, sqlite3.DataError if status == 413 else sqlite3.OperationalError)
-        raise _StatusError(node, _describe(response))
+            self.pool.fail_over_from(node)
+        return _StatusError(node, _describe(response))
+
+    def _probe(self, node: Node, timeout_s: float) -> Operation[None]:
+        """Raises `ConnectError` unless a node responds at the address of `node`.
+
+        A gateway reports a node that is down like a node that has just crashed. If the request itself were used to
+        find out, one restart would count as any number of node failures.
+        """
+        try:
+            response = yield from self._get(node, timeout_s, _PROBE_PATH)
+        except UnresponsiveError as error:
+            raise ConnectTimeoutError(node, "the gateway did not respond") from error
+        except ConnectionLostError as error:
+            raise ConnectError(node, "the gateway closed the connection") from error
+        if not response.is_from_node:
+            raise ConnectError(node, f"the gateway could not reach a node: {_describe(response)}")
 
     def _verify(self, node: Node, timeout_s: float) -> Operation[None]:
         """Raises `ConnectError` unless `node` is listed, or belongs to the same cluster as the listed nodes.
@@ -265,6 +316,18 @@ class FailoverClient:
 def _discover_in_background(pool: NodePool) -> Operation[None]:
     with contextlib.closing(FailoverClient(pool)) as client:
         yield from client.discover()
+
+
+def _is_index_outdated(response: Response) -> bool:
+    """Returns whether a node has rejected a first attempt, because its `X-Quorlite-Key-Since` is too old."""
+    return response.status == 412 and response.is_from_node
+
+
+def _had_no_effect(response: Response) -> bool:
+    """Returns whether `response` proves that its own attempt had no effect."""
+    if response.is_from_node and response.status in (422, 503):
+        return response.status == 503
+    return 300 <= response.status < 500
 
 
 def _describe(response: Response) -> str:

@@ -10,26 +10,37 @@ import json
 import math
 import sqlite3
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from quorlite._errors import make_retry_error, parse_error
 from quorlite._http import Response
-from quorlite._result import Result, RowStream
+from quorlite._journal import Fingerprint
+from quorlite._result import Result
+from quorlite._settings import Consistency
 from quorlite._values import Column, InvalidText, Value
 
 # `stored_values` preserves infinities and text that is not valid UTF-8.
 PIPELINE_PATH = "/v3/pipeline?stored_values"
-CURSOR_PATH = "/v3/cursor?stored_values"
+_CURSOR_PATH = "/v3/cursor?stored_values"
 
 # The server's limit is 32 MiB for the whole request, including the baton.
 _STEP_BYTES_MAX = 32 * 1024 * 1024 - 64 * 1024
 
 _IS_IN_TRANSACTION = b'{"type":"not","cond":{"type":"is_autocommit"}}'
+_VISIBLE_STEP_FIELDS = ("cols", "rows", "affected_row_count", "last_insert_rowid")
 _SKIPPED_MESSAGE = "the transaction was rolled back by an earlier error; run it again"
 
 _encode_string = json.JSONEncoder(ensure_ascii=False).encode
+_decode_json = json.JSONDecoder().raw_decode
+
+
+def make_cursor_path(consistency: Consistency, freshness_s: float | None) -> str:
+    """Returns the path for queries. The server applies the consistency level only outside a transaction."""
+    path = _CURSOR_PATH if consistency == "linearizable" else f"{_CURSOR_PATH}&level={consistency}"
+    # To the server, 0 means that there is no limit.
+    return path if freshness_s is None else f"{path}&freshness={max(round(freshness_s * 1000), 1)}ms"
 
 
 def encode_step(sql: str, values: Sequence[Value] = ()) -> bytes:
@@ -58,22 +69,21 @@ def _encode_value(value: Value) -> str:
 
 def encode_batch(steps: Sequence[bytes], *, requires_transaction: bool) -> bytes:
     """Encodes a batch. With `requires_transaction`, nothing runs if the session's transaction has ended."""
-    conditions = [_IS_IN_TRANSACTION if requires_transaction else b"null"]
-    conditions += (b'{"type":"ok","step":%d}' % index for index in range(len(steps) - 1))
-    return b'{"steps":[%s]}' % b",".join(
-        b'{"condition":%s,"stmt":%s}' % pair for pair in zip(conditions, steps, strict=False)
-    )
+    encoded = [b'{"condition":%s,"stmt":%s}' % (_IS_IN_TRANSACTION if requires_transaction else b"null", steps[0])]
+    for previous, step in enumerate(steps[1:]):
+        encoded.append(b'{"condition":{"type":"ok","step":%d},"stmt":%s}' % (previous, step))
+    return b'{"steps":[%s]}' % b",".join(encoded)
 
 
 def encode_pipeline(baton: str | None, batch: bytes) -> bytes:
     """Returns the body for `PIPELINE_PATH`."""
     requests = b'[{"type":"batch","batch":%s},{"type":"get_autocommit"}]' % batch
-    return b'{"baton":%s,"requests":%s}' % (json.dumps(baton).encode(), requests)
+    return b'{"baton":%s,"requests":%s}' % (_encode_string(baton).encode(), requests)
 
 
 def encode_cursor(baton: str | None, batch: bytes) -> bytes:
-    """Returns the body for `CURSOR_PATH`."""
-    return b'{"baton":%s,"batch":%s}' % (json.dumps(baton).encode(), batch)
+    """Returns the body for `/v3/cursor`."""
+    return b'{"baton":%s,"batch":%s}' % (_encode_string(baton).encode(), batch)
 
 
 @dataclass
@@ -88,6 +98,12 @@ class PipelineResponse:
     error: sqlite3.Error | None = None
     # Whether the step that failed was executed, and only its rows are missing.
     is_result_lost: bool = False
+
+    def add_to(self, fingerprint: Fingerprint) -> None:
+        """Completes `fingerprint` with this response."""
+        for step in self.steps:
+            fingerprint.add(repr([step[name] for name in _VISIBLE_STEP_FIELDS]).encode())
+        fingerprint.finish(self.error)
 
 
 def parse_pipeline(body: bytes | bytearray) -> PipelineResponse:
@@ -115,23 +131,25 @@ def parse_step_result(step: Mapping[str, Any]) -> Result:
 
 def parse_baton(response: Response) -> str:
     """Returns the baton in a response from either endpoint. It is always on the first line."""
-    baton: str = json.loads(response.body.partition(b"\n")[0])["baton"]
+    baton: str = _decode_json(response.body.partition(b"\n")[0].decode())[0]["baton"]
     return baton
 
 
-class CursorStream(RowStream):
-    """Parses a response from `CURSOR_PATH`, which has one JSON object per line. The query is the last step."""
+class CursorParser:
+    """Parses a response from `/v3/cursor`, which has one JSON object per line. The query is the last step."""
 
-    def __init__(self, response: Response, translate_error: Callable[[Exception], Exception], step_count: int) -> None:
-        super().__init__(response, translate_error)
-        self._step_count = step_count
+    def __init__(self, step_count: int, fingerprint: Fingerprint | None) -> None:
         self.completed_steps = 0
+        self._step_count = step_count
+        self._fingerprint = fingerprint
 
     def parse(self, body: bytearray, result: Result) -> bool:
+        """Moves the columns and all complete rows from `body` to `result`. Returns whether the result has ended."""
         end = body.rfind(b"\n") + 1
-        events = json.loads(b"[%s]" % body[:end].rstrip().replace(b"\n", b","))
+        lines = body[:end].splitlines()
         del body[:end]
-        for event in events:
+        events, _ = _decode_json((b"[%s]" % b",".join(lines)).decode())
+        for line, event in zip(lines, events, strict=True):
             match event.get("type"):
                 case "row":
                     result.rows.append(_parse_row(event["row"]))
@@ -140,10 +158,20 @@ class CursorStream(RowStream):
                 case "step_end":
                     self.completed_steps += 1
                 case "step_error" | "error":
-                    raise parse_error(event["error"])
+                    error = parse_error(event["error"])
+                    if self._fingerprint:
+                        self._fingerprint.finish(error)
+                    raise error
                 case "replication_index" if self.completed_steps < self._step_count:
                     raise make_retry_error(_SKIPPED_MESSAGE)
-        return self.completed_steps == self._step_count
+                case _:
+                    continue
+            if self._fingerprint:
+                self._fingerprint.add(line)
+        is_finished = self.completed_steps == self._step_count
+        if is_finished and self._fingerprint:
+            self._fingerprint.finish(None)
+        return is_finished
 
 
 def _parse_columns(columns: Sequence[Mapping[str, Any]]) -> list[Column]:

@@ -22,6 +22,7 @@ use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::transfer::BackupStream;
 use store::Node;
 use store::history::{History, Lineage, Point, StoredPoint, Timeline};
+use store::member::Leadership;
 use store::node::archive::{ArchiveSegment, ClockRegression, NextSegment, release_versions};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -228,7 +229,7 @@ impl Archiver {
     }
 
     fn is_leading(&self) -> bool {
-        self.node.is_elected() && self.node.is_ready()
+        self.node.is_leader(Leadership::Elected) && self.node.is_ready()
     }
 
     /// Brings the archive up to date if this node is the leader.

@@ -19,7 +19,7 @@ use flate2::read::MultiGzDecoder;
 use futures_util::{Stream, StreamExt, TryStreamExt, future};
 use protocol::Position;
 use service::backup_storage::{ArchiveFilter, ArchivedEntrySummary, LogArchiveReader, RecoveredDatabase};
-use service::backup_storage::{ArchiveRehearsal, Progress, RecoveryOptions, Stage};
+use service::backup_storage::{ArchiveListing, ArchiveRehearsal, Progress, RecoveryOptions, SearchGap, Stage};
 use store::environment::{BoxFuture, Runner};
 use store::history::{History, Origin, Point, StoredPoint};
 use store::node::archive::{
@@ -32,8 +32,10 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 
 use crate::archive::contents::ArchiveContents;
+use crate::archive::gaps::{GapFinder, LogPoint, describe_sql_dumps};
 use crate::archive::names::{BaseBackup, LogSegment};
 use crate::archive::objects::Archive;
+use crate::archive::text_filter::TextFilter;
 use crate::blocking::run_blocking;
 use crate::config::{self, AutoBackup};
 use crate::download::consume_download;
@@ -127,6 +129,8 @@ pub struct ListedEntry {
     pub text: String,
     /// Whether the entry or any of its statements returned an error. Other statements may still have taken effect.
     pub has_error: bool,
+    /// Whether the entry executed a SQL dump, whose statements are not in `text`.
+    pub is_sql_dump: bool,
 }
 
 /// A progress callback that receives the index of the last replayed entry and its time in microseconds since the Unix
@@ -265,20 +269,9 @@ impl Recovery {
         until: RecoveryTarget,
         show: &mut (dyn FnMut(ListedEntry) + Send),
     ) -> Result<(), Error> {
-        let logs = self.select_logs(until)?;
-        for (age, log) in logs.iter().enumerate().rev() {
-            let is_latest = age == 0;
-            let history = if is_latest {
-                None
-            } else {
-                log.ends().last().map(|end| end.timeline)
-            };
-            let until = match until {
-                RecoveryTarget::Index(_) if !is_latest => RecoveryTarget::End,
-                until => until,
-            };
+        for (log, history, until) in self.select_searched_logs(until)? {
             let mut show = |entry| show(ListedEntry { history, ..entry });
-            self.list_log(log, since_us, until, &mut show).await?;
+            self.list_log(&log, since_us, until, &mut show).await?;
         }
         Ok(())
     }
@@ -322,11 +315,63 @@ impl Recovery {
                         time_us,
                         text: described.text,
                         has_error: described.has_error,
+                        is_sql_dump: described.is_sql_dump,
                     });
                 }
             }
         }
         Ok(())
+    }
+
+    /// Returns the entries that [`Self::list`] omits from the same range, because the archive does not contain them.
+    /// `current` is the revision of the running cluster, if there is one.
+    pub async fn find_gaps(
+        &self,
+        since_us: i64,
+        until: RecoveryTarget,
+        current: Option<&Revision>,
+    ) -> Result<Vec<SearchGap>, Error> {
+        let mut gaps = Vec::new();
+        for (log, history, until) in self.select_searched_logs(until)? {
+            let point = |index, time_us| LogPoint { index, time_us };
+            let bases = self.contents.base_backups_in(&log);
+            let bases: Vec<LogPoint> = bases.iter().map(|base| point(base.index, base.time_us)).collect();
+            let mut finder = GapFinder::new(&bases, since_us, until);
+            let mut segments = self.archive.list_segments_in(&log, finder.end_index());
+            while let Some(segment) = segments.try_next().await? {
+                let last = segment.last.min(log.end_of(segment.timeline).unwrap_or(0));
+                finder.add_segment(segment.first, point(last, segment.time_us));
+            }
+            // The running cluster continues only the latest log of its own history.
+            let end = match (&self.scope, history) {
+                (Scope::Own(_), None) => current.map(|current| point(current.index, current.clock_us)),
+                _ => None,
+            };
+            for mut gap in finder.finish(end) {
+                if let Some(history) = history {
+                    gap.message = format!("{} (in history {history:016x})", gap.message);
+                }
+                gaps.push(gap);
+            }
+        }
+        Ok(gaps)
+    }
+
+    /// Returns the logs that a search up to `until` covers, oldest first, each with its own end of the search. A log that
+    /// precedes a restore also has the ID of its history.
+    fn select_searched_logs(
+        &self,
+        until: RecoveryTarget,
+    ) -> Result<Vec<(History, Option<u64>, RecoveryTarget)>, Error> {
+        let mut logs = self.select_logs(until)?.into_iter();
+        let latest = logs.next().map(|log| (log, None, until));
+        // An index refers to the latest log.
+        let earlier_until = until.time_us().map_or(RecoveryTarget::End, RecoveryTarget::Time);
+        let earlier = logs.rev().map(|log| {
+            let history = log.ends().last().map(|end| end.timeline);
+            (log, history, earlier_until)
+        });
+        Ok(earlier.chain(latest).collect())
     }
 
     /// Returns the time of the last archived write, in microseconds since the Unix epoch. If `until` is a log index,
@@ -761,11 +806,10 @@ impl PastStateBuilder {
         since_us: Option<i64>,
         until: RecoveryTarget,
         filter: ArchiveFilter<'_>,
-    ) -> Result<Vec<ArchivedEntrySummary>, Error> {
+    ) -> Result<ArchiveListing, Error> {
         let _permit = self.list_lock.acquire().await.map_err(|_| Error::Stopped)?;
-        let recovery = self
-            .open_recovery(&self.node.fetch_revision().await?, filter.cluster)
-            .await?;
+        let current = self.node.fetch_revision().await?;
+        let recovery = self.open_recovery(&current, filter.cluster).await?;
         let since_us = match since_us {
             Some(since_us) => since_us,
             None => recovery
@@ -773,10 +817,14 @@ impl PastStateBuilder {
                 .await?
                 .saturating_sub(DEFAULT_LIST_WINDOW_US),
         };
-        let needle = normalize_for_search(filter.contains);
+        // Look for gaps first. A segment that is uploaded in the meantime is then searched, or reported, or both.
+        let mut gaps = recovery.find_gaps(since_us, until, Some(&current)).await?;
+        let text_filter = TextFilter::new(filter.contains);
+        let mut sql_dumps = Vec::new();
         let mut found = VecDeque::new();
         let mut add = |entry: ListedEntry| {
-            if !normalize_for_search(&entry.text).contains(&needle) {
+            if !text_filter.matches(&entry.text) {
+                sql_dumps.extend(entry.is_sql_dump.then_some(entry.index));
                 return;
             }
             if found.len() >= filter.count_max {
@@ -792,23 +840,10 @@ impl PastStateBuilder {
             });
         };
         recovery.list(since_us, until, &mut add).await?;
-        Ok(found.into())
+        gaps.extend(describe_sql_dumps(&sql_dumps));
+        let entries = found.into();
+        Ok(ArchiveListing { entries, gaps })
     }
-}
-
-/// Converts SQL to lower case, removes identifier quotes and collapses whitespace, so that a search for
-/// `DELETE FROM customers` finds an ORM's `delete from "customers"`.
-fn normalize_for_search(sql: &str) -> String {
-    let mut normalized = String::with_capacity(sql.len());
-    for character in sql.chars() {
-        match character {
-            '"' | '`' | '[' | ']' => {}
-            _ if !character.is_whitespace() => normalized.extend(character.to_lowercase()),
-            _ if !normalized.ends_with(' ') => normalized.push(' '),
-            _ => {}
-        }
-    }
-    normalized
 }
 
 /// Parses a recovery target, which is a log index or a timestamp.
@@ -845,10 +880,7 @@ impl LogArchiveReader for PastStateBuilder {
         })
     }
 
-    fn list<'a>(
-        &'a self,
-        filter: ArchiveFilter<'a>,
-    ) -> BoxFuture<'a, Result<Vec<ArchivedEntrySummary>, service::Error>> {
+    fn list<'a>(&'a self, filter: ArchiveFilter<'a>) -> BoxFuture<'a, Result<ArchiveListing, service::Error>> {
         Box::pin(async move {
             let since = Some(filter.since).filter(|since| !since.is_empty());
             let since_us = since.map(parse_time).transpose().map_err(to_rejected_error)?;

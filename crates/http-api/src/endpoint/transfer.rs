@@ -11,15 +11,21 @@ use std::fmt::Display;
 use std::time::SystemTime;
 
 use bytes::Bytes;
+use common::sqlite_header;
+use futures_util::{StreamExt as _, stream};
 use hyper::StatusCode;
+use hyper::header::{CONTENT_LENGTH, HeaderMap};
 use protocol::entry::LoadFormat;
 use protocol::request::{IdempotencyKey, WriteReply};
 use serde_json::json;
 use service::activity::{Event, EventKind};
-use service::backup_storage::{ArchiveFilter, ArchivedEntrySummary, RecoveryOptions};
+use service::backup_storage::{
+    ArchiveFilter, ArchiveListing, ArchivedEntrySummary, RecoveryOptions, SearchGap, SearchGapKind,
+};
 use service::message::{BackupFormat, BackupRequest};
+use service::node::Leadership;
 use service::transfer::BackupSource;
-use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, is_database};
+use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, ResponseBody, is_database};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};
@@ -106,8 +112,7 @@ async fn handle_backup(request: &mut ApiRequest) -> HandlerResult {
             Ok(ApiResponse {
                 content_type,
                 index,
-                payload: body.into(),
-                ..ApiResponse::empty(StatusCode::OK)
+                ..make_backup_response(body).await
             })
         }
         Err(error) if at.is_some() && error.kind() == FailureKind::Rejected => {
@@ -115,6 +120,27 @@ async fn handle_backup(request: &mut ApiRequest) -> HandlerResult {
         }
         Err(error) => Err(failure::operation_error(request, "", &error).into()),
     }
+}
+
+/// Builds a response that has a `Content-Length` if `body` is a SQLite file. Any HTTP client can then detect a truncated
+/// download, even through a proxy that uses HTTP/1.0. The length of other formats is not known in advance.
+async fn make_backup_response(mut body: ResponseBody) -> ApiResponse {
+    let mut headers = HeaderMap::new();
+    if let ResponseBody::Stream(mut chunks) = body {
+        let first = chunks.next().await;
+        if let Some(Ok(chunk)) = &first
+            && is_database(chunk)
+            && let Some(bytes) = chunk.first_chunk().and_then(sqlite_header::declared_bytes)
+        {
+            headers.insert(CONTENT_LENGTH, bytes.into());
+        }
+        body = ResponseBody::Stream(Box::pin(stream::iter(first).chain(chunks)));
+    }
+    let response = ApiResponse {
+        payload: body.into(),
+        ..ApiResponse::empty(StatusCode::OK)
+    };
+    response.with_headers(headers)
 }
 
 /// Lists the entries in the log archive, with their timestamps.
@@ -132,8 +158,8 @@ async fn handle_archive(request: &mut ApiRequest) -> HandlerResult {
         count_max: ARCHIVE_ENTRIES_MAX,
     };
     let listed = request.service().list_archived_entries(&request.caller, filter);
-    let entries = match tokio::time::timeout(request.caller.timeout, listed).await {
-        Ok(Ok(entries)) => entries,
+    let ArchiveListing { entries, gaps } = match tokio::time::timeout(request.caller.timeout, listed).await {
+        Ok(Ok(listing)) => listing,
         Ok(Err(error)) if error.kind() == FailureKind::Rejected => {
             return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, error).into());
         }
@@ -155,8 +181,19 @@ async fn handle_archive(request: &mut ApiRequest) -> HandlerResult {
     let tree = json!({
         "entries": entries.iter().map(entry).collect::<Vec<_>>(),
         "has_more": entries.len() == ARCHIVE_ENTRIES_MAX,
+        "gaps": gaps.iter().map(format_gap).collect::<Vec<_>>(),
     });
     Ok(ApiResponse::json_value(&tree, request.params.has_flag("pretty")))
+}
+
+fn format_gap(gap: &SearchGap) -> serde_json::Value {
+    let kind = match gap.kind {
+        SearchGapKind::BeforeArchive => "before_archive",
+        SearchGapKind::Missing => "missing",
+        SearchGapKind::NotArchivedYet => "not_archived_yet",
+        SearchGapKind::SqlDump => "sql_dump",
+    };
+    json!({"kind": kind, "first_index": gap.first_index, "last_index": gap.last_index, "message": gap.message})
 }
 
 /// Parses the `cluster` and `force` parameters of a point-in-time recovery.
@@ -359,13 +396,15 @@ fn make_load_response(request: &ApiRequest, form: LoadFormat, reply: &WriteReply
 /// Builds the error response for a failed load: one line of text for a SQLite file, or a JSON error for SQL text.
 fn make_load_error_response(request: &ApiRequest, form: LoadFormat, error: &Error) -> ApiResponse {
     match form {
-        LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot if request.service().is_active_leader() => {
+        LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot
+            if request.service().is_leader(Leadership::Active) =>
+        {
             failure::operation_error(request, "", error)
         }
         LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot => {
             failure::operation_error(request, REMOTE_ERROR_PREFIX, error)
         }
-        LoadFormat::Sql | LoadFormat::Cancel => failure::sql_error(request, error),
+        LoadFormat::Sql | LoadFormat::Tables | LoadFormat::Cancel => failure::sql_error(request, error),
     }
 }
 
@@ -385,7 +424,7 @@ async fn handle_boot(request: &mut ApiRequest) -> HandlerResult {
 
 async fn boot_from_body(request: &ApiRequest, chunks: &mut ChunkReader) -> Result<(), Box<ApiResponse>> {
     let to_response = |error| Box::new(boot_error_response(&error));
-    if request.service().is_active_leader() {
+    if request.service().is_leader(Leadership::Active) {
         check_disk_space(request)?;
     }
     let first = chunks.next().await?.unwrap_or_default();

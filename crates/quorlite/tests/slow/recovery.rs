@@ -159,6 +159,37 @@ fn verify_replays_the_log_archive() {
 }
 
 #[test]
+fn history_reports_what_it_could_not_search() {
+    let fixture = Fixture::start(1, &[]);
+    let list_gaps = |line, code| {
+        let report = fixture.run(line, code);
+        let gaps = report["gaps"].as_array().unwrap().iter();
+        gaps.map(|gap| gap["kind"].clone()).collect::<Value>()
+    };
+    fixture.node().execute(SHOP);
+    fixture.node().execute("DELETE FROM `main`.`orders`");
+    assert_eq!(list_gaps("history DELETE FROM orders", 0), json!([]));
+
+    std::fs::write(fixture.dir.path().join("script.sql"), "DELETE FROM customers;").unwrap();
+    fixture.run("restore file script.sql", 0);
+    assert_eq!(list_gaps("history DELETE FROM customers", 3), json!(["sql_dump"]));
+
+    // The log does not contain a file that was imported with /boot.
+    fixture.run("backup download copy.sqlite", 0);
+    let copy = fixture.dir.path().join("copy.sqlite");
+    fixture.node().execute(&format!(".boot {}", copy.display()));
+    assert_eq!(
+        list_gaps("history DELETE FROM orders", 3),
+        json!(["missing", "sql_dump"])
+    );
+    let output = fixture.command("history DELETE FROM orders").output().unwrap();
+    assert!(
+        String::from_utf8_lossy(&output.stderr).contains("has a gap"),
+        "{output:?}"
+    );
+}
+
+#[test]
 fn tables_are_previewed_and_restored_through_a_follower() {
     let fixture = Fixture::start(2, &[]);
     fixture.node().execute(SHOP);
@@ -207,6 +238,37 @@ fn tables_are_previewed_and_restored_through_a_follower() {
     );
     assert_eq!(fixture.count_rows(), "0 0");
     fixture.run("restore tables customers --at 2200-01-01 --dry-run", 0);
+}
+
+#[test]
+fn table_with_a_value_beyond_the_memory_limit_of_a_write_is_restored() {
+    let fixture = Fixture::start(2, &["-memory-limit", "134217728"]);
+    // An ordinary write has 23 MiB on these nodes, and needs two copies of a value unless it comes from `zeroblob()`.
+    fixture.node().execute(&format!("{SHOP}; CREATE TABLE files(data)"));
+    for value in ["randomblob(9 << 20)", "zeroblob(16 << 20)"] {
+        fixture.node().execute(&format!("INSERT INTO files VALUES({value})"));
+    }
+    let sql = "SELECT length(data), iif(rowid=1, hex(substr(data, -8)), '') FROM files";
+    let expected = fixture.node().execute(sql);
+    let index = fixture.delete_customers();
+    fixture.node().execute("DROP TABLE files");
+    fixture.run(&format!("restore tables files --before {index}"), 0);
+    assert_eq!(fixture.node().execute(sql), expected);
+}
+
+#[test]
+fn table_restore_that_breaks_a_view_needs_attention() {
+    let fixture = Fixture::start(1, &[]);
+    fixture.node().execute(SHOP);
+    let index = fixture.delete_customers();
+    fixture
+        .node()
+        .execute("ALTER TABLE customers ADD COLUMN email; CREATE VIEW emails AS SELECT email FROM customers");
+    for options in [" --dry-run", ""] {
+        let report = fixture.run(&format!("restore tables customers --before {index}{options}"), 3);
+        let warning = report["warnings"][0].as_str().unwrap();
+        assert!(warning.contains("no such column: email"), "{report}");
+    }
 }
 
 #[test]

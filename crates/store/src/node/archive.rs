@@ -44,7 +44,7 @@ use crate::node::Node;
 use crate::node::backup::{self, BackupSnapshot, Revision};
 use crate::node::timeline::RestoreSource;
 use crate::raft::codec;
-use crate::raft::state_machine::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, to_apply_entry};
+use crate::raft::state_machine::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, decode_apply_entry};
 
 /// The segment format version that this release writes, and the newest that it can read.
 pub const SEGMENT_FORMAT_VERSION: u32 = 1;
@@ -326,11 +326,10 @@ impl ArchivedEntry {
             term: self.term,
             index: self.index,
         };
-        let entry = codec::decode_entry(at, self.body.clone()).map_err(|source| Error::Io {
+        decode_apply_entry(at, self.body.clone()).map_err(|source| Error::Io {
             what: format!("could not decode archived entry {}", self.index),
             source,
-        })?;
-        Ok(to_apply_entry(&entry))
+        })
     }
 
     /// Returns whether the entry is a `/boot` import. A running node calls this for every entry that it archives, so
@@ -354,6 +353,8 @@ pub struct EntryDescription {
     pub text: String,
     /// Whether the entry replaces the database with a file that is not in the log (`/boot`).
     pub is_boot: bool,
+    /// Whether the entry executes a SQL dump, whose statements are not in `text`.
+    pub is_sql_dump: bool,
     /// Whether the entry or any of its statements returned an error. Other statements may still have taken effect.
     pub has_error: bool,
 }
@@ -373,6 +374,7 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
                 LoadFormat::Cancel => return EntryDescription::default(),
                 LoadFormat::File => "(a SQLite file replaced the database)",
                 LoadFormat::Sql => "(a SQL dump was loaded)",
+                LoadFormat::Tables => "(tables were restored)",
                 LoadFormat::Boot => "(a SQLite file replaced the database through /boot)",
                 LoadFormat::Restore => "(the cluster was restored from a backup)",
             };
@@ -399,6 +401,7 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
         time_us: Some(time_us),
         text,
         is_boot: is_boot(entry),
+        is_sql_dump: matches!(entry.action(), Some(CommandAction::Load(load)) if load.form() == LoadFormat::Sql),
         has_error: matches!(&entry.body, EntryBody::Command(command) if command.has_error),
     }
 }

@@ -29,7 +29,7 @@ use crate::error::Error;
 use crate::history::{Lineage, Point};
 use crate::metrics::jobs::{Job, JobKind, JobPhase};
 use crate::node::Node;
-use crate::raft::{codec, membership};
+use crate::raft::ClusterMembership;
 
 /// Maximum chunk size for a backup in SQLite file format. Chunks are large because each chunk costs a few thread
 /// switches regardless of its size. Memory use stays low because only a few chunks exist at a time.
@@ -443,8 +443,8 @@ impl Revision {
     }
 
     fn new(state: AppliedState<'_>, generation: u64) -> Self {
-        let stored = codec::decode_stored_membership(state.membership).unwrap_or_default();
-        let cluster_id = membership::cluster_id(stored.membership());
+        let stored = ClusterMembership::decode(state.membership).unwrap_or_default();
+        let cluster_id = stored.cluster_id();
         let mut id = String::with_capacity(50);
         // Writing to a string cannot fail.
         let _ = write!(id, "{cluster_id:016x}-{:016x}-{:016x}", state.effect, state.clock_us);

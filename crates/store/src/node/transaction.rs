@@ -40,11 +40,12 @@ use sqlite::{CONFLICT_CODE, Fork, ForkError, ForkHandle, ForkOptions, ForkStatem
 use tokio::time::Instant;
 
 use crate::error::{Error, WriteOutcome};
+use crate::member::Leadership;
 use crate::node::maintenance::wait_for_transaction_pause;
 use crate::node::proposal_queue::{ActiveWrite, Completion, WriteOptions};
 use crate::node::write_lock::{RunningRequest, WriteLockGuard, busy_deadline};
 use crate::node::{Node, ReadRequest};
-use crate::raft::proposal::{COMMAND_BYTES_MAX, position};
+use crate::raft::proposal::COMMAND_BYTES_MAX;
 
 // Reasons why a transaction has ended. Each follows "transaction aborted: " in the error message.
 const REQUEST_CANCELED_REASON: &str = "a request in the transaction was canceled";
@@ -169,7 +170,7 @@ impl Node {
         Box::pin(async move {
             self.check_quarantine()?;
             if matches!(mode, TransactionMode::Write | TransactionMode::Deferred) {
-                self.inner.raft_node.ensure_elected()?;
+                self.inner.raft_node.require_leadership(Leadership::Elected)?;
             }
             let mut transaction = InteractiveTransaction {
                 node: self.clone(),
@@ -185,6 +186,8 @@ impl Node {
             };
             if mode == TransactionMode::Write {
                 transaction.acquire_write_lock(Instant::now() + timeout).await?;
+                // Leadership may have moved during the wait, and only the leader's lock excludes other writers.
+                self.inner.raft_node.require_leadership(Leadership::Elected)?;
             }
             Ok(transaction)
         })
@@ -237,19 +240,6 @@ impl Node {
     /// Returns the maximum number of open transactions on this node.
     pub fn transactions_max(&self) -> usize {
         self.inner.config.transactions.open_max
-    }
-
-    /// Returns the current term if this node is the leader and has applied an entry from that term. Its database then
-    /// contains every acknowledged write, unless a newer leader exists that this node does not know about.
-    fn caught_up_leader_term(&self) -> Option<u64> {
-        let last_applied = self.inner.raft_node.with_metrics(|metrics| {
-            let last = position(metrics.last_applied.as_ref()?);
-            (self.inner.raft_node.is_elected(metrics) && last.term == metrics.current_term).then_some(last)
-        })?;
-        // During a quarantine and a resync, the database lags behind what Raft considers applied.
-        // It also lags while Raft has committed only part of a pending commit, which is harmless.
-        let last_pending = self.inner.executor.publisher.last_pending_index();
-        (self.applied().max(last_pending.unwrap_or(0)) >= last_applied.index).then_some(last_applied.term)
     }
 
     async fn open_fork(&self, options: ForkOptions) -> Result<Fork, Error> {
@@ -361,9 +351,9 @@ impl InteractiveTransaction {
     ///
     /// # Errors
     ///
-    /// [`Error::TransactionAborted`], [`Error::TransactionConflict`] and [`Error::TransactionBusy`] end the
-    /// transaction. The first call can also return any error of a linearizable read. Such an error does not end the
-    /// transaction, so the call can be retried.
+    /// [`Error::TransactionAborted`], [`Error::TransactionLost`], [`Error::TransactionConflict`] and
+    /// [`Error::TransactionBusy`] end the transaction. The first call can also return any error of a linearizable read.
+    /// Such an error does not end the transaction, so the call can be retried.
     pub fn run(
         &mut self,
         statements: Vec<Statement>,
@@ -461,7 +451,10 @@ impl InteractiveTransaction {
         let mut statements: Vec<_> = statements.into_iter().map(stamp).collect();
         let started_at = Instant::now();
         let (mut state, mut results) = match state.run_inline(&mut statements) {
-            Some(result) => (state, vec![result.map_err(|reason| self.end_with_reason(&reason))?]),
+            Some(result) => (
+                state,
+                vec![result.map_err(|reason| self.end_after_fork_error(&reason))?],
+            ),
             None => {
                 let fork = state.fork.handle();
                 let work = move || state.run_all(statements).map(|results| (state, results));
@@ -500,7 +493,11 @@ impl InteractiveTransaction {
         let phase = mem::replace(&mut self.phase, Phase::Ended(REQUEST_CANCELED_REASON.to_owned()));
         let deadline = Instant::now() + timeout;
         while let Some(index) = fork.unpublished_read_index() {
-            if fork.is_discarded() || !self.node.is_active_leader() || Instant::now() >= deadline {
+            if fork.is_discarded() || !self.node.is_leader(Leadership::Active) {
+                self.head_fork = None;
+                return Err(self.end_as_lost(UNREPLICATED_REASON));
+            }
+            if Instant::now() >= deadline {
                 self.head_fork = None;
                 return Err(self.end_with_reason(UNREPLICATED_REASON));
             }
@@ -543,7 +540,7 @@ impl InteractiveTransaction {
     async fn acquire_write_lock(&mut self, deadline: Instant) -> Result<(), Error> {
         self.mode = TransactionMode::Write;
         let inner = &self.node.inner;
-        if inner.config.transactions.uses_write_lock && self.node.is_active_leader() {
+        if inner.config.transactions.uses_write_lock && self.node.is_leader(Leadership::Active) {
             let deadline = busy_deadline(self.busy_timeout_ms, deadline).unwrap_or(deadline);
             self.lock_guard = inner.write_lock.acquire(deadline).await;
             if self.lock_guard.is_none() {
@@ -571,7 +568,7 @@ impl InteractiveTransaction {
         // openraft can append and commit an entry between two updates of its metrics.
         let log_end = inner.log.status().last.map_or(0, |last| last.index);
         let mut unconfirmed_term = if options.starts_at_head {
-            self.node.caught_up_leader_term()
+            inner.raft_node.leader_term(Leadership::Current)
         } else {
             None
         };
@@ -686,7 +683,23 @@ impl InteractiveTransaction {
             return Err(self.end_with_reason(&Error::WriteTimeout.to_string()));
         };
         cancel.0 = None;
-        executed?.map_err(|reason| self.end_with_reason(&reason))
+        executed?.map_err(|reason| self.end_after_fork_error(&reason))
+    }
+
+    /// Ends the transaction after its fork could not run a statement.
+    fn end_after_fork_error(&mut self, reason: &str) -> Error {
+        // The unpublished entries that a fork includes are discarded when this node loses leadership.
+        if self.head_fork.as_ref().is_some_and(ForkHandle::is_discarded) {
+            self.end_as_lost(reason)
+        } else {
+            self.end_with_reason(reason)
+        }
+    }
+
+    /// Ends the transaction because this node has lost leadership, and returns an error with the reason.
+    fn end_as_lost(&mut self, reason: &str) -> Error {
+        self.phase = Phase::Ended(reason.to_owned());
+        Error::TransactionLost(reason.to_owned())
     }
 
     /// Ends the transaction and returns an error with the reason.
@@ -763,7 +776,7 @@ impl InteractiveTransaction {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::TransactionAborted`] if the data that the transaction read may have been out of date. The
+    /// Returns [`Error::TransactionLost`] if the data that the transaction read may have been out of date. The
     /// transaction is rolled back regardless.
     pub fn rollback(mut self, timeout: Duration) -> BoxFuture<'static, Result<(), Error>> {
         Box::pin(async move {
@@ -790,11 +803,11 @@ impl InteractiveTransaction {
             .confirm_read(ReadRequest::new(ReadLevel::Linearizable, timeout))
             .await;
         let raft_node = &self.node.inner.raft_node;
-        let term = raft_node.with_metrics(|metrics| raft_node.is_elected(metrics).then_some(metrics.current_term));
+        let term = raft_node.leader_term(Leadership::Elected);
         if confirmed.is_ok() && term == unconfirmed_term {
             Ok(())
         } else {
-            Err(self.end_with_reason(UNCONFIRMED_REASON))
+            Err(self.end_as_lost(UNCONFIRMED_REASON))
         }
     }
 

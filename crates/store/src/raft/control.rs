@@ -36,12 +36,13 @@ use crate::raft::messages::{
 };
 use crate::raft::proposal::{AppendRequest, Proposal};
 use crate::raft::{RaftNode, snapshot};
+use crate::state::TransferKind;
 
 /// Maximum number of requests from one control stream that are handled concurrently.
 const CONCURRENT_REQUESTS_MAX: usize = 64;
 
 /// Interval for polling a peer until it has applied an entry.
-const APPLY_POLL_INTERVAL: Duration = Duration::from_millis(20);
+pub(super) const APPLY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Serves one incoming stream until it is closed.
 ///
@@ -201,7 +202,8 @@ async fn handle_transfer(raft_node: &RaftNode, message: TransferRequest) -> io::
         let term = message.from.map_or(0, |from| from.term);
         if term >= known.term {
             known.term = term;
-            known.is_manual = message.is_manual;
+            known.successor = message.to;
+            known.kind = message.kind();
             known.reason = message.reason.clone();
         }
     }
@@ -210,7 +212,7 @@ async fn handle_transfer(raft_node: &RaftNode, message: TransferRequest) -> io::
             "this node is in quarantine and cannot become the leader".to_owned(),
         ));
     }
-    if message.is_manual
+    if message.kind() == TransferKind::Manual
         && let Some(from) = message.from
     {
         raft_node.manually_ended_term.fetch_max(from.term, Ordering::Relaxed);
@@ -267,7 +269,7 @@ async fn serve_appends(raft_node: &Arc<RaftNode>, sender: u64, duplex: Duplex) -
     let respond = async {
         let mut responses = Box::pin(raft_node.raft().stream_append(requests));
         while let Some(result) = responses.next().await {
-            let response = messages::to_stream_response(&result.map_err(io::Error::other)?);
+            let response = AppendResponse::from(&result.map_err(io::Error::other)?);
             let sent = tx.send(messages::encode_frame(&response)).await;
             sent.map_err(|_| stream_closed_error())?;
         }
@@ -306,7 +308,8 @@ pub(crate) async fn fetch_health_reports(raft_node: &RaftNode, peers: &[Peer]) -
     join_all(requests).await.into_iter().flatten().collect()
 }
 
-async fn fetch_health_report(link: &PeerLink) -> io::Result<StateHashesResponse> {
+/// Fetches the health report of one peer, in its wire form.
+pub(super) async fn fetch_health_report(link: &PeerLink) -> io::Result<StateHashesResponse> {
     match link
         .call(ControlRequestKind::StateHashes(StateHashesRequest {}))
         .await?

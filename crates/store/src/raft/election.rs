@@ -24,18 +24,21 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use openraft::raft::VoteRequest;
+use openraft::errors::RaftError;
+use openraft::raft::{VoteRequest, VoteResponse};
 use protocol::Position;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
 use tracing::{debug, warn};
 
-use crate::member::Peer;
+use crate::member::{Leadership, Peer};
 use crate::raft::codec::VoteMessage;
 use crate::raft::log_storage::SavedVote;
 use crate::raft::messages::{self, ControlRequestKind, ControlResponseKind, VoteRequestMessage, VoteResponseMessage};
 use crate::raft::proposal::{TypeConfig, log_id};
-use crate::raft::{RaftMetrics, RaftNode, RaftStopped, ServerMetricsWatcher, heartbeats, membership};
+use crate::raft::{
+    ClusterMembership, RaftMetrics, RaftNode, RaftStopped, ServerMetricsWatcher, heartbeats, membership,
+};
 
 /// The candidate in a vote that only raises the term. No node has this identity.
 const NO_CANDIDATE: u64 = 0;
@@ -226,7 +229,7 @@ impl RaftNode {
 
     /// Returns whether this node is the leader, or its leader's lease is valid.
     fn has_live_leader(&self) -> bool {
-        self.with_metrics(|metrics| self.is_elected(metrics)) || self.lease_end() > Some(Instant::now())
+        self.is_leader(Leadership::Elected) || self.lease_end() > Some(Instant::now())
     }
 
     /// Returns when the election in which this node last voted should be over. The other nodes need up to three more
@@ -259,7 +262,7 @@ impl RaftNode {
                 committed: false,
             }),
             last_log: self.storage.last_position(),
-            transfer: false,
+            transfer_from: None,
         });
         let ask = |peer: Peer| {
             let link = self.links.link_to(&peer);
@@ -269,9 +272,10 @@ impl RaftNode {
         let mut responses: FuturesUnordered<_> = self.other_voters().into_iter().map(ask).collect();
         // Do not wait long for an unreachable voter, because a voter that has denied the pre-vote may soon grant it.
         let deadline = Instant::now() + self.timeouts.lease(2 * self.voter_latency());
+        let voters = ClusterMembership(metrics.membership_config.clone());
         let mut granted = BTreeSet::from([self.id.0]);
         let mut term = metrics.current_term;
-        while !membership::is_quorum(&metrics, |id| granted.contains(&id)) {
+        while !voters.is_quorum(|id| granted.contains(&id)) {
             match timeout_at(deadline, responses.next()).await.ok()?? {
                 (voter, Ok(ControlResponseKind::Vote(response))) if response.granted => {
                     self.check_term(response.vote.as_ref()).ok()?;
@@ -315,18 +319,16 @@ impl RaftNode {
 
     /// Responds to a vote request. While there is a live leader, only the successor that it has chosen can get a vote.
     pub(super) async fn handle_vote(&self, message: VoteRequestMessage) -> io::Result<VoteResponseMessage> {
-        let mut request = VoteRequest::<TypeConfig>::try_from(message)?;
-        if !request.leadership_transfer && self.has_live_leader() {
+        let request = VoteRequest::<TypeConfig>::try_from(message)?;
+        if request.leadership_transfer_from.is_none() && self.has_live_leader() {
             return Ok(VoteResponseMessage {
                 vote: Some(self.with_metrics(|metrics| VoteMessage::from(&metrics.vote))),
                 granted: false,
                 last_log: self.storage.last_position(),
             });
         }
-        // The flag makes openraft ignore its own lease, which never expires.
-        request.leadership_transfer = true;
         let term = request.vote.leader_id.term;
-        let response = self.raft().vote(request).await.map_err(io::Error::other)?;
+        let response = self.vote_despite_lease(request).await.map_err(io::Error::other)?;
         if response.vote_granted {
             self.log_check.record_vote(term);
         }
@@ -342,8 +344,21 @@ impl RaftNode {
             committed: false,
         };
         // Claim a log that is newer than any log from an earlier term.
-        let mut request = VoteRequest::new(vote.into(), Some(log_id(Position { term, index: 0 })));
-        request.leadership_transfer = true;
-        self.raft().vote(request).await.map(drop).map_err(|_| RaftStopped)
+        let request = VoteRequest::new(vote.into(), Some(log_id(Position { term, index: 0 })));
+        self.vote_despite_lease(request)
+            .await
+            .map(drop)
+            .map_err(|_| RaftStopped)
+    }
+
+    /// Passes a vote request to openraft, whose own lease never expires. openraft ignores that lease only in an election
+    /// that its current leader has authorized, so the request names that leader.
+    async fn vote_despite_lease(
+        &self,
+        mut request: VoteRequest<TypeConfig>,
+    ) -> Result<VoteResponse<TypeConfig>, RaftError<TypeConfig>> {
+        let current_vote = self.raft().with_raft_state(|state| *state.vote_ref()).await?;
+        request.leadership_transfer_from = Some(current_vote);
+        self.raft().vote(request).await
     }
 }

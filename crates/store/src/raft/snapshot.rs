@@ -35,14 +35,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use net::{Channel, Duplex};
-use openraft::raft::AppendEntriesResponse;
 use protocol::Position;
 use sqlite::{DatabaseReceiver, PendingGeneration, StreamSummary};
 use tracing::{info, warn};
 
 use crate::database::Databases;
 use crate::error::{Error, error_chain};
-use crate::member::{NodeId, Peer};
+use crate::member::{Leadership, NodeId, Peer};
 use crate::metrics::jobs::{Job, JobKind, JobPhase};
 use crate::raft::codec::{self, VoteMessage};
 use crate::raft::messages::{self, BulkFrameKind, ResyncRequest, SnapshotHeader};
@@ -62,7 +61,7 @@ pub(crate) enum SnapshotData {
     Received(PendingGeneration),
 }
 
-pub(crate) type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotData>;
+pub(super) type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotData>;
 
 /// Converts snapshot data to a generation that can be installed, copying the database if it is local.
 pub(crate) fn into_generation(data: SnapshotData, databases: &Databases) -> Result<PendingGeneration, Error> {
@@ -170,10 +169,7 @@ async fn has_entry(raft_node: &RaftNode, vote: Vote, last: Position) -> io::Resu
         leader_commit: None,
     };
     let response = raft_node.raft().append_entries(request).await;
-    Ok(matches!(
-        response.map_err(io::Error::other)?,
-        AppendEntriesResponse::Success
-    ))
+    Ok(response.map_err(io::Error::other)?.is_ok())
 }
 
 /// Truncates the local log if its last entry conflicts with a snapshot that ends at `last`. `vote` belongs to the
@@ -315,7 +311,7 @@ fn check_resync_source(raft_node: &RaftNode, request: ResyncRequest) -> io::Resu
     if raft_node.health.is_quarantined() {
         return Err(io::Error::other("the source node is also in quarantine"));
     }
-    if !raft_node.is_active_leader() {
+    if !raft_node.is_leader(Leadership::Active) {
         return Err(io::Error::other("the source node is not the leader"));
     }
     let applied = *raft_node.state.applied.borrow();

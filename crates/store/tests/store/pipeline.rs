@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement, StatementResult, WriteReply};
+use store::member::Leadership;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 use store::{Error, Node};
 use tokio::task::JoinHandle;
@@ -149,7 +150,7 @@ async fn write_that_a_failover_loses_is_never_visible() {
     let lost = start_write(&old, "UPDATE t SET n='lost' WHERE id=1").await;
     let mut transaction = begin_immediate(&old).await;
     let seen = run(&mut transaction, "SELECT n FROM t WHERE id=1").await;
-    assert!(matches!(seen, Err(Error::TransactionAborted(_))), "{seen:?}");
+    assert!(matches!(seen, Err(Error::TransactionLost(_))), "{seen:?}");
     let read = async || {
         query(&old, "SELECT n FROM t WHERE id=1", ReadLevel::None)
             .await
@@ -157,7 +158,7 @@ async fn write_that_a_failover_loses_is_never_visible() {
     };
     assert_eq!(read().await, ["10"]);
 
-    let is_successor = |node: &&Node| node.is_active_leader() && node.peer() != old.peer();
+    let is_successor = |node: &&Node| node.is_leader(Leadership::Active) && node.peer() != old.peer();
     let new = wait_for("a new leader", || cluster.nodes.iter().find(is_successor)).await;
     let last = execute_ok(new, &["UPDATE t SET n=n+1 WHERE id=1"]).await;
     partition(&cluster, &[]);

@@ -10,10 +10,11 @@ from django.db.backends.sqlite3 import base as sqlite
 from django.utils.asyncio import async_unsafe
 
 import quorlite
-from quorlite.django._options import make_driver_options
+from quorlite.django._options import make_driver_options, make_url
 from quorlite.django.client import DatabaseClient
 from quorlite.django.creation import DatabaseCreation, check_not_testing
 from quorlite.django.features import DatabaseFeatures
+from quorlite.django.introspection import DatabaseIntrospection
 from quorlite.django.operations import DatabaseOperations
 
 _TRANSACTION_MODES = ("DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT")
@@ -28,15 +29,11 @@ class DatabaseWrapper(sqlite.DatabaseWrapper):
     client_class = DatabaseClient  # type: ignore[assignment]
     creation_class = DatabaseCreation  # type: ignore[assignment]
     features_class = DatabaseFeatures
+    introspection_class = DatabaseIntrospection
     ops_class = DatabaseOperations
 
     def get_connection_params(self) -> dict[str, Any]:
         settings = self.settings_dict
-        if settings["HOST"] or settings["PORT"] or not str(settings["NAME"]).startswith(("http://", "https://")):
-            raise ImproperlyConfigured(
-                f"settings.DATABASES[{self.alias!r}] is improperly configured. Set NAME to the URL of the cluster, "
-                "such as 'http://db1:4001,db2:4001', and leave HOST and PORT empty."
-            )
         self.transaction_mode = (settings["OPTIONS"].get("transaction_mode", "IMMEDIATE") or "DEFERRED").upper()
         if self.transaction_mode not in _TRANSACTION_MODES:
             raise ImproperlyConfigured(
@@ -44,7 +41,7 @@ class DatabaseWrapper(sqlite.DatabaseWrapper):
                 f"{', '.join(_TRANSACTION_MODES)}."
             )
         detect_types = quorlite.PARSE_DECLTYPES | quorlite.PARSE_COLNAMES
-        return {"url": settings["NAME"], "detect_types": detect_types, **make_driver_options(settings)}
+        return {"url": make_url(settings), "detect_types": detect_types, **make_driver_options(settings)}
 
     @async_unsafe
     def get_new_connection(self, conn_params: dict[str, Any]) -> quorlite.Connection:

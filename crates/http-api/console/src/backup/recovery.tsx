@@ -1,7 +1,7 @@
 // Point-in-time recovery: search the log archive, download an earlier state of the database, or restore tables.
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { fetchJson, NetworkError, readLines, sendRequest } from "../api/request";
+import { apiUrl, fetchJson, NetworkError, readLines, sendRequest } from "../api/request";
 import { hasPermission } from "../cluster/state";
 import { readSchema, schema } from "../data/schema";
 import { formatBytes, formatCount, formatTimestamp, pluralize } from "../format";
@@ -22,6 +22,8 @@ interface Listing {
   entries: Entry[];
   /** There are older matching entries. */
   has_more: boolean;
+  /** The parts of the range that could not be searched. */
+  gaps: { message: string }[];
 }
 
 /** An earlier state of the database. `at` is either the index of the last entry to include or a timestamp. */
@@ -46,6 +48,7 @@ interface RestorePlan {
   foreign_key_violations: { table: string; parent: string; rows: number }[];
   child_tables: TableChange[];
   warnings: string[];
+  notes: string[];
 }
 
 /** A line of that endpoint's response. */
@@ -128,6 +131,9 @@ function PlanSummary({ plan, addTable }: { plan: RestorePlan; addTable: (name: s
       {plan.warnings.map((warning) => (
         <p class="warn">Warning: {warning}</p>
       ))}
+      {plan.notes.map((note) => (
+        <p class="soft">Note: {note}</p>
+      ))}
       {plan.child_tables.map((child) => (
         <p>
           Child table {child.name} may need a restore too: {pluralize(child.rows_inserted, "row")} missing, {formatCount(child.rows_updated)} changed.
@@ -194,7 +200,7 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
     <section class="restore-point" aria-label="Restore point">
       <h3>The database {restorePoint.description}</h3>
       <p>
-        <a class="button" href={`/db/backup?at=${encodeURIComponent(restorePoint.at)}`} download="before.sqlite3">
+        <a class="button" href={apiUrl(`/db/backup?at=${encodeURIComponent(restorePoint.at)}`)} download="before.sqlite3">
           Download database
         </a>
         <span class="soft">or restore tables:</span>
@@ -277,6 +283,9 @@ export function PointInTimeRecovery() {
       )}
       {!listing && !error && <p class="soft delayed">Loading…</p>}
       {listing && entries.length === 0 && <p class="soft">No matching statements in that hour.</p>}
+      {listing?.gaps.map(({ message }) => (
+        <p class="warn">Warning: {message}</p>
+      ))}
       {entries.length > 1 && <Timeline entries={entries} restorePoint={restorePoint} setRestorePoint={selectPoint} />}
       {entries.length > 0 && (
         <ol class="entries" tabIndex={0} aria-label="Log entries, newest first">

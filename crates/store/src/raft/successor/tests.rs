@@ -1,0 +1,114 @@
+//! Tests for choosing the successor of a leader.
+
+use super::*;
+use crate::member::NodeId;
+
+const PRIORITY: TransferReason = TransferReason::Priority { own_priority: 0 };
+
+fn healthy_voter(name: &str, priority: i64) -> Candidate {
+    Candidate {
+        peer: Peer {
+            id: NodeId(1),
+            name: name.to_owned(),
+            address: String::new(),
+        },
+        fitness: Fitness {
+            priority,
+            is_healthy: true,
+            healthy_for_ms: 60_000,
+            has_disk_headroom: true,
+            reaches_quorum: true,
+            ..Fitness::default()
+        },
+        is_reachable: true,
+        is_quarantined: false,
+        is_blocked: false,
+        is_known_intact: true,
+        has_committed_entries: true,
+        progress: ApplyProgress::UpToDate,
+    }
+}
+
+/// Returns the successor of a leader with priority 0, given a healthy voter `b` with priority -1, and a voter `c` with
+/// priority 5 that `change` has modified.
+fn successor(reason: TransferReason, change: impl Fn(&mut Candidate)) -> Option<String> {
+    let mut voters = [healthy_voter("b", -1), healthy_voter("c", 5)];
+    change(&mut voters[1]);
+    choose_successor(reason, &voters).map(|voter| voter.peer.name.clone())
+}
+
+#[test]
+fn priority_counts_only_after_a_healthy_minute() {
+    assert_eq!(successor(PRIORITY, |_| {}).as_deref(), Some("c"));
+    assert_eq!(successor(PRIORITY, |c| c.fitness.healthy_for_ms = 59_000), None);
+    assert_eq!(successor(PRIORITY, |c| c.fitness.priority = 0), None);
+    assert_eq!(successor(PRIORITY, |c| c.is_reachable = false), None);
+}
+
+#[test]
+fn health_outranks_priority() {
+    let full = TransferReason::Problem(Problem::DiskFull);
+    assert_eq!(successor(full, |c| c.fitness.healthy_for_ms = 0).as_deref(), Some("c"));
+    assert_eq!(successor(full, |c| c.fitness.is_healthy = false).as_deref(), Some("b"));
+    assert_eq!(
+        successor(full, |c| c.has_committed_entries = false).as_deref(),
+        Some("b")
+    );
+    assert_eq!(
+        successor(full, |c| c.fitness.has_disk_headroom = false).as_deref(),
+        Some("b")
+    );
+}
+
+#[test]
+fn optional_transfer_needs_a_voter_that_is_up_to_date_and_reaches_a_quorum() {
+    assert_eq!(
+        successor(PRIORITY, |c| c.progress = ApplyProgress::Behind { applied: 9 }),
+        None
+    );
+    assert_eq!(successor(PRIORITY, |c| c.fitness.reaches_quorum = false), None);
+}
+
+#[test]
+fn necessary_transfer_takes_the_voter_that_lags_least() {
+    let mut voters = [healthy_voter("b", -1), healthy_voter("c", 5)];
+    voters[1].progress = ApplyProgress::Behind { applied: 8 };
+    for progress in [ApplyProgress::UpToDate, ApplyProgress::Behind { applied: 9 }] {
+        voters[0].progress = progress;
+        for reason in [TransferReason::Shutdown, TransferReason::Problem(Problem::DiskFull)] {
+            let chosen = choose_successor(reason, &voters).map(|voter| voter.peer.name.as_str());
+            assert_eq!(chosen, Some("b"), "{reason:?} with {progress:?}");
+        }
+    }
+}
+
+#[test]
+fn quarantined_leader_prefers_an_intact_copy() {
+    let quarantined = TransferReason::Problem(Problem::Quarantined);
+    assert_eq!(
+        successor(quarantined, |c| c.is_known_intact = false).as_deref(),
+        Some("b")
+    );
+    assert_eq!(successor(PRIORITY, |c| c.is_known_intact = false).as_deref(), Some("c"));
+}
+
+#[test]
+fn only_a_leader_that_cannot_apply_gives_way_to_an_unhealthy_voter() {
+    let mut voter = healthy_voter("b", 0);
+    voter.fitness.is_healthy = false;
+    let voters = [voter];
+    for (problem, gives_way) in [
+        (Problem::Quarantined, true),
+        (Problem::Blocked, true),
+        (Problem::DiskStalled, false),
+        (Problem::ApplyPaused, false),
+        (Problem::DiskFull, false),
+        (Problem::ReplicationStalled, false),
+    ] {
+        assert_eq!(
+            choose_successor(TransferReason::Problem(problem), &voters).is_some(),
+            gives_way,
+            "{problem:?}"
+        );
+    }
+}
