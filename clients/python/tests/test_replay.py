@@ -30,6 +30,27 @@ def test_implicit_transaction_is_replayed(connect_any, proxy, observer):
     assert list_numbers(observer) == list(range(601))
 
 
+@pytest.mark.parametrize(("begin", "commit"), [("BEGIN", "COMMIT"), ("SAVEPOINT s", "RELEASE s")])
+def test_failed_commit_is_not_replayed(connect, proxy, observer, monkeypatch, begin, commit):
+    observer.execute("CREATE TABLE child (n REFERENCES t (n) DEFERRABLE INITIALLY DEFERRED)")
+    db = connect(proxy.url, autocommit=True)
+    db.execute(begin)
+    db.execute("INSERT INTO child VALUES (1)")
+    with pytest.raises(quorlite.IntegrityError):
+        db.execute(commit)
+    replay = db._session._replay
+
+    def replay_after_another_write(journal):
+        observer.execute("INSERT INTO t VALUES (1)")
+        return replay(journal)
+
+    monkeypatch.setattr(db._session, "_replay", replay_after_another_write)
+    with pytest.raises(quorlite.RetryTransactionError):
+        lose_transaction(db, proxy)
+    db.rollback()
+    assert observer.execute("SELECT * FROM child").fetchall() == []
+
+
 def test_large_result_is_compared_to_its_end(connect, proxy, observer):
     db = connect(proxy.url, autocommit=False)
     sql = f"SELECT *, iif(n = 10000, (SELECT count(*) FROM t), 0) FROM ({NUMBERS})"

@@ -7,7 +7,7 @@ Invariants:
 * `commit` returns only if the transaction has committed. `rollback` always ends the transaction.
 * A request that is interrupted does not leave a transaction holding the write lock.
 * A transaction whose node was lost is replayed at most once, and continues only if the application cannot tell the
-  difference. See `_journal`.
+  difference. The replayed statements never commit. See `_journal`.
 """
 
 import contextlib
@@ -363,6 +363,11 @@ class Session:
             if not (yield from self._replay(journal)):
                 _log.info("could not replay a lost transaction with the same results")
                 raise
+        except sqlite3.Error:
+            # A COMMIT that has failed, e.g. on a deferred foreign key, could succeed in a replay.
+            if batch.kind is BatchKind.MAY_COMMIT:
+                self._journal = None
+            raise
         finally:
             if self._state is not _State.OPEN:
                 self._journal = None
@@ -398,7 +403,7 @@ class Session:
                 result = yield from self._send_query(Batch(original.steps, original.kind, fingerprint=fingerprint))
                 yield from result.skip_rows()
             else:
-                # The original did not commit, even if it was a RELEASE, because the transaction stayed open.
+                # A RELEASE in the journal has succeeded without committing, so its savepoint is an inner one.
                 yield from self._send_batch(Batch(original.steps, BatchKind.UNCOMMITTED, fingerprint=fingerprint))
         return self._state is _State.OPEN and fingerprint.matches(original.fingerprint)
 
