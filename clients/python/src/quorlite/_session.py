@@ -377,7 +377,9 @@ class Session:
 
     def _replay(self, journal: Journal) -> Operation[bool]:
         """Runs all but the last batch of `journal` in a new transaction. Rolls it back unless all results match."""
+        # If the replay fails, the session continues from here, with the PRAGMAs that the transaction has set.
         lost_state = self._state
+        lost_session = self._baton, self._idle_baton, self.last_insert_rowid
         self._idle_baton = journal.baton
         self._forget_transaction()
         try:
@@ -385,12 +387,15 @@ class Session:
                 if not (yield from self._repeat(batch)):
                     yield from self.rollback()
                     self._state = lost_state
+                    self._baton, self._idle_baton, self.last_insert_rowid = lost_session
                     return False
         except BaseException:
             # Without an open transaction, a later commit() would report success.
             was_open, self._state = self._state is _State.OPEN, _State.ABORTED
+            replay_baton = self._baton
+            self._baton, self._idle_baton, self.last_insert_rowid = lost_session
             if was_open:
-                yield Spawn(_roll_back_in_background(self._client.pool, self._baton))
+                yield Spawn(_roll_back_in_background(self._client.pool, replay_baton))
             raise
         return True
 
