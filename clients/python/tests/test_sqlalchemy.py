@@ -145,6 +145,33 @@ def test_run_transaction_retries_a_conflict(sessions):
     assert read_values(sessions) == [11, 0]
 
 
+@pytest.mark.parametrize("lock", [False, True])
+def test_run_transaction_rejects_autocommit(engine, sessions, lock):
+    def add_counter(session):
+        session.add(Counter(id=3))
+
+    autocommit = engine.execution_options(isolation_level="AUTOCOMMIT")
+    with pytest.raises(exc.InvalidRequestError, match="AUTOCOMMIT"):
+        run_transaction(sessionmaker(autocommit), add_counter, lock=lock)
+    assert read_values(sessions) == [0, 0]
+    run_transaction(sessions, add_counter, lock=lock)
+    assert read_values(sessions) == [0, 0, 0]
+
+
+@pytest.mark.parametrize("lock", [False, True])
+def test_run_async_transaction_rejects_autocommit(url, sessions, lock):
+    async def add_counter(session):
+        session.add(Counter(id=3))
+
+    async def main():
+        engine = create_async_engine(url, isolation_level="AUTOCOMMIT", poolclass=NullPool)
+        await run_async_transaction(async_sessionmaker(engine), add_counter, lock=lock)
+
+    with pytest.raises(exc.InvalidRequestError, match="AUTOCOMMIT"):
+        asyncio.run(main())
+    assert read_values(sessions) == [0, 0]
+
+
 def test_savepoint_as_the_first_statement_does_not_commit(sessions):
     with sessions() as session:
         with session.begin_nested():

@@ -38,7 +38,7 @@ def run_transaction(
     a new session, up to `attempts` times in total. `work` must not commit.
 
     The transaction is serializable, also at the default isolation level. It takes the write lock at its start, which
-    avoids conflicts. Pass `lock=False` if `work` only reads.
+    avoids conflicts. Pass `lock=False` if `work` only reads. Raises `InvalidRequestError` at the level `AUTOCOMMIT`.
     """
 
     def run_once() -> T:
@@ -60,11 +60,13 @@ async def run_async_transaction(
     """Like `run_transaction`, for an `async_sessionmaker` and a coroutine function."""
 
     async def run_once() -> T:
-        async with make_session() as session, session.begin():
+        async with make_session() as session:
+            # The commit flushes the session, which may be the first use of a connection.
             with _serializable(session.sync_session):
-                if lock:
-                    await session.execute(_WRITE_LOCK)
-                return await work(session)
+                async with session.begin():
+                    if lock:
+                        await session.execute(_WRITE_LOCK)
+                    return await work(session)
 
     return await retry_async(run_once, attempts)
 
@@ -74,8 +76,14 @@ def _serializable(session: Session) -> Iterator[None]:
     """Makes the first query on each connection of `session` begin a transaction."""
 
     def isolate(_session: Session, _transaction: SessionTransaction, connection: Connection) -> None:
-        if isinstance(connection.dialect, QuorliteDialect):
-            connection.connection._session.begins_on_next_query = True
+        if not isinstance(connection.dialect, QuorliteDialect):
+            return
+        if connection.connection._session.autocommit is True:
+            raise exc.InvalidRequestError(
+                "cannot run a transaction at the isolation level AUTOCOMMIT; "
+                "bind the session to an engine with another isolation level"
+            )
+        connection.connection._session.begins_on_next_query = True
 
     event.listen(session, "after_begin", isolate)
     try:
