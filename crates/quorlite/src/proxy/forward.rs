@@ -144,6 +144,9 @@ impl Forwarder {
             }
             let host = self.nodes.current_host();
             let (failure, response) = match self.attempt(&host, request, &mut retry).await {
+                Ok(response) if retry.may_have_taken_effect() && !describes_earlier_attempts(&response) => {
+                    return rejected_resend_response(&host, response.status());
+                }
                 Ok(response) => return response,
                 Err(failed) => failed,
             };
@@ -386,6 +389,15 @@ fn find_retryable_failure(request: &PendingRequest, response: &Response<NodeBody
     }
 }
 
+/// Returns whether the final response to a resend is also the outcome of the earlier attempts. A rejection, such as
+/// status 401 or a gateway's 429, applies only to the resend.
+fn describes_earlier_attempts(response: &Response<NodeBody>) -> bool {
+    match response.status() {
+        StatusCode::CONFLICT | StatusCode::UNPROCESSABLE_ENTITY => response.headers().contains_key(VERSION_HEADER),
+        status => status.is_success(),
+    }
+}
+
 fn into_body(chunks: impl Stream<Item = io::Result<Bytes>> + Send + 'static) -> ProxyBody {
     StreamBody::new(chunks.map_ok(Frame::data)).boxed_unsync()
 }
@@ -407,6 +419,16 @@ fn gateway_error_response(host: &str, response: &Response<NodeBody>) -> Response
     let status = response.status().as_u16();
     let text =
         format!("the gateway at {host} responded with status {status}: the request may or may not have taken effect\n");
+    text_response(StatusCode::BAD_GATEWAY, &text)
+}
+
+/// Replaces the rejection of a resend, because the client would take it to mean that the request had no effect.
+fn rejected_resend_response(host: &str, status: StatusCode) -> Response<NodeBody> {
+    let status = status.as_u16();
+    let text = format!(
+        "a response was lost, and {host} rejected the resend with status {status}: the request may or may not have \
+         taken effect\n"
+    );
     text_response(StatusCode::BAD_GATEWAY, &text)
 }
 
