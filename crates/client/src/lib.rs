@@ -16,7 +16,10 @@ mod timeout;
 pub use crate::connection::Connection;
 pub use crate::hint::{CREDENTIALS_HINT, add_connection_hint};
 pub use crate::nodes::{MEMBERS_PATH, Member, NodePool, parse_members};
-pub use crate::retry::{AttemptFailure, Retry, RetryPolicy, TransportError, VERSION_HEADER, is_gateway_error};
+pub use crate::retry::{
+    ATTEMPT_HEADER, AttemptFailure, KEY_SINCE_HEADER, Retry, RetryPolicy, TransportError, VERSION_HEADER,
+    is_gateway_error,
+};
 pub use crate::settings::{
     ClientSettings, ClientTlsOptions, ConnectionTimeouts, Credentials, Endpoints, PORT_DEFAULT, Scheme, SettingsError,
     split_host_port,

@@ -16,14 +16,14 @@ use std::time::{Duration, Instant};
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
-use reqwest::header::AUTHORIZATION;
+use reqwest::header::{AUTHORIZATION, HeaderMap};
 use reqwest::{Method, RequestBuilder, Response, StatusCode, Url};
 use serde::Deserialize;
 use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 
 use crate::hint::{CREDENTIALS_HINT, add_connection_hint};
-use crate::retry::{VERSION_HEADER, is_gateway_error};
+use crate::retry::{ATTEMPT_HEADER, KEY_SINCE_HEADER, TransportError, VERSION_HEADER, is_gateway_error};
 use crate::settings::{ClientSettings, ConnectionTimeouts, SettingsError};
 use crate::timeout::AdaptiveTimeout;
 
@@ -52,6 +52,8 @@ const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 /// Delay between two refreshes of the cluster membership by [`NodePool::monitor`].
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(10);
+/// How long a log index is used for new idempotency keys. This is far below any practical retention period of keys.
+const KEY_SINCE_AGE_MAX: Duration = Duration::from_secs(5);
 
 const NO_KEYS_WARNING: &str = "could not confirm that the server is Quorlite, which is required to retry writes safely; a write whose \
      response is lost will not be retried";
@@ -183,6 +185,56 @@ impl NodePool {
     /// Returns whether the servers are known to support idempotency keys, which rqlite ignores.
     pub fn supports_idempotency_keys(&self) -> bool {
         self.nodes.borrow().is_quorlite
+    }
+
+    /// Returns the log index to send with a new idempotency key; see [`Self::refresh_key_since`]. If no node has provided
+    /// an index, returns 1, which precedes every write.
+    pub fn key_since(&self) -> u64 {
+        self.nodes.borrow().key_since.map_or(1, |since| since.index)
+    }
+
+    /// Remembers the [`KEY_SINCE_HEADER`] of a response, if it has one.
+    pub fn record_key_since(&self, headers: &HeaderMap) {
+        let value = headers.get(&KEY_SINCE_HEADER);
+        let Some(index) = value.and_then(|value| value.to_str().ok()?.parse().ok()) else {
+            return;
+        };
+        let received_at = Instant::now();
+        self.nodes.send_if_modified(|nodes| {
+            nodes.key_since = Some(KeySince { index, received_at });
+            false
+        });
+    }
+
+    /// Requests a log index from `host`, unless [`Self::key_since`] is recent. A resend cannot change its index, so an
+    /// outdated index would turn a lost response into an unknown outcome.
+    ///
+    /// Health checks normally keep the index recent, but only if the client has the permission for `/readyz`.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`TransportError::Connect`] if no node could be reached.
+    pub async fn refresh_key_since(&self, host: &str) -> Result<(), TransportError> {
+        let key_since = self.nodes.borrow().key_since;
+        if key_since.is_some_and(|since| since.received_at.elapsed() < KEY_SINCE_AGE_MAX) {
+            return Ok(());
+        }
+        let request = self.request(Method::GET, &self.url(host, "version"));
+        let sent = self.send(request.header(&ATTEMPT_HEADER, "first")).await;
+        let response = sent.map_err(|error| match TransportError::from(error) {
+            TransportError::ConnectionLost(reason) => TransportError::Connect(format!("{host}: {reason}")),
+            error @ TransportError::Connect(_) => error,
+        })?;
+        let status = response.status();
+        if is_gateway_error(status, response.headers()) {
+            return Err(TransportError::Connect(format!(
+                "{host}: a gateway responded with {status}"
+            )));
+        }
+        self.record_key_since(response.headers());
+        // Reading the body lets the next request reuse the connection.
+        let _ = response.bytes().await;
+        Ok(())
     }
 
     /// Checks whether the current node runs Quorlite. `/version` requires no permission, and rqlite does not have it.
@@ -431,9 +483,10 @@ impl NodePool {
         node.map_or(HEALTH_CHECK_TIMEOUT_MIN, |node| node.timeout.current())
     }
 
-    /// Requests `/readyz` from `host`, and records the latency of any response.
+    /// Requests `/readyz` from `host`, and records the latency of any response and the current node's log index.
     async fn probe_health(&self, host: &str, timeout: Duration) -> Health {
         let request = self.add_credentials(self.slow_http().get(self.url(host, "readyz")));
+        let request = request.header(&ATTEMPT_HEADER, "first");
         let started = Instant::now();
         let response = match request.timeout(timeout).send().await {
             Ok(response) => response,
@@ -451,6 +504,10 @@ impl NodePool {
             }
             false
         });
+        // Another node, or a node that is not ready, may be far behind the leader.
+        if response.status() == StatusCode::OK && host == self.current_host() {
+            self.record_key_since(response.headers());
+        }
         match response.status() {
             StatusCode::SERVICE_UNAVAILABLE => Health::Unready,
             status if is_gateway_error(status, response.headers()) => Health::Unready,
@@ -490,6 +547,13 @@ impl Node {
     }
 }
 
+/// A log index that a node has provided for new idempotency keys.
+#[derive(Clone, Copy)]
+struct KeySince {
+    index: u64,
+    received_at: Instant,
+}
+
 /// The nodes in failover order, and their health.
 pub(crate) struct NodeList {
     /// All known nodes, in failover order. The list is never empty.
@@ -502,6 +566,7 @@ pub(crate) struct NodeList {
     slow_hosts: HashMap<String, Instant>,
     /// Whether a node has identified itself as Quorlite.
     is_quorlite: bool,
+    key_since: Option<KeySince>,
     /// True once the first round of health checks and discovery has finished.
     is_initialized: bool,
 }
@@ -514,6 +579,7 @@ impl NodeList {
             voter_hosts: HashMap::new(),
             slow_hosts: HashMap::new(),
             is_quorlite: false,
+            key_since: None,
             is_initialized: false,
         }
     }

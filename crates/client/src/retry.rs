@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use common::{Backoff, root_cause};
 use reqwest::StatusCode;
-use reqwest::header::HeaderMap;
+use reqwest::header::{HeaderMap, HeaderName};
 
 use crate::hint::add_connection_hint;
 
@@ -33,6 +33,18 @@ const LOST_ATTEMPTS_MAX: u32 = 2;
 
 /// The header that distinguishes a node's response from a gateway's.
 pub const VERSION_HEADER: &str = "x-rqlite-version";
+/// The header that carries a log index from before the write was first sent. Nodes eventually evict old idempotency
+/// keys. If a node may have evicted keys that were stored after that index, it rejects the retry instead of possibly
+/// running the write twice. The response to a request with [`ATTEMPT_HEADER`] carries an index for later requests.
+pub static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-since");
+/// The header that describes the attempt to the node:
+///
+/// * `first`: no earlier attempt has had an effect.
+/// * `resend`: an earlier attempt may have had an effect, and the node may still execute the request.
+/// * `resolve`: the node must only report the outcome of an earlier attempt, without executing the request.
+///
+/// The header also prevents a follower from resending the request, so that the client can count all attempts.
+pub static ATTEMPT_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt");
 
 /// Returns whether a response is an error that a gateway, such as a load balancer, has generated. Such a response says
 /// nothing about a write. For example, Envoy responds with 503 if its connection breaks after the node has committed.

@@ -44,6 +44,8 @@ _BACKOFF_MAX_S = 0.2
 _NODE_FAILURE_BACKOFF_S = 0.1
 # After this many node failures, a request is not executed again, because it may be what crashes the nodes.
 NODE_FAILURES_MAX = 2
+# How long a log index is used for new writes. This is far below any practical retention period of keys.
+_INDEX_AGE_MAX_S = 5.0
 
 _UNAVAILABLE_STATUSES = (502, 503, 504)
 
@@ -218,9 +220,11 @@ class FailoverClient:
             yield from self._verify(node, timeout_s)
             if request.has_met_gateway_error:
                 yield from self._probe(node, timeout_s)
+            if request.may_commit and not request.may_have_run:
+                yield from self._refresh_index(node, timeout_s)
             response = yield from self._exchange(request, node, timeout_s)
             if _is_index_outdated(response):
-                # This is normal after a long idle period. The response has supplied a recent index.
+                # This is normal for a read after a long idle period. The response has supplied a recent index.
                 response = yield from self._exchange(request, node, timeout_s)
         except AttemptError:
             self.pool.fail_over_from(node)
@@ -241,11 +245,27 @@ class FailoverClient:
             request.may_have_run = had_run or not isinstance(error, ConnectError)
             request.node_failures += isinstance(error, ConnectionLostError)
             raise
-        if (index := response.headers.get(b"x-quorlite-key-since", b"")).isdigit():
-            self.pool.recent_index = int(index)
+        self._record_index(response)
         if _had_no_effect(response):
             request.may_have_run = had_run
         return response
+
+    def _record_index(self, response: Response) -> None:
+        if (index := response.headers.get(b"x-quorlite-key-since", b"")).isdigit():
+            self.pool.recent_index = int(index)
+            self.pool.index_received_at = time.monotonic()
+
+    def _refresh_index(self, node: Node, timeout_s: float) -> Operation[None]:
+        """Requests a log index, unless the pool's index is recent. Raises `AttemptError` if no node can be reached.
+
+        A resend cannot change its index, so an outdated index would turn a lost response into an unknown outcome.
+        """
+        if time.monotonic() - self.pool.index_received_at < _INDEX_AGE_MAX_S:
+            return
+        response = yield from self._get(node, timeout_s, "/version", "X-Quorlite-Attempt: first\r\n")
+        if response.status in _UNAVAILABLE_STATUSES and not response.is_from_node:
+            raise ConnectError(node, f"the gateway could not reach a node: {_describe(response)}")
+        self._record_index(response)
 
     def _handle_error_status(self, request: Request, node: Node, response: Response) -> Exception:
         """Prepares the next attempt and returns an `AttemptError`, or returns the final error."""
@@ -300,8 +320,8 @@ class FailoverClient:
             raise ConnectError(node, "the discovered node is starting, or belongs to another cluster")
         node.is_verified = True
 
-    def _get(self, node: Node, timeout_s: float, path: str) -> Operation[Response]:
-        response = yield from self._http.request(node, timeout_s, path)
+    def _get(self, node: Node, timeout_s: float, path: str, headers: str = "") -> Operation[Response]:
+        response = yield from self._http.request(node, timeout_s, path, None, headers)
         yield from response.receive(math.inf)
         return response
 

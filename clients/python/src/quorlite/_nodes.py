@@ -56,6 +56,7 @@ class NodePool:
         self.cluster_id: str | None = None
         # The latest `X-Quorlite-Key-Since` that a node has sent. It can decrease, e.g. after a cluster is replaced.
         self.recent_index = 1
+        self.index_received_at = -math.inf
         # Whether a connection has ever been established.
         self.is_initialized = False
         # Behind a path prefix, a reverse proxy selects the node.

@@ -9,7 +9,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use client::{AttemptFailure, NodePool, Retry, RetryPolicy, TransportError, VERSION_HEADER, is_gateway_error};
+use client::{
+    AttemptFailure, KEY_SINCE_HEADER, NodePool, Retry, RetryPolicy, TransportError, VERSION_HEADER, is_gateway_error,
+};
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full, StreamBody};
@@ -23,9 +25,7 @@ use serde::Deserialize;
 use tokio::sync::Semaphore;
 
 use crate::proxy::events::EventSplitter;
-use crate::proxy::request::{
-    KEY_SINCE_HEADER, PendingRequest, is_dns_rebinding, read_body_prefix, remove_hop_by_hop_headers,
-};
+use crate::proxy::request::{PendingRequest, is_dns_rebinding, read_body_prefix, remove_hop_by_hop_headers};
 
 /// Maximum total size of all buffered request bodies. When this limit is reached, new requests wait for memory to be
 /// released.
@@ -64,8 +64,6 @@ pub struct Forwarder {
     /// `key_counter`, which makes keys unique across proxy processes.
     key_base: u128,
     key_counter: AtomicU64,
-    /// The log index that is sent with each new key: the latest index that a node has provided, or else 1.
-    key_since: AtomicU64,
 }
 
 impl Forwarder {
@@ -86,7 +84,6 @@ impl Forwarder {
             buffer_budget: Arc::new(Semaphore::new(TOTAL_BUFFER_BYTES_MAX)),
             key_base: u128::from_le_bytes(random),
             key_counter: AtomicU64::new(0),
-            key_since: AtomicU64::new(1),
         })
     }
 
@@ -189,6 +186,12 @@ impl Forwarder {
         request: &mut PendingRequest,
         retry: &mut Retry,
     ) -> Result<Response<NodeBody>, (AttemptFailure, Response<NodeBody>)> {
+        if request.takes_new_index(retry)
+            && let Err(reason) = self.refresh_index(host, retry).await
+        {
+            self.nodes.fail_over_from(host);
+            return Err((AttemptFailure::NoEffect, unreachable_response(&reason)));
+        }
         let received = tokio::select! {
             received = self.send_with_fresh_index(host, request, retry) => Ok(received),
             since = self.nodes.wait_until_unresponsive(host, retry.time_remaining()) => Err(since),
@@ -213,6 +216,18 @@ impl Forwarder {
         Err(failed)
     }
 
+    /// Obtains a recent log index if necessary. An error describes why no node responded at `host`.
+    async fn refresh_index(&self, host: &str, retry: &mut Retry) -> Result<(), String> {
+        tokio::select! {
+            biased;
+            refreshed = self.nodes.refresh_key_since(host) => refreshed.map_err(|error| error.to_string()),
+            since = self.nodes.wait_until_unresponsive(host, retry.time_remaining()) => {
+                retry.start_timeout(since);
+                Err(format!("{host}: the node is unresponsive"))
+            }
+        }
+    }
+
     /// Sends `request`, and sends it again at once if the node requires a newer log index with the proxy's key.
     async fn send_with_fresh_index(
         &self,
@@ -233,7 +248,7 @@ impl Forwarder {
         request: &mut PendingRequest,
         retry: &Retry,
     ) -> Result<Response<NodeBody>, TransportError> {
-        let (headers, body) = request.start_attempt(retry, self.key_since.load(Ordering::Relaxed));
+        let (headers, body) = request.start_attempt(retry, self.nodes.key_since());
         let url = self.nodes.url(host, &request.target());
         let method = request.head.method.clone();
         let sending = if request.is_upload() {
@@ -242,10 +257,7 @@ impl Forwarder {
             self.nodes.anonymous_request(method, &url)
         };
         let (mut head, body) = Response::from(self.nodes.send(sending.headers(headers).body(body)).await?).into_parts();
-        let key_since = head.headers.get(&KEY_SINCE_HEADER);
-        if let Some(index) = key_since.and_then(|value| value.to_str().ok()?.parse().ok()) {
-            self.key_since.store(index, Ordering::Relaxed);
-        }
+        self.nodes.record_key_since(&head.headers);
         let is_upgrade = head.status == StatusCode::SWITCHING_PROTOCOLS;
         if !is_upgrade {
             remove_hop_by_hop_headers(&mut head.headers);

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use client::{Retry, RetryPolicy};
+use client::{ATTEMPT_HEADER, KEY_SINCE_HEADER, Retry, RetryPolicy};
 use futures_util::{StreamExt as _, stream};
 use http_body_util::{BodyExt as _, BodyStream, StreamBody};
 use hyper::Method;
@@ -30,18 +30,6 @@ static IDEMPOTENCY_KEY_HEADER: HeaderName = HeaderName::from_static("idempotency
 /// The header that carries an idempotency key that the proxy generated. A write with such a key is still canceled if
 /// the client disconnects, unlike a write with the client's own key.
 static PROXY_KEY_HEADER: HeaderName = HeaderName::from_static("x-quorlite-proxy-key");
-/// The header that carries a log index from before the write was first sent. Nodes eventually evict old idempotency
-/// keys. If a node may have evicted keys that were stored after that index, it rejects the retry instead of possibly
-/// running the write twice. A node's response carries an index for later requests.
-pub static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-key-since");
-/// The header that describes the attempt to the node:
-///
-/// * `first`: no earlier attempt has had an effect.
-/// * `resend`: an earlier attempt may have had an effect, and the node may still execute the request.
-/// * `resolve`: the node must only report the outcome of an earlier attempt, without executing the request.
-///
-/// The header also prevents a follower from resending the request, so that the proxy can count all attempts.
-static ATTEMPT_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt");
 /// The header that carries the number of earlier attempts, so that a node can identify the latest attempt.
 static ATTEMPT_NUMBER_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt-number");
 
@@ -128,8 +116,7 @@ impl PendingRequest {
     /// Returns the headers and the body for the next attempt. `key_since` is the latest [`KEY_SINCE_HEADER`] that a node
     /// has sent.
     pub fn start_attempt(&mut self, retry: &Retry, key_since: u64) -> (HeaderMap, reqwest::Body) {
-        // The index must precede every attempt that may have had an effect, so it no longer changes after the first one.
-        if self.policy == RetryPolicy::WithPrivateKey && !retry.may_have_taken_effect() {
+        if self.takes_new_index(retry) {
             self.head.headers.insert(KEY_SINCE_HEADER.clone(), key_since.into());
         }
         let mut headers = self.head.headers.clone();
@@ -147,6 +134,12 @@ impl PendingRequest {
         };
         let frames = stream::iter([Ok(Frame::data(self.buffered.clone()))]).chain(BodyStream::new(rest));
         (headers, reqwest::Body::wrap(StreamBody::new(frames)))
+    }
+
+    /// Returns whether the next attempt sends the latest log index. The index must precede every attempt that may have
+    /// had an effect, so it no longer changes after the first such attempt.
+    pub fn takes_new_index(&self, retry: &Retry) -> bool {
+        self.policy == RetryPolicy::WithPrivateKey && !retry.may_have_taken_effect()
     }
 
     /// Returns whether the client has marked the request as a resend, so that its earlier attempt may have taken
