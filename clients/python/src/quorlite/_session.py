@@ -7,7 +7,7 @@ Invariants:
 * `commit` returns only if the transaction has committed. `rollback` always ends the transaction.
 * A request that is interrupted does not leave a transaction holding the write lock.
 * A transaction whose node was lost is replayed at most once, and continues only if the application cannot tell the
-  difference. See `_journal`.
+  difference. The replayed statements never commit. See `_journal`.
 """
 
 import contextlib
@@ -363,6 +363,11 @@ class Session:
             if not (yield from self._replay(journal)):
                 _log.info("could not replay a lost transaction with the same results")
                 raise
+        except sqlite3.Error:
+            # A COMMIT that has failed, e.g. on a deferred foreign key, could succeed in a replay.
+            if batch.kind is BatchKind.MAY_COMMIT:
+                self._journal = None
+            raise
         finally:
             if self._state is not _State.OPEN:
                 self._journal = None
@@ -372,7 +377,9 @@ class Session:
 
     def _replay(self, journal: Journal) -> Operation[bool]:
         """Runs all but the last batch of `journal` in a new transaction. Rolls it back unless all results match."""
+        # If the replay fails, the session continues from here, with the PRAGMAs that the transaction has set.
         lost_state = self._state
+        lost_session = self._baton, self._idle_baton, self.last_insert_rowid
         self._idle_baton = journal.baton
         self._forget_transaction()
         try:
@@ -380,12 +387,15 @@ class Session:
                 if not (yield from self._repeat(batch)):
                     yield from self.rollback()
                     self._state = lost_state
+                    self._baton, self._idle_baton, self.last_insert_rowid = lost_session
                     return False
         except BaseException:
             # Without an open transaction, a later commit() would report success.
             was_open, self._state = self._state is _State.OPEN, _State.ABORTED
+            replay_baton = self._baton
+            self._baton, self._idle_baton, self.last_insert_rowid = lost_session
             if was_open:
-                yield Spawn(_roll_back_in_background(self._client.pool, self._baton))
+                yield Spawn(_roll_back_in_background(self._client.pool, replay_baton))
             raise
         return True
 
@@ -398,7 +408,7 @@ class Session:
                 result = yield from self._send_query(Batch(original.steps, original.kind, fingerprint=fingerprint))
                 yield from result.skip_rows()
             else:
-                # The original did not commit, even if it was a RELEASE, because the transaction stayed open.
+                # A RELEASE in the journal has succeeded without committing, so its savepoint is an inner one.
                 yield from self._send_batch(Batch(original.steps, BatchKind.UNCOMMITTED, fingerprint=fingerprint))
         return self._state is _State.OPEN and fingerprint.matches(original.fingerprint)
 
