@@ -86,7 +86,8 @@ async fn check_addresses(node: &Node, client: &PeerClient, addresses: &[String])
 }
 
 /// Probes the address in the leader key. The key may name none of the nodes that are starting, e.g. if they are clones.
-/// Each of them therefore writes the key, and then probes the last writer. An unreachable registry is not an error.
+/// Each of them therefore writes the key, and then probes the previous and the last writer. An unreachable registry is not
+/// an error.
 async fn check_leader_key(
     registry: &dyn Registry,
     node: &Node,
@@ -100,15 +101,26 @@ async fn check_leader_key(
     if first.as_ref() == Some(&own) {
         return Ok(());
     }
-    let mut addresses = Vec::from_iter(first.map(|record| record.addr));
-    check_addresses(node, client, &addresses).await?;
-    if registry.write(&own).await.is_err() {
-        return Ok(());
+    // Probe nothing between the read and the write. A dead address would delay the write for longer than the other nodes
+    // wait, and their records would be overwritten unread.
+    let mut last = None;
+    let is_written = registry.write(&own).await.is_ok();
+    if is_written {
+        tokio::time::sleep(KEY_SETTLE_TIME).await;
+        last = registry.read().await.ok().flatten();
     }
-    tokio::time::sleep(KEY_SETTLE_TIME).await;
-    // Probe the first address again. If its node has started in the meantime, it found its own record and probed nothing.
-    addresses.extend(registry.read().await.ok().flatten().map(|record| record.addr));
-    check_addresses(node, client, &addresses).await
+    let mut addresses: Vec<String> = first.iter().chain(&last).map(|record| record.addr.clone()).collect();
+    addresses.dedup();
+    let checked = check_addresses(node, client, &addresses).await;
+    if let (Err(Error::SingleNodeCluster { target, .. }), Some(first)) = (&checked, &first)
+        && is_written
+        && *target == first.addr
+    {
+        // Give the key back. Otherwise this node would find its own record after a restart, and serve. If the write
+        // fails, the other cluster's leader rewrites the key soon.
+        registry.write(first).await.ok();
+    }
+    checked
 }
 
 /// Reports any `targets` that belong to other clusters, in the log and in the discovery section of `/status`. This can

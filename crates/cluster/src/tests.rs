@@ -5,6 +5,7 @@ mod connection;
 mod distance;
 mod forward;
 mod joining;
+mod split;
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
