@@ -54,11 +54,20 @@ pub struct ClusterSearch<'a> {
 pub trait TargetSource: Send + Sync + 'static {
     /// Returns the current inter-node addresses of potential members. The list may include this node's own address.
     fn resolve_addresses(&self) -> BoxFuture<'_, io::Result<Vec<String>>>;
+
+    /// Returns whether every lookup has the same result.
+    fn is_fixed(&self) -> bool {
+        false
+    }
 }
 
 impl TargetSource for Vec<String> {
     fn resolve_addresses(&self) -> BoxFuture<'_, io::Result<Vec<String>>> {
         Box::pin(async { Ok(self.clone()) })
+    }
+
+    fn is_fixed(&self) -> bool {
+        true
     }
 }
 

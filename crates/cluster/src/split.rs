@@ -16,6 +16,7 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use service::Service;
 use store::Node;
+use tokio::time::Instant;
 use tracing::warn;
 
 use crate::client::PeerClient;
@@ -30,6 +31,9 @@ use crate::search::TargetSource;
 /// it too.
 const KEY_SETTLE_TIME: Duration = Duration::from_secs(1);
 
+/// How often [`check_at_startup`] repeats a lookup that has failed or is incomplete.
+const LOOKUP_RETRY_INTERVAL: Duration = Duration::from_millis(500);
+
 /// How often [`watch_other_clusters`] repeats the address lookup.
 const WATCH_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -37,13 +41,15 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(60);
 const CLUSTER_ID_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Checks that a node that is the only member of its cluster finds no other cluster through `plan`. Does nothing on any
-/// other node. The node must already respond to probes, but must not serve clients yet.
+/// other node. The node must already respond to probes, but must not serve clients yet. `bootstrap_expect` is the
+/// number of addresses that a complete DNS response lists.
 ///
 /// # Errors
 ///
 /// Returns [`Error::SingleNodeCluster`] as soon as an address belongs to another cluster.
 pub async fn check_at_startup(
     plan: &FormationPlan,
+    bootstrap_expect: usize,
     node: &Node,
     client: &PeerClient,
     service: &Service,
@@ -51,15 +57,35 @@ pub async fn check_at_startup(
     if !is_single_node(node) {
         return Ok(());
     }
-    let addresses = match plan {
-        FormationPlan::Resume => return Ok(()),
-        FormationPlan::Join(options) => options.targets.clone(),
-        FormationPlan::Bootstrap { targets, .. } => targets.resolve_addresses().await.unwrap_or_default(),
-        FormationPlan::DiscoverLeader(registry) => {
-            return check_leader_key(registry.as_ref(), node, client, service).await;
+    match plan {
+        FormationPlan::Resume => Ok(()),
+        FormationPlan::Join(options) => check_addresses(node, client, &options.targets).await,
+        FormationPlan::Bootstrap { targets, .. } => {
+            check_targets(targets.as_ref(), bootstrap_expect, node, client).await
         }
-    };
-    check_addresses(node, client, &addresses).await
+        FormationPlan::DiscoverLeader(registry) => check_leader_key(registry.as_ref(), node, client, service).await,
+    }
+}
+
+/// Probes the addresses from `targets`. DNS may not yet list the nodes that are starting, so this repeats while the lookup
+/// fails or returns fewer than `expect` addresses. It gives up after the progress timeout, because the other nodes may be
+/// permanently gone.
+async fn check_targets(
+    targets: &dyn TargetSource,
+    expect: usize,
+    node: &Node,
+    client: &PeerClient,
+) -> Result<(), Error> {
+    let deadline = Instant::now() + node.progress_timeout();
+    loop {
+        let is_last_round = targets.is_fixed() || Instant::now() >= deadline;
+        let addresses = targets.resolve_addresses().await.unwrap_or_default();
+        check_addresses(node, client, &addresses).await?;
+        if is_last_round || addresses.len() >= expect.max(1) {
+            return Ok(());
+        }
+        tokio::time::sleep(LOOKUP_RETRY_INTERVAL).await;
+    }
 }
 
 /// Probes each address once. An unreachable address is not an error: after a recovery from quorum loss, `-join` still

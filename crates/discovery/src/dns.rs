@@ -190,6 +190,10 @@ impl TargetSource for Dns {
             }
         })
     }
+
+    fn is_fixed(&self) -> bool {
+        matches!(self.query, DnsQuery::Static(_))
+    }
 }
 
 fn name_or_default(config: &ConfigObject, field: &str) -> ConfigResult<String> {

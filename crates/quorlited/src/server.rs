@@ -152,7 +152,8 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let server = PeerServer::new(node.clone(), service.clone(), Arc::clone(&bootstrap), client.clone());
     let (inter_node, is_open) = serve_inter_node(listeners.inter_node, node.clone(), server);
     let prepare = async {
-        let checked = split::check_at_startup(&join_method.plan, &node, &client, &service).await;
+        let expect = join_method.bootstrap_expect;
+        let checked = split::check_at_startup(&join_method.plan, expect, &node, &client, &service).await;
         checked
             .inspect_err(|_| crash_guard.expect_exit())
             .map_err(error_with_causes)?;

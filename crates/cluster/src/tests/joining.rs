@@ -146,7 +146,7 @@ async fn join_retries_all_addresses() {
 async fn single_node_cluster_does_not_join_another() {
     let leader = TestNode::start_leader("n1").await;
     let joiner = TestNode::start_leader("n2").await;
-    let check = async |plan| split::check_at_startup(&plan, &joiner.node, &joiner.client, &joiner.service).await;
+    let check = async |plan| split::check_at_startup(&plan, 3, &joiner.node, &joiner.client, &joiner.service).await;
     for bootstrap_expect in [0, 3] {
         let error = check(make_plan(&[&leader], bootstrap_expect)).await.unwrap_err();
         assert!(matches!(&error, Error::SingleNodeCluster { target, .. } if target == leader.address()));

@@ -4,10 +4,13 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use net::BoxFuture;
+use service::testing::TEST_TIMEOUT;
 use tokio::net::TcpListener;
+use tokio::time::Instant;
 
 use super::{TestNode, with_timeout};
 use crate::registry::{LeaderRecord, Registry, make_leader_record};
+use crate::search::TargetSource;
 use crate::{Error, FormationPlan, split};
 
 /// A leader key that keeps all of its values, oldest first.
@@ -39,7 +42,14 @@ impl Registry for KeyHistory {
 }
 
 async fn check(node: &TestNode, plan: &FormationPlan) -> Result<(), Error> {
-    with_timeout(split::check_at_startup(plan, &node.node, &node.client, &node.service)).await
+    with_timeout(split::check_at_startup(
+        plan,
+        2,
+        &node.node,
+        &node.client,
+        &node.service,
+    ))
+    .await
 }
 
 fn assert_finds(checked: Result<(), Error>, other: &TestNode) {
@@ -75,4 +85,43 @@ async fn node_gives_the_key_back_to_the_other_cluster() {
     let plan = FormationPlan::DiscoverLeader(key.clone());
     assert_finds(check(&stray, &plan).await, &serving);
     assert_eq!(key.read().await.unwrap(), Some(record));
+}
+
+/// Returns the given responses in order, and then fails.
+struct ScriptedDns(Mutex<std::vec::IntoIter<io::Result<Vec<String>>>>);
+
+impl TargetSource for ScriptedDns {
+    fn resolve_addresses(&self) -> BoxFuture<'_, io::Result<Vec<String>>> {
+        let response = self.0.lock().unwrap().next();
+        Box::pin(async { response.unwrap_or(Err(io::ErrorKind::NotFound.into())) })
+    }
+}
+
+fn make_dns_plan(responses: Vec<io::Result<Vec<String>>>) -> FormationPlan {
+    FormationPlan::Bootstrap {
+        targets: Arc::new(ScriptedDns(Mutex::new(responses.into_iter()))),
+        timeout: TEST_TIMEOUT,
+    }
+}
+
+#[tokio::test]
+async fn lookup_is_repeated_until_dns_lists_the_expected_nodes() {
+    let node = TestNode::start_leader("n1").await;
+    let other = TestNode::start_leader("n2").await;
+    let plan = make_dns_plan(vec![
+        Err(io::ErrorKind::NotFound.into()),
+        Ok(vec![node.address().to_owned()]),
+        Ok(vec![node.address().to_owned(), other.address().to_owned()]),
+    ]);
+    assert_finds(check(&node, &plan).await, &other);
+}
+
+#[tokio::test]
+async fn node_serves_if_the_lookup_keeps_failing() {
+    let node = TestNode::start_leader("n1").await;
+    tokio::time::pause();
+    let started_at = Instant::now();
+    check(&node, &make_dns_plan(Vec::new())).await.unwrap();
+    let timeout = node.node.progress_timeout();
+    assert!((timeout..2 * timeout).contains(&started_at.elapsed()));
 }
