@@ -46,6 +46,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Minimum number of voters that must remain after an unreachable voter is automatically removed (reaped).
 const VOTERS_AFTER_REAP_MIN: usize = 2;
 
+/// Maximum time that one attempt to reap a read replica waits for the running write. No other member is reaped meanwhile.
+const REAP_WAIT_MAX: Duration = Duration::from_secs(1);
+
 const JOIN_POSTPONED_ERROR: Error = Error::Overloaded("a write or another join is in progress; try again");
 
 impl RaftNode {
@@ -323,10 +326,30 @@ impl RaftNode {
         choose_member_to_reap(&members, timeouts)
     }
 
-    /// Removes the unreachable member `name`, which was chosen by [`Self::find_member_to_reap`].
+    /// Removes the unreachable member `name`, which was chosen by [`Self::find_member_to_reap`]. Does nothing if the member
+    /// responds in the meantime, or if it is a read replica and the running write does not end soon.
     pub(crate) async fn reap_member(&self, name: &str) {
+        let mut members = self.membership().members().into_iter();
+        let Some(member) = members.find(|member| member.peer.name == name) else {
+            return;
+        };
+        let id = member.peer.id.0;
+        let chosen_at = Instant::now();
+        let _executing = if member.is_active_voter() {
+            None
+        } else {
+            let Ok(guard) = tokio::time::timeout(REAP_WAIT_MAX, self.execution_lock.lock()).await else {
+                return;
+            };
+            Some(guard)
+        };
+        let removed = match self.check_quorum_without(id, name).await {
+            Ok(()) if self.links.find(id).and_then(|link| link.status.responded_at()) >= Some(chosen_at) => return,
+            Ok(()) => self.remove_member_by_id(id).await,
+            Err(error) => Err(error),
+        };
         let metrics = &self.state.metrics;
-        match self.remove_member(name, RemovalPolicy::PreserveQuorum).await {
+        match removed {
             Ok(()) => {
                 metrics.nodes_reaped.fetch_add(1, Ordering::Relaxed);
                 info!(node = %name, "removed unreachable member");
@@ -609,6 +632,8 @@ fn choose_member_to_reap(members: &[MemberLiveness], timeouts: ReapTimeouts) -> 
         let reachable = remaining().filter(|other| other.is_reachable).count();
         !member.counts_for_quorum || remaining().count() >= VOTERS_AFTER_REAP_MIN && reachable > remaining().count() / 2
     };
-    let found = members.iter().filter(is_overdue).find(is_removable);
+    // Prefer a voter, because its removal does not wait for the running write.
+    let candidates = members.iter().filter(is_overdue).filter(is_removable);
+    let found = candidates.min_by_key(|member| !member.counts_for_quorum);
     found.map(|member| member.name.clone())
 }

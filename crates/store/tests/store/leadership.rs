@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::conditions::wait;
 use crate::support::{
-    Cluster, TIMEOUT, execute, execute_ok, open_with_runner, query, read_ids, remove_member_ok, wait_for,
+    Cluster, TIMEOUT, config, execute, execute_ok, open_with_runner, query, read_ids, remove_member_ok, wait_for,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -343,4 +343,52 @@ async fn database_transfer_does_not_extend_the_timeout_of_a_write() {
     let result = leader.write(write, SECOND).await;
     assert!(matches!(result, Err(Error::ApplyTimeout)), "{result:?}");
     assert!(started.elapsed() < 2 * SECOND, "{:?}", started.elapsed());
+}
+
+/// Forms a cluster with a read replica `ar` and reap timeouts, whose leader executes a write for the next `duration`.
+async fn form_cluster_with_replica_and_slow_write(duration: Duration) -> Cluster {
+    let mut cluster = form_cluster(|config| {
+        config.reap_timeouts.replica = 4 * SECOND;
+        config.reap_timeouts.voter = 8 * SECOND;
+    })
+    .await;
+    let dir = tempfile::tempdir().unwrap();
+    let replica = open_with_runner(Runner::Inline, config(dir.path(), "ar", false), &cluster.network);
+    let replica = replica.await.unwrap();
+    cluster.nodes[0]
+        .add_member(replica.peer().clone(), false)
+        .await
+        .unwrap();
+    cluster.nodes.push(replica);
+    cluster.dirs.push(dir);
+    wait(SECOND).await;
+    *cluster.network.apply_delay.lock() = duration;
+    start_large_write(&cluster.nodes[0]);
+    wait(SECOND / 10).await;
+    *cluster.network.apply_delay.lock() = Duration::ZERO;
+    cluster
+}
+
+fn member_names(node: &Node) -> Vec<String> {
+    node.members().into_iter().map(|member| member.peer.name).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn replica_that_returns_during_a_long_write_is_not_reaped() {
+    let cluster = form_cluster_with_replica_and_slow_write(20 * SECOND).await;
+    cluster.network.conditions.lock().partitioned = ["ar".to_owned()].into();
+    wait(8 * SECOND).await;
+    cluster.network.conditions.lock().partitioned.clear();
+    wait(20 * SECOND).await;
+    assert_eq!(member_names(&cluster.nodes[0]), ["a", "ar", "b", "c"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn voter_is_reaped_while_a_replica_waits_for_a_long_write() {
+    let cluster = form_cluster_with_replica_and_slow_write(20 * SECOND).await;
+    cluster.network.conditions.lock().partitioned = ["ar", "c"].map(str::to_owned).into();
+    wait(12 * SECOND).await;
+    assert_eq!(member_names(&cluster.nodes[0]), ["a", "ar", "b"]);
+    wait(15 * SECOND).await;
+    assert_eq!(member_names(&cluster.nodes[0]), ["a", "b"]);
 }
