@@ -495,10 +495,9 @@ async fn transfer_leadership_before_shutdown(node: &Node, timeout: Duration) {
     if !node.is_leader(Leadership::Elected) || !has_others {
         return;
     }
-    match tokio::time::timeout(timeout, node.hand_over_leadership()).await {
-        Ok(Ok(())) => info!("transferred leadership"),
-        Ok(Err(error)) => warn!(%error, "could not transfer leadership"),
-        Err(_) => warn!(after = ?timeout, "timed out transferring leadership (-drain-timeout)"),
+    match node.hand_over_leadership(timeout).await {
+        Ok(()) => info!("transferred leadership"),
+        Err(error) => warn!(%error, ?timeout, "could not transfer leadership"),
     }
 }
 

@@ -566,14 +566,14 @@ impl Node {
     }
 
     /// Transfers leadership to the best voter before a shutdown. Unlike after [`Self::transfer_leadership`], a voter with
-    /// a higher priority can take over later.
+    /// a higher priority can take over later. Gives up after `timeout` or the progress timeout, whichever is shorter.
     ///
     /// # Errors
     ///
     /// See [`Self::transfer_leadership`].
-    pub fn hand_over_leadership(&self) -> BoxFuture<'_, Result<(), Error>> {
+    pub fn hand_over_leadership(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
         let raft_node = &self.inner.raft_node;
-        let timeout = self.progress_timeout();
+        let timeout = timeout.min(self.progress_timeout());
         Box::pin(raft_node.transfer_leadership(None, TransferReason::Shutdown, timeout))
     }
 

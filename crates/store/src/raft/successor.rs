@@ -160,11 +160,12 @@ impl RaftNode {
         choose_successor(reason, &self.list_candidates()).is_some()
     }
 
-    /// Measures the apply lag of the voters, and returns the best successor. Returns `None` if no voter is eligible.
-    pub(super) async fn find_successor(&self, reason: TransferReason) -> Option<Peer> {
+    /// Measures the apply lag of the voters for at most `time_max`, and returns the best successor. Returns `None` if no
+    /// voter is eligible.
+    pub(super) async fn find_successor(&self, reason: TransferReason, time_max: Duration) -> Option<Peer> {
         let committed = self.commit_index();
         let mut candidates = self.list_candidates();
-        let measure = async |(place, candidate)| (place, self.measure_candidate(candidate, committed).await);
+        let measure = async |(place, candidate)| (place, self.measure_candidate(candidate, committed, time_max).await);
         let mut measurements: FuturesUnordered<_> = candidates.clone().into_iter().enumerate().map(measure).collect();
         while let Some((place, measured)) = measurements.next().await {
             candidates[place] = measured;
@@ -194,8 +195,8 @@ impl RaftNode {
     }
 
     /// Updates `candidate` from its health reports, until it has fsynced and applied the entry `committed`, or has turned
-    /// out not to be up to date.
-    async fn measure_candidate(&self, mut candidate: Candidate, committed: u64) -> Candidate {
+    /// out not to be up to date, or `time_max` has elapsed.
+    async fn measure_candidate(&self, mut candidate: Candidate, committed: u64, time_max: Duration) -> Candidate {
         let link = self.links.link_to(&candidate.peer);
         let id = candidate.peer.id.0;
         candidate.progress = ApplyProgress::Behind { applied: 0 };
@@ -217,7 +218,8 @@ impl RaftNode {
             }
         };
         // After a timeout, the candidate remains behind.
-        let _ = tokio::time::timeout(APPLY_LAG_MAX + 2 * link.status.latency(), polling).await;
+        let timeout = time_max.min(APPLY_LAG_MAX + 2 * link.status.latency());
+        let _ = tokio::time::timeout(timeout, polling).await;
         candidate
     }
 }

@@ -59,7 +59,7 @@ impl RaftNode {
         reason: TransferReason,
         deadline: Instant,
     ) -> Result<(u64, Peer), Error> {
-        timeout_at(deadline, self.prepare_successor(target, reason))
+        timeout_at(deadline, self.prepare_successor(target, reason, deadline))
             .await
             .map_err(|_| {
                 Error::Membership(
@@ -69,13 +69,20 @@ impl RaftNode {
             })?
     }
 
-    async fn prepare_successor(&self, target: Option<&str>, reason: TransferReason) -> Result<(u64, Peer), Error> {
+    async fn prepare_successor(
+        &self,
+        target: Option<&str>,
+        reason: TransferReason,
+        deadline: Instant,
+    ) -> Result<(u64, Peer), Error> {
         let before = self.status();
         loop {
             self.require_leadership(Leadership::Elected)?;
+            // Leave half of the remaining time for the transfer itself.
+            let time_max = deadline.saturating_duration_since(Instant::now()) / 2;
             let successor = match target {
                 Some(name) => self.check_successor(name)?,
-                None => self.find_successor(reason).await.ok_or(Error::NoPeer)?,
+                None => self.find_successor(reason, time_max).await.ok_or(Error::NoPeer)?,
             };
             let has_caught_up = || self.status().match_index(successor.id.0) >= before.committed;
             // Choose again after a while, because the successor may have failed.

@@ -42,7 +42,7 @@ async fn every_voter_knows_the_reason_for_an_election() {
         let text = "b was elected leader in term 2 / a transferred leadership because an operator requested it";
         wait_for_event(node, "election", text).await;
     }
-    b.hand_over_leadership().await.unwrap();
+    b.hand_over_leadership(TIMEOUT).await.unwrap();
     for node in [&a, &b, &c] {
         let text = "term 3 / b transferred leadership because b is shutting down";
         wait_for_event(node, "election", text).await;

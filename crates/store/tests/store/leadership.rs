@@ -181,10 +181,10 @@ async fn priority_takes_effect_after_a_minute_but_never_undoes_a_manual_transfer
     wait(70 * SECOND).await;
     assert_eq!(leader_name(&cluster).await, "b");
 
-    cluster.nodes[1].hand_over_leadership().await.unwrap();
+    cluster.nodes[1].hand_over_leadership(TIMEOUT).await.unwrap();
     assert_eq!(leader_name(&cluster).await, "c");
     cluster.nodes[2].announce_shutdown();
-    cluster.nodes[2].hand_over_leadership().await.unwrap();
+    cluster.nodes[2].hand_over_leadership(TIMEOUT).await.unwrap();
     wait(70 * SECOND).await;
     assert_ne!(leader_name(&cluster).await, "c");
 }
@@ -251,7 +251,7 @@ async fn necessary_transfer_prefers_a_voter_that_has_applied_its_log() {
     wait(5 * SECOND).await;
     delay_apply(&cluster, &["c"], 60 * SECOND);
     execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
-    cluster.nodes[0].hand_over_leadership().await.unwrap();
+    cluster.nodes[0].hand_over_leadership(TIMEOUT).await.unwrap();
     assert_eq!(leader_name(&cluster).await, "b");
 }
 
@@ -391,4 +391,20 @@ async fn voter_is_reaped_while_a_replica_waits_for_a_long_write() {
     assert_eq!(member_names(&cluster.nodes[0]), ["a", "ar", "b"]);
     wait(15 * SECOND).await;
     assert_eq!(member_names(&cluster.nodes[0]), ["a", "b"]);
+}
+
+/// Forms a cluster in which both followers need a minute to apply the last entry.
+async fn form_cluster_with_lagging_followers(change: impl Fn(&mut Config)) -> Cluster {
+    let cluster = form_cluster(change).await;
+    wait(SECOND).await;
+    delay_apply(&cluster, &["b", "c"], 60 * SECOND);
+    execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
+    cluster
+}
+
+#[tokio::test(start_paused = true)]
+async fn short_shutdown_hands_over_even_if_no_voter_is_up_to_date() {
+    let cluster = form_cluster_with_lagging_followers(|_| {}).await;
+    cluster.nodes[0].hand_over_leadership(SECOND).await.unwrap();
+    assert!(!cluster.nodes[0].is_leader(Leadership::Elected));
 }
