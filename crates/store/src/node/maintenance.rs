@@ -169,11 +169,12 @@ fn observe_cluster(inner: &Inner, status: &RaftStatus, observed: &mut ObservedCl
     inner.raft_node.record_leadership();
     inner.raft_node.maintain_links();
     let was_leader = std::mem::replace(&mut observed.was_elected, status.is_elected);
-    if inner.config.stops_when_removed && was_leader && status.is_removed {
+    // A removed leader remains elected while it hands over. Its timer ends the term after at most the stall timeout and a
+    // few heartbeats, even if no successor takes over.
+    if inner.config.stops_when_removed && status.is_removed && was_leader && !status.is_elected {
         info!("this node was removed from the cluster while it was the leader; stopping Raft");
         let raft_node = inner.raft_node.clone();
         tokio::spawn(async move { raft_node.shutdown().await });
-        observed.was_elected = false;
     }
     let membership = &status.membership;
     observed.has_learner = status.is_elected && membership.members().iter().any(|member| member.catching_up);

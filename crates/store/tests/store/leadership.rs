@@ -6,7 +6,7 @@ use std::time::Duration;
 use protocol::request::{ReadLevel, RequestKind, Statement};
 use store::config::Config;
 use store::environment::Runner;
-use store::member::Leadership;
+use store::member::{Leadership, Role};
 use store::node::ReadRequest;
 use store::node::status::StallCause;
 use store::{Error, Node};
@@ -407,4 +407,22 @@ async fn short_shutdown_hands_over_even_if_no_voter_is_up_to_date() {
     let cluster = form_cluster_with_lagging_followers(|_| {}).await;
     cluster.nodes[0].hand_over_leadership(SECOND).await.unwrap();
     assert!(!cluster.nodes[0].is_leader(Leadership::Elected));
+}
+
+#[tokio::test(start_paused = true)]
+async fn removed_leader_hands_over_before_it_stops_raft() {
+    let cluster = form_cluster_with_lagging_followers(|config| config.stops_when_removed = true).await;
+    let removed = &cluster.nodes[0];
+    remove_member_ok(removed, "a").await;
+    // Choosing among voters that lag takes a second.
+    wait(SECOND * 9 / 10).await;
+    assert!(removed.is_leader(Leadership::Elected));
+    wait(SECOND / 2).await;
+    assert!(
+        cluster.nodes[1..]
+            .iter()
+            .any(|node| node.is_leader(Leadership::Elected))
+    );
+    wait(2 * SECOND).await;
+    assert_eq!(removed.status().role, Role::Shutdown);
 }
