@@ -116,6 +116,7 @@ async fn handle_pipeline(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Res
         stream.use_version_3();
     }
     let mut out = OutputBuffer::from(&b"{\"results\":["[..]);
+    let ends_with_get_autocommit = requests.last() == Some(&StreamRequest::GetAutocommit);
     let close_index = requests.iter().position(|request| *request == StreamRequest::Close);
     for (index, request) in requests.into_iter().enumerate() {
         stream.is_closed_next = close_index == Some(index + 1);
@@ -130,6 +131,9 @@ async fn handle_pipeline(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Res
             error.write(&mut out);
         }
         out.push(b'}');
+    }
+    if ends_with_get_autocommit {
+        stream.record_autocommit_report();
     }
     stream.finish().await?;
     let baton = stream.baton().map_or("null".to_owned(), |baton| format!("\"{baton}\""));

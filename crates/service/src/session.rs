@@ -18,7 +18,7 @@
 //!   be committed individually.
 //! * A statement such as `INSERT OR ROLLBACK` ends its transaction, as in SQLite. If the client's protocol cannot
 //!   report that, the rest of the transaction would likewise be committed, so writes fail until BEGIN, COMMIT or
-//!   ROLLBACK.
+//!   ROLLBACK. The same applies after a BEGIN that failed for any reason other than a lock conflict.
 //! * ROLLBACK succeeds only if the transaction is certain to have had no effect (invariant D9).
 //! * A TEMP table never vanishes while its session continues. It lasts only until its transaction commits, whereas
 //!   SQLite would keep it, so a script that copies a table to a TEMP table and drops the original would lose both
@@ -422,8 +422,11 @@ impl<'r> Session<'r> {
                 Err(_) => LatestTransaction::Lost,
             };
         }
-        // This node still accepts writes, so the transaction's statements would otherwise be committed individually.
-        self.state.has_unseen_rollback = begun.as_ref().is_err_and(|error| error.kind() == FailureKind::Stopping);
+        // A client may have sent the transaction's statements without waiting for BEGIN, and they must not be committed
+        // individually. A lock conflict is the only failure that SQLite has too, so it keeps SQLite's behavior.
+        self.state.has_unseen_rollback = begun
+            .as_ref()
+            .is_err_and(|error| error.kind() != FailureKind::TransactionConflict);
         let served = begun?;
         self.state.transaction = served.response.token;
         self.state.has_unsent_settings = true;

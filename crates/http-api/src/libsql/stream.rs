@@ -135,6 +135,12 @@ impl<'r> HranaStream<'r> {
         self.session.can_report_autocommit = true;
     }
 
+    /// Records that the client will know whether a transaction is open before it sends another statement. It may then write
+    /// after a failed BEGIN. Drivers would not send the ROLLBACK that is otherwise required.
+    pub fn record_autocommit_report(&mut self) {
+        self.session.state.has_unseen_rollback = false;
+    }
+
     /// Makes the HTTP request safe to resend, if it has an idempotency key. The caller must call [`Self::finish`].
     pub fn with_key(mut self, keyed: Option<Box<KeyedRequest>>) -> Self {
         self.session.keyed = keyed;

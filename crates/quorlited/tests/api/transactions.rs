@@ -192,3 +192,22 @@ async fn libsql_error_shows_that_the_transaction_was_lost_with_its_node() {
         assert_eq!(error["reason_code"], "TRANSACTION_LOST", "{response}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn writes_are_rejected_after_a_failed_begin_until_the_driver_has_noticed() {
+    let mut cluster = TestCluster::form().await;
+    let node = cluster.nodes.pop().unwrap();
+    cluster.nodes.clear();
+    let execute = |sql: &str| serde_json::json!({ "type": "execute", "stmt": { "sql": sql } });
+    let send = async |baton: &serde_json::Value, requests: serde_json::Value| {
+        let body = serde_json::json!({ "baton": baton, "requests": requests });
+        node.post("/v3/pipeline?timeout=200ms", &body.to_string()).await.json()
+    };
+    let write = execute("CREATE TABLE t(a)");
+    let requests = serde_json::json!([execute("BEGIN"), write, { "type": "get_autocommit" }]);
+    let failed = send(&serde_json::Value::Null, requests).await;
+    assert_eq!(failed["results"][1]["error"]["code"], "SQLITE_ABORT", "{failed}");
+    // This write fails only because there is no leader.
+    let later = send(&failed["baton"], serde_json::json!([write])).await;
+    assert_eq!(later["results"][0]["error"]["code"], "SQLITE_BUSY", "{later}");
+}

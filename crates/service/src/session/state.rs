@@ -58,8 +58,8 @@ pub struct SessionState {
     /// The number of times that statements were sent to the open transaction.
     #[prost(uint64, tag = "15")]
     pub(super) statement_number: u64,
-    /// Whether a statement such as `INSERT OR ROLLBACK` has ended a transaction that the client still considers open.
-    /// Writes are then rejected until the next BEGIN, COMMIT or ROLLBACK.
+    /// Whether the client may consider a transaction open, although its BEGIN has failed or a statement such as
+    /// `INSERT OR ROLLBACK` has ended it. Writes are then rejected until the next BEGIN, COMMIT or ROLLBACK.
     #[prost(bool, tag = "40")]
     pub has_unseen_rollback: bool,
 }

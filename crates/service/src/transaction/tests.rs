@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use auth::{AccessControl, Credentials, Permission};
 use protocol::request::{OutcomeKind, RequestKind, Statement, StatementResult, Value};
+use protocol::rows::RowEncoder;
 
 use super::{BeginTransaction, TransactionMode, TransactionToken};
 use crate::open_transactions::capacity::EVICTION_IDLE_MIN;
+use crate::session::{Session, SessionState};
 use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use crate::{Caller, Error, FailureKind, Service, ServiceOptions, SqlRequest};
 
@@ -282,4 +284,36 @@ async fn eviction_prefers_own_transactions_and_requires_execute_for_others() {
     assert_eq!(list_open(), [true, false, false]);
     try_begin(&client, &bob, TransactionMode::Deferred).await.unwrap();
     assert_eq!(list_open(), [false, false, false]);
+}
+
+/// Runs `begin`, an INSERT and ROLLBACK in one session, and returns the kinds of the errors of the first two.
+async fn run_pipeline(client: &Client, begin: &str) -> [Option<FailureKind>; 2] {
+    let mut session = Session::resume(client.service(), &client.caller, SessionState::new_connection());
+    let mut run = async |text: &str| {
+        let sql = SqlRequest {
+            statements: vec![Statement::new(text)],
+            ..SqlRequest::default()
+        };
+        let served = session.run(RequestKind::Request, sql, RowEncoder::default).await;
+        served.err().map(|error| error.kind())
+    };
+    let failures = [run(begin).await, run(INSERT_SQL).await];
+    assert_eq!(run("ROLLBACK").await, None);
+    failures
+}
+
+#[tokio::test]
+async fn statements_after_a_failed_begin_are_not_committed() {
+    let client = Client::start(test_options()).await;
+    let mut tokens = Vec::new();
+    for _ in 0..client.node.node.transactions_max() {
+        tokens.push(client.begin(TransactionMode::Concurrent).await);
+    }
+    for token in &tokens {
+        set_idle_time(&client, *token, Duration::ZERO);
+    }
+    let failures = run_pipeline(&client, "BEGIN").await;
+    assert_eq!(failures, [Some(FailureKind::Busy), Some(FailureKind::Rejected)]);
+    client.service().rollback(&client.caller, tokens[0]).await.unwrap();
+    assert_eq!(client.count_committed_rows().await, 0);
 }
