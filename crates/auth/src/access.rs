@@ -4,7 +4,7 @@
 //!
 //! ```text
 //!  anonymous access, a valid token, or a previously accepted password ──► allowed immediately
-//!  a password that was recently rejected ──► denied after one second
+//!  a password that was recently rejected for this address ──► denied after one second
 //!  any other password ──► waits for the address's lock ──┬─ correct: cached from now on
 //!                                                        ├─ wrong: denied, holding the lock for one second
 //!                                                        └─ no lock within one second: denied without checking
@@ -456,14 +456,15 @@ impl UsersFile {
         credentials: Credentials,
         from: Option<IpAddr>,
     ) -> Result<Grant, AccessDenied> {
-        let delay = from.map_or(Duration::ZERO, |_| FAILED_LOGIN_DELAY);
-        if !credentials.token.is_empty() || users.was_rejected(&credentials) {
+        let client = from.map(client_network);
+        let delay = rejection_delay(client);
+        if !credentials.token.is_empty() || users.was_rejected(&credentials, client) {
             // The credentials are already known to be invalid. The login lock exists to limit guessing, but tokens are
             // too long to guess, and a repeated password is not a guess. Delay the rejection without taking the lock.
             tokio::time::sleep(delay).await;
             return Err(AccessDenied::Unauthorized);
         }
-        let lock = self.login_lock(from).lock_owned();
+        let lock = self.login_lock(client).lock_owned();
         let lock = match from {
             Some(_) => timeout(LOGIN_LOCK_TIMEOUT, lock)
                 .await
@@ -471,24 +472,25 @@ impl UsersFile {
             None => lock.await,
         };
         // Use a separate task, so that a client cannot release the lock early by disconnecting.
-        let checking = tokio::spawn(async move { self.check_password(lock, delay, users, credentials).await });
+        let checking = tokio::spawn(async move { self.check_password(lock, client, users, credentials).await });
         checking.await.unwrap_or(Err(AccessDenied::Unauthorized))
     }
 
     /// Checks a password, unless a concurrent request has already done so. If the password is a new wrong guess, the
-    /// login lock is held until `delay` has elapsed.
+    /// login lock is held until the [`rejection_delay`] has elapsed.
     async fn check_password(
         &self,
         guard: OwnedMutexGuard<()>,
-        delay: Duration,
+        client: Option<IpAddr>,
         users: Arc<Users>,
         credentials: Credentials,
     ) -> Result<Grant, AccessDenied> {
         let start = Instant::now();
+        let delay = rejection_delay(client);
         if let CredentialLookup::Valid(grant) = users.look_up(&credentials) {
             return Ok(grant);
         }
-        if users.was_rejected(&credentials) {
+        if users.was_rejected(&credentials, client) {
             drop(guard);
             tokio::time::sleep(delay).await;
             return Err(AccessDenied::Unauthorized);
@@ -497,7 +499,7 @@ impl UsersFile {
         let verify = move || {
             let granted = users.verify_password(&credentials);
             if granted.is_none() {
-                users.record_rejection(&credentials);
+                users.record_rejection(&credentials, client);
             }
             granted
         };
@@ -514,11 +516,11 @@ impl UsersFile {
         granted.ok_or(AccessDenied::Unauthorized)
     }
 
-    fn login_lock(&self, from: Option<IpAddr>) -> LoginLock {
+    fn login_lock(&self, client: Option<IpAddr>) -> LoginLock {
         let mut login_locks = self.login_locks.lock().unwrap_or_else(PoisonError::into_inner);
         // Drop the locks that are no longer in use, so that the map does not grow without bound.
         login_locks.retain(|_, lock| Arc::strong_count(lock) > 1);
-        Arc::clone(login_locks.entry(from.map(client_network)).or_default())
+        Arc::clone(login_locks.entry(client).or_default())
     }
 
     fn with_loaded<T>(&self, f: impl FnOnce(&LoadedUsers) -> T) -> T {
@@ -605,6 +607,11 @@ pub fn client_network(client: IpAddr) -> IpAddr {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() & !u128::from(u64::MAX)).into(),
         address @ IpAddr::V4(_) => address,
     }
+}
+
+/// Returns how long a failed login is delayed. A request without a client address has already passed the login throttle.
+fn rejection_delay(client: Option<IpAddr>) -> Duration {
+    client.map_or(Duration::ZERO, |_| FAILED_LOGIN_DELAY)
 }
 
 fn hash_content_or_error(text: &Result<Vec<u8>, String>) -> Digest {

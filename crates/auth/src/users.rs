@@ -60,11 +60,11 @@ const KNOWN_FIELDS: [&str; 7] = [
 /// address are not checked until this delay has elapsed, except for the cached passwords of other users.
 pub const FAILED_LOGIN_DELAY: Duration = Duration::from_secs(1);
 
-/// Number of rejected passwords that are remembered for each username.
+/// Number of rejected passwords that are remembered for each username and client address.
 const REJECTED_PASSWORDS_MAX: usize = 4;
 
-/// All rejected passwords are forgotten when more usernames than this have one.
-const REJECTED_USERNAMES_MAX: usize = 1024;
+/// All rejected passwords are forgotten when more pairs of a username and a client address than this have one.
+const REJECTION_SOURCES_MAX: usize = 4096;
 
 /// Number of random bytes in a token.
 const TOKEN_BYTES: usize = 32;
@@ -79,9 +79,8 @@ pub struct Users {
     decoy_hash: Option<String>,
     /// Tokens, keyed by their hash.
     tokens: HashMap<String, Token>,
-    /// The HMACs of the most recently rejected passwords, oldest first, by the HMAC of the username. Unknown usernames
-    /// are included, because the handling of a repeated password would otherwise reveal which users exist.
-    rejected_passwords: Mutex<HashMap<Vec<u8>, VecDeque<Tag>>>,
+    /// The HMACs of the most recently rejected passwords, oldest first.
+    rejected_passwords: Mutex<HashMap<RejectionSource, VecDeque<Tag>>>,
     /// Permission names in the file that this release does not recognize.
     pub unknown_permissions: Vec<String>,
     /// Field names in the file that this release does not recognize.
@@ -89,6 +88,17 @@ pub struct Users {
     /// Users that have permissions and an empty password.
     pub empty_passwords: Vec<String>,
     key: Key,
+}
+
+/// The sender of a rejected password.
+#[derive(PartialEq, Eq, Hash)]
+struct RejectionSource {
+    /// Unknown usernames are included, because the handling of a repeated password would otherwise reveal which users
+    /// exist.
+    username_hmac: Vec<u8>,
+    /// A repeated password is not throttled. If addresses shared their rejections, an attacker could therefore test any
+    /// number of guesses against another client's wrong password, which may be a typo of the correct one.
+    client: Option<IpAddr>,
 }
 
 /// The access rights that an entry in the users file grants.
@@ -216,14 +226,14 @@ impl Users {
 
     /// Like [`Self::look_up`], but does not accept a cached password if `client` has sent a wrong password for the same
     /// user within [`FAILED_LOGIN_DELAY`]. Otherwise a client could send many guesses at once, and recognize the
-    /// correct guess by its immediate response. A password that has already been rejected does not count as a guess.
+    /// correct guess by its immediate response. A repeat of the client's rejected password is not a guess.
     pub(crate) fn look_up_throttled(&self, credentials: &Credentials, client: IpAddr) -> CredentialLookup {
         let is_cached = |user: &&User| credentials.token.is_empty() && user.cached_login.get().is_some();
         let Some(user) = self.users.get(&credentials.username).filter(is_cached) else {
             return self.look_up(credentials);
         };
         let found = self.look_up(credentials);
-        let is_guess = matches!(found, CredentialLookup::Unverified) && !self.was_rejected(credentials);
+        let is_guess = matches!(found, CredentialLookup::Unverified) && !self.was_rejected(credentials, Some(client));
         let mut throttled_until = user.throttled_until.lock().unwrap_or_else(PoisonError::into_inner);
         if is_guess {
             let now = Instant::now();
@@ -260,25 +270,26 @@ impl Users {
         Some(user.grant.clone())
     }
 
-    /// Remembers a password that [`Self::verify_password`] has rejected.
-    pub(crate) fn record_rejection(&self, credentials: &Credentials) {
-        let username = self.password_hmac(&credentials.username).as_ref().to_vec();
+    /// Remembers a password that [`Self::verify_password`] has rejected. `client` is the client's network, or `None` for
+    /// a forwarded request.
+    pub(crate) fn record_rejection(&self, credentials: &Credentials, client: Option<IpAddr>) {
+        let source = self.rejection_source(credentials, client);
         let mut rejected = self.rejected_passwords.lock().unwrap_or_else(PoisonError::into_inner);
-        if rejected.len() == REJECTED_USERNAMES_MAX && !rejected.contains_key(&username) {
+        if rejected.len() == REJECTION_SOURCES_MAX && !rejected.contains_key(&source) {
             rejected.clear();
         }
-        let passwords = rejected.entry(username).or_default();
+        let passwords = rejected.entry(source).or_default();
         if passwords.len() == REJECTED_PASSWORDS_MAX {
             passwords.pop_front();
         }
         passwords.push_back(self.password_hmac(&credentials.password));
     }
 
-    /// Returns whether [`Self::record_rejection`] was recently called with the same username and password.
-    pub(crate) fn was_rejected(&self, credentials: &Credentials) -> bool {
-        let username = self.password_hmac(&credentials.username);
+    /// Returns whether [`Self::record_rejection`] was recently called with the same arguments.
+    pub(crate) fn was_rejected(&self, credentials: &Credentials, client: Option<IpAddr>) -> bool {
+        let source = self.rejection_source(credentials, client);
         let rejected = self.rejected_passwords.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut passwords = rejected.get(username.as_ref()).into_iter().flatten();
+        let mut passwords = rejected.get(&source).into_iter().flatten();
         passwords.any(|tag| self.matches_hmac(tag, &credentials.password))
     }
 
@@ -320,6 +331,11 @@ impl Users {
                 user.cached_login = (*tag).into();
             }
         }
+    }
+
+    fn rejection_source(&self, credentials: &Credentials, client: Option<IpAddr>) -> RejectionSource {
+        let username_hmac = self.password_hmac(&credentials.username).as_ref().to_vec();
+        RejectionSource { username_hmac, client }
     }
 
     fn password_hmac(&self, password: &str) -> Tag {

@@ -167,12 +167,27 @@ async fn repeating_a_wrong_password_delays_no_other_request() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn rejected_password_cannot_be_guessed_from_another_address() {
+    let access = Fixture::new(USERS_JSON).load_access_control();
+    let typo = access.authorize(ada_credentials("s3cert"), Query, CLIENT_ADDRESS).await;
+    assert_eq!(typo, Err(AccessDenied::Unauthorized));
+    let attacker = Some(SocketAddr::from(([192, 0, 2, 1], 1)));
+    let guess = |password: &str| access.authorize(ada_credentials(password), Query, attacker);
+    let (.., wrong, matching) = tokio::join!(biased; guess("a"), guess("b"), guess("c"), guess("s3cert"));
+    assert_eq!(wrong, Err(AccessDenied::Throttled));
+    assert_eq!(matching, wrong);
+}
+
+#[tokio::test(start_paused = true)]
 async fn only_the_latest_checked_passwords_are_remembered() {
     let access = Fixture::new(USERS_JSON).load_access_control();
     let log_in = |password: &str| access.authorize(ada_credentials(password), Query, CLIENT_ADDRESS);
     let was_rejected = |password: &str| {
         let users = access.file.as_ref().unwrap().current_users();
-        users.was_rejected(&Credentials::user("ada", password))
+        users.was_rejected(
+            &Credentials::user("ada", password),
+            CLIENT_ADDRESS.map(|from| from.ip()),
+        )
     };
     let (first, .., last) = tokio::join!(biased; log_in("a"), log_in("b"), log_in("c"));
     assert_eq!(first, Err(AccessDenied::Unauthorized));
