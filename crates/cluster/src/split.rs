@@ -16,6 +16,7 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use service::Service;
 use store::Node;
+use tokio::time::Instant;
 use tracing::warn;
 
 use crate::client::PeerClient;
@@ -30,6 +31,9 @@ use crate::search::TargetSource;
 /// it too.
 const KEY_SETTLE_TIME: Duration = Duration::from_secs(1);
 
+/// How often [`check_at_startup`] repeats a lookup that has failed or is incomplete.
+const LOOKUP_RETRY_INTERVAL: Duration = Duration::from_millis(500);
+
 /// How often [`watch_other_clusters`] repeats the address lookup.
 const WATCH_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -37,13 +41,15 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(60);
 const CLUSTER_ID_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Checks that a node that is the only member of its cluster finds no other cluster through `plan`. Does nothing on any
-/// other node. The node must already respond to probes, but must not serve clients yet.
+/// other node. The node must already respond to probes, but must not serve clients yet. `bootstrap_expect` is the
+/// number of addresses that a complete DNS response lists.
 ///
 /// # Errors
 ///
 /// Returns [`Error::SingleNodeCluster`] as soon as an address belongs to another cluster.
 pub async fn check_at_startup(
     plan: &FormationPlan,
+    bootstrap_expect: usize,
     node: &Node,
     client: &PeerClient,
     service: &Service,
@@ -51,15 +57,35 @@ pub async fn check_at_startup(
     if !is_single_node(node) {
         return Ok(());
     }
-    let addresses = match plan {
-        FormationPlan::Resume => return Ok(()),
-        FormationPlan::Join(options) => options.targets.clone(),
-        FormationPlan::Bootstrap { targets, .. } => targets.resolve_addresses().await.unwrap_or_default(),
-        FormationPlan::DiscoverLeader(registry) => {
-            return check_leader_key(registry.as_ref(), node, client, service).await;
+    match plan {
+        FormationPlan::Resume => Ok(()),
+        FormationPlan::Join(options) => check_addresses(node, client, &options.targets).await,
+        FormationPlan::Bootstrap { targets, .. } => {
+            check_targets(targets.as_ref(), bootstrap_expect, node, client).await
         }
-    };
-    check_addresses(node, client, &addresses).await
+        FormationPlan::DiscoverLeader(registry) => check_leader_key(registry.as_ref(), node, client, service).await,
+    }
+}
+
+/// Probes the addresses from `targets`. DNS may not yet list the nodes that are starting, so this repeats while the lookup
+/// fails or returns fewer than `expect` addresses. It gives up after the progress timeout, because the other nodes may be
+/// permanently gone.
+async fn check_targets(
+    targets: &dyn TargetSource,
+    expect: usize,
+    node: &Node,
+    client: &PeerClient,
+) -> Result<(), Error> {
+    let deadline = Instant::now() + node.progress_timeout();
+    loop {
+        let is_last_round = targets.is_fixed() || Instant::now() >= deadline;
+        let addresses = targets.resolve_addresses().await.unwrap_or_default();
+        check_addresses(node, client, &addresses).await?;
+        if is_last_round || addresses.len() >= expect.max(1) {
+            return Ok(());
+        }
+        tokio::time::sleep(LOOKUP_RETRY_INTERVAL).await;
+    }
 }
 
 /// Probes each address once. An unreachable address is not an error: after a recovery from quorum loss, `-join` still
@@ -86,7 +112,8 @@ async fn check_addresses(node: &Node, client: &PeerClient, addresses: &[String])
 }
 
 /// Probes the address in the leader key. The key may name none of the nodes that are starting, e.g. if they are clones.
-/// Each of them therefore writes the key, and then probes the last writer. An unreachable registry is not an error.
+/// Each of them therefore writes the key, and then probes the previous and the last writer. An unreachable registry is not
+/// an error.
 async fn check_leader_key(
     registry: &dyn Registry,
     node: &Node,
@@ -100,15 +127,26 @@ async fn check_leader_key(
     if first.as_ref() == Some(&own) {
         return Ok(());
     }
-    let mut addresses = Vec::from_iter(first.map(|record| record.addr));
-    check_addresses(node, client, &addresses).await?;
-    if registry.write(&own).await.is_err() {
-        return Ok(());
+    // Probe nothing between the read and the write. A dead address would delay the write for longer than the other nodes
+    // wait, and their records would be overwritten unread.
+    let mut last = None;
+    let is_written = registry.write(&own).await.is_ok();
+    if is_written {
+        tokio::time::sleep(KEY_SETTLE_TIME).await;
+        last = registry.read().await.ok().flatten();
     }
-    tokio::time::sleep(KEY_SETTLE_TIME).await;
-    // Probe the first address again. If its node has started in the meantime, it found its own record and probed nothing.
-    addresses.extend(registry.read().await.ok().flatten().map(|record| record.addr));
-    check_addresses(node, client, &addresses).await
+    let mut addresses: Vec<String> = first.iter().chain(&last).map(|record| record.addr.clone()).collect();
+    addresses.dedup();
+    let checked = check_addresses(node, client, &addresses).await;
+    if let (Err(Error::SingleNodeCluster { target, .. }), Some(first)) = (&checked, &first)
+        && is_written
+        && *target == first.addr
+    {
+        // Give the key back. Otherwise this node would find its own record after a restart, and serve. If the write
+        // fails, the other cluster's leader rewrites the key soon.
+        registry.write(first).await.ok();
+    }
+    checked
 }
 
 /// Reports any `targets` that belong to other clusters, in the log and in the discovery section of `/status`. This can

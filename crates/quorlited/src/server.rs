@@ -152,7 +152,8 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let server = PeerServer::new(node.clone(), service.clone(), Arc::clone(&bootstrap), client.clone());
     let (inter_node, is_open) = serve_inter_node(listeners.inter_node, node.clone(), server);
     let prepare = async {
-        let checked = split::check_at_startup(&join_method.plan, &node, &client, &service).await;
+        let expect = join_method.bootstrap_expect;
+        let checked = split::check_at_startup(&join_method.plan, expect, &node, &client, &service).await;
         checked
             .inspect_err(|_| crash_guard.expect_exit())
             .map_err(error_with_causes)?;
@@ -497,10 +498,9 @@ async fn transfer_leadership_before_shutdown(node: &Node, timeout: Duration) {
     if !node.is_leader(Leadership::Elected) || !has_others {
         return;
     }
-    match tokio::time::timeout(timeout, node.hand_over_leadership()).await {
-        Ok(Ok(())) => info!("transferred leadership"),
-        Ok(Err(error)) => warn!(%error, "could not transfer leadership"),
-        Err(_) => warn!(after = ?timeout, "timed out transferring leadership (-drain-timeout)"),
+    match node.hand_over_leadership(timeout).await {
+        Ok(()) => info!("transferred leadership"),
+        Err(error) => warn!(%error, ?timeout, "could not transfer leadership"),
     }
 }
 

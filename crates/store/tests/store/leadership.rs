@@ -6,7 +6,7 @@ use std::time::Duration;
 use protocol::request::{ReadLevel, RequestKind, Statement};
 use store::config::Config;
 use store::environment::Runner;
-use store::member::Leadership;
+use store::member::{Leadership, Role};
 use store::node::ReadRequest;
 use store::node::status::StallCause;
 use store::{Error, Node};
@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::conditions::wait;
 use crate::support::{
-    Cluster, TIMEOUT, execute, execute_ok, open_with_runner, query, read_ids, remove_member_ok, wait_for,
+    Cluster, TIMEOUT, config, execute, execute_ok, open_with_runner, query, read_ids, remove_member_ok, wait_for,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -181,10 +181,10 @@ async fn priority_takes_effect_after_a_minute_but_never_undoes_a_manual_transfer
     wait(70 * SECOND).await;
     assert_eq!(leader_name(&cluster).await, "b");
 
-    cluster.nodes[1].hand_over_leadership().await.unwrap();
+    cluster.nodes[1].hand_over_leadership(TIMEOUT).await.unwrap();
     assert_eq!(leader_name(&cluster).await, "c");
     cluster.nodes[2].announce_shutdown();
-    cluster.nodes[2].hand_over_leadership().await.unwrap();
+    cluster.nodes[2].hand_over_leadership(TIMEOUT).await.unwrap();
     wait(70 * SECOND).await;
     assert_ne!(leader_name(&cluster).await, "c");
 }
@@ -251,7 +251,7 @@ async fn necessary_transfer_prefers_a_voter_that_has_applied_its_log() {
     wait(5 * SECOND).await;
     delay_apply(&cluster, &["c"], 60 * SECOND);
     execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
-    cluster.nodes[0].hand_over_leadership().await.unwrap();
+    cluster.nodes[0].hand_over_leadership(TIMEOUT).await.unwrap();
     assert_eq!(leader_name(&cluster).await, "b");
 }
 
@@ -343,4 +343,86 @@ async fn database_transfer_does_not_extend_the_timeout_of_a_write() {
     let result = leader.write(write, SECOND).await;
     assert!(matches!(result, Err(Error::ApplyTimeout)), "{result:?}");
     assert!(started.elapsed() < 2 * SECOND, "{:?}", started.elapsed());
+}
+
+/// Forms a cluster with a read replica `ar` and reap timeouts, whose leader executes a write for the next `duration`.
+async fn form_cluster_with_replica_and_slow_write(duration: Duration) -> Cluster {
+    let mut cluster = form_cluster(|config| {
+        config.reap_timeouts.replica = 4 * SECOND;
+        config.reap_timeouts.voter = 8 * SECOND;
+    })
+    .await;
+    let dir = tempfile::tempdir().unwrap();
+    let replica = open_with_runner(Runner::Inline, config(dir.path(), "ar", false), &cluster.network);
+    let replica = replica.await.unwrap();
+    cluster.nodes[0]
+        .add_member(replica.peer().clone(), false)
+        .await
+        .unwrap();
+    cluster.nodes.push(replica);
+    cluster.dirs.push(dir);
+    wait(SECOND).await;
+    *cluster.network.apply_delay.lock() = duration;
+    start_large_write(&cluster.nodes[0]);
+    wait(SECOND / 10).await;
+    *cluster.network.apply_delay.lock() = Duration::ZERO;
+    cluster
+}
+
+fn member_names(node: &Node) -> Vec<String> {
+    node.members().into_iter().map(|member| member.peer.name).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn replica_that_returns_during_a_long_write_is_not_reaped() {
+    let cluster = form_cluster_with_replica_and_slow_write(20 * SECOND).await;
+    cluster.network.conditions.lock().partitioned = ["ar".to_owned()].into();
+    wait(8 * SECOND).await;
+    cluster.network.conditions.lock().partitioned.clear();
+    wait(20 * SECOND).await;
+    assert_eq!(member_names(&cluster.nodes[0]), ["a", "ar", "b", "c"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn voter_is_reaped_while_a_replica_waits_for_a_long_write() {
+    let cluster = form_cluster_with_replica_and_slow_write(20 * SECOND).await;
+    cluster.network.conditions.lock().partitioned = ["ar", "c"].map(str::to_owned).into();
+    wait(12 * SECOND).await;
+    assert_eq!(member_names(&cluster.nodes[0]), ["a", "ar", "b"]);
+    wait(15 * SECOND).await;
+    assert_eq!(member_names(&cluster.nodes[0]), ["a", "b"]);
+}
+
+/// Forms a cluster in which both followers need a minute to apply the last entry.
+async fn form_cluster_with_lagging_followers(change: impl Fn(&mut Config)) -> Cluster {
+    let cluster = form_cluster(change).await;
+    wait(SECOND).await;
+    delay_apply(&cluster, &["b", "c"], 60 * SECOND);
+    execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
+    cluster
+}
+
+#[tokio::test(start_paused = true)]
+async fn short_shutdown_hands_over_even_if_no_voter_is_up_to_date() {
+    let cluster = form_cluster_with_lagging_followers(|_| {}).await;
+    cluster.nodes[0].hand_over_leadership(SECOND).await.unwrap();
+    assert!(!cluster.nodes[0].is_leader(Leadership::Elected));
+}
+
+#[tokio::test(start_paused = true)]
+async fn removed_leader_hands_over_before_it_stops_raft() {
+    let cluster = form_cluster_with_lagging_followers(|config| config.stops_when_removed = true).await;
+    let removed = &cluster.nodes[0];
+    remove_member_ok(removed, "a").await;
+    // Choosing among voters that lag takes a second.
+    wait(SECOND * 9 / 10).await;
+    assert!(removed.is_leader(Leadership::Elected));
+    wait(SECOND / 2).await;
+    assert!(
+        cluster.nodes[1..]
+            .iter()
+            .any(|node| node.is_leader(Leadership::Elected))
+    );
+    wait(2 * SECOND).await;
+    assert_eq!(removed.status().role, Role::Shutdown);
 }
