@@ -186,13 +186,26 @@ impl Response for WriteReply {
     }
 }
 
+impl Response for TransactionReply {
+    fn into_payload(self) -> Payload {
+        encode(&self)
+    }
+
+    fn from_payload(payload: Payload) -> Option<Self> {
+        decode(payload)
+    }
+
+    fn clear_timings(&mut self) {
+        self.results.iter_mut().for_each(|result| result.elapsed_ns = 0);
+    }
+}
+
 /// A [`Response`] that is sent as it is, in one protobuf message.
 trait PlainMessage: Message + Default {}
 
 impl PlainMessage for () {}
 /// A log index.
 impl PlainMessage for u64 {}
-impl PlainMessage for TransactionReply {}
 
 impl<M: PlainMessage> Response for M {
     fn into_payload(self) -> Payload {

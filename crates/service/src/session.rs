@@ -485,6 +485,7 @@ impl<'r> Session<'r> {
             db_timeout_us: sql.db_timeout_us,
             busy_timeout_ms: self.state.busy_timeout_ms,
             number: self.keyed.as_ref().map_or(0, |_| number),
+            timings: sql.timings,
         };
         let ran = if self
             .keyed

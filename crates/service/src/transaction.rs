@@ -498,7 +498,10 @@ impl Operation for TransactionStatements {
     type Response = TransactionReply;
 
     fn policy(&self) -> Policy {
-        owner_policy(self.token)
+        Policy {
+            wants_timings: self.timings,
+            ..owner_policy(self.token)
+        }
     }
 
     async fn run(

@@ -176,6 +176,9 @@ pub struct TransactionStatements {
     /// number aborts the transaction, because the statements must not run twice and their results are not stored.
     #[prost(uint64, tag = "25")]
     pub number: u64,
+    /// Whether the client requested execution times.
+    #[prost(bool, tag = "26")]
+    pub timings: bool,
 }
 
 impl TransactionStatements {
