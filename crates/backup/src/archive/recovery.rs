@@ -21,7 +21,7 @@ use protocol::Position;
 use service::backup_storage::{ArchiveFilter, ArchivedEntrySummary, LogArchiveReader, RecoveredDatabase};
 use service::backup_storage::{ArchiveListing, ArchiveRehearsal, Progress, RecoveryOptions, SearchGap, Stage};
 use store::environment::{BoxFuture, Runner};
-use store::history::{History, Origin, Point, StoredPoint};
+use store::history::{History, Origin, Point, StoredPoint, Timeline};
 use store::node::archive::{
     ArchiveReplay, ArchiveSegment, ClockRegression, MonotonicRange, RecoveryTarget, ReplayStop,
 };
@@ -513,8 +513,9 @@ impl Recovery {
         // A cluster that started after the target time had not superseded anything at that time.
         let mut existing = stored.clone();
         if let (HistorySelector::Latest, Some(time_us)) = (selector, until.time_us()) {
-            let started = self.find_clusters_started_by(stored, time_us);
-            existing.retain(|it| started.contains(&histories.cluster_of(it.point.timeline)));
+            let later = self.find_clusters_started_after(stored, time_us);
+            let is_later = |cluster| later.contains(&cluster);
+            existing.retain(|it| !histories.cluster_of(it.point.timeline).is_some_and(is_later));
         }
         let stored = if existing.is_empty() { stored } else { &existing };
         let head = selector.select(histories, stored, &self.archive.describe())?;
@@ -525,29 +526,64 @@ impl Recovery {
         }))
     }
 
-    /// Returns the IDs of the clusters that existed at `time_us`.
-    fn find_clusters_started_by(&self, stored: &[StoredPoint], time_us: i64) -> BTreeSet<Option<u64>> {
+    /// Returns the IDs of the clusters that a recovery to `time_us` disregards, because they started later.
+    ///
+    /// A missing base backup proves nothing, because it may have expired. Nor does the start of the first timeline,
+    /// except after a restore: a cluster can accept writes for a long time before it first stores something.
+    fn find_clusters_started_after(&self, stored: &[StoredPoint], time_us: i64) -> BTreeSet<u64> {
         let histories = &self.contents.histories;
-        let bases = self.contents.bases.iter().filter(|base| base.object.time_us <= time_us);
-        let timelines = stored.iter().filter_map(|it| histories.timeline(it.point.timeline));
-        let recoveries = timelines.filter(|it| it.origin() == Origin::Recovery && it.started_us <= time_us);
-        let ids = bases.map(|base| base.object.timeline).chain(recoveries.map(|it| it.id));
-        ids.map(|id| histories.cluster_of(id)).collect()
+        let has_started_later = |first: &&Timeline| match (first.origin(), first.parent) {
+            (Origin::Election, _) => false,
+            _ if first.started_us <= time_us => false,
+            (Origin::Restore, _) => true,
+            // A recovered cluster continues its parent's log, so it has the same past unless it lost archived entries.
+            (Origin::Recovery, Some(parent)) => {
+                let kept = histories.log(parent);
+                let cluster = histories.cluster_of(parent.timeline);
+                let mut points = stored.iter().map(|it| it.point);
+                points.any(|point| histories.cluster_of(point.timeline) == cluster && !kept.contains(point))
+            }
+            (Origin::Founding | Origin::Recovery, _) => self.is_founded_after(first.cluster, stored, time_us),
+        };
+        let timelines = self.contents.records.iter();
+        let timelines = timelines.filter_map(|record| histories.timeline(record.object.timeline()));
+        timelines.filter(has_started_later).map(|first| first.cluster).collect()
     }
 
-    /// Returns the log that contains the target.
+    /// Returns whether `cluster`, which has no ancestors and had stored nothing by `time_us`, was not yet in use then.
+    fn is_founded_after(&self, cluster: u64, stored: &[StoredPoint], time_us: i64) -> bool {
+        let histories = &self.contents.histories;
+        let mut bases = self.contents.bases.iter().map(|base| base.object);
+        match bases.find(|base| histories.cluster_of(base.timeline) == Some(cluster)) {
+            Some(oldest) if oldest.time_us <= time_us => false,
+            // The initial base backup has the time of the first write.
+            Some(oldest) if oldest.index == 0 => true,
+            // The time of the first write is unknown, so rely on an earlier cluster only while it was still running.
+            _ => stored.iter().any(|it| {
+                let timeline = it.point.timeline;
+                let start_us = histories
+                    .cluster_of(timeline)
+                    .and_then(|id| histories.cluster_start_us(id));
+                let active_us = it.time_us.max(self.contents.last_seen_us(timeline));
+                start_us.is_some_and(|start_us| (start_us..=active_us).contains(&time_us))
+            }),
+        }
+    }
+
+    /// Returns the log that contains the target. Its base backups may all be later than the target.
     fn select_log(&self, until: RecoveryTarget) -> Result<History, Error> {
         let logs = self.select_logs(until)?;
-        let reaches_back = |log: &&History| {
+        let contains_target = |log: &&History| {
+            let Some(time_us) = until.time_us() else { return true };
+            // A log that has a predecessor begins with a restore, which is recorded before the first write.
+            let first = log.ends().first();
+            let first = first.and_then(|end| self.contents.histories.timeline(end.timeline));
             let bases = self.contents.base_backups_in(log);
-            until.time_us().is_none() || bases.iter().any(|base| precedes_target(base, until))
+            first.is_some_and(|first| first.started_us <= time_us)
+                || bases.iter().any(|base| precedes_target(base, until))
         };
-        Ok(logs
-            .iter()
-            .find(reaches_back)
-            .or(logs.first())
-            .cloned()
-            .unwrap_or_default())
+        let log = logs.iter().find(contains_target).or(logs.first());
+        Ok(log.cloned().unwrap_or_default())
     }
 
     /// Downloads `base` into `dir` and opens it for replay.

@@ -8,8 +8,9 @@ use protocol::request::{RequestKind, Statement};
 use service::Service;
 use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
-use store::history::{Origin, Timeline};
+use store::history::{Origin, Timeline, TimelineStart};
 use store::node::archive::{ArchiveReplay, RecoveryTarget};
+use store::node::timeline::RestoreSource;
 use tempfile::{NamedTempFile, TempDir};
 use tokio::time::Instant;
 
@@ -146,6 +147,46 @@ impl Fixture {
     async fn timeline(&self) -> Timeline {
         let lineage = self.node.node.fetch_revision().await.unwrap().lineage;
         *lineage.open_timeline().unwrap()
+    }
+
+    /// Starts another cluster that uses the same location, and records that it was restored from this cluster.
+    async fn start_descendant(&self) -> Self {
+        let source = RestoreSource {
+            point: self.node.node.fetch_revision().await.unwrap().point().unwrap(),
+            time_us: chrono::Utc::now().timestamp_micros(),
+        };
+        let descendant = Self::with_bucket(self.bucket.clone(), "").await;
+        descendant.node.node.record_restore(source).await.unwrap();
+        descendant
+    }
+
+    /// Begins the first timeline under another cluster ID, so that the next timeline looks like a recovery.
+    async fn begin_timeline_of_lost_cluster(&self) {
+        let node = &self.node.node;
+        let timeline = Timeline {
+            id: 1,
+            cluster: 2,
+            node: node.peer().id.0,
+            ..Timeline::default()
+        };
+        let change = SettingsChange {
+            begins_timeline: Some(TimelineStart { timeline, follows: 0 }),
+            ..SettingsChange::default()
+        };
+        node.change_settings(change, TEST_TIMEOUT).await.unwrap();
+    }
+
+    async fn begin_timeline(&self) {
+        let node = &self.node.node;
+        let lineage = node.fetch_revision().await.unwrap().lineage;
+        node.begin_timeline(&lineage).await.unwrap();
+    }
+
+    /// Archives all writes so far.
+    async fn archive_writes(&self) {
+        let running = self.start_archiver();
+        self.wait_until_archived().await;
+        running.stop().await;
     }
 
     /// Commits the entry that reports a resync of this node.
@@ -753,4 +794,49 @@ async fn enabling_encryption_triggers_a_base_backup() {
     std::fs::write(fixture.config.path(), without).unwrap();
     let (_dir, before) = fixture.recover_to(RecoveryTarget::Index(plain)).await.unwrap();
     assert_eq!(before.index(), plain);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn time_before_the_first_base_backup_does_not_select_an_earlier_cluster() {
+    for origin in [Origin::Restore, Origin::Founding] {
+        let earlier = Fixture::new("").await;
+        earlier.execute_write("CREATE TABLE earlier(v)").await;
+        let earlier_us = chrono::Utc::now().timestamp_micros();
+        earlier.archive_writes().await;
+        earlier.execute_write("INSERT INTO earlier VALUES(1)").await;
+        let running_us = chrono::Utc::now().timestamp_micros();
+        earlier.execute_write("INSERT INTO earlier VALUES(2)").await;
+        earlier.archive_writes().await;
+        let later = match origin {
+            Origin::Restore => earlier.start_descendant().await,
+            _ => Fixture::with_bucket(earlier.bucket.clone(), "").await,
+        };
+        later.execute_write("CREATE TABLE later(v)").await;
+        let target = RecoveryTarget::Time(chrono::Utc::now().timestamp_micros());
+        later.execute_write("INSERT INTO later VALUES(1)").await;
+        later.purge_log().await;
+        later.archive_writes().await;
+
+        let error = later.recover_to(target).await.err().unwrap();
+        assert!(error.contains("precedes the start of"), "{origin:?}: {error}");
+        // Times at which the earlier cluster was running are still restorable.
+        let (_dir, replay) = later.recover_to(RecoveryTarget::Time(running_us)).await.unwrap();
+        assert!((earlier_us..=running_us).contains(&replay.revision().clock_us));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn writes_before_the_first_timeline_of_a_recovered_cluster_are_restored() {
+    let fixture = Fixture::new("").await;
+    fixture.begin_timeline_of_lost_cluster().await;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    fixture.archive_writes().await;
+    fixture.execute_write("INSERT INTO t VALUES(1)").await;
+    let target = RecoveryTarget::Time(chrono::Utc::now().timestamp_micros());
+    let hash = fixture.content_hash().await;
+    fixture.execute_write("INSERT INTO t VALUES(2)").await;
+    fixture.begin_timeline().await;
+    fixture.archive_writes().await;
+    let (_dir, replay) = fixture.recover_to(target).await.unwrap();
+    assert_eq!(replay.content_hash().unwrap(), hash);
 }
