@@ -25,7 +25,7 @@ mod recovery;
 mod text_filter;
 
 pub use crate::archive::archiver::Archiver;
-pub(crate) use crate::archive::contents::read_histories;
+pub(crate) use crate::archive::contents::{read_histories, record_lineage};
 pub(crate) use crate::archive::objects::Archive;
 pub use crate::archive::recovery::{
     ArchiveEnd, DEFAULT_LIST_WINDOW_US, ListedEntry, PastStateBuilder, Recovery, fetch_archive_end,

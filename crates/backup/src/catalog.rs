@@ -44,7 +44,7 @@ impl StoredBackups {
         let inventory = self.inventory.read(|_| true).await?;
         // Read the revision last, so that it includes the timeline of every backup of this cluster.
         let revision = self.node.fetch_revision().await?;
-        let inventory = inventory.relate_to(&revision);
+        let inventory = self.inventory.relate(inventory, &revision).await?;
         let describe = |backup: &InventoryEntry| ListedBackup {
             name: backup.object.name.clone(),
             time: backup.object.time(),

@@ -10,10 +10,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use store::history::{Histories, History, Point, Relation, StoredPoint};
+use store::history::{Histories, History, Lineage, Point, Relation, StoredPoint};
 use store::node::backup::Revision;
 
-use crate::archive::{Archive, read_histories};
+use crate::archive::{Archive, read_histories, record_lineage};
 use crate::config::AutoBackup;
 use crate::error::Error;
 use crate::retention::parse_timestamp;
@@ -22,6 +22,10 @@ use crate::storage::object::{BackupMetadata, ListedObject};
 
 /// Maximum number of concurrent requests for the metadata of backups.
 const CONCURRENT_READS_MAX: usize = 16;
+
+/// Maximum number of timelines in a lineage that the storage may lack. It must be less than the number of recent
+/// timelines that a lineage holds, which is 7. Below the limit, a cluster without a log archive stores only backups.
+const UNRECORDED_TIMELINES_MAX: usize = 4;
 
 /// Follows the name of a backup of a corrupt database, and precedes its log index.
 pub(crate) const CORRUPT_MARKER: &str = ".corrupt-";
@@ -73,7 +77,7 @@ impl Inventory {
     }
 
     /// Relates the backups to the database at `revision`.
-    pub fn relate_to(mut self, revision: &Revision) -> RelatedInventory {
+    fn relate_to(mut self, revision: &Revision) -> RelatedInventory {
         self.histories.add_lineage(&revision.lineage);
         let head = revision.lineage.head();
         RelatedInventory {
@@ -182,25 +186,75 @@ impl InventoryReader {
         self.is_regular(name) || has_suffix(CORRUPT_MARKER) || has_suffix(REPLACED_MARKER)
     }
 
+    /// Relates `inventory` to the database at `revision`.
+    pub async fn relate(&self, inventory: Inventory, revision: &Revision) -> Result<RelatedInventory, Error> {
+        let related = inventory.relate_to(revision);
+        if self.archive.is_some() || related.select(Relation::Branch).next().is_none() {
+            return Ok(related);
+        }
+        // The timelines that link the backup to the database may have been stored by `Self::preserve_lineage`.
+        let mut inventory = Inventory {
+            backups: Vec::new(),
+            histories: read_histories(&Archive::new(Arc::clone(&self.destination))).await?,
+        };
+        for backup in related.backups {
+            inventory.add(backup.object, backup.metadata);
+        }
+        Ok(inventory.relate_to(revision))
+    }
+
+    /// Ensures that another timeline cannot push a timeline out of `lineage` that is stored nowhere else. The stored
+    /// backups would then no longer be recognized as ancestors. If the backups lack too many timelines, e.g. after
+    /// elections during an outage, this stores them as records of the log archive, even if archiving is disabled.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the records are needed but cannot be stored. The caller must not begin a timeline then.
+    pub async fn preserve_lineage(&self, lineage: &Lineage) -> Result<(), Error> {
+        if lineage.timelines.len() < UNRECORDED_TIMELINES_MAX {
+            return Ok(());
+        }
+        // The credentials may only allow writing, so a failed read is no reason to give up.
+        let mut inventory = Inventory::default();
+        for (object, metadata) in self.read_backups(|_| true).await.unwrap_or_default() {
+            inventory.add(object, metadata);
+        }
+        let timelines = lineage.timelines.iter();
+        let unrecorded = timelines.filter(|timeline| inventory.histories.timeline(timeline.id).is_none());
+        if unrecorded.count() < UNRECORDED_TIMELINES_MAX {
+            return Ok(());
+        }
+        record_lineage(&Archive::new(Arc::clone(&self.destination)), lineage).await
+    }
+
     /// Reads the backups whose names satisfy `is_wanted`.
     pub async fn read(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Inventory, Error> {
+        let backups = self.read_backups(is_wanted).await?;
+        let mut inventory = self.start_inventory().await?;
+        for (object, metadata) in backups {
+            inventory.add(object, metadata);
+        }
+        Ok(inventory)
+    }
+
+    /// Returns the backups whose names satisfy `is_wanted`, oldest first.
+    async fn read_backups(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<Vec<(ListedObject, BackupMetadata)>, Error> {
         let mut objects = self.destination.list().await?;
         objects.retain(|object| self.is_backup(&object.name) && is_wanted(&object.name));
         objects.sort_unstable();
         let newest_us = objects.last().map(|object| object.modified_us);
         let reads = stream::iter(objects).map(|object| self.read_cached(object));
         let found: Vec<_> = reads.buffered(CONCURRENT_READS_MAX).try_collect().await?;
-        let mut inventory = self.start_inventory().await?;
-        let mut cache = BTreeMap::new();
-        for (object, metadata) in found.into_iter().flatten() {
-            // Modification times are coarse, so the newest object could be overwritten without a visible change.
-            if Some(object.modified_us) != newest_us {
-                cache.insert(object.clone(), metadata.clone());
-            }
-            inventory.add(object, metadata);
-        }
-        *self.cache.lock().unwrap_or_else(PoisonError::into_inner) = cache;
-        Ok(inventory)
+        let backups = Vec::from_iter(found.into_iter().flatten());
+        // Modification times are coarse, so the newest object could be overwritten without a visible change.
+        let cached = backups
+            .iter()
+            .filter(|(object, _)| Some(object.modified_us) != newest_us);
+        *self.cache.lock().unwrap_or_else(PoisonError::into_inner) = cached.cloned().collect();
+        Ok(backups)
     }
 
     /// Reads only the backup called `name`, if it exists. Does not need the permission to list the backups.

@@ -28,7 +28,7 @@ use service::message::{BackupFormat, BackupRequest};
 use service::transfer::BackupStream;
 use service::{Service, TruncatedBody};
 use store::Node;
-use store::history::Relation;
+use store::history::{Lineage, Relation};
 use store::member::Leadership;
 use store::node::backup::Revision;
 use tokio::sync::watch;
@@ -352,9 +352,12 @@ impl Uploader {
         let inventory = inventory.as_ref().ok();
         if kind == BackupKind::Regular && inventory.is_some_and(RelatedInventory::is_displaced) {
             // A backup on a new timeline shows that this cluster is still running, even if it is idle.
+            self.preserve_lineage(&revision.lineage).await?;
             self.node.begin_timeline(&revision.lineage).await?;
         } else if trigger == Trigger::Schedule && self.skip_if_unchanged(&revision, term, kind, inventory) {
             return Ok(None);
+        } else if revision.lineage.open_timeline().is_none_or(|open| open.term != term) {
+            self.preserve_lineage(&revision.lineage).await?;
         }
         self.node.ensure_timeline().await?;
         let revision = self.service.revision().await.map_err(copy_error)?;
@@ -364,6 +367,12 @@ impl Uploader {
             self.remove_expired_backups(&target.name, &revision).await;
         }
         Ok(Some(revision.index))
+    }
+
+    /// Calls [`InventoryReader::preserve_lineage`], which must precede a new timeline, and counts a failure.
+    async fn preserve_lineage(&self, lineage: &Lineage) -> Result<(), Error> {
+        let preserved = self.inventory.preserve_lineage(lineage).await;
+        preserved.inspect_err(|_| increment(&self.service.counters().uploader.num_uploads_fail))
     }
 
     /// Returns whether a backup of `revision` is already stored, and counts the outcome. `inventory` is `None` if the
@@ -435,7 +444,7 @@ impl Uploader {
         } else {
             self.inventory.read_one(self.config.destination.name()).await?
         };
-        Ok(inventory.relate_to(revision))
+        self.inventory.relate(inventory, revision).await
     }
 
     /// Returns this cluster's latest regular backup, unless it is suspect.
@@ -479,7 +488,8 @@ impl Uploader {
     /// backup's metadata, or `None` if there is no such backup.
     async fn preserve_other_backup(&self, name: &str, revision: &Revision) -> Result<Option<BackupMetadata>, Error> {
         let destination = &self.config.destination;
-        let inventory = self.inventory.read_one(name).await?.relate_to(revision);
+        let inventory = self.inventory.read_one(name).await?;
+        let inventory = self.inventory.relate(inventory, revision).await?;
         let Some(existing) = inventory.backups.first() else {
             return Ok(None);
         };

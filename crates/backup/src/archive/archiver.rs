@@ -29,7 +29,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 use tracing::{info, warn};
 
-use crate::archive::contents::ArchiveContents;
+use crate::archive::contents::{ArchiveContents, store_missing_records};
 use crate::archive::expiry::remove_expired_objects;
 use crate::archive::names::{BaseBackup, LogSegment, Record};
 use crate::archive::objects::{Archive, Stored};
@@ -253,7 +253,7 @@ impl Archiver {
         };
         let mut state = match self.state.take().filter(is_current) {
             Some(state) => state,
-            None => self.load_archive_state().await?,
+            None => self.load_archive_state(&revision.lineage).await?,
         };
         let result = self.archive_pending_entries(&mut state).await;
         self.state = Some(state);
@@ -285,7 +285,7 @@ impl Archiver {
     async fn archive_pending_entries(&mut self, state: &mut ArchiveState) -> Result<(), Error> {
         self.poll_base_backup(state).await;
         let revision = self.node.fetch_revision().await?;
-        self.record_lineage(state, &revision.lineage).await?;
+        store_missing_records(&self.archive, &revision.lineage, &mut state.records).await?;
         if state.needs_initial_backup {
             state.base = self.archive_from_start(state, revision.index).await?;
             state.needs_initial_backup = false;
@@ -340,20 +340,6 @@ impl Archiver {
         }
         if state.base.is_some() && Instant::now() >= self.check_due {
             self.check_other_histories(state, &revision.lineage).await?;
-        }
-        Ok(())
-    }
-
-    /// Stores the timelines and repairs of `lineage` that the archive lacks. An earlier leader may have failed before
-    /// it stored its own timeline.
-    async fn record_lineage(&self, state: &mut ArchiveState, lineage: &Lineage) -> Result<(), Error> {
-        let mut records = Vec::from_iter(lineage.timelines.iter().copied().map(Record::Timeline));
-        records.extend(lineage.repairs.iter().copied().map(Record::Repair));
-        for record in records {
-            if !state.records.contains(&record) {
-                self.archive.put_record(&record).await?;
-                state.records.push(record);
-            }
         }
         Ok(())
     }
@@ -466,10 +452,13 @@ impl Archiver {
     }
 
     /// Begins a timeline, and determines from the stored objects of its ancestors where archiving should resume.
-    async fn load_archive_state(&mut self) -> Result<ArchiveState, Error> {
-        // Read the archive first. During an outage, elections would otherwise begin more timelines than the lineage
-        // holds, and the archive could not be linked to the database afterward.
+    async fn load_archive_state(&mut self, previous: &Lineage) -> Result<ArchiveState, Error> {
+        // Record the earlier timelines first. During an outage, elections would otherwise begin more timelines than the
+        // lineage holds, and the archive could not be linked to the database afterward.
         let mut contents = ArchiveContents::read(&self.archive).await?;
+        let mut records = contents.records.iter().map(|record| record.object).collect();
+        store_missing_records(&self.archive, previous, &mut records).await?;
+        contents.histories.add_lineage(previous);
         let lineage = self.node.ensure_timeline().await?;
         contents.histories.add_lineage(&lineage);
         let (timeline, head) = lineage.open_timeline().zip(lineage.head()).ok_or(Error::Stopped)?;
@@ -479,7 +468,7 @@ impl Archiver {
             timeline: *timeline,
             leaders: log.ends().iter().filter_map(leader).collect(),
             log,
-            records: contents.records.iter().map(|record| record.object).collect(),
+            records,
             ..ArchiveState::default()
         };
         let bases = contents.base_backups_in(&state.log);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use store::history::{Histories, History, Point, StoredPoint};
+use store::history::{Histories, History, Lineage, Point, StoredPoint};
 
 use crate::archive::names::{BaseBackup, Record};
 use crate::archive::objects::{Archive, Stored};
@@ -126,4 +126,28 @@ pub(super) fn collect_histories(records: &[Stored<Record>]) -> Histories {
 /// Returns the timelines and repairs that `archive` records.
 pub(crate) async fn read_histories(archive: &Archive) -> Result<Histories, Error> {
     Ok(collect_histories(&archive.list_records().await?))
+}
+
+/// Stores the timelines and repairs of `lineage` that are not in `stored`, and adds them to it.
+pub(super) async fn store_missing_records(
+    archive: &Archive,
+    lineage: &Lineage,
+    stored: &mut Vec<Record>,
+) -> Result<(), Error> {
+    let mut records = Vec::from_iter(lineage.timelines.iter().copied().map(Record::Timeline));
+    records.extend(lineage.repairs.iter().copied().map(Record::Repair));
+    for record in records {
+        if !stored.contains(&record) {
+            archive.put_record(&record).await?;
+            stored.push(record);
+        }
+    }
+    Ok(())
+}
+
+/// Ensures that `archive` records the timelines and repairs of `lineage`. Needs only the permission to write.
+pub(crate) async fn record_lineage(archive: &Archive, lineage: &Lineage) -> Result<(), Error> {
+    let listed = archive.list_records().await.unwrap_or_default();
+    let mut stored = listed.iter().map(|record| record.object).collect();
+    store_missing_records(archive, lineage, &mut stored).await
 }

@@ -840,3 +840,28 @@ async fn writes_before_the_first_timeline_of_a_recovered_cluster_are_restored() 
     let (_dir, replay) = fixture.recover_to(target).await.unwrap();
     assert_eq!(replay.content_hash().unwrap(), hash);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_timeline_begins_until_the_earlier_timelines_are_recorded() {
+    let fixture = Fixture::new("").await;
+    let node = &fixture.node.node;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    // A former leader began a timeline, but could not record it.
+    let timeline = Timeline {
+        id: 1,
+        cluster: node.status().cluster_id,
+        ..Timeline::default()
+    };
+    let change = SettingsChange {
+        begins_timeline: Some(TimelineStart { timeline, follows: 0 }),
+        ..SettingsChange::default()
+    };
+    node.change_settings(change, TEST_TIMEOUT).await.unwrap();
+    fixture.bucket.fail_uploads(Some(Fault::Status(403)), 0);
+    fixture.create_archiver().tick().await.unwrap_err();
+    assert_eq!(fixture.timeline().await.id, timeline.id);
+    fixture.bucket.fail_uploads(None, 0);
+    fixture.archive_writes().await;
+    assert_ne!(fixture.timeline().await.id, timeline.id);
+    fixture.assert_archive_matches_node().await;
+}

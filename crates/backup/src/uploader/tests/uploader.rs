@@ -437,3 +437,41 @@ async fn restart_does_not_postpone_a_backup_and_an_overdue_backup_is_reported() 
     assert_eq!(fixture.read_counter("num_uploads_ok"), 2);
     running.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn timelines_without_a_backup_do_not_break_the_link_to_the_stored_backup() {
+    let fixture = Fixture::new().await;
+    let node = &fixture.node.node;
+    let fetch_lineage = async || node.fetch_revision().await.unwrap().lineage;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    let running = fixture.start_uploader("");
+    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
+    running.stop().await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let sub = fixture.bucket.s3_sub_config("db/main.sqlite");
+    std::fs::write(
+        file.path(),
+        format!(r#"{{"type": "s3", "interval": "1h", "sub": {sub}}}"#),
+    )
+    .unwrap();
+    let reader = crate::inventory::InventoryReader::new(&AutoBackup::read(file.path()).unwrap());
+    // Twelve leaders fail to store a backup, first because of an outage, and then because each one crashes.
+    for (fault, expected) in [(Some(Fault::Status(403)), 4), (None, 12)] {
+        fixture.bucket.fail_uploads(fault, 0);
+        let mut begun = 0;
+        for _ in 0..12 {
+            let lineage = fetch_lineage().await;
+            if reader.preserve_lineage(&lineage).await.is_ok() {
+                node.begin_timeline(&lineage).await.unwrap();
+                begun += 1;
+            }
+        }
+        assert_eq!(begun, expected);
+    }
+    fixture.execute_write("INSERT INTO t VALUES(1)").await;
+    let running = fixture.start_uploader("");
+    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 2).await;
+    running.stop().await;
+    let names = fixture.bucket.object_names();
+    assert!(!names.iter().any(|name| name.contains(".replaced-")), "{names:?}");
+}
