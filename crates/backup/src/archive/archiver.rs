@@ -24,6 +24,7 @@ use store::Node;
 use store::history::{History, Lineage, Point, StoredPoint, Timeline};
 use store::member::Leadership;
 use store::node::archive::{ArchiveSegment, ClockRegression, NextSegment, release_versions};
+use store::node::backup::Revision;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, MissedTickBehavior};
@@ -332,7 +333,7 @@ impl Archiver {
                 break;
             }
         }
-        if self.upload.is_none() && self.is_base_backup_due(state, &revision.lineage) {
+        if self.upload.is_none() && self.is_base_backup_due(state, &revision) {
             self.start_base_backup(state).await?;
         }
         if Instant::now() >= self.heartbeat_due {
@@ -587,7 +588,7 @@ impl Archiver {
 
     /// Returns whether a new base backup is due. Every condition derives from the archive or from replicated state, so
     /// a restart or an election does not postpone a base backup.
-    fn is_base_backup_due(&self, state: &ArchiveState, lineage: &Lineage) -> bool {
+    fn is_base_backup_due(&self, state: &ArchiveState, revision: &Revision) -> bool {
         let Some(base) = &state.base else { return false };
         // No verification can reveal any longer whether a former member had diverged, so do not depend on its uploads.
         let members = self.node.status().members;
@@ -596,7 +597,7 @@ impl Archiver {
             .leaders
             .iter()
             .any(|(node, end)| *end >= base.index && !is_member(*node));
-        if has_lost_leader || base.index < lineage.last_repair_index() || state.previous_release.is_some() {
+        if has_lost_leader || base.index < revision.lineage.last_repair_index() || state.previous_release.is_some() {
             return true;
         }
         // Use the absolute difference, because the base backup's timestamp can be in the future if a leader's clock was
@@ -604,7 +605,7 @@ impl Archiver {
         let age_us = chrono::Utc::now().timestamp_micros().abs_diff(base.time_us);
         let is_old = u128::from(age_us) > BASE_BACKUP_AGE_MAX.as_micros();
         state.bytes_since_base > BASE_BACKUP_LOG_BYTES_MIN.max(database_bytes(&self.service))
-            || is_old && state.time_us != base.time_us
+            || is_old && revision.clock_us != base.time_us
     }
 
     /// Starts uploading a base backup in the background. Returns false if the retry delay has not elapsed, the timeline

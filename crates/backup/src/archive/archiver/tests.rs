@@ -865,3 +865,19 @@ async fn no_timeline_begins_until_the_earlier_timelines_are_recorded() {
     assert_ne!(fixture.timeline().await.id, timeline.id);
     fixture.assert_archive_matches_node().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn entry_that_changes_nothing_does_not_make_an_old_base_backup_due() {
+    let fixture = Fixture::new("").await;
+    let node = &fixture.node.node;
+    let two_days_us = 48 * 3_600_000_000;
+    fixture.write_with_clock_offset("CREATE TABLE t(v)", -two_days_us).await;
+    let mut archiver = fixture.create_archiver();
+    archiver.tick().await.unwrap();
+    let mut state = archiver.state.take().unwrap();
+    // A retry with the same idempotency key is archived with its own timestamp, but is not executed.
+    state.time_us += 1;
+    assert!(!archiver.is_base_backup_due(&state, &node.fetch_revision().await.unwrap()));
+    fixture.execute_write("INSERT INTO t VALUES(1)").await;
+    assert!(archiver.is_base_backup_due(&state, &node.fetch_revision().await.unwrap()));
+}
