@@ -14,7 +14,7 @@ use crate::error::Error;
 pub async fn check(path: &Path) -> Result<String, Error> {
     match AnyConfig::read(path)? {
         AnyConfig::Restore(config) if config.is_archive => {
-            let recovery = Recovery::from_destination(config.source, config.selector).await?;
+            let recovery = Recovery::for_auto_restore(&config).await?;
             recovery.fetch_summary().await
         }
         AnyConfig::Restore(config) => {

@@ -4,6 +4,8 @@
 //! volume. [`store::history`] determines which of them are candidates. An operator can name one in an `-auto-restore`
 //! file or with `--cluster`.
 
+use std::collections::BTreeSet;
+
 use store::history::{Histories, Point, StoredPoint};
 
 use crate::error::Error;
@@ -50,6 +52,60 @@ impl HistorySelector {
                 describe_heads(histories, &candidates)
             ))),
         }
+    }
+
+    /// Like [`Self::select`], for `-auto-restore`. Its file outlives the restore, so a name that was left in it must not
+    /// discard what the restored cluster has written. `starts` contains the first state of clusters whose later states
+    /// may not be linked to it in `histories`.
+    ///
+    /// # Errors
+    ///
+    /// Also returns [`Error::Invalid`] if a cluster that descends from the named history has stored data after it.
+    pub fn select_unattended(
+        self,
+        histories: &Histories,
+        stored: &[StoredPoint],
+        starts: &[Point],
+        location: &str,
+    ) -> Result<Point, Error> {
+        let selected = self.select(histories, stored, location)?;
+        if self == Self::Latest {
+            return Ok(selected);
+        }
+        let cluster_of = |point: Point| histories.cluster_of(point.timeline);
+        let named = histories.history(selected);
+        let is_descendant = |point: &Point| {
+            let history = histories.history(*point);
+            let fork = history
+                .ends()
+                .iter()
+                .rfind(|end| cluster_of(**end) == cluster_of(selected));
+            cluster_of(*point) != cluster_of(selected)
+                && fork.is_some_and(|fork| named.contains(*fork) || history.contains(selected))
+        };
+        let heads = histories.heads(stored);
+        let points = heads.iter().map(|head| head.point).chain(starts.iter().copied());
+        let descendants = BTreeSet::from_iter(points.filter(is_descendant).map(cluster_of));
+        let own = stored.iter().filter(|it| it.point.timeline == selected.timeline);
+        let time_us = own.map(|it| it.time_us).max().unwrap_or(0);
+        let mut newer = heads;
+        newer.retain(|head| head.time_us > time_us && descendants.contains(&cluster_of(head.point)));
+        if newer.is_empty() {
+            return Ok(selected);
+        }
+        Err(Error::Invalid(format!(
+            "\"cluster\" in the -auto-restore file selects {}, but {location} contains newer data from its descendants: \
+             {}; remove \"cluster\", or change it to one of these; to restore the older history deliberately, use \
+             quorlited restore --cluster ID for a log archive, or quorlite restore backup NAME for a backup",
+            describe_heads(
+                histories,
+                &[StoredPoint {
+                    point: selected,
+                    time_us
+                }]
+            ),
+            describe_heads(histories, &newer)
+        )))
     }
 }
 

@@ -30,6 +30,7 @@ use service::Service;
 use service::counters::{add, increment};
 use store::Node;
 use store::error::WriteOutcome;
+use store::history::Point;
 use store::member::Leadership;
 use store::metrics::jobs::{Job, JobKind, JobPhase};
 use store::node::ReadRequest;
@@ -371,9 +372,17 @@ async fn select_backup(config: &AutoRestore) -> Result<(String, Option<RestoreSo
         Err(error) => return Err(error),
     }
     let stored = Vec::from_iter(inventory.backups.iter().filter_map(|it| it.stored).chain([current]));
+    // A backup records only the latest timelines, but always the first timeline of its cluster.
+    let stamps = inventory.backups.iter().filter_map(|backup| backup.metadata.stamp());
+    let first_timelines = stamps.filter_map(|stamp| stamp.lineage.timelines.first().map(|first| first.id));
+    let starts = Vec::from_iter(first_timelines.map(|timeline| Point {
+        timeline,
+        index: u64::MAX,
+    }));
+    let location = config.source.describe();
     let point = config
         .selector
-        .select(&inventory.histories, &stored, &config.source.describe())?;
+        .select_unattended(&inventory.histories, &stored, &starts, &location)?;
     let mut backups = inventory.backups.iter();
     let selected = backups.rfind(|backup| backup.stored.is_some_and(|stored| stored.point == point));
     let name = selected.map_or(name, |backup| &backup.object.name);
@@ -383,7 +392,7 @@ async fn select_backup(config: &AutoRestore) -> Result<(String, Option<RestoreSo
 /// Rebuilds the latest state from the log archive. Returns the database file and its size.
 async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Result<(FetchedDatabase, usize), Error> {
     let what = format!("build a database in {}", dir.display());
-    let recovery = Recovery::from_destination(Arc::clone(&config.source), config.selector).await?;
+    let recovery = Recovery::for_auto_restore(config).await?;
     // The scratch directory and its contents are deleted when `scratch` is dropped.
     let scratch = tempfile::Builder::new()
         .prefix(SCRATCH_PREFIX)

@@ -37,7 +37,7 @@ use crate::archive::names::{BaseBackup, LogSegment};
 use crate::archive::objects::Archive;
 use crate::archive::text_filter::TextFilter;
 use crate::blocking::run_blocking;
-use crate::config::{self, AutoBackup};
+use crate::config::{self, AutoBackup, AutoRestore};
 use crate::download::consume_download;
 use crate::error::Error;
 use crate::history_selector::HistorySelector;
@@ -160,6 +160,15 @@ impl Recovery {
             selector.select(&recovery.contents.histories, &stored, &recovery.archive.describe())?;
         }
         recovery.scope = Scope::Selected(selector, stored);
+        Ok(recovery)
+    }
+
+    /// Opens the log archive that an `-auto-restore` file refers to; see [`HistorySelector::select_unattended`].
+    pub(crate) async fn for_auto_restore(config: &AutoRestore) -> Result<Self, Error> {
+        let recovery = Self::from_destination(Arc::clone(&config.source), config.selector).await?;
+        if let Scope::Selected(selector, stored) = &recovery.scope {
+            selector.select_unattended(&recovery.contents.histories, stored, &[], &recovery.archive.describe())?;
+        }
         Ok(recovery)
     }
 

@@ -17,7 +17,8 @@ use tokio::time::Instant;
 use crate::archive::archiver::Archiver;
 use crate::archive::names::Record;
 use crate::archive::recovery::{ListedEntry, Recovery};
-use crate::config::AutoBackup;
+use crate::config::{AutoBackup, AutoRestore};
+use crate::restore::Restore;
 use crate::uploader::Uploader;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -880,4 +881,52 @@ async fn entry_that_changes_nothing_does_not_make_an_old_base_backup_due() {
     assert!(!archiver.is_base_backup_due(&state, &node.fetch_revision().await.unwrap()));
     fixture.execute_write("INSERT INTO t VALUES(1)").await;
     assert!(archiver.is_base_backup_due(&state, &node.fetch_revision().await.unwrap()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn auto_restore_rejects_a_named_history_whose_descendant_has_stored_data() {
+    let store_data = async |fixture: &Fixture| {
+        fixture.execute_write("CREATE TABLE t AS SELECT random()").await;
+        fixture.archive_writes().await;
+        let mut config = AutoBackup::read(fixture.config.path()).unwrap();
+        config.interval = POLL_INTERVAL;
+        let SingleNode { node, service, .. } = &fixture.node;
+        let uploader = Uploader::new(config, node.clone(), service.clone(), std::time::UNIX_EPOCH);
+        let running = StoppableTask::start(|stop| uploader.run(stop));
+        let uploads = &service.counters().uploader.num_uploads_ok;
+        fixture
+            .wait_until(|_| uploads.load(std::sync::atomic::Ordering::Relaxed) > 0)
+            .await;
+        running.stop().await;
+    };
+    let parent = Fixture::new("").await;
+    let empty = SingleNode::start_without_cluster(Service::new(test_options())).await;
+    let fetch = async |named: &Fixture, is_archive: bool| {
+        let file = NamedTempFile::new().unwrap();
+        let text = format!(
+            r#"{{"type": "s3", "continuous": {is_archive}, "cluster": "{}", "sub": {}}}"#,
+            named.cluster_id_hex(),
+            named.bucket.s3_sub_config("db/main.sqlite")
+        );
+        std::fs::write(file.path(), text).unwrap();
+        let config = AutoRestore::read(file.path()).unwrap();
+        Restore::fetch(&config, &std::env::temp_dir(), &empty.node, &empty.service).await
+    };
+    store_data(&parent).await;
+    for is_archive in [true, false] {
+        fetch(&parent, is_archive).await.unwrap();
+    }
+    let child = parent.start_descendant().await;
+    store_data(&child).await;
+    for is_archive in [true, false] {
+        let error = fetch(&parent, is_archive).await.unwrap_err().to_string();
+        assert!(
+            error.contains(&child.cluster_id_hex()) && error.contains("remove"),
+            "{error}"
+        );
+        fetch(&child, is_archive).await.unwrap();
+    }
+    Recovery::open(parent.config.path(), Some(&parent.cluster_id_hex()))
+        .await
+        .unwrap();
 }
