@@ -114,6 +114,8 @@ struct ArchiveState {
     log: History,
     /// The identity of the leader of each timeline in `log`, and the last index of that timeline.
     leaders: Vec<(u64, u64)>,
+    /// The timelines in `log` that precede a recovery from quorum loss, and therefore have another cluster ID.
+    inherited_timelines: Vec<u64>,
     /// The records that are known to be stored.
     records: Vec<Record>,
     /// The listing of records on which `Archiver::conflict` is based.
@@ -465,9 +467,11 @@ impl Archiver {
         let (timeline, head) = lineage.open_timeline().zip(lineage.head()).ok_or(Error::Stopped)?;
         let log = contents.histories.log(head);
         let leader = |end: &Point| Some((contents.histories.timeline(end.timeline)?.node, end.index));
+        let is_inherited = |id: &u64| contents.histories.cluster_of(*id) != Some(timeline.cluster);
         let mut state = ArchiveState {
             timeline: *timeline,
             leaders: log.ends().iter().filter_map(leader).collect(),
+            inherited_timelines: log.ends().iter().map(|end| end.timeline).filter(is_inherited).collect(),
             log,
             records,
             ..ArchiveState::default()
@@ -590,6 +594,10 @@ impl Archiver {
     /// a restart or an election does not postpone a base backup.
     fn is_base_backup_due(&self, state: &ArchiveState, revision: &Revision) -> bool {
         let Some(base) = &state.base else { return false };
+        // The archive of the cluster from before a recovery expires as a whole, so do not depend on it.
+        if state.inherited_timelines.contains(&base.timeline) {
+            return true;
+        }
         // No verification can reveal any longer whether a former member had diverged, so do not depend on its uploads.
         let members = self.node.status().members;
         let is_member = |node| members.iter().any(|member| member.peer.id.0 == node);

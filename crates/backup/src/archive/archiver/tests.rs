@@ -930,3 +930,20 @@ async fn auto_restore_rejects_a_named_history_whose_descendant_has_stored_data()
         .await
         .unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn recovery_triggers_a_base_backup_even_if_the_survivor_was_the_only_leader() {
+    let fixture = Fixture::new("").await;
+    fixture.begin_timeline_of_lost_cluster().await;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    fixture.archive_writes().await;
+    assert_eq!(fixture.base_backup_count(), 1);
+    fixture.begin_timeline().await;
+    let running = fixture.start_archiver();
+    fixture.wait_until(|_| fixture.base_backup_count() == 2).await;
+    running.stop().await;
+    let mut archiver = fixture.create_archiver();
+    archiver.tick().await.unwrap();
+    assert!(archiver.upload.is_none(), "one base backup is enough");
+    fixture.assert_archive_matches_node().await;
+}
