@@ -24,12 +24,13 @@ use store::Node;
 use store::history::{History, Lineage, Point, StoredPoint, Timeline};
 use store::member::Leadership;
 use store::node::archive::{ArchiveSegment, ClockRegression, NextSegment, release_versions};
+use store::node::backup::Revision;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 use tracing::{info, warn};
 
-use crate::archive::contents::ArchiveContents;
+use crate::archive::contents::{ArchiveContents, store_missing_records};
 use crate::archive::expiry::remove_expired_objects;
 use crate::archive::names::{BaseBackup, LogSegment, Record};
 use crate::archive::objects::{Archive, Stored};
@@ -113,6 +114,8 @@ struct ArchiveState {
     log: History,
     /// The identity of the leader of each timeline in `log`, and the last index of that timeline.
     leaders: Vec<(u64, u64)>,
+    /// The timelines in `log` that precede a recovery from quorum loss, and therefore have another cluster ID.
+    inherited_timelines: Vec<u64>,
     /// The records that are known to be stored.
     records: Vec<Record>,
     /// The listing of records on which `Archiver::conflict` is based.
@@ -253,7 +256,7 @@ impl Archiver {
         };
         let mut state = match self.state.take().filter(is_current) {
             Some(state) => state,
-            None => self.load_archive_state().await?,
+            None => self.load_archive_state(&revision.lineage).await?,
         };
         let result = self.archive_pending_entries(&mut state).await;
         self.state = Some(state);
@@ -285,7 +288,7 @@ impl Archiver {
     async fn archive_pending_entries(&mut self, state: &mut ArchiveState) -> Result<(), Error> {
         self.poll_base_backup(state).await;
         let revision = self.node.fetch_revision().await?;
-        self.record_lineage(state, &revision.lineage).await?;
+        store_missing_records(&self.archive, &revision.lineage, &mut state.records).await?;
         if state.needs_initial_backup {
             state.base = self.archive_from_start(state, revision.index).await?;
             state.needs_initial_backup = false;
@@ -332,7 +335,7 @@ impl Archiver {
                 break;
             }
         }
-        if self.upload.is_none() && self.is_base_backup_due(state, &revision.lineage) {
+        if self.upload.is_none() && self.is_base_backup_due(state, &revision) {
             self.start_base_backup(state).await?;
         }
         if Instant::now() >= self.heartbeat_due {
@@ -340,20 +343,6 @@ impl Archiver {
         }
         if state.base.is_some() && Instant::now() >= self.check_due {
             self.check_other_histories(state, &revision.lineage).await?;
-        }
-        Ok(())
-    }
-
-    /// Stores the timelines and repairs of `lineage` that the archive lacks. An earlier leader may have failed before
-    /// it stored its own timeline.
-    async fn record_lineage(&self, state: &mut ArchiveState, lineage: &Lineage) -> Result<(), Error> {
-        let mut records = Vec::from_iter(lineage.timelines.iter().copied().map(Record::Timeline));
-        records.extend(lineage.repairs.iter().copied().map(Record::Repair));
-        for record in records {
-            if !state.records.contains(&record) {
-                self.archive.put_record(&record).await?;
-                state.records.push(record);
-            }
         }
         Ok(())
     }
@@ -466,20 +455,25 @@ impl Archiver {
     }
 
     /// Begins a timeline, and determines from the stored objects of its ancestors where archiving should resume.
-    async fn load_archive_state(&mut self) -> Result<ArchiveState, Error> {
-        // Read the archive first. During an outage, elections would otherwise begin more timelines than the lineage
-        // holds, and the archive could not be linked to the database afterward.
+    async fn load_archive_state(&mut self, previous: &Lineage) -> Result<ArchiveState, Error> {
+        // Record the earlier timelines first. During an outage, elections would otherwise begin more timelines than the
+        // lineage holds, and the archive could not be linked to the database afterward.
         let mut contents = ArchiveContents::read(&self.archive).await?;
+        let mut records = contents.records.iter().map(|record| record.object).collect();
+        store_missing_records(&self.archive, previous, &mut records).await?;
+        contents.histories.add_lineage(previous);
         let lineage = self.node.ensure_timeline().await?;
         contents.histories.add_lineage(&lineage);
         let (timeline, head) = lineage.open_timeline().zip(lineage.head()).ok_or(Error::Stopped)?;
         let log = contents.histories.log(head);
         let leader = |end: &Point| Some((contents.histories.timeline(end.timeline)?.node, end.index));
+        let is_inherited = |id: &u64| contents.histories.cluster_of(*id) != Some(timeline.cluster);
         let mut state = ArchiveState {
             timeline: *timeline,
             leaders: log.ends().iter().filter_map(leader).collect(),
+            inherited_timelines: log.ends().iter().map(|end| end.timeline).filter(is_inherited).collect(),
             log,
-            records: contents.records.iter().map(|record| record.object).collect(),
+            records,
             ..ArchiveState::default()
         };
         let bases = contents.base_backups_in(&state.log);
@@ -598,8 +592,12 @@ impl Archiver {
 
     /// Returns whether a new base backup is due. Every condition derives from the archive or from replicated state, so
     /// a restart or an election does not postpone a base backup.
-    fn is_base_backup_due(&self, state: &ArchiveState, lineage: &Lineage) -> bool {
+    fn is_base_backup_due(&self, state: &ArchiveState, revision: &Revision) -> bool {
         let Some(base) = &state.base else { return false };
+        // The archive of the cluster from before a recovery expires as a whole, so do not depend on it.
+        if state.inherited_timelines.contains(&base.timeline) {
+            return true;
+        }
         // No verification can reveal any longer whether a former member had diverged, so do not depend on its uploads.
         let members = self.node.status().members;
         let is_member = |node| members.iter().any(|member| member.peer.id.0 == node);
@@ -607,7 +605,7 @@ impl Archiver {
             .leaders
             .iter()
             .any(|(node, end)| *end >= base.index && !is_member(*node));
-        if has_lost_leader || base.index < lineage.last_repair_index() || state.previous_release.is_some() {
+        if has_lost_leader || base.index < revision.lineage.last_repair_index() || state.previous_release.is_some() {
             return true;
         }
         // Use the absolute difference, because the base backup's timestamp can be in the future if a leader's clock was
@@ -615,7 +613,7 @@ impl Archiver {
         let age_us = chrono::Utc::now().timestamp_micros().abs_diff(base.time_us);
         let is_old = u128::from(age_us) > BASE_BACKUP_AGE_MAX.as_micros();
         state.bytes_since_base > BASE_BACKUP_LOG_BYTES_MIN.max(database_bytes(&self.service))
-            || is_old && state.time_us != base.time_us
+            || is_old && revision.clock_us != base.time_us
     }
 
     /// Starts uploading a base backup in the background. Returns false if the retry delay has not elapsed, the timeline

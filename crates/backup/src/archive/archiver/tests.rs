@@ -8,15 +8,17 @@ use protocol::request::{RequestKind, Statement};
 use service::Service;
 use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
-use store::history::{Origin, Timeline};
+use store::history::{Origin, Timeline, TimelineStart};
 use store::node::archive::{ArchiveReplay, RecoveryTarget};
+use store::node::timeline::RestoreSource;
 use tempfile::{NamedTempFile, TempDir};
 use tokio::time::Instant;
 
 use crate::archive::archiver::Archiver;
 use crate::archive::names::Record;
 use crate::archive::recovery::{ListedEntry, Recovery};
-use crate::config::AutoBackup;
+use crate::config::{AutoBackup, AutoRestore};
+use crate::restore::Restore;
 use crate::uploader::Uploader;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -146,6 +148,46 @@ impl Fixture {
     async fn timeline(&self) -> Timeline {
         let lineage = self.node.node.fetch_revision().await.unwrap().lineage;
         *lineage.open_timeline().unwrap()
+    }
+
+    /// Starts another cluster that uses the same location, and records that it was restored from this cluster.
+    async fn start_descendant(&self) -> Self {
+        let source = RestoreSource {
+            point: self.node.node.fetch_revision().await.unwrap().point().unwrap(),
+            time_us: chrono::Utc::now().timestamp_micros(),
+        };
+        let descendant = Self::with_bucket(self.bucket.clone(), "").await;
+        descendant.node.node.record_restore(source).await.unwrap();
+        descendant
+    }
+
+    /// Begins the first timeline under another cluster ID, so that the next timeline looks like a recovery.
+    async fn begin_timeline_of_lost_cluster(&self) {
+        let node = &self.node.node;
+        let timeline = Timeline {
+            id: 1,
+            cluster: 2,
+            node: node.peer().id.0,
+            ..Timeline::default()
+        };
+        let change = SettingsChange {
+            begins_timeline: Some(TimelineStart { timeline, follows: 0 }),
+            ..SettingsChange::default()
+        };
+        node.change_settings(change, TEST_TIMEOUT).await.unwrap();
+    }
+
+    async fn begin_timeline(&self) {
+        let node = &self.node.node;
+        let lineage = node.fetch_revision().await.unwrap().lineage;
+        node.begin_timeline(&lineage).await.unwrap();
+    }
+
+    /// Archives all writes so far.
+    async fn archive_writes(&self) {
+        let running = self.start_archiver();
+        self.wait_until_archived().await;
+        running.stop().await;
     }
 
     /// Commits the entry that reports a resync of this node.
@@ -753,4 +795,155 @@ async fn enabling_encryption_triggers_a_base_backup() {
     std::fs::write(fixture.config.path(), without).unwrap();
     let (_dir, before) = fixture.recover_to(RecoveryTarget::Index(plain)).await.unwrap();
     assert_eq!(before.index(), plain);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn time_before_the_first_base_backup_does_not_select_an_earlier_cluster() {
+    for origin in [Origin::Restore, Origin::Founding] {
+        let earlier = Fixture::new("").await;
+        earlier.execute_write("CREATE TABLE earlier(v)").await;
+        let earlier_us = chrono::Utc::now().timestamp_micros();
+        earlier.archive_writes().await;
+        earlier.execute_write("INSERT INTO earlier VALUES(1)").await;
+        let running_us = chrono::Utc::now().timestamp_micros();
+        earlier.execute_write("INSERT INTO earlier VALUES(2)").await;
+        earlier.archive_writes().await;
+        let later = match origin {
+            Origin::Restore => earlier.start_descendant().await,
+            _ => Fixture::with_bucket(earlier.bucket.clone(), "").await,
+        };
+        later.execute_write("CREATE TABLE later(v)").await;
+        let target = RecoveryTarget::Time(chrono::Utc::now().timestamp_micros());
+        later.execute_write("INSERT INTO later VALUES(1)").await;
+        later.purge_log().await;
+        later.archive_writes().await;
+
+        let error = later.recover_to(target).await.err().unwrap();
+        assert!(error.contains("precedes the start of"), "{origin:?}: {error}");
+        // Times at which the earlier cluster was running are still restorable.
+        let (_dir, replay) = later.recover_to(RecoveryTarget::Time(running_us)).await.unwrap();
+        assert!((earlier_us..=running_us).contains(&replay.revision().clock_us));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn writes_before_the_first_timeline_of_a_recovered_cluster_are_restored() {
+    let fixture = Fixture::new("").await;
+    fixture.begin_timeline_of_lost_cluster().await;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    fixture.archive_writes().await;
+    fixture.execute_write("INSERT INTO t VALUES(1)").await;
+    let target = RecoveryTarget::Time(chrono::Utc::now().timestamp_micros());
+    let hash = fixture.content_hash().await;
+    fixture.execute_write("INSERT INTO t VALUES(2)").await;
+    fixture.begin_timeline().await;
+    fixture.archive_writes().await;
+    let (_dir, replay) = fixture.recover_to(target).await.unwrap();
+    assert_eq!(replay.content_hash().unwrap(), hash);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_timeline_begins_until_the_earlier_timelines_are_recorded() {
+    let fixture = Fixture::new("").await;
+    let node = &fixture.node.node;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    // A former leader began a timeline, but could not record it.
+    let timeline = Timeline {
+        id: 1,
+        cluster: node.status().cluster_id,
+        ..Timeline::default()
+    };
+    let change = SettingsChange {
+        begins_timeline: Some(TimelineStart { timeline, follows: 0 }),
+        ..SettingsChange::default()
+    };
+    node.change_settings(change, TEST_TIMEOUT).await.unwrap();
+    fixture.bucket.fail_uploads(Some(Fault::Status(403)), 0);
+    fixture.create_archiver().tick().await.unwrap_err();
+    assert_eq!(fixture.timeline().await.id, timeline.id);
+    fixture.bucket.fail_uploads(None, 0);
+    fixture.archive_writes().await;
+    assert_ne!(fixture.timeline().await.id, timeline.id);
+    fixture.assert_archive_matches_node().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn entry_that_changes_nothing_does_not_make_an_old_base_backup_due() {
+    let fixture = Fixture::new("").await;
+    let node = &fixture.node.node;
+    let two_days_us = 48 * 3_600_000_000;
+    fixture.write_with_clock_offset("CREATE TABLE t(v)", -two_days_us).await;
+    let mut archiver = fixture.create_archiver();
+    archiver.tick().await.unwrap();
+    let mut state = archiver.state.take().unwrap();
+    // A retry with the same idempotency key is archived with its own timestamp, but is not executed.
+    state.time_us += 1;
+    assert!(!archiver.is_base_backup_due(&state, &node.fetch_revision().await.unwrap()));
+    fixture.execute_write("INSERT INTO t VALUES(1)").await;
+    assert!(archiver.is_base_backup_due(&state, &node.fetch_revision().await.unwrap()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn auto_restore_rejects_a_named_history_whose_descendant_has_stored_data() {
+    let store_data = async |fixture: &Fixture| {
+        fixture.execute_write("CREATE TABLE t AS SELECT random()").await;
+        fixture.archive_writes().await;
+        let mut config = AutoBackup::read(fixture.config.path()).unwrap();
+        config.interval = POLL_INTERVAL;
+        let SingleNode { node, service, .. } = &fixture.node;
+        let uploader = Uploader::new(config, node.clone(), service.clone(), std::time::UNIX_EPOCH);
+        let running = StoppableTask::start(|stop| uploader.run(stop));
+        let uploads = &service.counters().uploader.num_uploads_ok;
+        fixture
+            .wait_until(|_| uploads.load(std::sync::atomic::Ordering::Relaxed) > 0)
+            .await;
+        running.stop().await;
+    };
+    let parent = Fixture::new("").await;
+    let empty = SingleNode::start_without_cluster(Service::new(test_options())).await;
+    let fetch = async |named: &Fixture, is_archive: bool| {
+        let file = NamedTempFile::new().unwrap();
+        let text = format!(
+            r#"{{"type": "s3", "continuous": {is_archive}, "cluster": "{}", "sub": {}}}"#,
+            named.cluster_id_hex(),
+            named.bucket.s3_sub_config("db/main.sqlite")
+        );
+        std::fs::write(file.path(), text).unwrap();
+        let config = AutoRestore::read(file.path()).unwrap();
+        Restore::fetch(&config, &std::env::temp_dir(), &empty.node, &empty.service).await
+    };
+    store_data(&parent).await;
+    for is_archive in [true, false] {
+        fetch(&parent, is_archive).await.unwrap();
+    }
+    let child = parent.start_descendant().await;
+    store_data(&child).await;
+    for is_archive in [true, false] {
+        let error = fetch(&parent, is_archive).await.unwrap_err().to_string();
+        assert!(
+            error.contains(&child.cluster_id_hex()) && error.contains("remove"),
+            "{error}"
+        );
+        fetch(&child, is_archive).await.unwrap();
+    }
+    Recovery::open(parent.config.path(), Some(&parent.cluster_id_hex()))
+        .await
+        .unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn recovery_triggers_a_base_backup_even_if_the_survivor_was_the_only_leader() {
+    let fixture = Fixture::new("").await;
+    fixture.begin_timeline_of_lost_cluster().await;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    fixture.archive_writes().await;
+    assert_eq!(fixture.base_backup_count(), 1);
+    fixture.begin_timeline().await;
+    let running = fixture.start_archiver();
+    fixture.wait_until(|_| fixture.base_backup_count() == 2).await;
+    running.stop().await;
+    let mut archiver = fixture.create_archiver();
+    archiver.tick().await.unwrap();
+    assert!(archiver.upload.is_none(), "one base backup is enough");
+    fixture.assert_archive_matches_node().await;
 }
