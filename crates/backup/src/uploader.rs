@@ -522,11 +522,11 @@ impl Uploader {
     /// Starts or extends the warning about a shared destination if `inventory` shows a conflict.
     fn report_conflicts(&mut self, inventory: &RelatedInventory) {
         // Timestamped backups stay, so an old one matters only until this cluster has stored a backup after it.
-        let own_us = inventory
-            .select(Relation::Own)
-            .next_back()
-            .map(|it| it.object.modified_us);
-        let is_new = |backup: &&InventoryEntry| Some(backup.object.modified_us) >= own_us;
+        // Compare when the backups were taken. An object's modification time changes when it is copied to another name, and
+        // may belong to an earlier backup if the object was overwritten after the listing.
+        let taken_us = |backup: &InventoryEntry| backup.stored.map(|stored| stored.time_us);
+        let own_us = inventory.select(Relation::Own).filter_map(taken_us).max();
+        let is_new = |backup: &&InventoryEntry| taken_us(backup) >= own_us;
         if !inventory
             .backups
             .iter()
