@@ -76,8 +76,12 @@ pub async fn connect_websocket(server: &TestServer) -> Option<Socket> {
 /// Sends a message and returns the response, or `None` if the server closes the socket or does not respond with JSON.
 pub async fn send_and_receive(socket: &mut Socket, message: &Value) -> Option<Value> {
     socket.send(Message::text(message.to_string())).await.ok()?;
-    let response = socket.next().await?.ok()?;
-    serde_json::from_str(response.to_text().ok()?).ok()
+    loop {
+        let response = socket.next().await?.ok()?;
+        if !response.is_ping() {
+            return serde_json::from_str(response.to_text().ok()?).ok();
+        }
+    }
 }
 
 /// Opens a WebSocket, authenticates with `token`, and opens libSQL stream 1.
