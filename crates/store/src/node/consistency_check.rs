@@ -508,7 +508,9 @@ fn format_node_names(members: &[ClusterMember], nodes: &BTreeSet<NodeId>) -> Str
         let member = members.iter().find(|member| member.peer.id == *node);
         member.map_or_else(|| node.to_string(), |member| member.peer.name.clone())
     };
-    nodes.iter().map(name).collect::<Vec<_>>().join(", ")
+    let mut names: Vec<_> = nodes.iter().map(name).collect();
+    names.sort();
+    names.join(", ")
 }
 
 /// The result of comparing the replicas' hashes.
