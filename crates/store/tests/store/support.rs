@@ -1,7 +1,8 @@
 //! Test harness: clusters on an in-process network, in temporary directories, and helpers that wait for conditions.
 #![expect(clippy::expect_used, reason = "test helpers may panic")]
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -163,6 +164,18 @@ impl Random for CounterRandom {
     }
 }
 
+/// Returns the seed for a node that is being opened. It differs for every node and every restart within a test, but is
+/// the same in every run of that test, so that the random election delays are reproducible.
+fn next_seed() -> u64 {
+    // The test harness names each thread after its test.
+    static OPENED_BY_THREAD: Mutex<BTreeMap<String, u64>> = Mutex::new(BTreeMap::new());
+    let name = std::thread::current().name().unwrap_or_default().to_owned();
+    let mut opened_by_thread = OPENED_BY_THREAD.lock();
+    let opened = opened_by_thread.entry(name.clone()).or_default();
+    *opened += 1;
+    BuildHasherDefault::<DefaultHasher>::new().hash_one((name, *opened))
+}
+
 /// Returns the default configuration for the node `name`.
 pub fn config(dir: &Path, name: &str, voter: bool) -> Config {
     Config {
@@ -176,9 +189,6 @@ pub async fn open(config: Config, network: &Arc<TestNetwork>) -> Result<Node, Er
 }
 
 pub async fn open_with_runner(runner: Runner, config: Config, network: &Arc<TestNetwork>) -> Result<Node, Error> {
-    // Every node gets a unique seed, including after a restart.
-    static OPENED: AtomicU64 = AtomicU64::new(1);
-    let seed = OPENED.fetch_add(1, Ordering::Relaxed) << 32 | u64::from(std::process::id());
     let host = Arc::new(TestHost {
         network: network.clone(),
         name: config.name.clone(),
@@ -191,7 +201,7 @@ pub async fn open_with_runner(runner: Runner, config: Config, network: &Arc<Test
             stall: network.stall.clone(),
         }),
         clock: host,
-        random: Arc::new(CounterRandom(AtomicU64::new(seed))),
+        random: Arc::new(CounterRandom(AtomicU64::new(next_seed()))),
         runner,
         machine: HostMachine::default(),
         crash_guard: Arc::default(),
