@@ -21,7 +21,7 @@ use service::activity::{Event, EventKind};
 use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::transfer::BackupStream;
 use store::Node;
-use store::history::{History, Lineage, Point, StoredPoint, Timeline};
+use store::history::{Histories, History, Lineage, Point, StoredPoint, Timeline};
 use store::member::Leadership;
 use store::node::archive::{ArchiveSegment, ClockRegression, NextSegment, release_versions};
 use store::node::backup::Revision;
@@ -112,10 +112,8 @@ struct ArchiveState {
     timeline: Timeline,
     /// The history of `timeline` since the latest restore.
     log: History,
-    /// The identity of the leader of each timeline in `log`, and the last index of that timeline.
-    leaders: Vec<(u64, u64)>,
-    /// The timelines in `log` that precede a recovery from quorum loss, and therefore have another cluster ID.
-    inherited_timelines: Vec<u64>,
+    /// The timelines and repairs that the archive and the database record.
+    histories: Histories,
     /// The records that are known to be stored.
     records: Vec<Record>,
     /// The listing of records on which `Archiver::conflict` is based.
@@ -289,6 +287,7 @@ impl Archiver {
         self.poll_base_backup(state).await;
         let revision = self.node.fetch_revision().await?;
         store_missing_records(&self.archive, &revision.lineage, &mut state.records).await?;
+        state.histories.add_lineage(&revision.lineage);
         if state.needs_initial_backup {
             state.base = self.archive_from_start(state, revision.index).await?;
             state.needs_initial_backup = false;
@@ -324,10 +323,14 @@ impl Archiver {
                 }
             };
             let is_restorable = is_caught_up && state.base.is_some();
+            let is_suspect = state.base.is_some_and(|base| state.histories.is_suspect(base.point()));
             self.update_status(|status| {
                 status.timeline = Some(state.timeline.id);
                 status.index = state.last;
-                if is_restorable {
+                if is_suspect {
+                    // A restore may refuse to run until the base backup that follows the repair is complete.
+                    status.restorable_until = None;
+                } else if is_restorable {
                     status.restorable_until = Some(now);
                 }
             });
@@ -466,17 +469,14 @@ impl Archiver {
         contents.histories.add_lineage(&lineage);
         let (timeline, head) = lineage.open_timeline().zip(lineage.head()).ok_or(Error::Stopped)?;
         let log = contents.histories.log(head);
-        let leader = |end: &Point| Some((contents.histories.timeline(end.timeline)?.node, end.index));
-        let is_inherited = |id: &u64| contents.histories.cluster_of(*id) != Some(timeline.cluster);
+        let bases = contents.base_backups_in(&log);
         let mut state = ArchiveState {
             timeline: *timeline,
-            leaders: log.ends().iter().filter_map(leader).collect(),
-            inherited_timelines: log.ends().iter().map(|end| end.timeline).filter(is_inherited).collect(),
             log,
+            histories: contents.histories,
             records,
             ..ArchiveState::default()
         };
-        let bases = contents.base_backups_in(&state.log);
         self.find_resume_point(&mut state, bases).await?;
         if state.base.is_none() {
             // The previous state was the only record of which entries follow a base backup that is being uploaded.
@@ -595,16 +595,16 @@ impl Archiver {
     fn is_base_backup_due(&self, state: &ArchiveState, revision: &Revision) -> bool {
         let Some(base) = &state.base else { return false };
         // The archive of the cluster from before a recovery expires as a whole, so do not depend on it.
-        if state.inherited_timelines.contains(&base.timeline) {
+        if state.histories.cluster_of(base.timeline) != Some(state.timeline.cluster) {
             return true;
         }
         // No verification can reveal any longer whether a former member had diverged, so do not depend on its uploads.
         let members = self.node.status().members;
         let is_member = |node| members.iter().any(|member| member.peer.id.0 == node);
-        let has_lost_leader = state
-            .leaders
-            .iter()
-            .any(|(node, end)| *end >= base.index && !is_member(*node));
+        let ends_since_base = state.log.ends().iter().filter(|end| end.index >= base.index);
+        let has_lost_leader = ends_since_base
+            .filter_map(|end| state.histories.timeline(end.timeline))
+            .any(|timeline| !is_member(timeline.node));
         if has_lost_leader || base.index < revision.lineage.last_repair_index() || state.previous_release.is_some() {
             return true;
         }

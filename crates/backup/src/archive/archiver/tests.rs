@@ -489,6 +489,27 @@ async fn base_backup_of_a_repaired_node_is_kept_but_used_only_on_request() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn archive_is_not_reported_as_restorable_while_its_base_backup_is_suspect() {
+    let fixture = Fixture::new("").await;
+    fixture.execute_write("CREATE TABLE t(v)").await;
+    fixture.purge_log().await;
+    fixture.archive_writes().await;
+    let mut archiver = fixture.create_archiver();
+    archiver.tick().await.unwrap();
+    assert!(fixture.archive_status().restorable_until.is_some());
+
+    // This tick starts a new base backup, and only a later tick examines the result.
+    fixture.report_repair().await;
+    archiver.tick().await.unwrap();
+    assert_eq!(fixture.archive_status().restorable_until, None);
+
+    let running = StoppableTask::start(|stop| archiver.run(stop));
+    fixture.wait_until_archived().await;
+    running.stop().await;
+    fixture.assert_archive_matches_node().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn objects_of_another_history_are_rejected() {
     let fixture = Fixture::new("").await;
     let other = Fixture::new("").await;
