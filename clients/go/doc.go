@@ -1,0 +1,35 @@
+// Package quorlite is a [database/sql] driver for Quorlite, a distributed SQL database built on SQLite and Raft.
+//
+// The driver fails over between the nodes of a cluster without a proxy, and applies each write at most once. Importing
+// it registers the driver name "quorlite":
+//
+//	db, err := sql.Open("quorlite", "http://node1:4001,node2:4001,node3:4001")
+//
+// [NewConnector] describes the URL, and accepts credentials and TLS settings that are not part of it.
+//
+// # Transactions
+//
+// Transactions are serializable at every isolation level. [sql.DB.BeginTx] runs BEGIN IMMEDIATE, which waits for the
+// cluster's write lock. With [sql.TxOptions.ReadOnly], it runs BEGIN READONLY, which reads one snapshot without a lock.
+//
+// If the node of an open transaction is lost, the driver runs the transaction's statements again on another node, and
+// continues if their results are the same. Otherwise, or after a conflict, the error matches [ErrRetryTransaction].
+//
+// # Errors
+//
+// A failed statement returns an [*Error] with SQLite's result codes. Use [errors.Is] with [ErrRetryTransaction],
+// [ErrUnavailable], [ErrOutcomeUnknown] and [ErrResultLost] to decide whether it is safe to run the statement again. A
+// statement never fails with [driver.ErrBadConn], so database/sql never repeats a statement.
+//
+// # Cancellation
+//
+// Canceling a context stops its statement on the server, and aborts the statement's transaction. A write outside a
+// transaction or a commit may already have been applied, so its error matches both the context's error and
+// [ErrOutcomeUnknown].
+//
+// # Values
+//
+// Values are converted as in github.com/mattn/go-sqlite3. A [time.Time] is stored as text with its UTC offset, and a
+// bool as 0 or 1. Columns that are declared as DATE, DATETIME or TIMESTAMP return a [time.Time], and columns that are
+// declared as BOOLEAN return a bool. Parameters can be positional (?, ?1) or named (:id, @id, $id, with [sql.Named]).
+package quorlite

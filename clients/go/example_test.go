@@ -1,0 +1,35 @@
+package quorlite_test
+
+import (
+	"database/sql"
+	"errors"
+	"log"
+	"os"
+
+	"quorlite"
+)
+
+func ExampleNewConnector() {
+	connector, err := quorlite.NewConnector("https://db1:4001,db2:4001,db3:4001?ca_cert=certs/ca.pem",
+		quorlite.WithToken(os.Getenv("DATABASE_TOKEN")))
+	if err != nil {
+		log.Fatal(err)
+	}
+	db := sql.OpenDB(connector)
+	defer db.Close()
+}
+
+func ExampleError() {
+	db, err := sql.Open("quorlite", "http://localhost:4001")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer db.Close()
+
+	const constraintUnique = 2067
+	_, err = db.Exec("INSERT INTO user (email) VALUES (?)", "ada@example.com")
+	var sqlErr *quorlite.Error
+	if errors.As(err, &sqlErr) && sqlErr.ExtendedCode == constraintUnique {
+		log.Print("this address is already registered")
+	}
+}

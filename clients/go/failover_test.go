@@ -1,0 +1,102 @@
+package quorlite_test
+
+// The scenarios in tests/contract cover the retry contract itself. These tests cover what is specific to Go.
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"quorlite"
+	"quorlite/internal/testnode"
+)
+
+// net/http repeats some requests if a reused connection is lost. Such a request would still have the mark "first".
+func TestOnlyTheDriverResendsARequest(t *testing.T) {
+	relay, db := startWithRelay(t)
+	check(t, db.Ping())
+	relay.LoseResponse("INSERT")
+	exec(t, db, "INSERT INTO t SELECT count(*) FROM t")
+	var marks []string
+	for _, request := range relay.Requests("INSERT") {
+		marks = append(marks, request.Mark)
+	}
+	if !slices.Equal(marks, []string{"first", "resend"}) {
+		t.Errorf("the attempts were %v", marks)
+	}
+	wantTable(t, db, 0)
+}
+
+// After driver.ErrBadConn, database/sql would run the write again with a new key.
+func TestUnknownOutcomeIsNotRepeated(t *testing.T) {
+	relay, _ := startWithRelay(t)
+	db := open(t, relay.URL+"?retry_timeout=0")
+	relay.LoseResponse("INSERT")
+	_, err := db.Exec("INSERT INTO t SELECT count(*) FROM t")
+	wantError(t, err, quorlite.ErrOutcomeUnknown)
+	wantTable(t, db, 0)
+}
+
+func TestShortDeadlinesDoNotPreventFailover(t *testing.T) {
+	relay, _ := startWithRelay(t)
+	db := open(t, relay.URL+","+relay.Node.URL)
+	check(t, db.Ping())
+	relay.Freeze()
+	testnode.WaitFor(t, "a query succeeds", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		return db.PingContext(ctx) == nil
+	})
+}
+
+func TestWrongAddressFailsImmediately(t *testing.T) {
+	node, _ := start(t)
+	node.Kill()
+	err := open(t, strings.Replace(node.URL, "://", "://ada:secret@", 1)+"?retry_timeout=3600").Ping()
+	wantError(t, err, quorlite.ErrUnavailable)
+	if strings.Contains(err.Error(), "secret") {
+		t.Errorf("the error contains the password: %v", err)
+	}
+}
+
+// This test is not parallel, so that the other tests do not starve the cluster.
+func TestLeaderFailure(t *testing.T) {
+	nodes := testnode.StartCluster(t)
+	leader := testnode.Leader(t, nodes)
+	db := open(t, strings.Join([]string{leader.URL, nodes[0].URL, nodes[1].URL, nodes[2].URL}, ","))
+	exec(t, db, "CREATE TABLE t (n)")
+	idle, err := db.Conn(t.Context())
+	check(t, err)
+	defer idle.Close()
+	exec(t, idle, "PRAGMA recursive_triggers=ON")
+
+	const insert = "INSERT INTO t SELECT count(*) FROM t"
+	insertTwice := func() error {
+		tx, err := db.Begin()
+		if err != nil {
+			return err
+		}
+		defer tx.Rollback()
+		if _, err := tx.Exec(insert); err != nil {
+			return err
+		}
+		leader.Kill()
+		if _, err := tx.Exec(insert); err != nil {
+			return err
+		}
+		return tx.Commit()
+	}
+	// The driver replays the transaction once. On a loaded machine, a further election can abort it again.
+	testnode.WaitFor(t, "the transaction has ended", func() bool {
+		err = insertTwice()
+		return !errors.Is(err, quorlite.ErrRetryTransaction)
+	})
+	check(t, err)
+
+	exec(t, idle, insert)
+	wantNumbers(t, idle, "PRAGMA recursive_triggers", 1)
+	wantTable(t, db, 0, 1, 2)
+}

@@ -1,0 +1,3 @@
+module quorlite
+
+go 1.24

@@ -1,0 +1,163 @@
+package cluster
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+)
+
+const (
+	discoveryInterval = 10 * time.Second
+
+	membersPath   = "/nodes?ver=2&nonvoters&timeout=2s"
+	clusterIDPath = "/status?key=store.cluster_id"
+)
+
+// Initialize selects a listed node and discovers the other nodes. After it has succeeded once, it does nothing.
+//
+// Unlike [Client.Send], it fails immediately if every node rejects the connection, which usually means a wrong URL.
+func (c *Client) Initialize(ctx context.Context, retryTimeout time.Duration) error {
+	if c.isInitialized.Load() {
+		return nil
+	}
+	if err := c.findFirstNode(ctx, retryTimeout); err != nil {
+		return err
+	}
+	if c.claimDiscovery() {
+		c.discover(ctx)
+	}
+	c.isInitialized.Store(true)
+	return nil
+}
+
+func (c *Client) findFirstNode(ctx context.Context, retryTimeout time.Duration) error {
+	retry := newRetrier(retryTimeout)
+	for {
+		mayRecover := false
+		// Start with the current node, so that a caller with a short deadline can get past a frozen node.
+		for range c.nodes.listed {
+			n := c.nodes.current()
+			failure := c.checkVersion(ctx, n, retry.nodeTimeout(n))
+			if failure == nil {
+				return nil
+			}
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			mayRecover = mayRecover || failure.isTimeout() || failure.kind == unavailableStatus
+			retry.recordFailure(failure)
+			c.nodes.failOverFrom(n)
+		}
+		if !mayRecover || !retry.wait(ctx, 0) {
+			return cmp.Or(ctx.Err(), fmt.Errorf("%w (%s); check that the nodes are running, and that the URL and the "+
+				"TLS options match their configuration", ErrUnavailable, retry.describeFailures()))
+		}
+	}
+}
+
+// checkVersion fails unless n runs Quorlite. Another server would ignore the keys, and could apply a write twice.
+func (c *Client) checkVersion(ctx context.Context, n *node, timeout time.Duration) *attemptError {
+	resp, failure := c.getVersion(ctx, n, timeout)
+	switch {
+	case failure != nil:
+		return failure
+	case resp.isUnavailable():
+		return n.errorf(unavailableStatus, "not ready: %s", resp.describe())
+	case !bytes.HasPrefix(resp.received, []byte("Quorlite ")):
+		return n.errorf(notSent, "not a Quorlite node: %s", resp.describe())
+	case !resp.isFromNode():
+		return n.errorf(notSent, "a gateway has removed the response header X-RQLITE-VERSION")
+	}
+	return nil
+}
+
+// claimDiscovery reports whether the caller should refresh the membership now.
+func (c *Client) claimDiscovery() bool {
+	// Behind a path prefix, the gateway selects the node.
+	if !c.config.Discover || c.config.PathPrefix != "" {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	if now.Before(c.nextDiscoveryAt) {
+		return false
+	}
+	c.nextDiscoveryAt = now.Add(discoveryInterval)
+	return true
+}
+
+// discover refreshes the discovered nodes. It keeps the known nodes after any failure, such as a missing permission.
+func (c *Client) discover(ctx context.Context) {
+	n := c.nodes.current()
+	if c.verify(ctx, n, nodeTimeoutFirst) != nil {
+		return
+	}
+	var clusterID string
+	if c.getJSON(ctx, n, nodeTimeoutFirst, clusterIDPath, &clusterID) != nil || clusterID == "" {
+		return
+	}
+	var members struct {
+		Nodes []struct {
+			ID      string `json:"id"`
+			URL     string `json:"api_addr"`
+			IsVoter bool   `json:"voter"`
+		} `json:"nodes"`
+	}
+	if c.getJSON(ctx, n, nodeTimeoutFirst, membersPath, &members) != nil {
+		return
+	}
+	var voters []voter
+	for _, member := range members.Nodes {
+		// The only node of a single-node cluster is already known.
+		if member.IsVoter && len(members.Nodes) > 1 {
+			voters = append(voters, voter{id: member.ID, address: c.parseAdvertisedURL(member.URL)})
+		}
+	}
+	c.nodes.setVoters(clusterID, voters)
+}
+
+// parseAdvertisedURL returns the address in url, or "" if it is not usable.
+func (c *Client) parseAdvertisedURL(url string) string {
+	scheme, host, _ := strings.Cut(url, "://")
+	// Ignore other schemes, so that nothing is sent in plaintext if TLS is configured.
+	if address, ok := ParseAddress(scheme, host); ok && scheme == c.config.scheme() {
+		return address
+	}
+	return ""
+}
+
+// verify fails unless n is listed, or belongs to the same cluster as the listed nodes. An advertised address such as
+// localhost:4001 can lead to a different cluster from the client's machine.
+func (c *Client) verify(ctx context.Context, n *node, timeout time.Duration) *attemptError {
+	if c.nodes.isTrusted(n) {
+		return nil
+	}
+	var clusterID string
+	if failure := c.getJSON(ctx, n, timeout, clusterIDPath, &clusterID); failure != nil {
+		if failure.isTimeout() {
+			c.nodes.skip(n)
+		}
+		return failure
+	}
+	if !c.nodes.verify(n, clusterID) {
+		return n.errorf(notSent, "the discovered node belongs to another cluster")
+	}
+	return nil
+}
+
+func (c *Client) getJSON(ctx context.Context, n *node, timeout time.Duration, path string, value any) *attemptError {
+	resp, failure := c.roundTrip(ctx, n, timeout, message{path: path})
+	if failure != nil {
+		return failure
+	}
+	if resp.status != http.StatusOK || json.Unmarshal(resp.received, value) != nil {
+		return n.errorf(notSent, "unexpected response to %s: %s", path, resp.describe())
+	}
+	return nil
+}

@@ -1,0 +1,140 @@
+package cluster
+
+import (
+	"maps"
+	"net"
+	"regexp"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+)
+
+// skipDuration is how long a discovered node is excluded from failover if there seems to be no route to it.
+const skipDuration = 10 * time.Second
+
+var addressPattern = regexp.MustCompile(`^(?:\[([0-9A-Fa-f:.]+)\]|([\w-]{1,63}(?:\.[\w-]{1,63})*\.?))(?::(\d{1,5}))?$`)
+
+// ParseAddress converts the HOST[:PORT] of a URL to HOST:PORT, and reports whether it is valid. The default port is 443
+// for the scheme https, and otherwise 4001.
+func ParseAddress(scheme, text string) (string, bool) {
+	match := addressPattern.FindStringSubmatch(text)
+	if match == nil {
+		return "", false
+	}
+	ipv6, name, port := match[1], match[2], match[3]
+	switch {
+	case port == "" && scheme == "https":
+		port = "443"
+	case port == "":
+		port = "4001"
+	}
+	number, err := strconv.ParseUint(port, 10, 16)
+	return net.JoinHostPort(ipv6+name, port), err == nil && number > 0
+}
+
+// A node is one address of the cluster.
+type node struct {
+	address  string
+	isListed bool
+
+	// The remaining fields are guarded by nodeSet.mu.
+	isVerified   bool // whether the node has proved, since its last failure, that it belongs to the cluster
+	failedAt     time.Time
+	skippedUntil time.Time
+}
+
+// A voter is a member of the cluster. Its address is empty if the member is unreachable.
+type voter struct {
+	id, address string
+}
+
+// A nodeSet contains the listed nodes and the discovered voters, and selects the node that receives requests.
+type nodeSet struct {
+	listed []*node
+
+	mu        sync.Mutex
+	selected  *node
+	voters    map[string]*node // by node ID
+	clusterID string
+}
+
+func newNodeSet(addresses []string) *nodeSet {
+	s := &nodeSet{}
+	for _, address := range addresses {
+		s.listed = append(s.listed, &node{address: address, isListed: true})
+	}
+	s.selected = s.listed[0]
+	return s
+}
+
+func (s *nodeSet) current() *node {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.selected
+}
+
+// failOverFrom records a failure, and selects another node unless a concurrent request has already done so.
+func (s *nodeSet) failOverFrom(failed *node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	failed.failedAt, failed.isVerified = time.Now(), false
+	if s.selected == failed {
+		s.selectNextLocked()
+	}
+}
+
+// selectNextLocked selects the node whose last failure is the oldest. Listed nodes win a tie.
+func (s *nodeSet) selectNextLocked() {
+	now := time.Now()
+	candidates := slices.DeleteFunc(s.allLocked(), func(n *node) bool { return n.skippedUntil.After(now) })
+	s.selected = slices.MinFunc(candidates, func(a, b *node) int { return a.failedAt.Compare(b.failedAt) })
+}
+
+func (s *nodeSet) allLocked() []*node {
+	return slices.AppendSeq(slices.Clone(s.listed), maps.Values(s.voters))
+}
+
+// skip excludes a discovered node from failover for a while. A listed node must not be skipped.
+func (s *nodeSet) skip(n *node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n.skippedUntil = time.Now().Add(skipDuration)
+}
+
+// isTrusted reports whether n can receive requests without a check of its cluster ID.
+func (s *nodeSet) isTrusted(n *node) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return n.isListed || n.isVerified
+}
+
+// verify records the cluster ID that n has reported, and returns whether it is the ID of the listed nodes.
+func (s *nodeSet) verify(n *node, clusterID string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n.isVerified = clusterID == s.clusterID
+	return n.isVerified
+}
+
+// setVoters replaces the discovered nodes.
+func (s *nodeSet) setVoters(clusterID string, voters []voter) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	known := s.allLocked()
+	updated := map[string]*node{}
+	for _, v := range voters {
+		switch i := slices.IndexFunc(known, func(n *node) bool { return n.address == v.address }); {
+		case i >= 0:
+			updated[v.id] = known[i]
+		case v.address != "":
+			updated[v.id] = &node{address: v.address}
+		case s.voters[v.id] != nil:
+			updated[v.id] = s.voters[v.id]
+		}
+	}
+	s.clusterID, s.voters = clusterID, updated
+	if !slices.Contains(s.allLocked(), s.selected) {
+		s.selectNextLocked()
+	}
+}

@@ -1,0 +1,63 @@
+package cluster
+
+import (
+	"crypto/rand"
+	"net/http"
+	"strconv"
+)
+
+// NodeFailuresMax is the number of node failures after which a request is not executed again, because the request may
+// be what crashes the nodes.
+const NodeFailuresMax = 2
+
+// A Request is a POST request, and the history of its attempts.
+type Request struct {
+	Path string
+	Body []byte
+	// MayCommit is true if the request can change the database permanently.
+	MayCommit bool
+	// PrefetchBytes is how much of a successful response is received while the request can still be resent. The rest is
+	// streamed. Zero means the whole response.
+	PrefetchBytes int64
+	// NodeFailures counts the nodes that have failed while they were handling the request.
+	NodeFailures int
+
+	key string
+	// keySince is a log index from before any attempt that may have run. The cluster uses it to detect an expired key.
+	keySince           uint64
+	attempts           int
+	mayHaveRun         bool
+	hasMetGatewayError bool
+}
+
+// MayHaveRun reports whether any attempt may have had an effect.
+func (r *Request) MayHaveRun() bool { return r.mayHaveRun }
+
+// ForbidExecution makes further attempts only determine the outcome of the earlier attempts, and prevent them from
+// committing later.
+func (r *Request) ForbidExecution() { r.NodeFailures = NodeFailuresMax }
+
+// startAttempt returns the HTTP message for the next attempt.
+func (r *Request) startAttempt(recentIndex uint64) message {
+	if r.key == "" {
+		r.key = rand.Text()
+	}
+	mark := "resend"
+	switch {
+	case !r.mayHaveRun:
+		mark, r.keySince = "first", recentIndex
+	case r.NodeFailures >= NodeFailuresMax:
+		mark = "resolve"
+	}
+	header := http.Header{
+		"Content-Type": {"application/json"},
+		// Idempotency-Key would be wrong for two reasons. The server would continue a write after its context is
+		// canceled, and net/http would resend the request on its own, without changing the mark.
+		"X-Quorlite-Proxy-Key":      {r.key},
+		"X-Quorlite-Key-Since":      {strconv.FormatUint(r.keySince, 10)},
+		"X-Quorlite-Attempt":        {mark},
+		"X-Quorlite-Attempt-Number": {strconv.Itoa(r.attempts)},
+	}
+	r.attempts++
+	return message{path: r.Path, header: header, body: r.Body, prefetchBytes: r.PrefetchBytes}
+}

@@ -1,0 +1,179 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"time"
+)
+
+const (
+	// nodeFailureBackoff gives the other nodes time to notice that the leader has crashed. Until then, they would
+	// forward the resend to the crashed leader, and one crash would count twice.
+	nodeFailureBackoff = 100 * time.Millisecond
+
+	// indexAgeMax is how long a log index is used for new writes. It is far below any practical retention of keys.
+	indexAgeMax = 5 * time.Second
+)
+
+// Send sends req until a node responds with status 200, and returns the body of that response. The caller must close
+// the body, and ctx also applies to reading it.
+//
+// The error is ctx.Err(), an [ErrUnavailable] if retryTimeout has passed since the first failure, or a description of a
+// final status such as 401. In each case, [Request.MayHaveRun] reports whether the request may have had an effect.
+func (c *Client) Send(ctx context.Context, req *Request, retryTimeout time.Duration) (io.ReadCloser, error) {
+	if c.claimDiscovery() {
+		c.startTask(func() { c.discover(c.lifetime) })
+	}
+	retry := newRetrier(retryTimeout)
+	for {
+		n, nodeFailures := c.nodes.current(), req.NodeFailures
+		resp, failure := c.attempt(ctx, req, n, retry.nodeTimeout(n))
+		switch {
+		case failure != nil && ctx.Err() != nil:
+			return nil, ctx.Err()
+		case failure != nil:
+			c.nodes.failOverFrom(n)
+		case resp.status == http.StatusOK && resp.isFromNode():
+			return resp.body(), nil
+		case resp.isUnavailable() || resp.isIndexOutdated():
+			c.prepareResend(req, n, resp)
+			failure = n.errorf(unavailableStatus, "%s", resp.describe())
+		default:
+			return nil, newRejectionError(n, resp)
+		}
+
+		retry.recordFailure(failure)
+		var delayMin time.Duration
+		if req.NodeFailures > nodeFailures {
+			delayMin = nodeFailureBackoff
+		}
+		if !retry.wait(ctx, delayMin) {
+			err := fmt.Errorf("%w after %v (%s)", ErrUnavailable, retryTimeout, retry.describeFailures())
+			return nil, cmp.Or(ctx.Err(), err)
+		}
+	}
+}
+
+// attempt sends req to n, after the checks that must precede it.
+func (c *Client) attempt(ctx context.Context, req *Request, n *node, timeout time.Duration) (*response, *attemptError) {
+	if failure := c.verify(ctx, n, timeout); failure != nil {
+		return nil, failure
+	}
+	if req.hasMetGatewayError {
+		if failure := c.probeGateway(ctx, n, timeout); failure != nil {
+			return nil, failure
+		}
+	}
+	if req.MayCommit && !req.mayHaveRun {
+		if failure := c.refreshIndex(ctx, n, timeout); failure != nil {
+			return nil, failure
+		}
+	}
+	resp, failure := c.sendOnce(ctx, req, n, timeout)
+	if failure == nil && resp.isIndexOutdated() {
+		// This is normal for a read after a long idle period. The response has supplied a recent index.
+		return c.sendOnce(ctx, req, n, timeout)
+	}
+	return resp, failure
+}
+
+// sendOnce sends req, and records whether it may have run.
+func (c *Client) sendOnce(
+	ctx context.Context, req *Request, n *node, timeout time.Duration,
+) (*response, *attemptError) {
+	index, _ := c.loadIndex()
+	resp, failure := c.roundTrip(ctx, n, timeout, req.startAttempt(index))
+	if failure != nil {
+		req.mayHaveRun = req.mayHaveRun || failure.mayHaveArrived()
+		if failure.kind == connectionLost {
+			req.NodeFailures++
+		}
+		return nil, failure
+	}
+	c.recordIndex(resp)
+	req.mayHaveRun = req.mayHaveRun || !resp.provesNoEffect()
+	return resp, nil
+}
+
+// prepareResend updates req and the selected node after a status that allows another attempt.
+func (c *Client) prepareResend(req *Request, n *node, resp *response) {
+	switch {
+	case !resp.isFromNode():
+		// The gateway may have lost its connection because the request crashed the node.
+		req.NodeFailures++
+		req.hasMetGatewayError = true
+		c.nodes.failOverFrom(n)
+	case resp.status == http.StatusBadGateway:
+		// The node that responded is healthy. The leader behind it has failed.
+		req.NodeFailures++
+	default:
+		c.nodes.failOverFrom(n)
+	}
+}
+
+// probeGateway fails unless a node responds at the address of n.
+//
+// A gateway reports a node that is down like a node that has just crashed. If the request itself were used to find out,
+// one restart would count as any number of node failures.
+func (c *Client) probeGateway(ctx context.Context, n *node, timeout time.Duration) *attemptError {
+	resp, failure := c.roundTrip(ctx, n, timeout, message{path: "/readyz?noleader"})
+	if failure == nil && !resp.isFromNode() {
+		return n.errorf(notSent, "the gateway could not reach a node: %s", resp.describe())
+	}
+	return failure
+}
+
+// refreshIndex requests a log index unless the known index is recent. A resend cannot change its index, so an outdated
+// index would turn a lost response into an unknown outcome.
+func (c *Client) refreshIndex(ctx context.Context, n *node, timeout time.Duration) *attemptError {
+	if _, receivedAt := c.loadIndex(); time.Since(receivedAt) < indexAgeMax {
+		return nil
+	}
+	resp, failure := c.getVersion(ctx, n, timeout)
+	if failure == nil && resp.isUnavailable() && !resp.isFromNode() {
+		return n.errorf(notSent, "the gateway could not reach a node: %s", resp.describe())
+	}
+	return failure
+}
+
+// getVersion requests /version, which needs no permission, and records the log index in the response.
+func (c *Client) getVersion(ctx context.Context, n *node, timeout time.Duration) (*response, *attemptError) {
+	header := http.Header{"X-Quorlite-Attempt": {"first"}}
+	resp, failure := c.roundTrip(ctx, n, timeout, message{path: "/version", header: header})
+	if failure == nil {
+		c.recordIndex(resp)
+	}
+	return resp, failure
+}
+
+func (c *Client) loadIndex() (index uint64, receivedAt time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.recentIndex, c.indexReceivedAt
+}
+
+// recordIndex stores the log index in resp, if any. The index can decrease, e.g. after a cluster is replaced.
+func (c *Client) recordIndex(resp *response) {
+	index, err := strconv.ParseUint(resp.header.Get("X-Quorlite-Key-Since"), 10, 64)
+	if err != nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.recentIndex, c.indexReceivedAt = index, time.Now()
+}
+
+func newRejectionError(n *node, resp *response) error {
+	sender, hint := n.address, ""
+	if !resp.isFromNode() {
+		sender = "a gateway at " + n.address
+	}
+	if resp.status == http.StatusUnauthorized {
+		hint = "; check the user and password, or the token"
+	}
+	return fmt.Errorf("%s rejected the request: %s%s", sender, resp.describe(), hint)
+}

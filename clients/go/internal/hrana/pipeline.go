@@ -1,0 +1,109 @@
+package hrana
+
+import (
+	"database/sql/driver"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// TransactionState is the server's report of whether a session is in a transaction.
+type TransactionState int
+
+// The states that a [Response] can report.
+const (
+	Unreported TransactionState = iota // the server ran out of memory for the response
+	Autocommit
+	InTransaction
+)
+
+// A Response is the response to a pipeline request. Exactly one of Result and Err is set.
+type Response struct {
+	Baton  string
+	State  TransactionState
+	Result *Result
+	Err    *Error
+	// IsResultMissing is true if the statement was executed, and Err reports only that its rows are not available.
+	IsResultMissing bool
+}
+
+// A Result is the complete result of a statement.
+type Result struct {
+	Cols         []Column          `json:"cols"`
+	Rows         []json.RawMessage `json:"rows"`
+	RowsAffected int64             `json:"affected_row_count"`
+	// LastInsertID is nil unless the statement is an INSERT.
+	LastInsertID *int64 `json:"last_insert_rowid,string"`
+}
+
+// DecodePipeline decodes the response to a request from [EncodePipeline].
+func DecodePipeline(body io.Reader) (*Response, error) {
+	var message struct {
+		Baton   string `json:"baton"`
+		Results []struct {
+			Error    *Error `json:"error"`
+			Response struct {
+				IsAutocommit *bool `json:"is_autocommit"`
+				Result       struct {
+					StepResults [1]*Result `json:"step_results"`
+					StepErrors  [1]*Error  `json:"step_errors"`
+				} `json:"result"`
+			} `json:"response"`
+		} `json:"results"`
+	}
+	if err := json.NewDecoder(body).Decode(&message); err != nil {
+		return nil, fmt.Errorf("could not decode the response: %w", err)
+	}
+	if len(message.Results) != 2 || message.Baton == "" {
+		return nil, errors.New("could not decode the response: a result or the baton is missing")
+	}
+
+	response := &Response{Baton: message.Baton, State: decodeState(message.Results[1].Response.IsAutocommit)}
+	batch := message.Results[0]
+	switch steps := batch.Response.Result; {
+	case batch.Error != nil:
+		response.Err = batch.Error
+	case steps.StepErrors[0] != nil:
+		response.Err = steps.StepErrors[0]
+		response.IsResultMissing = response.Err.Code == "RESPONSE_TOO_LARGE"
+	case steps.StepResults[0] != nil:
+		response.Result = steps.StepResults[0]
+	default:
+		return nil, errors.New("could not decode the response: the statement has neither a result nor an error")
+	}
+	return response, nil
+}
+
+func decodeState(isAutocommit *bool) TransactionState {
+	switch {
+	case isAutocommit == nil:
+		return Unreported
+	case *isAutocommit:
+		return Autocommit
+	default:
+		return InTransaction
+	}
+}
+
+// Columns returns the columns of the result.
+func (r *Result) Columns() []Column { return r.Cols }
+
+// Next removes the first row, and decodes it into dest. It returns io.EOF if no rows are left.
+func (r *Result) Next(dest []driver.Value) error {
+	if len(r.Rows) == 0 {
+		return io.EOF
+	}
+	var cells []cell
+	if err := json.Unmarshal(r.Rows[0], &cells); err != nil {
+		return fmt.Errorf("could not decode a row: %w", err)
+	}
+	r.Rows = r.Rows[1:]
+	return decodeRow(cells, dest)
+}
+
+// Close discards the remaining rows.
+func (r *Result) Close() error {
+	r.Rows = nil
+	return nil
+}

@@ -1,0 +1,103 @@
+// Package hrana encodes and decodes version 3 of Hrana, the libSQL protocol. It performs no I/O of its own.
+//
+// Each request contains one statement. A cursor request streams the rows of a query. A pipeline request returns the
+// whole result, and reports whether a transaction is open. The server stores nothing for a session: each response
+// contains a baton with the session's state, which the client sends with its next request to any node.
+package hrana
+
+import (
+	"bytes"
+	"database/sql/driver"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"math"
+	"strconv"
+)
+
+// The paths of the endpoints. The parameter preserves infinities, and text that is not valid UTF-8.
+const (
+	PipelinePath = "/v3/pipeline?stored_values"
+	CursorPath   = "/v3/cursor?stored_values"
+)
+
+// StatementBytesMax is the size limit for a [Statement]. The server allows 32 MiB for a request, including its baton.
+const StatementBytesMax = 32<<20 - 64<<10
+
+// A Statement is the JSON encoding of SQL text and its arguments.
+type Statement []byte
+
+// EncodeStatement encodes a statement with positional arguments. Each argument must be nil, an int64, a float64, a
+// []byte or a string of valid UTF-8. As in SQLite, NaN becomes NULL.
+func EncodeStatement(sql string, args ...driver.Value) Statement {
+	out := appendString([]byte(`{"sql":`), sql)
+	out = append(out, `,"args":[`...)
+	for i, arg := range args {
+		if i > 0 {
+			out = append(out, ',')
+		}
+		out = appendValue(out, arg)
+	}
+	return append(out, "]}"...)
+}
+
+// EncodePipeline returns the body of a request to [PipelinePath]. An empty baton starts a new session.
+func EncodePipeline(baton string, statement Statement) []byte {
+	// Only a batch distinguishes a statement whose rows are too large from a request that was not executed.
+	const requests = `[{"type":"batch","batch":{"steps":[{"stmt":%s}]}},{"type":"get_autocommit"}]`
+	return fmt.Appendf(nil, `{"baton":%s,"requests":`+requests+`}`, encodeBaton(baton), statement)
+}
+
+// EncodeCursor returns the body of a request to [CursorPath]. An empty baton starts a new session.
+func EncodeCursor(baton string, statement Statement) []byte {
+	return fmt.Appendf(nil, `{"baton":%s,"batch":{"steps":[{"stmt":%s}]}}`, encodeBaton(baton), statement)
+}
+
+func encodeBaton(baton string) []byte {
+	if baton == "" {
+		return []byte("null")
+	}
+	return appendString(nil, baton)
+}
+
+func appendValue(out []byte, value driver.Value) []byte {
+	switch value := value.(type) {
+	case nil:
+		return append(out, `{"type":"null"}`...)
+	case int64:
+		return fmt.Appendf(out, `{"type":"integer","value":"%d"}`, value)
+	case float64:
+		if math.IsNaN(value) {
+			return appendValue(out, nil)
+		}
+		return fmt.Appendf(out, `{"type":"float","value":%s}`, formatFloat(value))
+	case string:
+		out = append(out, `{"type":"text","value":`...)
+		return append(appendString(out, value), '}')
+	case []byte:
+		out = append(out, `{"type":"blob","base64":"`...)
+		return append(base64.RawStdEncoding.AppendEncode(out, value), `"}`...)
+	default:
+		panic(fmt.Sprintf("hrana: the caller must convert an argument of type %T", value))
+	}
+}
+
+func formatFloat(value float64) string {
+	// JSON has no infinities, but these numbers overflow to them.
+	switch {
+	case math.IsInf(value, 1):
+		return "9e999"
+	case math.IsInf(value, -1):
+		return "-9e999"
+	}
+	return strconv.FormatFloat(value, 'e', -1, 64)
+}
+
+func appendString(out []byte, text string) []byte {
+	buffer := bytes.NewBuffer(out)
+	encoder := json.NewEncoder(buffer)
+	// Escaping would make each "<" count as six bytes toward the size limit.
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(text) // Encoding a string into memory cannot fail.
+	return bytes.TrimSuffix(buffer.Bytes(), []byte("\n"))
+}

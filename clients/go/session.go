@@ -1,0 +1,273 @@
+package quorlite
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"quorlite/internal/cluster"
+	"quorlite/internal/hrana"
+	"quorlite/internal/sqltext"
+)
+
+// prefetchBytes is the size up to which a result is received completely before a query returns, so that a node failure
+// cannot interrupt it.
+const prefetchBytes = 1 << 20
+
+type sessionState int
+
+const (
+	idle sessionState = iota
+	open
+	// aborted means that the transaction can no longer commit, but the application has not ended it yet.
+	aborted
+)
+
+// A call is a statement with its arguments.
+type call struct {
+	statement hrana.Statement
+	kind      sqltext.Kind
+	// nodeFailures counts the nodes that have failed while they were handling the statement.
+	nodeFailures int
+}
+
+func (c *call) mayBegin() bool { return c.kind == sqltext.Begin || c.kind == sqltext.Savepoint }
+
+// A session is the state of one connection: its baton and its transaction. It is not safe for concurrent use.
+//
+// Invariants:
+//
+//   - After a transaction has ended without the application's request, every statement fails until the application ends
+//     the transaction too. Otherwise the remaining statements would be committed without the earlier statements.
+//   - commit succeeds only if the transaction has committed. rollBack always ends the transaction.
+//   - A request without a response does not leave a transaction holding the write lock.
+type session struct {
+	client *cluster.Client
+	config *config
+
+	baton string
+	// idleBaton is the last baton without a transaction. The session continues from it if ROLLBACK cannot be sent.
+	idleBaton    string
+	lastInsertID int64
+
+	state sessionState
+	// abortErr is the error for statements in the state aborted.
+	abortErr error
+	// beganWithSavepoint is true if SAVEPOINT began the transaction, so that RELEASE may commit it.
+	beganWithSavepoint bool
+	// journal is nil unless the transaction can be replayed.
+	journal *journal
+}
+
+// executeScript runs calls in order until one fails, and returns the row count of the last INSERT, UPDATE or DELETE.
+func (s *session) executeScript(ctx context.Context, calls []call) (rowsAffected int64, err error) {
+	defer s.rollBackFailedScript(ctx, s.state, &err)
+	for _, c := range calls {
+		source, err := s.run(ctx, c)
+		if err != nil {
+			return 0, err
+		}
+		if result, ok := source.(*hrana.Result); ok && c.kind == sqltext.DML {
+			rowsAffected = result.RowsAffected
+		}
+		if err := discardRows(source); err != nil {
+			return 0, err
+		}
+	}
+	return rowsAffected, nil
+}
+
+// queryScript runs calls in order until one fails, and returns the rows of the last call.
+func (s *session) queryScript(ctx context.Context, calls []call) (source rowSource, err error) {
+	if len(calls) == 0 {
+		return &hrana.Result{}, nil
+	}
+	defer s.rollBackFailedScript(ctx, s.state, &err)
+	last := len(calls) - 1
+	if _, err := s.executeScript(ctx, calls[:last]); err != nil {
+		return nil, err
+	}
+	return s.run(ctx, calls[last])
+}
+
+// rollBackFailedScript ends a transaction that a failed script, such as "BEGIN; …; COMMIT", has begun. The connection
+// would otherwise return to the pool, and the writes of its next user would never be committed.
+func (s *session) rollBackFailedScript(ctx context.Context, stateBefore sessionState, err *error) {
+	if *err != nil && stateBefore == idle {
+		s.rollBack(ctx)
+	}
+}
+
+// run runs one statement.
+func (s *session) run(ctx context.Context, c call) (rowSource, error) {
+	switch {
+	case s.state == idle && c.kind == sqltext.Query:
+		// Inside a transaction, the server buffers the result anyway, and the journal needs all of it.
+		return s.openStream(ctx, c)
+	case c.kind == sqltext.Commit:
+		return &hrana.Result{}, s.commit(ctx)
+	case s.state != idle && c.kind == sqltext.Rollback:
+		s.rollBack(ctx)
+		return &hrana.Result{}, nil
+	case s.state == aborted:
+		return nil, s.abortErr
+	default:
+		return s.sendWithReplay(ctx, c)
+	}
+}
+
+// commit ends the transaction, unless SQLite keeps it open after an error.
+func (s *session) commit(ctx context.Context) error {
+	var err error
+	switch s.state {
+	case idle:
+		// The server would report the outcome of the last failed COMMIT in the baton, which may be an older baton.
+		err = newError(codeError, nil, "cannot commit - no transaction is active")
+	case open:
+		_, err = s.sendWithReplay(ctx, call{statement: hrana.EncodeStatement("COMMIT"), kind: sqltext.Commit})
+	case aborted:
+		err = s.abortErr
+	}
+	if s.state == aborted {
+		s.rollBack(ctx)
+	}
+	return err
+}
+
+// rollBack ends any transaction. A transaction cannot commit without a COMMIT, so a failed request is not an error.
+func (s *session) rollBack(ctx context.Context) {
+	if s.state == idle {
+		return
+	}
+	baton, ok := sendRollback(ctx, s.client, s.baton)
+	if !ok {
+		if ctx.Err() != nil {
+			rollBackInBackground(s.client, s.baton)
+		}
+		baton = s.idleBaton
+	}
+	s.becomeIdle(baton)
+}
+
+func (s *session) becomeIdle(baton string) {
+	s.baton, s.idleBaton = baton, baton
+	s.state, s.abortErr, s.beganWithSavepoint, s.journal = idle, nil, false, nil
+}
+
+func (s *session) abort(err error) {
+	s.state, s.abortErr, s.journal = aborted, err, nil
+}
+
+// mayCommit reports whether c can change the database permanently in the current state.
+func (s *session) mayCommit(c *call) bool {
+	if s.state == idle {
+		return c.kind == sqltext.DML || c.kind == sqltext.Other || c.kind == sqltext.Release
+	}
+	return c.kind == sqltext.Commit || c.kind == sqltext.Release && s.beganWithSavepoint
+}
+
+func (s *session) openStream(ctx context.Context, c call) (rowSource, error) {
+	req := &cluster.Request{
+		Path:          s.config.cursorPath(),
+		Body:          hrana.EncodeCursor(s.baton, c.statement),
+		PrefetchBytes: prefetchBytes,
+	}
+	body, err := s.client.Send(ctx, req, s.config.retryTimeout)
+	if err != nil {
+		return nil, newRequestError(ctx, err)
+	}
+	cursor, err := hrana.OpenCursor(body)
+	if err != nil {
+		return nil, newCursorError(ctx, err)
+	}
+	s.becomeIdle(cursor.Baton())
+	return stream{Cursor: cursor, ctx: ctx}, nil
+}
+
+// send sends c once, apart from the resends of the retry contract, and updates the state.
+func (s *session) send(ctx context.Context, c *call) (*hrana.Result, error) {
+	req := &cluster.Request{
+		Path:         hrana.PipelinePath,
+		Body:         hrana.EncodePipeline(s.baton, c.statement),
+		MayCommit:    s.mayCommit(c),
+		NodeFailures: c.nodeFailures,
+	}
+	resp, err := sendPipeline(ctx, s.client, req, s.config.retryTimeout)
+	c.nodeFailures = req.NodeFailures
+	if err != nil {
+		return nil, s.handleMissingResponse(ctx, c, req, err)
+	}
+
+	if resp.Err != nil {
+		err = newStatementError(c, resp)
+	} else if id := resp.Result.LastInsertID; id != nil {
+		s.lastInsertID = *id
+	}
+	s.updateState(c, resp, err)
+	return resp.Result, err
+}
+
+func newStatementError(c *call, resp *hrana.Response) error {
+	err := newServerError(resp.Err)
+	if resp.IsResultMissing && c.kind != sqltext.Query {
+		err.effect = ErrResultLost
+		err.Message += "; do not run the statement again"
+	}
+	return err
+}
+
+// updateState applies the response to c. err is the statement's error, if any.
+func (s *session) updateState(c *call, resp *hrana.Response, err error) {
+	wasIdle, mayCommit := s.state == idle, s.mayCommit(c)
+	s.baton = resp.Baton
+	isAutocommit := resp.State == hrana.Autocommit
+	if resp.State == hrana.Unreported {
+		isAutocommit = wasIdle && !c.mayBegin() || c.kind == sqltext.Commit && err == nil
+	}
+	if isAutocommit {
+		s.idleBaton = resp.Baton
+	}
+
+	switch {
+	case !wasIdle && mayCommit && errors.Is(err, ErrOutcomeUnknown):
+		s.abort(err)
+	case isAutocommit && (wasIdle || mayCommit || err == nil):
+		s.becomeIdle(resp.Baton)
+	case errors.Is(err, ErrRetryTransaction) || errors.Is(err, ErrOutcomeUnknown) || resp.State == hrana.Unreported:
+		s.abort(newAbortedError())
+	case isAutocommit:
+		// SQLite has ended the transaction, e.g. because of INSERT OR ROLLBACK. Running it again would fail again.
+		s.abort(newRolledBackError(err))
+	case wasIdle:
+		s.state, s.beganWithSavepoint = open, c.kind == sqltext.Savepoint
+	}
+}
+
+// handleMissingResponse cleans up after a request that has failed with cause, and returns the application's error.
+func (s *session) handleMissingResponse(ctx context.Context, c *call, req *cluster.Request, cause error) error {
+	err, abortErr := newRequestError(ctx, cause), newAbortedError()
+	if req.MayCommit && req.MayHaveRun() {
+		err = newUnknownOutcomeError(ctx, cause)
+		abortErr = err
+	}
+	switch {
+	case s.state != idle:
+		// The transaction cannot continue, because its baton may be out of date.
+		s.abort(abortErr)
+		rollBackInBackground(s.client, s.baton)
+	case req.MayHaveRun() && (req.MayCommit || c.mayBegin()):
+		resolveInBackground(s.client, req)
+	}
+	return err
+}
+
+func sendPipeline(
+	ctx context.Context, client *cluster.Client, req *cluster.Request, retryTimeout time.Duration,
+) (*hrana.Response, error) {
+	body, err := client.Send(ctx, req, retryTimeout)
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	return hrana.DecodePipeline(body)
+}

@@ -1,0 +1,121 @@
+package quorlite_test
+
+import (
+	"database/sql"
+	"database/sql/driver"
+	"strings"
+	"testing"
+
+	"quorlite"
+	"quorlite/internal/testnode"
+)
+
+func TestMissingArgumentHasNoEffect(t *testing.T) {
+	_, db := start(t)
+	_, err := db.Exec("INSERT INTO t VALUES (:a); INSERT INTO t VALUES (:b)", sql.Named("a", 1), sql.Named("c", 2))
+	if err == nil || !strings.Contains(err.Error(), `"b" has no value`) {
+		t.Fatalf("got the error %v", err)
+	}
+	wantTable(t, db)
+}
+
+func TestNamedArgumentAppliesToEveryStatement(t *testing.T) {
+	_, db := start(t)
+	exec(t, db, "INSERT INTO t VALUES (:a), (?); INSERT INTO t VALUES (@a + $a)", sql.Named("a", 1), 5)
+	wantTable(t, db, 1, 2, 5)
+}
+
+func TestOversizedStatementIsNotSent(t *testing.T) {
+	relay, db := startWithRelay(t)
+	_, err := db.Exec("INSERT INTO t VALUES (?)", make([]byte, 24<<20))
+	wantCode(t, err, 18)
+	if len(relay.Requests("INSERT")) > 0 {
+		t.Error("the statement was sent")
+	}
+}
+
+func TestSessionPragmasLastForTheConnection(t *testing.T) {
+	node, db := start(t)
+	wantNumbers(t, db, "PRAGMA foreign_keys", 1)
+	exec(t, db, "PRAGMA foreign_keys=OFF")
+	tx := begin(t, db)
+	exec(t, tx, "PRAGMA recursive_triggers=ON")
+	check(t, tx.Rollback())
+	wantTable(t, db)
+	wantNumbers(t, db, "PRAGMA foreign_keys", 0)
+	wantNumbers(t, db, "PRAGMA recursive_triggers", 1)
+
+	configured := open(t, node.URL+"?foreign_keys=false&timeout=1.5")
+	wantNumbers(t, configured, "PRAGMA foreign_keys", 0)
+	wantNumbers(t, configured, "PRAGMA busy_timeout", 1500)
+}
+
+func TestConsistencySettingsAreSent(t *testing.T) {
+	relay, _ := startWithRelay(t)
+	wantNumbers(t, open(t, relay.URL+"?consistency=none&freshness=90"), "SELECT 7", 7)
+	if uri := relay.Requests("SELECT 7")[0].URI; !strings.HasSuffix(uri, "&level=none&freshness=90000ms") {
+		t.Errorf("the request went to %s", uri)
+	}
+}
+
+// readEndlessRows reads further than the part of a result that the driver receives in advance.
+func readEndlessRows(t *testing.T, db executor) *sql.Rows {
+	t.Helper()
+	rows, err := db.QueryContext(t.Context(), endless+"SELECT n, zeroblob(10000) FROM c")
+	check(t, err)
+	for want := 1; want <= 200; want++ {
+		var n int
+		if !rows.Next() || rows.Scan(&n, new([]byte)) != nil || n != want {
+			t.Fatalf("row %d is %d: %v", want, n, rows.Err())
+		}
+	}
+	return rows
+}
+
+func TestClosingRowsStopsTheQuery(t *testing.T) {
+	t.Parallel()
+	// Without these flags, the server's own timeouts would stop the query.
+	node := testnode.Start(t, "-db-read-age-max=10m", "-http-stall-timeout=10m")
+	conn, err := open(t, node.URL).Conn(t.Context())
+	check(t, err)
+	defer conn.Close()
+
+	rows := readEndlessRows(t, conn)
+	wantNumbers(t, conn, "SELECT 7", 7)
+	node.WaitForMetric(t, "quorlite_reads_running", 1)
+	check(t, rows.Close())
+	node.WaitForMetric(t, "quorlite_reads_running", 0)
+	wantNumbers(t, conn, "SELECT 8", 8)
+}
+
+func TestInterruptedStreamIsAnError(t *testing.T) {
+	node, db := start(t)
+	rows := readEndlessRows(t, db)
+	node.Kill()
+	for rows.Next() {
+	}
+	wantError(t, rows.Err(), quorlite.ErrUnavailable)
+}
+
+func TestErrorAfterSomeRows(t *testing.T) {
+	_, db := start(t)
+	const query = endless + "SELECT zeroblob(10000), iif(n < 200, n, abs(-9223372036854775807 - 1 + n - n)) FROM c"
+	rows, err := db.Query(query)
+	check(t, err)
+	for rows.Next() {
+	}
+	wantCode(t, rows.Err(), 1)
+	_, err = db.Exec(query)
+	wantCode(t, err, 1)
+}
+
+func TestDriverOpenWithoutConnector(t *testing.T) {
+	node, db := start(t)
+	conn, err := quorlite.Driver{}.Open(node.URL)
+	check(t, err)
+	_, err = conn.(driver.ExecerContext).ExecContext(t.Context(), "BEGIN; INSERT INTO t VALUES (1)", nil)
+	check(t, err)
+	check(t, conn.Close())
+	exec(t, db, "INSERT INTO t VALUES (2)")
+	wantTable(t, db, 2)
+}

@@ -1,0 +1,166 @@
+package quorlite_test
+
+import (
+	"database/sql"
+	"errors"
+	"testing"
+
+	"quorlite"
+)
+
+func TestReadModifyWriteNeedsNoRetryLoop(t *testing.T) {
+	_, db := start(t)
+	exec(t, db, "INSERT INTO t VALUES (0)")
+	increment := func() error {
+		tx, err := db.BeginTx(t.Context(), &sql.TxOptions{Isolation: sql.LevelReadCommitted})
+		if err != nil {
+			return err
+		}
+		defer tx.Rollback()
+		var n int
+		if err := tx.QueryRow("SELECT n FROM t").Scan(&n); err != nil {
+			return err
+		}
+		if _, err := tx.Exec("UPDATE t SET n = ?", n+1); err != nil {
+			return err
+		}
+		return tx.Commit()
+	}
+	const count = 12
+	results := make(chan error, count)
+	for range count {
+		go func() { results <- increment() }()
+	}
+	for range count {
+		check(t, <-results)
+	}
+	wantTable(t, db, count)
+}
+
+func TestReadOnlyTransaction(t *testing.T) {
+	_, db := start(t)
+	tx, err := db.BeginTx(t.Context(), &sql.TxOptions{ReadOnly: true})
+	check(t, err)
+	wantTable(t, tx)
+	exec(t, db, "INSERT INTO t VALUES (1)")
+	wantTable(t, tx)
+	_, err = tx.Exec("INSERT INTO t VALUES (2)")
+	wantCode(t, err, 8)
+	check(t, tx.Commit())
+	wantTable(t, db, 1)
+}
+
+func TestWriteWhileRowsAreOpen(t *testing.T) {
+	_, db := start(t)
+	tx := begin(t, db)
+	rows, err := tx.Query("VALUES (1), (2)")
+	check(t, err)
+	for rows.Next() {
+		var n int
+		check(t, rows.Scan(&n))
+		exec(t, tx, "INSERT INTO t VALUES (?)", n)
+	}
+	check(t, tx.Commit())
+	wantTable(t, db, 1, 2)
+}
+
+func TestLockTimeoutIsRetryable(t *testing.T) {
+	node, db := start(t)
+	holder := begin(t, db)
+	exec(t, holder, "INSERT INTO t VALUES (1)")
+	waiter := open(t, node.URL+"?timeout=0")
+	_, err := waiter.Exec("INSERT INTO t VALUES (2)")
+	wantError(t, err, quorlite.ErrRetryTransaction)
+	_, err = waiter.Begin()
+	wantError(t, err, quorlite.ErrRetryTransaction)
+	check(t, holder.Commit())
+	exec(t, waiter, "PRAGMA busy_timeout=60000; INSERT INTO t VALUES (3)")
+	wantTable(t, db, 1, 3)
+}
+
+func TestConflictIsRetryable(t *testing.T) {
+	_, db := start(t)
+	conn, err := db.Conn(t.Context())
+	check(t, err)
+	defer conn.Close()
+	exec(t, conn, "BEGIN CONCURRENT; SELECT count(*) FROM t; INSERT INTO t VALUES (1)")
+	exec(t, db, "INSERT INTO t VALUES (2)")
+	_, err = conn.ExecContext(t.Context(), "COMMIT")
+	wantError(t, err, quorlite.ErrRetryTransaction)
+	_, err = conn.ExecContext(t.Context(), "COMMIT")
+	wantCode(t, err, 1)
+	wantTable(t, conn, 2)
+}
+
+func TestFailedCommitEndsTheTransaction(t *testing.T) {
+	node, db := start(t)
+	exec(t, db, "CREATE TABLE child (n REFERENCES t (n) DEFERRABLE INITIALLY DEFERRED)")
+	tx := begin(t, db)
+	exec(t, tx, "INSERT INTO child VALUES (1)")
+	wantCode(t, tx.Commit(), 787)
+	exec(t, db, "INSERT INTO t VALUES (2)")
+	wantTable(t, open(t, node.URL), 2)
+	wantNumbers(t, db, "SELECT n FROM child")
+}
+
+func TestNothingIsCommittedAfterAnImplicitRollback(t *testing.T) {
+	_, db := start(t)
+	tx := begin(t, db)
+	_, err := tx.Exec("INSERT OR ROLLBACK INTO t VALUES (1), (1)")
+	wantCode(t, err, 2067)
+	_, err = tx.Exec("INSERT INTO t VALUES (2)")
+	wantCode(t, err, 4)
+	if err := tx.Commit(); err == nil || errors.Is(err, quorlite.ErrRetryTransaction) {
+		t.Fatalf("Commit returned %v", err)
+	}
+	wantTable(t, db)
+}
+
+func TestFailedScriptLeavesNoTransactionInThePool(t *testing.T) {
+	node, db := start(t)
+	_, err := db.Exec("BEGIN; INSERT INTO t VALUES (1); INSERT INTO t VALUES (1); COMMIT")
+	wantCode(t, err, 2067)
+	exec(t, db, "INSERT INTO t VALUES (2)")
+	wantTable(t, open(t, node.URL), 2)
+}
+
+func TestAbortedTransactionLeavesThePool(t *testing.T) {
+	node, db := start(t)
+	exec(t, db, "BEGIN")
+	_, err := db.Exec("INSERT OR ROLLBACK INTO t VALUES (1), (1)")
+	wantCode(t, err, 2067)
+	exec(t, db, "INSERT INTO t VALUES (2)")
+	wantTable(t, open(t, node.URL), 2)
+}
+
+func TestNoReplayAfterAFailedCommit(t *testing.T) {
+	for _, statements := range [][2]string{{"BEGIN", "COMMIT"}, {"SAVEPOINT s", "RELEASE s"}} {
+		t.Run(statements[1], func(t *testing.T) {
+			relay, db := startWithRelay(t)
+			exec(t, db, "CREATE TABLE child (n REFERENCES t (n) DEFERRABLE INITIALLY DEFERRED)")
+			conn, err := db.Conn(t.Context())
+			check(t, err)
+			defer conn.Close()
+			exec(t, conn, statements[0]+"; INSERT INTO child VALUES (1)")
+			_, err = conn.ExecContext(t.Context(), statements[1])
+			wantCode(t, err, 787)
+
+			relay.LoseResponse("SELECT 7")
+			_, err = conn.ExecContext(t.Context(), "SELECT 7")
+			wantError(t, err, quorlite.ErrRetryTransaction)
+			if count := len(relay.Requests("INSERT INTO child")); count != 1 {
+				t.Errorf("the INSERT was sent %d times", count)
+			}
+		})
+	}
+}
+
+func TestLargeTransactionIsNotReplayed(t *testing.T) {
+	relay, db := startWithRelay(t)
+	tx := begin(t, db)
+	exec(t, tx, "SELECT length(?)", make([]byte, 4<<20))
+	relay.LoseResponse("SELECT 7")
+	_, err := tx.Exec("SELECT 7")
+	wantError(t, err, quorlite.ErrRetryTransaction)
+	wantError(t, tx.Commit(), quorlite.ErrRetryTransaction)
+}

@@ -1,0 +1,114 @@
+package quorlite
+
+// The rules in this file match the behavior of github.com/mattn/go-sqlite3, so that both drivers can read each other's
+// data. The differential test in the directory tests compares them.
+
+import (
+	"database/sql"
+	"database/sql/driver"
+	"fmt"
+	"reflect"
+	"strings"
+	"time"
+)
+
+// storedTimeLayout is the format in which a time.Time is stored. SQLite's date and time functions accept it.
+const storedTimeLayout = "2006-01-02 15:04:05.999999999-07:00"
+
+// unixSecondsMax is the largest magnitude of an integer timestamp that counts as seconds instead of milliseconds.
+const unixSecondsMax = 1_000_000_000_000
+
+// timeLayouts are the formats that are recognized in a column with a time type. When it parses, package time accepts
+// fractional seconds even if the layout has none.
+var timeLayouts = []string{
+	"2006-01-02 15:04:05-07:00",
+	"2006-01-02T15:04:05-07:00",
+	"2006-01-02 15:04:05",
+	"2006-01-02T15:04:05",
+	"2006-01-02 15:04",
+	"2006-01-02T15:04",
+	"2006-01-02",
+}
+
+// toSQLiteValue converts an argument to nil, an int64, a float64, a string or a []byte.
+func toSQLiteValue(value driver.Value) (driver.Value, error) {
+	switch value := value.(type) {
+	case nil, int64, float64, string:
+		return value, nil
+	case []byte:
+		if value == nil {
+			return nil, nil
+		}
+		return value, nil
+	case bool:
+		if value {
+			return int64(1), nil
+		}
+		return int64(0), nil
+	case time.Time:
+		return value.Format(storedTimeLayout), nil
+	default:
+		return nil, fmt.Errorf("unsupported type %T", value)
+	}
+}
+
+// fromSQLiteValue converts a stored value according to the declared type of its column, which is in upper case.
+func fromSQLiteValue(value driver.Value, declaredType string) driver.Value {
+	switch value := value.(type) {
+	case int64:
+		if declaredType == "BOOLEAN" {
+			return value > 0
+		}
+		if isTimeType(declaredType) {
+			return fromUnixTime(value)
+		}
+	case string:
+		if isTimeType(declaredType) {
+			return parseTime(value)
+		}
+	}
+	return value
+}
+
+func isTimeType(declaredType string) bool {
+	return declaredType == "DATE" || declaredType == "DATETIME" || declaredType == "TIMESTAMP"
+}
+
+func fromUnixTime(timestamp int64) time.Time {
+	if -unixSecondsMax <= timestamp && timestamp <= unixSecondsMax {
+		return time.Unix(timestamp, 0).UTC()
+	}
+	return time.UnixMilli(timestamp).UTC()
+}
+
+// parseTime returns the zero time if text has none of the recognized formats. Text without an offset is in UTC.
+func parseTime(text string) time.Time {
+	text = strings.TrimSuffix(text, "Z")
+	for _, layout := range timeLayouts {
+		if parsed, err := time.ParseInLocation(layout, text, time.UTC); err == nil {
+			return parsed
+		}
+	}
+	return time.Time{}
+}
+
+// scanType returns a type that can hold the usual values of a column. SQLite itself allows any value in any column.
+func scanType(declaredType string) reflect.Type {
+	switch t := declaredType; {
+	case strings.Contains(t, "INT"):
+		return reflect.TypeFor[sql.NullInt64]()
+	case t == "TEXT" || t == "CLOB" || strings.Contains(t, "CHAR"):
+		return reflect.TypeFor[sql.NullString]()
+	case t == "BLOB":
+		return reflect.TypeFor[sql.RawBytes]()
+	case t == "REAL" || t == "FLOAT" || t == "NUMERIC",
+		strings.Contains(t, "DOUBLE"), strings.Contains(t, "DECIMAL"):
+		return reflect.TypeFor[sql.NullFloat64]()
+	case t == "BOOLEAN":
+		return reflect.TypeFor[sql.NullBool]()
+	case isTimeType(t):
+		return reflect.TypeFor[sql.NullTime]()
+	default:
+		return reflect.TypeFor[*any]()
+	}
+}
