@@ -135,7 +135,7 @@ func (s *stmt) ExecContext(ctx context.Context, args []driver.NamedValue) (drive
 	if err != nil {
 		return nil, err
 	}
-	rowsAffected, err := s.session.executeScript(ctx, calls)
+	rowsAffected, err := newScript(s.session).execute(ctx, calls)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +148,7 @@ func (s *stmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driv
 	if err != nil {
 		return nil, err
 	}
-	source, err := s.session.queryScript(ctx, calls)
+	source, err := newScript(s.session).query(ctx, calls)
 	if err != nil {
 		return nil, err
 	}

@@ -21,8 +21,8 @@ var (
 	// or that a node failed while it was streaming rows. The request committed nothing.
 	ErrUnavailable = errors.New("the cluster is unavailable")
 
-	// ErrOutcomeUnknown means that a write or a commit may or may not have been applied. Running it again could apply
-	// it twice.
+	// ErrOutcomeUnknown means that a write or a commit may or may not have been applied, or that a call with several
+	// statements was interrupted after a commit. Running it again could apply a write twice.
 	ErrOutcomeUnknown = errors.New("the outcome of the write is unknown")
 
 	// ErrResultLost means that a write was executed, but its RETURNING rows are not available. Do not run it again.
@@ -156,6 +156,23 @@ func newUnknownOutcomeError(ctx context.Context, err error) error {
 	unknown := newError(codeError, ErrOutcomeUnknown, fmt.Sprintf(format, err))
 	unknown.cause = ctx.Err()
 	return unknown
+}
+
+// newErrorAfterCommit replaces an error that would allow the application to repeat its call, although an earlier
+// statement of the call may have committed. It returns any other err unchanged.
+func newErrorAfterCommit(err error) error {
+	const message = "could not finish the call after some of its statements had run; check the data before you " +
+		"repeat it; the failed statement reported: "
+	switch {
+	case errors.Is(err, ErrRetryTransaction) || errors.Is(err, ErrUnavailable):
+		return newError(codeError, ErrOutcomeUnknown, message+err.Error())
+	case err == context.Canceled || err == context.DeadlineExceeded:
+		unknown := newError(codeError, ErrOutcomeUnknown, message+err.Error())
+		unknown.cause = err
+		return unknown
+	default:
+		return err
+	}
 }
 
 // newCursorError converts an error that has occurred while the rows of a query were being streamed.

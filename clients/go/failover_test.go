@@ -100,3 +100,44 @@ func TestLeaderFailure(t *testing.T) {
 	wantNumbers(t, idle, "PRAGMA recursive_triggers", 1)
 	wantTable(t, db, 0, 1, 2)
 }
+
+// Applications repeat a call after ErrUnavailable or ErrRetryTransaction, which would apply its first write twice.
+func TestPartlyCommittedCallIsNotRetryable(t *testing.T) {
+	relay, direct := startWithRelay(t)
+	db := open(t, relay.URL+"?retry_timeout=0&replay=false")
+	const insert = "INSERT INTO t SELECT count(*) FROM t;"
+	for _, script := range []string{
+		insert + "SELECT 7",
+		"BEGIN;" + insert + "COMMIT; SELECT 7; SELECT 8",
+		insert + "BEGIN;" + insert + "SELECT 7; COMMIT",
+	} {
+		relay.LoseResponse("SELECT 7")
+		_, err := db.Exec(script)
+		wantError(t, err, quorlite.ErrOutcomeUnknown)
+		if errors.Is(err, quorlite.ErrUnavailable) || errors.Is(err, quorlite.ErrRetryTransaction) {
+			t.Errorf("%s: the error is retryable: %v", script, err)
+		}
+	}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	relay.CancelAfterExecution("SELECT 7", cancel)
+	_, err := db.QueryContext(ctx, insert+"SELECT 7")
+	wantError(t, err, quorlite.ErrOutcomeUnknown)
+	wantError(t, err, context.Canceled)
+
+	// A call that has committed nothing remains retryable.
+	relay.LoseResponse("SELECT 7")
+	_, err = db.Exec("SELECT 6; BEGIN;" + insert + "SELECT 7; COMMIT")
+	wantError(t, err, quorlite.ErrUnavailable)
+	wantTable(t, direct, 0, 1, 2, 3)
+}
+
+func TestInterruptedStreamAfterAWriteIsNotRetryable(t *testing.T) {
+	node, db := start(t)
+	rows, err := db.Query("INSERT INTO t VALUES (1);" + endless + "SELECT zeroblob(10000) FROM c")
+	check(t, err)
+	node.Kill()
+	for rows.Next() {
+	}
+	wantError(t, rows.Err(), quorlite.ErrOutcomeUnknown)
+}

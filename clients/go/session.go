@@ -59,45 +59,6 @@ type session struct {
 	journal *journal
 }
 
-// executeScript runs calls in order until one fails, and returns the row count of the last INSERT, UPDATE or DELETE.
-func (s *session) executeScript(ctx context.Context, calls []call) (rowsAffected int64, err error) {
-	defer s.rollBackFailedScript(ctx, s.state, &err)
-	for _, c := range calls {
-		source, err := s.run(ctx, c)
-		if err != nil {
-			return 0, err
-		}
-		if result, ok := source.(*hrana.Result); ok && c.kind == sqltext.DML {
-			rowsAffected = result.RowsAffected
-		}
-		if err := discardRows(source); err != nil {
-			return 0, err
-		}
-	}
-	return rowsAffected, nil
-}
-
-// queryScript runs calls in order until one fails, and returns the rows of the last call.
-func (s *session) queryScript(ctx context.Context, calls []call) (source rowSource, err error) {
-	if len(calls) == 0 {
-		return &hrana.Result{}, nil
-	}
-	defer s.rollBackFailedScript(ctx, s.state, &err)
-	last := len(calls) - 1
-	if _, err := s.executeScript(ctx, calls[:last]); err != nil {
-		return nil, err
-	}
-	return s.run(ctx, calls[last])
-}
-
-// rollBackFailedScript ends a transaction that a failed script, such as "BEGIN; …; COMMIT", has begun. The connection
-// would otherwise return to the pool, and the writes of its next user would never be committed.
-func (s *session) rollBackFailedScript(ctx context.Context, stateBefore sessionState, err *error) {
-	if *err != nil && stateBefore == idle {
-		s.rollBack(ctx)
-	}
-}
-
 // run runs one statement.
 func (s *session) run(ctx context.Context, c call) (rowSource, error) {
 	switch {
