@@ -139,16 +139,17 @@ func (c *config) cursorPath() string {
 	return path
 }
 
-// setupSQL returns the statements that a new session needs, where its settings differ from the server's defaults.
-func (c *config) setupSQL() string {
-	var sql string
+// setupPragmas returns the statements that a new session needs, where its settings differ from the server's defaults.
+func (c *config) setupPragmas() []string {
+	var pragmas []string
 	if !c.foreignKeys {
-		sql += "PRAGMA foreign_keys=OFF;"
+		pragmas = append(pragmas, "PRAGMA foreign_keys=OFF")
 	}
 	if c.lockTimeout != nil {
-		sql += fmt.Sprintf("PRAGMA busy_timeout=%d;", min(c.lockTimeout.Milliseconds(), math.MaxInt32))
+		timeoutMs := min(c.lockTimeout.Milliseconds(), math.MaxInt32)
+		pragmas = append(pragmas, fmt.Sprintf("PRAGMA busy_timeout=%d", timeoutMs))
 	}
-	return sql
+	return pragmas
 }
 
 func parseBool(text string, value *bool) error {

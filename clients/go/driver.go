@@ -5,8 +5,11 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"io"
+	"sync/atomic"
 
 	"quorlite/internal/cluster"
+	"quorlite/internal/hrana"
+	"quorlite/internal/sqltext"
 )
 
 // DriverName is the name of this driver for [sql.Open].
@@ -55,6 +58,9 @@ func (Driver) Open(url string) (driver.Conn, error) {
 type Connector struct {
 	config *config
 	client *cluster.Client
+	// initialBaton is the state of a new session with the URL's settings, or nil before the first connection. By
+	// default, database/sql keeps only two idle connections, so a busy application opens connections all the time.
+	initialBaton atomic.Pointer[string]
 }
 
 // NewConnector validates url and the options, without connecting. The URL has this form:
@@ -81,8 +87,7 @@ func NewConnector(url string, options ...Option) (*Connector, error) {
 	return &Connector{config: config, client: cluster.NewClient(config.cluster)}, nil
 }
 
-// Connect returns a new connection. Only the first connection contacts the cluster, unless the URL has the parameter
-// timeout or disables foreign keys.
+// Connect returns a new connection. Only the first connection contacts the cluster.
 func (c *Connector) Connect(ctx context.Context) (driver.Conn, error) {
 	conn, err := c.connect(ctx)
 	if err != nil {
@@ -95,11 +100,20 @@ func (c *Connector) connect(ctx context.Context) (*conn, error) {
 	if err := c.client.Initialize(ctx, c.config.retryTimeout); err != nil {
 		return nil, newRequestError(ctx, err)
 	}
-	conn := &conn{session: &session{client: c.client, config: c.config}}
-	if _, err := conn.ExecContext(ctx, c.config.setupSQL(), nil); err != nil {
-		return nil, err
+	s := &session{client: c.client, config: c.config}
+	if baton := c.initialBaton.Load(); baton != nil {
+		s.becomeIdle(*baton)
+		return &conn{session: s}, nil
 	}
-	return conn, nil
+	for _, pragma := range c.config.setupPragmas() {
+		// Like a query, these PRAGMAs cannot commit, so their outcome is never unknown.
+		if _, err := s.send(ctx, &call{statement: hrana.EncodeStatement(pragma), kind: sqltext.Query}); err != nil {
+			return nil, err
+		}
+	}
+	baton := s.baton
+	c.initialBaton.Store(&baton)
+	return &conn{session: s}, nil
 }
 
 // Driver returns [Driver].

@@ -141,3 +141,12 @@ func TestInterruptedStreamAfterAWriteIsNotRetryable(t *testing.T) {
 	}
 	wantError(t, rows.Err(), quorlite.ErrOutcomeUnknown)
 }
+
+// The PRAGMAs for the URL's parameters are not a write, and the application's statement has not been sent yet.
+func TestFailedConnectionHasNoUnknownOutcome(t *testing.T) {
+	relay, _ := startWithRelay(t)
+	db := open(t, relay.URL+"?retry_timeout=0&timeout=5")
+	relay.LoseResponse("busy_timeout")
+	wantError(t, db.Ping(), quorlite.ErrUnavailable)
+	wantNumbers(t, db, "PRAGMA busy_timeout", 5000)
+}

@@ -50,6 +50,18 @@ func TestSessionPragmasLastForTheConnection(t *testing.T) {
 	wantNumbers(t, configured, "PRAGMA busy_timeout", 1500)
 }
 
+func TestNewConnectionStartsWithTheURLSettings(t *testing.T) {
+	relay, _ := startWithRelay(t)
+	db := open(t, relay.URL+"?timeout=1.5")
+	db.SetMaxIdleConns(0)
+	exec(t, db, "PRAGMA busy_timeout=7000; INSERT INTO t VALUES (1)")
+	wantNumbers(t, db, "PRAGMA busy_timeout", 1500)
+	wantNumbers(t, db, "SELECT last_insert_rowid()", 0)
+	if count := len(relay.Requests("busy_timeout=1500")); count != 1 {
+		t.Errorf("the setting was sent %d times", count)
+	}
+}
+
 func TestConsistencySettingsAreSent(t *testing.T) {
 	relay, _ := startWithRelay(t)
 	wantNumbers(t, open(t, relay.URL+"?consistency=none&freshness=90"), "SELECT 7", 7)
