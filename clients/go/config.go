@@ -66,7 +66,6 @@ func parseConfig(rawURL string, overrides []Option) (*config, error) {
 		consistency:  "linearizable",
 		retryTimeout: 30 * time.Second,
 		replay:       true,
-		foreignKeys:  true,
 	}
 	if _, err := url.PathUnescape(prefix); err != nil {
 		return nil, errInvalidURL

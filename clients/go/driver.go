@@ -78,7 +78,7 @@ type Connector struct {
 //	retry_timeout  how long to resend a request after its first failure (default: 30)
 //	replay         whether to replay a transaction whose node was lost (default: true)
 //	timeout        how long a statement waits for the write lock (default: the server's 30)
-//	foreign_keys   whether foreign keys are enforced (default: true)
+//	foreign_keys   whether foreign keys are enforced (default: false, as in SQLite)
 func NewConnector(url string, options ...Option) (*Connector, error) {
 	config, err := parseConfig(url, options)
 	if err != nil {

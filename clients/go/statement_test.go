@@ -36,17 +36,17 @@ func TestOversizedStatementIsNotSent(t *testing.T) {
 
 func TestSessionPragmasLastForTheConnection(t *testing.T) {
 	node, db := start(t)
-	wantNumbers(t, db, "PRAGMA foreign_keys", 1)
-	exec(t, db, "PRAGMA foreign_keys=OFF")
+	wantNumbers(t, db, "PRAGMA foreign_keys", 0)
+	exec(t, db, "PRAGMA foreign_keys=ON")
 	tx := begin(t, db)
 	exec(t, tx, "PRAGMA recursive_triggers=ON")
 	check(t, tx.Rollback())
 	wantTable(t, db)
-	wantNumbers(t, db, "PRAGMA foreign_keys", 0)
+	wantNumbers(t, db, "PRAGMA foreign_keys", 1)
 	wantNumbers(t, db, "PRAGMA recursive_triggers", 1)
 
-	configured := open(t, node.URL+"?foreign_keys=false&timeout=1.5")
-	wantNumbers(t, configured, "PRAGMA foreign_keys", 0)
+	configured := open(t, node.URL+"?foreign_keys=true&timeout=1.5")
+	wantNumbers(t, configured, "PRAGMA foreign_keys", 1)
 	wantNumbers(t, configured, "PRAGMA busy_timeout", 1500)
 }
 

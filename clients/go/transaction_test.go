@@ -94,6 +94,7 @@ func TestConflictIsRetryable(t *testing.T) {
 
 func TestFailedCommitEndsTheTransaction(t *testing.T) {
 	node, db := start(t)
+	exec(t, db, "PRAGMA foreign_keys=ON")
 	exec(t, db, "CREATE TABLE child (n REFERENCES t (n) DEFERRABLE INITIALLY DEFERRED)")
 	tx := begin(t, db)
 	exec(t, tx, "INSERT INTO child VALUES (1)")
@@ -137,6 +138,7 @@ func TestNoReplayAfterAFailedCommit(t *testing.T) {
 	for _, statements := range [][2]string{{"BEGIN", "COMMIT"}, {"SAVEPOINT s", "RELEASE s"}} {
 		t.Run(statements[1], func(t *testing.T) {
 			relay, db := startWithRelay(t)
+			exec(t, db, "PRAGMA foreign_keys=ON")
 			exec(t, db, "CREATE TABLE child (n REFERENCES t (n) DEFERRABLE INITIALLY DEFERRED)")
 			conn, err := db.Conn(t.Context())
 			check(t, err)

@@ -44,7 +44,7 @@ type pair struct {
 
 func newPair(t *testing.T) pair {
 	t.Parallel()
-	p := pair{t, open(t, quorlite.DriverName, testnode.Start(t).URL), open(t, "sqlite3", ":memory:?_foreign_keys=on")}
+	p := pair{t, open(t, quorlite.DriverName, testnode.Start(t).URL), open(t, "sqlite3", ":memory:")}
 	p.remote.SetMaxOpenConns(1)
 	p.oracle.SetMaxOpenConns(1)
 	return p
@@ -215,6 +215,8 @@ func TestScriptsAndCounters(t *testing.T) {
 
 func TestErrors(t *testing.T) {
 	p := newPair(t)
+	p.query("PRAGMA foreign_keys")
+	p.exec("PRAGMA foreign_keys=ON")
 	p.exec(`CREATE TABLE t (k TEXT PRIMARY KEY, u INT UNIQUE, c INT NOT NULL CHECK (c > 0), r TEXT REFERENCES t) STRICT;
 		CREATE TABLE ids (id INTEGER PRIMARY KEY);
 		CREATE TRIGGER guard BEFORE DELETE ON t BEGIN SELECT RAISE(ABORT, 'protected'); END;

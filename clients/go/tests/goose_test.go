@@ -60,7 +60,7 @@ func checkMigrated(t *testing.T, db *sql.DB, upErr error) {
 
 func TestGooseProvider(t *testing.T) {
 	t.Parallel()
-	db := open(t, quorlite.DriverName, testnode.Start(t).URL)
+	db := open(t, quorlite.DriverName, testnode.Start(t).URL+"?foreign_keys=true")
 	provider, err := goose.NewProvider(goose.DialectSQLite3, db, migrations)
 	check(t, err)
 	_, err = provider.Up(t.Context())
@@ -79,9 +79,29 @@ func TestGooseProvider(t *testing.T) {
 // The package-level functions run each statement of a NO TRANSACTION migration through the pool.
 func TestGooseFunctions(t *testing.T) {
 	t.Parallel()
-	db := open(t, quorlite.DriverName, testnode.Start(t).URL)
+	db := open(t, quorlite.DriverName, testnode.Start(t).URL+"?foreign_keys=true")
 	goose.SetBaseFS(migrations)
 	goose.SetLogger(goose.NopLogger())
 	check(t, goose.SetDialect("sqlite3"))
 	checkMigrated(t, db, goose.Up(db, "."))
+}
+
+// This migration depends on SQLite's default, because its PRAGMA has no effect in goose's transaction.
+func TestGooseRebuildsATableInATransaction(t *testing.T) {
+	t.Parallel()
+	db := open(t, quorlite.DriverName, testnode.Start(t).URL)
+	provider, err := goose.NewProvider(goose.DialectSQLite3, db, fstest.MapFS{
+		"1_create.sql": migrations["1_create.sql"],
+		"2_rebuild.sql": {Data: []byte(`-- +goose Up
+PRAGMA foreign_keys=OFF;
+CREATE TABLE new_parent (id INTEGER PRIMARY KEY, name TEXT NOT NULL);
+INSERT INTO new_parent SELECT * FROM parent;
+DROP TABLE parent;
+ALTER TABLE new_parent RENAME TO parent;
+`)},
+	})
+	check(t, err)
+	_, err = provider.Up(t.Context())
+	check(t, err)
+	wantNumber(t, db, "SELECT count(*) FROM child", 1)
 }

@@ -38,10 +38,16 @@ type alteredAuthor struct {
 
 func (alteredAuthor) TableName() string { return "authors" }
 
-// constrainedAuthor adds a constraint. GORM then rebuilds the table without disabling foreign keys.
+type Publisher struct {
+	ID uint
+}
+
+// constrainedAuthor adds a constraint and an association. GORM then rebuilds the table without disabling foreign keys.
 type constrainedAuthor struct {
 	gorm.Model
-	Name string `gorm:"check:name <> ''"`
+	Name        string `gorm:"check:name <> ''"`
+	PublisherID *uint
+	Publisher   *Publisher
 }
 
 func (constrainedAuthor) TableName() string { return "authors" }
@@ -57,12 +63,12 @@ func openGORM(t *testing.T, url string) *gorm.DB {
 	return db
 }
 
-// startLibrary creates the author 1 with two books.
+// startLibrary creates the author 1 with two books, and returns a database that enforces foreign keys.
 func startLibrary(t *testing.T) (url string, db *gorm.DB) {
 	t.Helper()
 	t.Parallel()
 	url = testnode.Start(t).URL
-	db = openGORM(t, url)
+	db = openGORM(t, url+"?foreign_keys=true")
 	check(t, db.AutoMigrate(&Author{}, &Book{}))
 	check(t, db.Create(&Author{Email: "ada@example.com", Name: "Ada", Books: []Book{{Title: "A"}, {Title: "B"}}}).Error)
 	return url, db
@@ -146,9 +152,19 @@ func TestAutoMigrateAddsAConstraintToATableWithChildRows(t *testing.T) {
 	}
 	wantRows(t, db, "books", 2)
 
-	check(t, openGORM(t, url+"?foreign_keys=false").AutoMigrate(&constrainedAuthor{}))
+	check(t, openGORM(t, url).AutoMigrate(&constrainedAuthor{}))
+	wantError(t, db.Exec("UPDATE authors SET publisher_id = 9").Error, gorm.ErrForeignKeyViolated)
 	if err := db.Exec("UPDATE authors SET name = ''").Error; err == nil {
 		t.Error("the constraint was not added")
+	}
+	wantRows(t, db, "books", 2)
+}
+
+func TestMigratorDropsAColumnOfATableWithChildRows(t *testing.T) {
+	url, db := startLibrary(t)
+	check(t, openGORM(t, url).Migrator().DropColumn(&Author{}, "Photo"))
+	if db.Migrator().HasColumn(&Author{}, "Photo") {
+		t.Error("the column was not dropped")
 	}
 	wantRows(t, db, "books", 2)
 }
