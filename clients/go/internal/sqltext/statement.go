@@ -62,6 +62,10 @@ func Split(sql string) ([]Statement, error) {
 	if !utf8.ValidString(sql) {
 		return nil, errors.New("the SQL text is not valid UTF-8; pass such data as an argument")
 	}
+	// SQLite ignores the text after a NUL character, so the statements there must not run.
+	if strings.Contains(sql, "\x00") {
+		return nil, errors.New("the SQL text contains a NUL character; pass such data as an argument")
+	}
 	var statements []Statement
 	var tokens []token
 	flush := func() error {

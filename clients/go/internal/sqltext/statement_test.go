@@ -74,6 +74,7 @@ func TestParameters(t *testing.T) {
 func TestInvalidText(t *testing.T) {
 	for _, sql := range []string{
 		"SELECT ?0", "SELECT ?32767; SELECT 1", "SELECT ?99999999999999999999", "SELECT '\xff'",
+		"SELECT 1\x00; DELETE FROM t",
 	} {
 		if _, err := Split(sql); err == nil {
 			t.Errorf("Split(%q) succeeded", sql)
