@@ -36,18 +36,30 @@ func TestOversizedStatementIsNotSent(t *testing.T) {
 
 func TestSessionPragmasLastForTheConnection(t *testing.T) {
 	node, db := start(t)
-	wantNumbers(t, db, "PRAGMA foreign_keys", 1)
-	exec(t, db, "PRAGMA foreign_keys=OFF")
+	wantNumbers(t, db, "PRAGMA foreign_keys", 0)
+	exec(t, db, "PRAGMA foreign_keys=ON")
 	tx := begin(t, db)
 	exec(t, tx, "PRAGMA recursive_triggers=ON")
 	check(t, tx.Rollback())
 	wantTable(t, db)
-	wantNumbers(t, db, "PRAGMA foreign_keys", 0)
+	wantNumbers(t, db, "PRAGMA foreign_keys", 1)
 	wantNumbers(t, db, "PRAGMA recursive_triggers", 1)
 
-	configured := open(t, node.URL+"?foreign_keys=false&timeout=1.5")
-	wantNumbers(t, configured, "PRAGMA foreign_keys", 0)
+	configured := open(t, node.URL+"?foreign_keys=true&timeout=1.5")
+	wantNumbers(t, configured, "PRAGMA foreign_keys", 1)
 	wantNumbers(t, configured, "PRAGMA busy_timeout", 1500)
+}
+
+func TestNewConnectionStartsWithTheURLSettings(t *testing.T) {
+	relay, _ := startWithRelay(t)
+	db := open(t, relay.URL+"?timeout=1.5")
+	db.SetMaxIdleConns(0)
+	exec(t, db, "PRAGMA busy_timeout=7000; INSERT INTO t VALUES (1)")
+	wantNumbers(t, db, "PRAGMA busy_timeout", 1500)
+	wantNumbers(t, db, "SELECT last_insert_rowid()", 0)
+	if count := len(relay.Requests("busy_timeout=1500")); count != 1 {
+		t.Errorf("the setting was sent %d times", count)
+	}
 }
 
 func TestConsistencySettingsAreSent(t *testing.T) {
