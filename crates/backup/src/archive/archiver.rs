@@ -328,7 +328,7 @@ impl Archiver {
                 status.timeline = Some(state.timeline.id);
                 status.index = state.last;
                 if is_suspect {
-                    // A restore may refuse to run until the base backup that follows the repair is complete.
+                    // A restore may need --force until the base backup that follows the repair is complete.
                     status.restorable_until = None;
                 } else if is_restorable {
                     status.restorable_until = Some(now);
