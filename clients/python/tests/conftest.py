@@ -44,6 +44,16 @@ def secure_node(tmp_path_factory):
 
 
 @pytest.fixture
+def tls(secure_node):
+    certificates = secure_node.directory / "certs"
+    return {
+        "ca_cert": certificates / "ca.pem",
+        "client_cert": certificates / "app.pem",
+        "client_key": certificates / "app.key",
+    }
+
+
+@pytest.fixture
 def proxy(quorlite_url):
     with FaultProxy(int(quorlite_url.rpartition(":")[2])) as proxy:
         yield proxy

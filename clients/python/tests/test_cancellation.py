@@ -3,8 +3,11 @@
 import asyncio
 import contextlib
 import random
+import time
 
 import pytest
+from fault_proxy import FaultProxy
+from secure_node import TOKEN
 from support import NUMBERS, list_numbers, wait_for_free_write_lock
 
 import quorlite
@@ -18,6 +21,15 @@ async def cancel_after_execution(proxy, pattern, call):
     task.cancel()
     with pytest.raises(asyncio.CancelledError):
         await task
+
+
+async def repeat_until_success(call, timeout_s):
+    """Repeats `call` until it finishes within `timeout_s`, and returns its result."""
+    deadline = time.monotonic() + 30
+    while time.monotonic() < deadline:
+        with contextlib.suppress(asyncio.TimeoutError):
+            return await asyncio.wait_for(call(), timeout_s)
+    pytest.fail("every call timed out")
 
 
 def run(url, scenario, **options):
@@ -91,6 +103,28 @@ def test_canceled_fetch_does_not_truncate_the_result(quorlite_url):
         assert await (await db.execute("SELECT 1")).fetchall() == [(1,)]
 
     run(quorlite_url, scenario)
+
+
+def test_reads_with_short_deadlines_leave_a_frozen_node(proxy, quorlite_url):
+    async def scenario(db):
+        proxy.is_frozen = True
+        proxy.inject("withhold", "SELECT")
+        # The deadline expires before a waiting request would start a health check.
+        cursor = await repeat_until_success(lambda: db.execute("SELECT 1"), 0.3)
+        assert await cursor.fetchall() == [(1,)]
+
+    run(f"{proxy.url},{quorlite_url.removeprefix('http://')}", scenario)
+
+
+def test_connects_with_short_deadlines_leave_a_frozen_node(secure_node, tls):
+    async def main(url):
+        db = await repeat_until_success(lambda: quorlite.aio.connect(url, token=TOKEN, **tls), 1.5)
+        await db.close()
+
+    with FaultProxy(secure_node.port) as proxy:
+        # Each call is canceled in the TLS handshake, before it has a connection.
+        proxy.is_frozen = True
+        asyncio.run(main(f"https://localhost:{proxy.port},{secure_node.address}"))
 
 
 def test_transactions_stay_atomic_under_random_cancellation(observer, quorlite_url):

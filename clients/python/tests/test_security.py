@@ -10,16 +10,6 @@ from sqlalchemy import NullPool, create_engine
 import quorlite
 
 
-@pytest.fixture
-def tls(secure_node):
-    certificates = secure_node.directory / "certs"
-    return {
-        "ca_cert": certificates / "ca.pem",
-        "client_cert": certificates / "app.pem",
-        "client_key": certificates / "app.key",
-    }
-
-
 def test_credentials(connect_any, secure_node, tls):
     address = secure_node.address
     for url, options in [

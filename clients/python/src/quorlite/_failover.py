@@ -164,7 +164,8 @@ class FailoverClient:
         retry = _Retry(timeout_s)
         while True:
             may_recover = False
-            for node in self.pool.listed:
+            # An earlier call may have been canceled while it was waiting for a frozen node.
+            for node in sorted(self.pool.listed, key=lambda node: node.failed_at):
                 try:
                     response = yield from self._get(node, retry.node_timeout_s(node), "/version")
                     if not response.body.startswith(b"Quorlite "):

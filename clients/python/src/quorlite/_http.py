@@ -2,6 +2,9 @@
 
 A request has no deadline, because it may be waiting for the write lock or running a long statement. Instead, a request
 that makes no progress starts health checks on another connection, and is abandoned when a health check fails.
+
+A canceled request also starts a health check. Otherwise an application whose deadlines are shorter than a health check,
+e.g. `asyncio.wait_for(query, 0.3)`, would never leave a frozen node.
 """
 
 import contextlib
@@ -51,6 +54,11 @@ class _HttpConnection:
         self.parser = ResponseParser()
         self._process_id = os.getpid()
 
+    @property
+    def peer_address(self) -> Address:
+        """The address for health checks. It needs no DNS lookup, and reaches the same node if the name has several."""
+        return Address(self.channel.peer_ip, self.node.address.port)
+
     def is_reusable_for(self, node: Node) -> bool:
         # After `fork`, two processes would receive each other's responses.
         return self.node is node and self._process_id == os.getpid() and self.channel.is_reusable()
@@ -83,11 +91,18 @@ class HttpClient:
         if self._idle and not self._idle.is_reusable_for(node):
             self._close_idle()
         connection, self._idle = self._idle, None
-        if not connection:
-            connection = yield from _connect(self.pool, node, node.address, timeout_s)
-            self._connections.add(connection)
-        response = Response(self, connection, timeout_s)
-        yield from response.start(_encode_request(self.pool, node, path, body, headers))
+        try:
+            if not connection:
+                connection = yield from _connect(self.pool, node, node.address, timeout_s)
+                self._connections.add(connection)
+            response = Response(self, connection, timeout_s)
+            yield from response.start(_encode_request(self.pool, node, path, body, headers))
+        except (AttemptError, GeneratorExit):
+            raise
+        except BaseException:
+            address = connection.peer_address if connection else node.address
+            yield from _HealthMonitor(self.pool, node, address, timeout_s).check_in_background()
+            raise
         return response
 
     def release(self, connection: _HttpConnection) -> None:
@@ -185,15 +200,15 @@ class Response:
             connection.channel.close()
 
     def _wait(self, effect: Send | Receive) -> Operation[Any]:
-        return _HealthMonitor(self._client.pool, self._connection, self._timeout_s).wait(effect)
+        connection = self._connection
+        return _HealthMonitor(self._client.pool, connection.node, connection.peer_address, self._timeout_s).wait(effect)
 
 
 class _HealthMonitor:
-    def __init__(self, pool: NodePool, connection: _HttpConnection, timeout_s: float) -> None:
+    def __init__(self, pool: NodePool, node: Node, address: Address, timeout_s: float) -> None:
         self._pool = pool
-        self._node = connection.node
-        # Checking the IP address avoids a slow DNS lookup, and reaches the same node if the name has several.
-        self._address = Address(connection.channel.peer_ip, connection.node.address.port)
+        self._node = node
+        self._address = address
         self._timeout_s = timeout_s
 
     def wait(self, effect: Send | Receive) -> Operation[Any]:
@@ -208,6 +223,10 @@ class _HealthMonitor:
             if not check and time.monotonic() - alive_at >= HEALTH_CHECK_INTERVAL_S:
                 check = yield from self._join_or_start_check(alive_at)
         return result
+
+    def check_in_background(self) -> Operation[None]:
+        """Starts a health check, unless one is running or has just finished."""
+        yield from self._join_or_start_check(time.monotonic() - HEALTH_CHECK_INTERVAL_S)
 
     def _join_or_start_check(self, alive_at: float) -> Operation[HealthCheck]:
         check = self._node.health_check
@@ -226,6 +245,9 @@ class _HealthMonitor:
                 request = _encode_request(self._pool, self._node, "/readyz", None, "")
                 yield Send(channel, memoryview(request), check.timeout_s)
                 response = yield Receive(channel, check.timeout_s)
+        if not response:
+            # There may be no request left that waits for the result.
+            self._pool.fail_over_from(self._node)
         check.has_failed = not response
         check.finished_at = time.monotonic()
 
