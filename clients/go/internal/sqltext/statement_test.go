@@ -60,6 +60,24 @@ func TestKind(t *testing.T) {
 	}
 }
 
+func TestKindWithQuotedName(t *testing.T) {
+	for _, name := range []string{`'a''b'`, `"a""b"`, "`a``b`", `''''''`, `''`, `'a'';'`, `[a'']`} {
+		for prefix, want := range map[string]Kind{
+			"COMMIT TRANSACTION ":      Commit,
+			"ROLLBACK TRANSACTION ":    Rollback,
+			"ROLLBACK TRANSACTION TO ": Other,
+			"ROLLBACK TO ":             Other,
+			"SAVEPOINT ":               Savepoint,
+			"RELEASE ":                 Release,
+		} {
+			sql := prefix + name
+			if got := split(t, sql)[0]; got.Kind != want || got.SQL != sql {
+				t.Errorf("Split(%q) = %q of kind %d, want kind %d", sql, got.SQL, got.Kind, want)
+			}
+		}
+	}
+}
+
 func TestParameters(t *testing.T) {
 	statement := split(t, " SELECT ?, :a, '?', a$b, ?4, @a, :a, ?2 -- ?")[0]
 	if want := []string{"", "a", "", "", "a"}; !slices.Equal(statement.Parameters, want) {

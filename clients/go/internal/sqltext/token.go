@@ -59,8 +59,7 @@ func blankLength(text string) int {
 func tokenLength(text string) int {
 	switch first := text[0]; first {
 	case '\'', '"', '`':
-		// A doubled quote splits the string into two tokens, which makes no difference to this package.
-		return skipPast(text, 1, text[:1])
+		return quotedLength(text)
 	case '[':
 		return skipPast(text, 1, "]")
 	case '?':
@@ -73,6 +72,16 @@ func tokenLength(text string) int {
 		}
 		return 1
 	}
+}
+
+// quotedLength returns the length of the quoted string or name at the start of text. A doubled quote does not end it.
+func quotedLength(text string) int {
+	quote := text[:1]
+	end := skipPast(text, 1, quote)
+	for strings.HasPrefix(text[end:], quote) {
+		end = skipPast(text, end+1, quote)
+	}
+	return end
 }
 
 // namedParameterLength returns the length of the named parameter at the start of text. As in Tcl, a name can contain
