@@ -23,9 +23,10 @@ use rusqlite::{Connection, DEFAULT_NAME, LoadExtensionGuard, ffi};
 use crate::accounting;
 use crate::disk::{self, LocalFailure};
 use crate::error::{self, Error};
-use crate::ffi::file::{self, INDEX_REGION_BYTES, WalState};
+use crate::ffi::file;
 use crate::ffi::head::Head;
 use crate::ffi::platform;
+use crate::wal::index::{IndexRegion, REGION_BYTES, WalState, region_number};
 
 /// Progress of a checkpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -489,11 +490,6 @@ pub(crate) fn fill_random(bytes: &mut [u8]) {
 /// in one call.
 const DATABASE_READ_BYTES_MAX: usize = 64 * 1024;
 
-/// Number of frames per WAL index region. Each frame takes one 32-bit word.
-const INDEX_FRAMES_PER_REGION: u64 = 4096;
-/// Number of 32-bit header words that precede the frame entries in the first WAL index region.
-const INDEX_PREAMBLE_WORDS: u64 = 34;
-
 /// Returns the `sqlite3_file` that the connection has open for its database or WAL, or `None` if that file is not open.
 /// `operation` is the file control opcode that selects the file.
 ///
@@ -591,37 +587,31 @@ pub(crate) fn truncate_wal(connection: &Connection, bytes: u64) -> bool {
 ///
 /// Returns `None` if the WAL index does not exist or is too short. For a frame that is still being written, the page
 /// number is arbitrary.
-///
-/// ```text
-///  WAL index, region 0:   136 bytes │ pages of frames 1 to 4062      │ hash table      32 KiB each
-///             region n:             │ pages of the next 4096 frames  │ hash table
-/// ```
-///
-/// Source: <https://sqlite.org/walformat.html#the_wal_index_file_format>
 pub(crate) fn pages_in_wal(connection: &Connection, frames: Range<u32>) -> Option<Vec<u32>> {
     // Check that SQLite has already mapped the index, because `xShmMap` would otherwise create it.
     wal_state(connection)?;
-    let file = database_file(connection)?;
     let mut pages = Vec::with_capacity(frames.len());
-    let mut words = u64::from(frames.start) + INDEX_PREAMBLE_WORDS..u64::from(frames.end) + INDEX_PREAMBLE_WORDS;
-    while !words.is_empty() {
-        let region = words.start / INDEX_FRAMES_PER_REGION;
-        let first = words.start % INDEX_FRAMES_PER_REGION;
-        let count = (words.end - words.start).min(INDEX_FRAMES_PER_REGION - first);
-        let mut index = ptr::null_mut();
-        // SAFETY: the file is open, and the out pointer is valid for the call. A region stays mapped until the
-        // connection closes its WAL, which cannot happen while it is borrowed here, and the reads stay within the
-        // region. They are volatile because other connections may write concurrently.
-        unsafe {
-            let map = (*(*file).pMethods).xShmMap?;
-            let code = map(file, region as c_int, INDEX_REGION_BYTES, 0, &raw mut index);
-            if code != ffi::SQLITE_OK || index.is_null() {
-                return None;
-            }
-            let index = index.cast::<u32>().add(first as usize);
-            pages.extend((0..count as usize).map(|slot| index.add(slot).read_volatile()));
+    let mut frames = (frames.start + 1..=frames.end).peekable();
+    while let Some(number) = frames.peek().copied().map(region_number) {
+        let region = map_index_region(connection, number)?;
+        while let Some(frame) = frames.next_if(|frame| region_number(*frame) == number) {
+            pages.push(region.page_in(frame));
         }
-        words.start += count;
     }
     Some(pages)
+}
+
+/// Returns region `number` of the WAL index, or `None` if the region does not exist.
+fn map_index_region(connection: &Connection, number: usize) -> Option<&IndexRegion> {
+    let file = database_file(connection)?;
+    let mut region = ptr::null_mut();
+    // SAFETY: the file is open, and the out pointer is valid for the call. A region consists only of atomics, and stays
+    // mapped until the connection closes its WAL. The caller runs no statement while it uses the region.
+    unsafe {
+        let map = (*(*file).pMethods).xShmMap?;
+        if map(file, number as c_int, REGION_BYTES, 0, &raw mut region) != ffi::SQLITE_OK {
+            return None;
+        }
+        region.cast::<IndexRegion>().as_ref()
+    }
 }

@@ -33,53 +33,16 @@ use crate::disk::{self, FaultAction, FileFaults, LocalFailure};
 use crate::error;
 use crate::ffi::head::{Head, LockRange};
 use crate::read_ahead;
+use crate::wal::index::{IndexRegion, WalState};
 use crate::wal::{self, WalFloor};
 
 /// Size of the wrapper, [`File`], which precedes the unix VFS's file in the same allocation.
 pub(super) const WRAPPER_BYTES: c_int = size_of::<File>() as c_int;
 
-/// Size of a WAL index region. The first region starts with two copies of the WAL index header, followed by the
-/// checkpoint information.
-///
-/// Source: <https://sqlite.org/walformat.html#the_wal_index_file_format>
-pub(super) const INDEX_REGION_BYTES: c_int = 32 * 1024;
-/// Size of one copy of the WAL index header, in 32-bit words.
-const INDEX_HEADER_WORDS: usize = 12;
-/// Position in the WAL index, in 32-bit words, of the field that counts the committed frames (`mxFrame`).
-const INDEX_FRAMES_WORD: usize = 4;
-/// Position in the WAL index, in 32-bit words, of the field that counts the frames that checkpoints have copied
-/// (`nBackfill`).
-const INDEX_BACKFILLED_WORD: usize = 2 * INDEX_HEADER_WORDS;
-/// Position in the WAL index, in bytes, of the WAL salts.
-const INDEX_SALTS_OFFSET: usize = 32;
-/// Position in the WAL index, in bytes, of the field that contains the last frame that the current checkpoint will try
-/// to copy (`nBackfillAttempted`).
-const INDEX_ATTEMPTED_OFFSET: usize = 128;
-
 /// Bytes written to a temporary file before its first fsync.
 const TEMPORARY_FILE_FIRST_SYNC_BYTES: u64 = 64 << 20;
 /// Bytes written to a temporary file between later fsyncs.
 const TEMPORARY_FILE_SYNC_INTERVAL_BYTES: u64 = 8 << 20;
-
-/// A fingerprint of the WAL, for detecting changes. The fingerprint consists of the WAL index header, which changes on
-/// every commit and WAL restart, and the number of checkpointed frames.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct WalState {
-    header: [u32; INDEX_HEADER_WORDS],
-    backfilled: u32,
-}
-
-impl WalState {
-    /// Returns the number of committed frames.
-    pub(crate) fn frames(&self) -> u32 {
-        self.header[INDEX_FRAMES_WORD]
-    }
-
-    /// Returns the number of frames that checkpoints have copied.
-    pub(crate) fn backfilled(&self) -> u32 {
-        self.backfilled
-    }
-}
 
 /// The start of a file's allocation, where SQLite expects the method table.
 #[repr(C)]
@@ -139,7 +102,7 @@ struct FileState {
     /// Whether the directory has been fsynced since the file was opened.
     is_dir_synced: Cell<bool>,
     /// The first region of the WAL index while it is mapped, and null otherwise.
-    index: Cell<*const u32>,
+    index: Cell<*const IndexRegion>,
     /// Set if the file belongs to the write connection.
     head: OnceCell<Arc<Head>>,
     is_wal: bool,
@@ -250,20 +213,12 @@ pub(super) unsafe fn attach_head(file: *mut sqlite3_file, head: Arc<Head>) -> bo
 ///
 /// `file` must be the open database file of a connection that no other thread is using.
 pub(super) unsafe fn wal_state(file: *mut sqlite3_file) -> Option<WalState> {
-    // SAFETY: guaranteed by the caller. While `index` is set, the region is mapped and the reads stay within it. They
-    // are volatile because other connections write concurrently. A torn read does not equal any valid state.
+    // SAFETY: guaranteed by the caller. While `index` is set, the region is mapped. It consists only of atomics.
     unsafe {
         if !ptr::eq((*file).pMethods, &raw const IO_METHODS) {
             return None;
         }
-        let index = state(file).index.get();
-        if index.is_null() {
-            return None;
-        }
-        Some(WalState {
-            header: index.cast::<[u32; INDEX_HEADER_WORDS]>().read_volatile(),
-            backfilled: index.add(INDEX_BACKFILLED_WORD).read_volatile(),
-        })
+        state(file).index.get().as_ref().map(IndexRegion::wal_state)
     }
 }
 
@@ -581,27 +536,13 @@ unsafe fn raise_floor_before_checkpoint(file: *mut sqlite3_file) {
 ///
 /// Same as [`raise_floor_before_checkpoint`].
 unsafe fn read_checkpoint_floor(file: *mut sqlite3_file) -> Option<WalFloor> {
-    let mut index = ptr::null_mut();
-    // SAFETY: `file` is open, and `index` is writable. The region has SQLite's standard size and is mapped, because the
-    // checkpoint has read its header. The checkpoint's locks prevent other connections from changing these fields.
-    unsafe {
-        let code = call!(
-            file,
-            xShmMap,
-            ffi::SQLITE_IOERR_SHMMAP,
-            0,
-            INDEX_REGION_BYTES,
-            0,
-            &raw mut index
-        );
-        if code != ffi::SQLITE_OK || index.is_null() {
-            return None;
-        }
-        Some(WalFloor {
-            salts: index.byte_add(INDEX_SALTS_OFFSET).cast::<[u8; 8]>().read_volatile(),
-            frames: index.byte_add(INDEX_ATTEMPTED_OFFSET).cast::<u32>().read_volatile(),
-        })
-    }
+    // SAFETY: `file` is open. While `index` is set, the region is mapped. It consists only of atomics.
+    let index = unsafe { state(file).index.get().as_ref() }?;
+    // The checkpoint's locks prevent other connections from changing these fields.
+    Some(WalFloor {
+        salts: index.header().salts(),
+        frames: index.backfill_attempted(),
+    })
 }
 
 unsafe extern "C" fn sector_size(file: *mut sqlite3_file) -> c_int {
@@ -632,7 +573,7 @@ unsafe extern "C" fn shm_map(
             None => call!(file, xShmMap, ffi::SQLITE_IOERR_SHMMAP, region, bytes, extend, out),
         };
         if region == 0 && code == ffi::SQLITE_OK {
-            state(file).index.set((*out).cast::<u32>());
+            state(file).index.set((*out).cast::<IndexRegion>());
         }
         record_if_failed(file, "map shared memory", code)
     }

@@ -29,9 +29,9 @@ use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods, sqlit
 use crate::disk::{self, LocalFailure, TemporaryFile};
 use crate::error::{self, Error};
 use crate::ffi::connection;
-use crate::ffi::file::INDEX_REGION_BYTES;
 use crate::ffi::fork_snapshot::ForkSnapshot;
 use crate::ffi::vfs::{self, VfsClock};
+use crate::wal::index::{IndexHeader, IndexRegion};
 
 /// The database file name that every fork uses.
 pub(crate) const DATABASE_NAME: &str = "quorlite-fork";
@@ -39,9 +39,6 @@ pub(crate) const DATABASE_NAME: &str = "quorlite-fork";
 /// Bytes of a private WAL that are kept in memory before it spills to disk. The limit is small because hundreds of
 /// forks can be open.
 const WAL_MEMORY_BYTES_MAX: u64 = 1 << 20;
-
-/// A heap-allocated region of the WAL index, the structure that SQLite normally keeps in the `-shm` file.
-type IndexRegion = [u64; INDEX_REGION_BYTES as usize / size_of::<u64>()];
 
 /// The data that the fork VFS of one database directory stores in `sqlite3_vfs.pAppData`.
 struct ForkVfsData {
@@ -173,8 +170,8 @@ unsafe fn register_vfs(name: &CStr, dir: &Path, writer: *mut sqlite3_vfs) -> boo
 pub(crate) fn attach_snapshot(connection: &Connection, snapshot: Option<Arc<ForkSnapshot>>) -> bool {
     with_state(connection, |state| {
         // Zeroing the header of the WAL index invalidates it, which makes SQLite reread the WAL and the database.
-        if let Some(region) = state.index.borrow_mut().first_mut() {
-            region.fill(0);
+        if let Some(region) = state.index.borrow().first() {
+            region.set_header(&IndexHeader::default());
         }
         state.wal.borrow_mut().clear();
         *state.snapshot.borrow_mut() = snapshot;
@@ -363,11 +360,11 @@ unsafe extern "C" fn map_wal_index(
         let mut index = state(file).index.borrow_mut();
         let region = region as usize;
         while extend != 0 && index.len() <= region {
-            index.push(Box::new([0; INDEX_REGION_BYTES as usize / size_of::<u64>()]));
+            index.push(IndexRegion::allocate());
         }
-        *out = index
-            .get_mut(region)
-            .map_or(ptr::null_mut(), |region| region.as_mut_ptr().cast());
+        *out = index.get(region).map_or(ptr::null_mut(), |region| {
+            ptr::from_ref::<IndexRegion>(region).cast_mut().cast()
+        });
     }
     ffi::SQLITE_OK
 }

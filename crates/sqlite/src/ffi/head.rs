@@ -50,7 +50,7 @@ use rusqlite::{Connection, ffi};
 
 use crate::disk::{self, FileFaults};
 use crate::error::Error;
-use crate::wal::index::{IndexHeader, IndexRegion, region_number};
+use crate::wal::index::{IndexHeader, IndexRegion, REGION_BYTES, region_number};
 use crate::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES};
 
 /// Position of the checksum in a frame header.
@@ -525,11 +525,10 @@ impl SharedIndex {
             let file = self.file.as_ptr();
             let mut region = ptr::null_mut();
             let next = self.regions.len() as c_int;
-            let bytes = size_of::<IndexRegion>() as c_int;
             // SAFETY: the file stays open as long as the anchor, and `region` is writable.
             let code = unsafe {
                 let map = (*(*file).pMethods).xShmMap.ok_or(ffi::SQLITE_IOERR_SHMMAP)?;
-                map(file, next, bytes, 1, &raw mut region)
+                map(file, next, REGION_BYTES, 1, &raw mut region)
             };
             match NonNull::new(region.cast()) {
                 Some(region) if code == ffi::SQLITE_OK => self.regions.push(region),

@@ -40,7 +40,6 @@ use crate::clock::MonotonicClock;
 use crate::disk;
 use crate::error::Error;
 use crate::ffi::connection;
-use crate::ffi::file::WalState;
 use crate::ffi::statement::{CachedConnection, CachedStatement, ControlStatement, SqlError, StepStatus, to_sql_error};
 use crate::limits::INLINE_VALUE_BYTES_MAX;
 use crate::open::{LengthLimitGuard, LengthLimits, READER_BUSY_TIMEOUT};
@@ -51,6 +50,7 @@ use crate::read::scheduler::QueryScheduler;
 use crate::statistics::StatementStatistics;
 use crate::statistics::recorder::{Sample, StatementRecorder};
 use crate::values::{Bindings, ReportedCount};
+use crate::wal::index::WalState;
 
 #[cfg(test)]
 pub(crate) mod tests {

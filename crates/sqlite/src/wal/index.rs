@@ -2,7 +2,7 @@
 //!
 //! SQLite normally keeps the index in the `-shm` file, and is the only code that writes to it. Quorlite also writes to
 //! it, in order to publish a commit (see `ffi::head`). The functions here mirror `walIndexAppend`, `walIndexWriteHdr`
-//! and `walRestartHdr` in SQLite's `wal.c`.
+//! and `walRestartHdr` in SQLite's `wal.c`. No other module depends on the layout.
 //!
 //! ```text
 //!  region 0:   header │ header │ checkpoint info │ pages of frames 1 to 4062 │ hash table      32 KiB each
@@ -15,8 +15,12 @@
 //! Source: <https://sqlite.org/walformat.html#the_wal_index_file_format>
 
 use std::array;
+use std::ffi::c_int;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicU16, AtomicU32, fence};
+
+/// Size of a region, as `xShmMap` takes it.
+pub(crate) const REGION_BYTES: c_int = size_of::<IndexRegion>() as c_int;
 
 /// Number of 32-bit words before a region's hash table. Each frame takes one word.
 const REGION_WORDS: usize = 4096;
@@ -43,7 +47,7 @@ pub(crate) struct IndexRegion {
 }
 
 /// The header of a wal-index, which describes the last commit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct IndexHeader([u32; HEADER_WORDS]);
 
 impl IndexHeader {
@@ -66,6 +70,31 @@ impl IndexHeader {
     pub(crate) fn frame_checksum(&self) -> [u8; 8] {
         (u64::from(self.0[6]) << 32 | u64::from(self.0[7])).to_be_bytes()
     }
+
+    /// Returns the salts of the WAL (`aSalt`), encoded as in the WAL.
+    pub(crate) fn salts(&self) -> [u8; 8] {
+        array::from_fn(|i| self.0[8 + i / 4].to_ne_bytes()[i % 4])
+    }
+}
+
+/// A fingerprint of the WAL, for detecting changes. The fingerprint consists of the index header, which changes on
+/// every commit and WAL restart, and the number of checkpointed frames.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct WalState {
+    header: IndexHeader,
+    backfilled: u32,
+}
+
+impl WalState {
+    /// Returns the number of committed frames.
+    pub(crate) fn frames(&self) -> u32 {
+        self.header.frames()
+    }
+
+    /// Returns the number of frames that checkpoints have copied.
+    pub(crate) fn backfilled(&self) -> u32 {
+        self.backfilled
+    }
 }
 
 /// Returns the number of the region that contains `frame`.
@@ -79,6 +108,14 @@ fn frame_word(frame: u32) -> usize {
 }
 
 impl IndexRegion {
+    /// Allocates an empty region on the heap.
+    pub(crate) fn allocate() -> Box<Self> {
+        Box::new(Self {
+            words: [const { AtomicU32::new(0) }; REGION_WORDS],
+            slots: [const { AtomicU16::new(0) }; HASH_SLOTS],
+        })
+    }
+
     /// Returns the page that is stored in `frame`, which must belong to this region.
     pub(crate) fn page_in(&self, frame: u32) -> u32 {
         self.words[frame_word(frame)].load(Relaxed)
@@ -115,7 +152,7 @@ impl IndexRegion {
         }
     }
 
-    /// Returns the header in region 0. No other thread may be writing it.
+    /// Returns the header in region 0. If another thread is writing it, the result can mix the old and the new header.
     pub(crate) fn header(&self) -> IndexHeader {
         IndexHeader(array::from_fn(|i| self.words[i].load(Relaxed)))
     }
@@ -135,6 +172,19 @@ impl IndexRegion {
     /// Returns the number of frames that checkpoints have copied, from region 0.
     pub(crate) fn backfilled(&self) -> u32 {
         self.words[BACKFILLED_WORD].load(SeqCst)
+    }
+
+    /// Returns the last frame that the running checkpoint will try to copy, from region 0.
+    pub(crate) fn backfill_attempted(&self) -> u32 {
+        self.words[BACKFILL_ATTEMPTED_WORD].load(SeqCst)
+    }
+
+    /// Returns the fingerprint of the WAL, from region 0. A torn read does not equal any valid state.
+    pub(crate) fn wal_state(&self) -> WalState {
+        WalState {
+            header: self.header(),
+            backfilled: self.backfilled(),
+        }
     }
 
     pub(crate) fn set_backfilled(&self, frames: u32) {
