@@ -16,6 +16,7 @@ use crate::disk;
 use crate::error::{self, Error};
 
 pub(crate) mod index;
+pub(crate) mod write;
 
 #[cfg(test)]
 mod tests {

@@ -358,7 +358,22 @@ unsafe extern "C" fn write(
     unsafe {
         let state = state(file);
         let data = slice::from_raw_parts(buffer.cast::<u8>(), length as usize);
-        let withheld = state.head_of_wal().and_then(|_| Head::withhold_checksum(data));
+        let withheld = match state
+            .head_of_wal()
+            .map(|head| head.check_wal_write(offset as u64, data))
+        {
+            None => None,
+            Some(Ok(withheld)) => withheld,
+            Some(Err(reason)) => {
+                disk::record_failure(LocalFailure {
+                    operation: "write",
+                    path: state.path.clone(),
+                    message: format!("unexpected write of {length} bytes at offset {offset}: {reason}"),
+                    is_resource_exhausted: false,
+                });
+                return ffi::SQLITE_IOERR_WRITE;
+            }
+        };
         let data = withheld.as_ref().map_or(data, |header| header);
         let buffer = data.as_ptr().cast();
         if state.is_write_blocked.get() {

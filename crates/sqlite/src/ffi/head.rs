@@ -22,6 +22,7 @@
 //!
 //! * The correct checksum of a commit frame never reaches the file before the commit is published. Withholding the salt
 //!   instead would not be enough, because a torn sector could combine a valid salt with the checksum.
+//! * Withholding fails closed: a write to the WAL whose shape is not known fails before it reaches the file.
 //! * The head holds SQLite's write lock until it is closed. Otherwise a reader that sees a half-written index header
 //!   would take that lock and run recovery.
 //! * The WAL restarts only when no commit is pending.
@@ -51,12 +52,8 @@ use rusqlite::{Connection, ffi};
 use crate::disk::{self, FileFaults};
 use crate::error::Error;
 use crate::wal::index::{IndexHeader, IndexRegion, REGION_BYTES, region_number};
+use crate::wal::write::{CHECKSUM_OFFSET, FrameHeader, WalWrite};
 use crate::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES};
-
-/// Position of the checksum in a frame header.
-const CHECKSUM_OFFSET: usize = 16;
-/// Position in a frame header of the database size, which is nonzero only in a commit frame.
-const DATABASE_SIZE_OFFSET: usize = 4;
 
 /// The first lock and the number of locks in a call to `xShmLock`.
 ///
@@ -101,6 +98,8 @@ struct State {
     published: IndexHeader,
     /// Oldest first.
     pending: VecDeque<Arc<Commit>>,
+    /// The frame whose header SQLite wrote last, if that frame is a commit frame.
+    last_commit_frame: Option<u32>,
 }
 
 /// A commit of the write connection.
@@ -218,6 +217,7 @@ impl Head {
                 private,
                 published,
                 pending: VecDeque::new(),
+                last_commit_frame: None,
             }),
         })
     }
@@ -382,13 +382,42 @@ impl Head {
 
 /// The hooks that the VFS calls for the files of the write connection.
 impl Head {
-    /// If SQLite is writing the header of a commit frame, returns the bytes to write instead of `data`.
-    pub(super) fn withhold_checksum(data: &[u8]) -> Option<[u8; FRAME_HEADER_BYTES as usize]> {
-        fault!(NoWithheldChecksum, return None);
-        // Every other write to the WAL is longer than a frame header.
-        let mut header = <[u8; FRAME_HEADER_BYTES as usize]>::try_from(data).ok()?;
-        header[CHECKSUM_OFFSET..].iter_mut().for_each(|byte| *byte = !*byte);
-        (header[DATABASE_SIZE_OFFSET..][..4] != [0; 4]).then_some(header)
+    /// Checks a write of `data` at `offset` in the WAL. For the header of a commit frame, returns the bytes to write
+    /// instead, in which the checksum is withheld.
+    ///
+    /// # Errors
+    ///
+    /// Returns the reason why the write must not reach the file.
+    pub(crate) fn check_wal_write(&self, offset: u64, data: &[u8]) -> Result<Option<FrameHeader>, &'static str> {
+        let write = WalWrite::recognize(offset, data, self.page_bytes).ok_or("it is not one header or one page")?;
+        let mut state = self.state.lock();
+        // This includes a commit that has not been recorded yet.
+        let committed_frames = state.private[0].get().header().frames();
+        let frame = match write {
+            WalWrite::WalHeader => 1,
+            WalWrite::FrameHeader { frame } | WalWrite::CommitHeader { frame, .. } | WalWrite::Page { frame } => frame,
+        };
+        if frame <= committed_frames {
+            return Err("it would invalidate a commit");
+        }
+        // With other settings than Quorlite's, SQLite pads a transaction with copies of its commit frame. Only the last
+        // copy would be published, and recovery would stop at the first.
+        if state.last_commit_frame == Some(frame - 1) && frame - 1 > committed_frames {
+            return Err("it continues a transaction after its commit frame");
+        }
+        match write {
+            WalWrite::WalHeader | WalWrite::Page { .. } => Ok(None),
+            WalWrite::FrameHeader { .. } => {
+                state.last_commit_frame = None;
+                Ok(None)
+            }
+            WalWrite::CommitHeader { mut header, .. } => {
+                state.last_commit_frame = Some(frame);
+                fault!(NoWithheldChecksum, return Ok(None));
+                header[CHECKSUM_OFFSET..].iter_mut().for_each(|byte| *byte = !*byte);
+                Ok(Some(header))
+            }
+        }
     }
 
     /// If SQLite is reading the checksum of the last commit frame, returns the correct value.

@@ -21,6 +21,7 @@ mod schema_updates;
 mod settings;
 mod temp_tables;
 mod wal_floor;
+mod wal_writes;
 
 /// A database in a temporary directory.
 struct Fixture {
