@@ -60,7 +60,7 @@ use crate::read::profiles::StatementProfiles;
 use crate::statistics::recorder::StatementRecorder;
 use crate::system_tables;
 use crate::write::alter_column::AlterColumn;
-use crate::write::context::{EnabledSettings, StatementFlags, WriterContext};
+use crate::write::context::{EnabledSettings, Finality, StatementFlags, WriterContext, WriterMode};
 use crate::write::engine::Engine;
 use crate::write::transaction::{self, ForkStatementResult, TimedStatement, TransactionRun};
 use crate::write::writer::{self, DatabaseWriter};
@@ -329,9 +329,10 @@ impl ForkConnection {
         let revision = options.extensions.revision();
         let path = generation.database();
         let reader = open_snapshot_reader(&path)?;
-        let context = Arc::new(WriterContext::new(options));
-        context.allows_savepoints.store(true, Ordering::Relaxed);
-        context.is_tentative.store(true, Ordering::Relaxed);
+        let context = Arc::new(WriterContext::new(
+            options,
+            WriterMode::Transaction(Finality::Tentative),
+        ));
         // Configuring the fork's connection reads the schema, so take a temporary snapshot to read it from.
         let (snapshot, _) = take_snapshot(reader, Interrupt::default(), None)?;
         let snapshot = Arc::new(snapshot);

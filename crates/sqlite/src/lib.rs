@@ -93,6 +93,7 @@ pub use crate::transfer::receiver::{DatabaseReceiver, StreamDigest, StreamSummar
 pub use crate::transfer::stream::{DatabaseStream, JournalMode, PendingLoad};
 pub use crate::values::{reply_bytes, result_bytes};
 pub use crate::write::checkpoint::Checkpointer;
+pub use crate::write::context::Finality;
 pub use crate::write::execute::{AttemptOutcome, ExecutedEntry, RetryState, SavepointPolicy};
 pub use crate::write::idempotency::{StoredKey, StoredReply, StoredWindow};
 pub use crate::write::script::ScriptOutcome;

@@ -3,8 +3,6 @@
 //! A dry run uses the writer's executor instead of the rules of an interactive transaction. For example, it honors
 //! `PRAGMA foreign_keys=OFF` and row count conditions, and it rejects SAVEPOINT, exactly as the real request would.
 
-use std::sync::atomic::Ordering;
-
 use protocol::request::{WriteReply, WriteRequest};
 
 use crate::accounting::MemoryScope;
@@ -13,7 +11,7 @@ use crate::error::Error;
 use crate::ffi::vfs::ClockGuard;
 use crate::fork::{Fork, ForkError};
 use crate::system_tables::ReplicaState;
-use crate::write::context::StatementFlags;
+use crate::write::context::{Finality, StatementFlags, WriterMode};
 use crate::write::engine::Engine;
 use crate::write::execute::{AttemptOutcome, EntryExecutor, RetryState, SavepointPolicy};
 
@@ -34,7 +32,7 @@ impl Fork {
 
     fn execute_request(&self, engine: Engine<'_>, request: &WriteRequest) -> Result<WriteReply, Error> {
         let _clock = ClockGuard::bind(request.clock_us);
-        engine.context.allows_savepoints.store(false, Ordering::Relaxed);
+        engine.context.set_mode(WriterMode::Request(Finality::Tentative));
         let settings = engine.context.settings();
         let mut retry_state = RetryState::default();
         while !self.snapshot.is_aborted() {

@@ -8,8 +8,6 @@
 //! A PRAGMA that would change results on one connection only is either denied, or takes effect only until the end of
 //! its log entry; see [`Setting`].
 
-use std::sync::atomic::Ordering::Relaxed;
-
 use rusqlite::ffi;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization, TransactionOperation};
 use sql_syntax::Setting;
@@ -17,7 +15,7 @@ use sql_syntax::Setting;
 use crate::allowlist::{self, AllowedOn};
 use crate::opened_tables::OpenedTables;
 use crate::system_tables;
-use crate::write::context::{StatementFlags, WriterContext, is_reserved_name};
+use crate::write::context::{StatementFlags, StatementPhase, WriterContext, WriterMode, is_reserved_name};
 
 #[cfg(test)]
 mod tests;
@@ -54,7 +52,7 @@ const VIRTUAL_TABLE_PRAGMAS: &[&str] = &["data_version", "page_size"];
 /// The authorizer callback. Allows, ignores or denies one action. If a denial has a specific error message, stores that
 /// message in `context`.
 pub(crate) fn authorize(context: &WriterContext, action: &AuthContext<'_>) -> Authorization {
-    if context.is_internal.load(Relaxed) {
+    if context.phase() == StatementPhase::Internal {
         return Authorization::Allow;
     }
     match authorize_action(context, action) {
@@ -100,11 +98,11 @@ pub(super) fn authorize_opened_tables(
 /// Returns whether the statement is VACUUM or a schema statement such as DROP, for which SQLite reads
 /// `sqlite_schema.rootpage` internally.
 fn needs_root_pages(context: &WriterContext) -> bool {
-    context.has_flags(StatementFlags::MAY_REWRITE_ROWS) || context.is_vacuuming.load(Relaxed)
+    context.has_flags(StatementFlags::MAY_REWRITE_ROWS) || context.mode() == WriterMode::Vacuum
 }
 
 fn authorize_action(context: &WriterContext, request: &AuthContext<'_>) -> Result<Authorization, &'static str> {
-    let is_vacuuming = context.is_vacuuming.load(Relaxed);
+    let is_vacuuming = context.mode() == WriterMode::Vacuum;
     check_system_tables(context, &request.action, request.database_name)?;
     if let Some(flags) = authorize_schema_change(request)? {
         if !is_vacuuming && created_object_name(&request.action).is_some_and(is_reserved_name) {
@@ -223,7 +221,7 @@ fn check_system_tables(
     action: &AuthAction<'_>,
     database: Option<&str>,
 ) -> Result<(), &'static str> {
-    let is_vacuuming = context.is_vacuuming.load(Relaxed);
+    let is_vacuuming = context.mode() == WriterMode::Vacuum;
     let is_allowed = match *action {
         AuthAction::Read { table_name, .. } if system_tables::is_system_table(table_name) => is_vacuuming,
         AuthAction::Insert { table_name }
@@ -241,7 +239,7 @@ fn check_system_tables(
 fn authorize_write(context: &WriterContext, request: &AuthContext<'_>, table: &str) -> Result<(), &'static str> {
     // Do not collect flags from the statements that a virtual table module prepares internally.
     let is_temp = request.database_name == Some("temp");
-    if !context.is_preparing.load(Relaxed) || !is_temp && context.is_shadow_table(table) {
+    if context.phase() != StatementPhase::Preparing || !is_temp && context.is_shadow_table(table) {
         return Ok(());
     }
     // For `CREATE TRIGGER temp.name … ON main.t`, only the write to the schema table reveals the TEMP database.
@@ -275,7 +273,7 @@ fn authorize_drop_table(context: &WriterContext, table: &str) -> Authorization {
     if system_tables::is_system_table(table) || table.eq_ignore_ascii_case("sqlite_sequence") {
         return Authorization::Ignore;
     }
-    if context.is_preparing.load(Relaxed) {
+    if context.phase() == StatementPhase::Preparing {
         context.add_flags(StatementFlags::DROP_TABLE.union(StatementFlags::DROPS_OBJECT));
         context.callbacks.dropped_table.set_table(table);
     }
@@ -303,7 +301,7 @@ fn authorize_savepoint(context: &WriterContext, action: &AuthAction<'_>) -> Resu
     else {
         return Ok(());
     };
-    if !context.allows_savepoints.load(Relaxed) {
+    if !matches!(context.mode(), WriterMode::Transaction(_)) {
         return Err(SAVEPOINT_NEEDS_TRANSACTION_MESSAGE);
     }
     if strip_prefix_ignore_case(savepoint_name, "quorlite_").is_some() {
@@ -335,12 +333,12 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
         // many random numbers it consumes. Return NULL, so that `SELECT * FROM sqlite_schema` still works. A write that
         // is being prepared keeps the column, so that `authorize_opened_tables` rejects the write if it uses the value.
         let is_write = context.has_flags(StatementFlags::DML) || context.has_flags(StatementFlags::SCHEMA);
-        let keeps_column = needs_root_pages(context) || is_write && context.is_preparing.load(Relaxed);
+        let keeps_column = needs_root_pages(context) || is_write && context.phase() == StatementPhase::Preparing;
         if !keeps_column {
             return Ok(Authorization::Ignore);
         }
     }
-    if context.is_preparing.load(Relaxed) && context.is_virtual_table(table) {
+    if context.phase() == StatementPhase::Preparing && context.is_virtual_table(table) {
         context.add_flags(StatementFlags::VIRTUAL);
         if column.eq_ignore_ascii_case("rank") {
             context.add_flags(StatementFlags::FTS_RANK);
@@ -363,7 +361,7 @@ fn authorize_function(context: &WriterContext, name: &str) -> Authorization {
 }
 
 fn authorize_pragma(context: &WriterContext, name: &str, value: Option<&str>) -> Result<Authorization, &'static str> {
-    let form = if context.is_preparing.load(Relaxed) {
+    let form = if context.phase() == StatementPhase::Preparing {
         PragmaForm::Statement
     } else {
         let is_module_read = VIRTUAL_TABLE_PRAGMAS

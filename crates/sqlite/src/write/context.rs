@@ -1,7 +1,8 @@
-//! The state that the engine shares with the authorizer: the connection's settings, a summary of the schema, and the
-//! properties of the statement being prepared.
+//! The state that the engine shares with the authorizer: the kind of write that is running, the connection's settings, a
+//! summary of the schema, and the properties of the statement being prepared.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32};
@@ -87,29 +88,60 @@ impl VirtualTables {
     }
 }
 
+/// Whether a write can still be discarded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Finality {
+    /// The write is not in the log: it runs in a fork, or on the leader before it is proposed. It can therefore fail for
+    /// a reason that other replicas might not reproduce, such as corruption.
+    Tentative,
+    /// Raft has committed the write, so it must have the same effect on every node.
+    Committed,
+}
+
+/// The kind of write that a connection is running, which determines what user statements may do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WriterMode {
+    /// An ordinary write, a dump or a dry run.
+    Request(Finality),
+    /// An interactive transaction or its replay. Only these can use savepoints.
+    Transaction(Finality),
+    /// VACUUM, whose nested statements attach a database and copy the system tables. VACUUM is never tentative.
+    Vacuum,
+}
+
+impl WriterMode {
+    pub(crate) fn finality(self) -> Finality {
+        match self {
+            Self::Request(finality) | Self::Transaction(finality) => finality,
+            Self::Vacuum => Finality::Committed,
+        }
+    }
+}
+
+/// Why SQLite is calling the authorizer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StatementPhase {
+    /// A user statement is being prepared.
+    Preparing,
+    /// A user statement is running, and SQLite or a virtual table is preparing a nested statement.
+    Running,
+    /// An internal statement is being prepared or is running. The authorizer allows everything.
+    Internal,
+}
+
 /// State shared between a writer and the authorizer on the writer's connection, such as the connection's settings and
 /// the flags of the statement being prepared.
 ///
-/// All access happens on the writer's thread. The fields are atomic only because SQLite's callbacks must be `Send`.
+/// All access happens on the writer's thread. The fields are synchronized only because SQLite's callbacks must be `Send`.
 pub(crate) struct WriterContext {
+    mode: Mutex<WriterMode>,
+    phase: Mutex<StatementPhase>,
     /// The settings that are active on the connection.
     settings: AtomicU8,
     /// The settings as they will be after the PRAGMA being prepared has taken effect.
     requested_settings: AtomicU8,
-    /// Set while an internal statement is being prepared or executed. The authorizer then allows everything.
-    pub(crate) is_internal: AtomicBool,
-    /// Set while the statements are not in the log, i.e. in a fork, and on the leader before it proposes them.
-    pub(crate) is_tentative: AtomicBool,
-    /// Set while COMMIT is running.
-    pub(crate) is_committing: AtomicBool,
     /// Set when SQLite has reported corruption on this connection.
     pub(crate) has_seen_corruption: AtomicBool,
-    /// Set while an interactive transaction runs. Users cannot create savepoints at any other time.
-    pub(crate) allows_savepoints: AtomicBool,
-    /// Set during VACUUM, so that the authorizer allows the statements that VACUUM runs.
-    pub(crate) is_vacuuming: AtomicBool,
-    /// Set while a user statement is being prepared. SQLite can also call the authorizer during execution.
-    pub(crate) is_preparing: AtomicBool,
     /// Set once the current transaction has changed the schema.
     pub(crate) schema_changed: AtomicBool,
     /// Set once the connection has enabled `case_sensitive_like`. Even after that setting is disabled again, SQLite
@@ -119,9 +151,6 @@ pub(crate) struct WriterContext {
     flags: AtomicU32,
     /// Why the authorizer denied the statement. Replaces SQLite's generic `not authorized` message.
     denial_reason: Mutex<Option<&'static str>>,
-    /// Set if the schema has FTS3 or FTS4 tables. What these modules write at commit depends on transaction boundaries,
-    /// and replicas batch entries differently, so each entry needs its own transaction.
-    pub(super) has_fts3_or_fts4_tables: AtomicBool,
     pub(super) schema: Mutex<SchemaSummary>,
     #[cfg(test)]
     pub(super) reload_count: AtomicU32,
@@ -233,23 +262,18 @@ impl StatementFlags {
 }
 
 impl WriterContext {
-    pub(crate) fn new(options: &DatabaseOptions) -> Self {
+    pub(crate) fn new(options: &DatabaseOptions, mode: WriterMode) -> Self {
         let settings = EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys);
         Self {
+            mode: Mutex::new(mode),
+            phase: Mutex::new(StatementPhase::Running),
             settings: AtomicU8::new(settings.0),
             requested_settings: AtomicU8::new(settings.0),
-            is_internal: AtomicBool::new(false),
-            is_tentative: AtomicBool::new(false),
-            is_committing: AtomicBool::new(false),
             has_seen_corruption: AtomicBool::new(false),
-            allows_savepoints: AtomicBool::new(false),
-            is_vacuuming: AtomicBool::new(false),
-            is_preparing: AtomicBool::new(false),
             schema_changed: AtomicBool::new(false),
             has_replaced_like: AtomicBool::new(false),
             flags: AtomicU32::new(0),
             denial_reason: Mutex::new(None),
-            has_fts3_or_fts4_tables: AtomicBool::new(false),
             schema: Mutex::default(),
             #[cfg(test)]
             reload_count: AtomicU32::new(0),
@@ -262,6 +286,28 @@ impl WriterContext {
         }
     }
 
+    pub(crate) fn mode(&self) -> WriterMode {
+        *self.mode.lock()
+    }
+
+    pub(crate) fn set_mode(&self, mode: WriterMode) {
+        *self.mode.lock() = mode;
+    }
+
+    /// Calls `work` in `mode`, and then restores the previous mode.
+    pub(crate) fn run_in_mode<T>(&self, mode: WriterMode, work: impl FnOnce() -> T) -> T {
+        run_with_value(&self.mode, mode, work)
+    }
+
+    pub(crate) fn phase(&self) -> StatementPhase {
+        *self.phase.lock()
+    }
+
+    /// Calls `work` in `phase`, and then restores the previous phase.
+    pub(crate) fn run_in_phase<T>(&self, phase: StatementPhase, work: impl FnOnce() -> T) -> T {
+        run_with_value(&self.phase, phase, work)
+    }
+
     /// Returns whether the entry that just ran must be the last in its transaction. This is the case if the schema has
     /// FTS3 or FTS4 tables, or has deferred foreign keys that were enforced in this transaction.
     ///
@@ -269,8 +315,9 @@ impl WriterContext {
     /// negative. A negative count would cancel out a violation in the next entry. That entry would then succeed on this
     /// replica, but fail on a replica that applies it in a separate transaction.
     pub(crate) fn needs_own_transaction(&self) -> bool {
-        self.has_fts3_or_fts4_tables.load(Relaxed)
-            || self.has_enforced_foreign_keys.load(Relaxed) && self.schema.lock().has_deferred_foreign_keys
+        let schema = self.schema.lock();
+        schema.has_fts3_or_fts4_tables
+            || self.has_enforced_foreign_keys.load(Relaxed) && schema.has_deferred_foreign_keys
     }
 
     /// Returns the settings that are active on the connection.
@@ -293,17 +340,12 @@ impl WriterContext {
         EnabledSettings(self.requested_settings.load(Relaxed))
     }
 
-    /// Clears the flags and the denial reason before a statement is prepared.
-    pub(super) fn begin_prepare(&self) {
+    /// Calls `prepare`, which prepares a user statement. Returns its result and the flags that the authorizer collected.
+    pub(super) fn collect_flags<T>(&self, prepare: impl FnOnce() -> T) -> (T, StatementFlags) {
         self.flags.store(0, Relaxed);
         *self.denial_reason.lock() = None;
-        self.is_preparing.store(true, Relaxed);
-    }
-
-    /// Returns the flags collected since [`Self::begin_prepare`].
-    pub(super) fn end_prepare(&self) -> StatementFlags {
-        self.is_preparing.store(false, Relaxed);
-        StatementFlags(self.flags.load(Relaxed))
+        let prepared = self.run_in_phase(StatementPhase::Preparing, prepare);
+        (prepared, StatementFlags(self.flags.load(Relaxed)))
     }
 
     /// Sets `flags` for the statement being prepared.
@@ -335,4 +377,12 @@ impl WriterContext {
         let names = &self.virtual_tables.lock().shadow_tables;
         !names.is_empty() && names.contains(&table.to_ascii_lowercase())
     }
+}
+
+/// Stores `value` in `slot` while `work` runs.
+fn run_with_value<V, T>(slot: &Mutex<V>, value: V, work: impl FnOnce() -> T) -> T {
+    let previous = mem::replace(&mut *slot.lock(), value);
+    let result = work();
+    *slot.lock() = previous;
+    result
 }

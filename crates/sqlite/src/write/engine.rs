@@ -30,7 +30,9 @@ use crate::open::{LengthLimitGuard, LengthLimits};
 use crate::opened_tables::TableNames;
 use crate::system_tables;
 use crate::write::authorizer;
-use crate::write::context::{EnabledSettings, MODULE_PRAGMA_TABLES, StatementFlags, VirtualTables, WriterContext};
+use crate::write::context::{
+    EnabledSettings, Finality, MODULE_PRAGMA_TABLES, StatementFlags, StatementPhase, VirtualTables, WriterContext,
+};
 use crate::write::schema_summary::{self, Definition, SchemaSummary};
 
 // These queries must not rely on LIKE being case-insensitive, because a request can enable `case_sensitive_like`.
@@ -73,16 +75,15 @@ impl<'a> Engine<'a> {
         if self.context.interrupt.is_requested() {
             return Err(SqlError::with_code(ffi::SQLITE_INTERRUPT, "interrupted"));
         }
-        self.context.begin_prepare();
-        let prepared = self.cached_connection.prepare(sql).and_then(|(mut statement, tail)| {
+        let (prepared, flags) = self.context.collect_flags(|| {
+            let (mut statement, tail) = self.cached_connection.prepare(sql)?;
             if let Some(statement) = statement.as_mut()
                 && (self.context.has_flags(StatementFlags::SELECT) || self.context.has_flags(StatementFlags::VIRTUAL))
             {
                 self.authorize_opened_tables(statement, &sql[..sql.len() - tail.len()])?;
             }
-            Ok((statement, tail))
+            Ok::<_, SqlError>((statement, tail))
         });
-        let flags = self.context.end_prepare();
         // SQLite carries out `PRAGMA defer_foreign_keys` while preparing it, but expires the statements that were
         // compiled with the old setting only if the PRAGMA then runs, which it does not under EXPLAIN (invariant D3).
         if flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
@@ -162,10 +163,17 @@ impl<'a> Engine<'a> {
 
     /// Runs COMMIT, like [`Self::try_run_internal`].
     pub(crate) fn try_commit(&self) -> Result<Result<(), SqlError>, Error> {
-        self.context.is_committing.store(true, Relaxed);
-        let committed = self.try_run_internal("COMMIT");
-        self.context.is_committing.store(false, Relaxed);
-        committed
+        let Err(error) = self.without_authorizer(|connection| connection.run_statement("COMMIT", &[])) else {
+            return Ok(Ok(()));
+        };
+        match self.check_node_failure(&error) {
+            // A virtual table writes during COMMIT, which the leader cannot try in advance, and SQL can leave a stale
+            // index on a shadow table: FTS3 adopts an existing `_stat` table with its indexes. Every replica then
+            // reports the same error, so it must not quarantine a node.
+            Err(Error::CorruptDatabase { .. }) if error.code == ffi::SQLITE_CORRUPT_INDEX => {}
+            checked => checked?,
+        }
+        Ok(Err(error))
     }
 
     /// Forces virtual tables to write out the changes that they buffer in memory, by opening a savepoint. Does nothing
@@ -302,10 +310,8 @@ impl<'a> Engine<'a> {
 
     /// Runs `operation` with the authorizer disabled.
     pub(crate) fn without_authorizer<T>(&self, operation: impl FnOnce(&CachedConnection) -> T) -> T {
-        self.context.is_internal.store(true, Relaxed);
-        let result = operation(self.cached_connection);
-        self.context.is_internal.store(false, Relaxed);
-        result
+        self.context
+            .run_in_phase(StatementPhase::Internal, || operation(self.cached_connection))
     }
 
     /// Reloads the schema if a statement with `flags` changed the schema or the planner statistics, so that this
@@ -434,12 +440,9 @@ impl<'a> Engine<'a> {
             })
         })?;
         let is_fts3_or_fts4 = |sql: &String| sql.contains("fts3") || sql.contains("fts4");
-        let needs_own_transaction = found.definitions.values().any(is_fts3_or_fts4);
-        self.context
-            .has_fts3_or_fts4_tables
-            .store(needs_own_transaction, Relaxed);
         let mut summary = SchemaSummary {
             last_rowid: i64::MIN,
+            has_fts3_or_fts4_tables: found.definitions.values().any(is_fts3_or_fts4),
             ..SchemaSummary::default()
         };
         self.for_each_definition(i64::MIN, |definition| summary.add(definition))?;
@@ -646,10 +649,6 @@ impl<'a> Engine<'a> {
         if [ffi::SQLITE_CORRUPT_VTAB, ffi::SQLITE_CORRUPT_SEQUENCE].contains(&error.code) {
             return Ok(());
         }
-        // The same applies to a stale index on a shadow table. FTS3 adopts an existing `_stat` table with its indexes.
-        if error.code == ffi::SQLITE_CORRUPT_INDEX && self.context.is_committing.load(Relaxed) {
-            return Ok(());
-        }
         Err(Error::CorruptDatabase {
             what: "read the database".to_owned(),
             message: error.message.clone(),
@@ -658,7 +657,7 @@ impl<'a> Engine<'a> {
 
     /// Returns whether the running statements are not in the log, so that they can still be failed.
     pub(crate) fn is_tentative(&self) -> bool {
-        self.context.is_tentative.load(Relaxed)
+        self.context.mode().finality() == Finality::Tentative
     }
 
     /// Converts `error` to the error of the running statement, if the statement is tentative and may have caused it.

@@ -21,6 +21,9 @@ pub(super) struct SchemaSummary {
     pub(super) uses_like: bool,
     /// Whether a table may have a `DEFERRABLE INITIALLY DEFERRED` foreign key.
     pub(super) has_deferred_foreign_keys: bool,
+    /// Whether the schema has FTS3 or FTS4 tables. What these modules write at commit depends on transaction boundaries,
+    /// and replicas batch entries differently, so each entry needs its own transaction.
+    pub(super) has_fts3_or_fts4_tables: bool,
     /// Whether a table may have a foreign key that references a system table.
     pub(super) may_reference_system_table: bool,
     /// Which of SQLite's statistics tables exist, in lowercase.

@@ -44,7 +44,7 @@ use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
 use crate::limits::SqlLimits;
 use crate::system_tables::ReplicaState;
-use crate::write::context::StatementFlags;
+use crate::write::context::{StatementFlags, WriterMode};
 use crate::write::engine::Engine;
 use crate::write::execute::{
     DEFER_FOREIGN_KEYS_OFF, ENTRY_SAVEPOINT, EffectHash, EntryExecutor, ExecutedEntry, FOREIGN_KEY_FAILED_MESSAGE,
@@ -373,12 +373,12 @@ impl DatabaseWriter {
         let mut run = TransactionRun::new(before, false);
         let engine = self.engine();
         engine.apply_settings(self.settings().with(Setting::ForeignKeys, transaction.foreign_keys))?;
-        engine.context.allows_savepoints.store(true, Relaxed);
         let replay = || run.replay(engine, self.limits(), transaction, is_unchanged);
-        let is_committed = engine
-            .cached_connection
-            .with_memory_limit(self.limits().entry_memory_max, replay);
-        engine.context.allows_savepoints.store(false, Relaxed);
+        let mode = WriterMode::Transaction(engine.context.mode().finality());
+        let is_committed = engine.context.run_in_mode(mode, || {
+            let bytes_max = self.limits().entry_memory_max;
+            engine.cached_connection.with_memory_limit(bytes_max, replay)
+        });
         // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
         // connection.
         self.restore_settings()?;

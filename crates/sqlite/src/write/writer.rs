@@ -52,7 +52,7 @@ use crate::system_tables::{self, ReplicaState, SystemTableStatus};
 use crate::wal::{self, LastClosedBy};
 use crate::write::authorizer::{self, ATTACH_UNSUPPORTED_MESSAGE};
 use crate::write::checkpoint::WalFile;
-use crate::write::context::{EnabledSettings, StatementFlags, WriterContext};
+use crate::write::context::{EnabledSettings, Finality, StatementFlags, WriterContext, WriterMode};
 use crate::write::engine::Engine;
 use crate::write::execute::{AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy};
 use crate::write::script::{ScriptFormat, ScriptOutcome, ScriptRun};
@@ -163,7 +163,7 @@ impl DatabaseWriter {
         anchor.release_memory().map_err(Error::sqlite("free the page cache"))?;
         let head = Arc::new(Head::open(path, anchor, page_bytes as u64)?);
         let mut connection = open::open_head_writer(path, options, &head)?;
-        let context = Arc::new(WriterContext::new(options));
+        let context = Arc::new(WriterContext::new(options, WriterMode::Request(Finality::Committed)));
         install_callbacks(&mut connection, options, &context)?;
         options.extensions.log_loaded();
         let settings = context.settings();
@@ -313,12 +313,12 @@ impl DatabaseWriter {
         self.limits.entry_memory_max = bytes_max;
     }
 
-    /// Sets whether the subsequent writes are tentative, i.e. not in the log yet. If such a write finds corruption, it
+    /// Sets whether the subsequent writes are in the log. If a [`Finality::Tentative`] write finds corruption, it
     /// fails with [`Error::Unrepeatable`], or [`Self::run`] requests a retry without the failed statement; see
     /// [`RetryState::take_unrepeatable_failure`].
-    pub fn set_tentative(&mut self, is_tentative: bool) {
+    pub fn set_finality(&mut self, finality: Finality) {
         fault!(QuarantineOnStatementCorruption, return);
-        self.context.is_tentative.store(is_tentative, Relaxed);
+        self.context.set_mode(WriterMode::Request(finality));
     }
 
     /// Counts the tentative writes since the last call in the statement statistics.
@@ -809,11 +809,11 @@ impl DatabaseWriter {
         // Discard the TEMP tables first. If a TEMP table had the same name as an ordinary table, VACUUM would recreate
         // the ordinary table's indexes on the TEMP table.
         engine.close_temp_database()?;
-        self.context.is_vacuuming.store(true, Relaxed);
         let length_guard = engine.allow_long_values()?;
-        let result = run_vacuum_statement(engine, sql);
+        let result = self
+            .context
+            .run_in_mode(WriterMode::Vacuum, || run_vacuum_statement(engine, sql));
         drop(length_guard);
-        self.context.is_vacuuming.store(false, Relaxed);
         // The leader cannot try a VACUUM in advance, so corruption may be found on every replica. The VACUUM then only
         // fails, and the verification decides which replicas are quarantined.
         match result

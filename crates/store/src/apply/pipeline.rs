@@ -21,7 +21,7 @@ use prost::Message;
 use protocol::entry::{Command, CommandAction, LoadFormat};
 use protocol::request::{RecordedFailure, WriteReply};
 use protocol::{Position, fault};
-use sqlite::{DatabaseWriter, Error, Interrupt, RetryState, SavepointPolicy, reply_bytes};
+use sqlite::{DatabaseWriter, Error, Finality, Interrupt, RetryState, SavepointPolicy, reply_bytes};
 use tokio::time::Instant;
 
 use crate::apply::load::{LoadOutcome, as_load};
@@ -181,12 +181,12 @@ impl Applier {
             _ => i64::try_from(Share::Apply.limit()).unwrap_or(i64::MAX),
         };
         writer.set_memory_limit(committed_limit.min(budget_bytes));
-        writer.set_tentative(true);
+        writer.set_finality(Finality::Tentative);
         let started_at = Instant::now();
         let reply = self.execute_with_retries(&mut entry);
         self.record_apply_time(started_at);
         let writer = &mut self.database_mut().writer;
-        writer.set_tentative(false);
+        writer.set_finality(Finality::Committed);
         writer.set_memory_limit(own_limit);
         let Some(reply) = reply? else {
             return Ok(BatchStep::NeedsEmptyBatch);
