@@ -1,7 +1,7 @@
 //! The state that a write connection's SQL functions and hooks read and update.
 
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicPtr, AtomicU32};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicPtr};
 
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
@@ -16,8 +16,6 @@ use crate::row_changes::RowChanges;
 pub(crate) struct CallbackState {
     /// The connection that calls the hooks. SQLite does not pass it to the update hook.
     pub(crate) connection: AtomicPtr<ffi::sqlite3>,
-    /// Number of WAL frames after the last commit.
-    pub(crate) wal_frames: AtomicU32,
     random: Mutex<ChaCha8Rng>,
     /// The replicated value of `changes()` at the start of the running statement.
     pub(crate) changes: AtomicI64,
@@ -36,7 +34,6 @@ impl CallbackState {
     pub(crate) fn new() -> Self {
         Self {
             connection: AtomicPtr::default(),
-            wal_frames: AtomicU32::new(0),
             random: Mutex::new(ChaCha8Rng::seed_from_u64(0)),
             changes: AtomicI64::new(0),
             total_changes_offset: AtomicI64::new(0),

@@ -96,10 +96,23 @@ struct State {
     /// The private index. SQLite keeps pointers to the regions, so they are never removed.
     private: Vec<PrivateRegion>,
     published: IndexHeader,
+    /// See [`WalPosition::restarts`].
+    restarts: u64,
+    /// The number of frames before the last restart, or 0 once a transaction has committed after that restart.
+    frames_before_restart: u32,
     /// Oldest first.
     pending: VecDeque<Arc<Commit>>,
     /// The frame whose header SQLite wrote last, if that frame is a commit frame.
     last_commit_frame: Option<u32>,
+}
+
+/// The end of a commit in the WAL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WalPosition {
+    /// How often SQLite has restarted the WAL from its beginning since the database was opened.
+    pub restarts: u64,
+    /// The number of frames since the last restart. It also decreases when pending commits are discarded.
+    pub frames: u32,
 }
 
 /// A commit of the write connection.
@@ -216,6 +229,8 @@ impl Head {
                 shared: Some(shared),
                 private,
                 published,
+                restarts: 0,
+                frames_before_restart: 0,
                 pending: VecDeque::new(),
                 last_commit_frame: None,
             }),
@@ -258,6 +273,9 @@ impl Head {
             outcome: OnceLock::new(),
         });
         state.pending.push_back(Arc::clone(&commit));
+        if header.frames() > 0 {
+            state.frames_before_restart = 0;
+        }
         Ok(commit)
     }
 
@@ -304,8 +322,8 @@ impl Head {
         written.map_err(|error| Error::io(format!("write {}", self.wal_path.display()))(error))
     }
 
-    /// Discards all pending commits. Must be called between transactions. The write connection must then be reopened,
-    /// because its virtual tables may have cached discarded data.
+    /// Discards all pending commits. The write connection must not write again, because its virtual tables may have
+    /// cached discarded data.
     pub(crate) fn discard(&self) {
         let mut state = self.state.lock();
         for commit in state.pending.drain(..) {
@@ -360,9 +378,20 @@ impl Head {
         self.wal_path.parent() == path.parent()
     }
 
-    /// Returns the number of WAL frames, including those of pending commits.
-    pub(crate) fn frames(&self) -> u32 {
-        self.state.lock().last_recorded().frames()
+    /// Returns the end of the last commit, which may be pending.
+    pub(crate) fn position(&self) -> WalPosition {
+        let state = self.state.lock();
+        WalPosition {
+            restarts: state.restarts,
+            frames: state.last_recorded().frames(),
+        }
+    }
+
+    /// Returns the number of frames that a truncation of the WAL must keep. Until the first commit after a restart, this
+    /// includes the old frames, because the file may still have the old header, e.g. if the disk was full.
+    pub(crate) fn frames_to_keep(&self) -> u32 {
+        let state = self.state.lock();
+        state.last_recorded().frames().max(state.frames_before_restart)
     }
 
     /// Returns the number of WAL frames that belong to pending commits, or `None` if no commit is pending.
@@ -466,6 +495,8 @@ impl Head {
         let header = state.private[0].get().header();
         shared.region(0).restart(&header);
         let code = shared.change_lock(range, ffi::SQLITE_SHM_UNLOCK);
+        state.restarts += 1;
+        state.frames_before_restart = state.published.frames();
         state.published = header;
         state
             .private

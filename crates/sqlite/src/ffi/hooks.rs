@@ -1,4 +1,4 @@
-//! SQLite's WAL, update and preupdate hooks, which report commits and row changes on a write connection.
+//! SQLite's commit, update and preupdate hooks, which report commits and row changes on a write connection.
 
 use std::ffi::{CStr, c_char, c_int, c_void};
 use std::sync::Arc;
@@ -13,27 +13,19 @@ use crate::callback_state::CallbackState;
 use crate::ffi::connection::has_autoincrement;
 use crate::row_changes::{RowChanges, is_captured_table};
 
-/// Installs the WAL hook and the update hook. They report the following to `context`: the WAL length after each commit,
-/// writes that use the largest possible rowid, and the rows modified in a table that is being dropped.
+/// Installs the update hook. It reports the following to `context`: writes that use the largest possible rowid, and the
+/// rows modified in a table that is being dropped.
 ///
 /// The connection's functions ([`install_functions`](crate::ffi::functions::install_functions)) keep `context` alive
 /// until the connection is closed.
-pub(crate) fn install_hooks(connection: &Connection, context: &Arc<CallbackState>) {
+pub(crate) fn install_update_hook(connection: &Connection, context: &Arc<CallbackState>) {
     let data = Arc::as_ptr(context).cast_mut().cast::<c_void>();
     // SAFETY: the handle is alive. The context outlives the connection, because the connection's SQL functions hold
     // references to the context.
     unsafe {
         context.connection.store(connection.handle(), Relaxed);
-        ffi::sqlite3_wal_hook(connection.handle(), Some(on_wal_commit), data);
         ffi::sqlite3_update_hook(connection.handle(), Some(on_update), data);
     }
-}
-
-unsafe extern "C" fn on_wal_commit(data: *mut c_void, _: *mut ffi::sqlite3, _: *const c_char, frames: c_int) -> c_int {
-    // SAFETY: `data` is the context that `install_hooks` was given.
-    let context = unsafe { &*data.cast::<CallbackState>() };
-    context.wal_frames.store(u32::try_from(frames).unwrap_or(0), Relaxed);
-    ffi::SQLITE_OK
 }
 
 unsafe extern "C" fn on_update(
@@ -43,7 +35,7 @@ unsafe extern "C" fn on_update(
     table: *const c_char,
     rowid: i64,
 ) {
-    // SAFETY: `data` is the context that `install_hooks` was given.
+    // SAFETY: `data` is the context that `install_update_hook` was given.
     let context = unsafe { &*data.cast::<CallbackState>() };
     if rowid == i64::MAX && operation != ffi::SQLITE_DELETE {
         // With AUTOINCREMENT, the next insert fails with `SQLITE_FULL` instead of picking a random rowid. Check the

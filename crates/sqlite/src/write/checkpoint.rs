@@ -119,6 +119,8 @@ pub(crate) struct WalFile {
     is_dir_synced: bool,
     /// Offset up to which writeback has been started since the WAL last restarted.
     writeback_offset: u64,
+    /// The number of restarts to which `writeback_offset` refers.
+    restarts: u64,
 }
 
 impl WalFile {
@@ -129,20 +131,23 @@ impl WalFile {
             file: None,
             is_dir_synced: false,
             writeback_offset: 0,
+            restarts: 0,
         }
     }
 
-    /// Starts asynchronous writeback once enough new data has accumulated. `bytes` is the WAL's current length. Does
-    /// not wait, and makes nothing durable.
+    /// Starts asynchronous writeback once enough new data has accumulated. The WAL has restarted `restarts` times, and
+    /// has `bytes` bytes now. Does not wait, and makes nothing durable.
     ///
     /// # Errors
     ///
     /// See [`Self::sync`].
-    pub(crate) fn start_writeback(&mut self, bytes: u64) -> Result<(), Error> {
-        // If the WAL has become shorter, SQLite has restarted it from the beginning.
-        if bytes < self.writeback_offset {
+    pub(crate) fn start_writeback(&mut self, restarts: u64, bytes: u64) -> Result<(), Error> {
+        if restarts != self.restarts {
+            self.restarts = restarts;
             self.writeback_offset = 0;
         }
+        // The WAL is shorter after pending commits were discarded.
+        self.writeback_offset = self.writeback_offset.min(bytes);
         let length = bytes - self.writeback_offset;
         // Writeback is only an optimization, so the next fsync reports a file that cannot be opened.
         if length < WRITEBACK_THRESHOLD_BYTES || self.open().is_err() {

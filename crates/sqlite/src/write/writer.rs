@@ -39,7 +39,7 @@ use crate::disk;
 use crate::error::{self, Error};
 use crate::extensions::FillRandom;
 use crate::ffi::connection;
-use crate::ffi::head::{Commit, Head};
+use crate::ffi::head::{Commit, Head, WalPosition};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
 use crate::ffi::{functions, hooks, savepoints, vfs};
 use crate::integrity::{self, CheckDepth};
@@ -92,8 +92,6 @@ pub struct DatabaseWriter {
     /// The position of the last applied entry whose effects are known to be fsynced.
     durable_position: Option<Position>,
     last_closed: LastClosedBy,
-    /// Number of committed WAL frames when the database was opened.
-    wal_frames_at_open: u32,
 }
 
 /// A commit that readers and crash recovery cannot see yet.
@@ -173,7 +171,6 @@ impl DatabaseWriter {
             references_system_table: false,
             cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
             context,
-            wal_frames_at_open: head.frames(),
             head,
             needs_reopen: false,
             options: options.clone(),
@@ -545,8 +542,9 @@ impl DatabaseWriter {
         // write ended. Clear the recorded failure.
         disk::take_exhaustion();
         disk::check_failure("commit")?;
-        self.wal.start_writeback(self.wal_bytes())?;
         let commit = self.record_commit()?;
+        self.wal
+            .start_writeback(self.wal_position().restarts, self.wal_bytes())?;
         self.committed = self.state.clone();
         self.committed_settings = self.settings;
         Ok(Ok(PendingCommit {
@@ -571,13 +569,10 @@ impl DatabaseWriter {
     /// concurrently or afterward. If this fails because resources are exhausted, it can be called again.
     pub fn discard_pending_commits(&mut self) -> Result<(), Error> {
         self.end_transaction()?;
-        // Without a commit since the WAL last restarted, `wal_frames` must keep protecting the old frames; see
-        // `truncate_wal`.
         if self.pending_frames().is_some() {
             self.head.discard();
             self.needs_reopen = true;
             (self.committed, self.committed_settings) = self.published.lock().clone();
-            self.context.callbacks.wal_frames.store(self.head.frames(), Relaxed);
         }
         self.rollback()
     }
@@ -617,14 +612,10 @@ impl DatabaseWriter {
 
     /// Fsyncs the WAL and truncates it after the last committed frame. Uncommitted frames can be left by a power loss,
     /// or by a rolled-back transaction that may have filled the disk.
-    ///
-    /// Frames written before SQLite last restarted the WAL from its beginning are kept, because a power loss may
-    /// restore the old WAL header, which refers to those frames.
     pub fn truncate_wal(&mut self) -> Result<(), Error> {
         // Sync first. Otherwise a power loss could restore the header of an older WAL that had more frames.
         self.make_durable()?;
-        let frames = self.head.frames().max(self.wal_frames()).max(self.wal_frames_at_open);
-        let bytes = wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES);
+        let bytes = self.wal_length(self.head.frames_to_keep());
         disk::clear_failure();
         if connection::truncate_wal(self.cached_connection.connection(), bytes) {
             return Ok(());
@@ -660,13 +651,17 @@ impl DatabaseWriter {
 
     /// Returns the number of WAL bytes in use after the last commit.
     pub fn wal_bytes(&self) -> u64 {
-        let count = u64::from(self.context.callbacks.wal_frames.load(Relaxed));
-        wal::WAL_HEADER_BYTES + count * (self.page_bytes + wal::FRAME_HEADER_BYTES)
+        self.wal_length(self.wal_position().frames)
     }
 
-    /// Returns the number of frames in the WAL after the last commit.
-    pub fn wal_frames(&self) -> u32 {
-        self.context.callbacks.wal_frames.load(Relaxed)
+    /// Returns where the last commit, which may be pending, ends in the WAL.
+    pub fn wal_position(&self) -> WalPosition {
+        self.head.position()
+    }
+
+    /// Returns the length in bytes of a WAL that has `frames` frames.
+    fn wal_length(&self, frames: u32) -> u64 {
+        wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES)
     }
 
     /// Runs a checkpoint between two transactions.
@@ -897,7 +892,7 @@ pub(crate) fn install_callbacks(
     let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
     options.extensions.install_for_writes(connection, &random)?;
     functions::install_functions(connection, &context.callbacks)?;
-    hooks::install_hooks(connection, &context.callbacks);
+    hooks::install_update_hook(connection, &context.callbacks);
     savepoints::install(connection, &context.callbacks)?;
     allowlist::remove_forbidden_modules(connection, AllowedOn::Both);
     let shared = Arc::clone(context);

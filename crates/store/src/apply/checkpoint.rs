@@ -170,7 +170,7 @@ impl Checkpoints {
     /// frames durable.
     pub(super) fn will_copy_frames(&self, writer: &DatabaseWriter) -> bool {
         let is_idle = self.running_backfill.as_ref().is_none_or(JoinHandle::is_finished);
-        (is_idle && self.should_checkpoint(writer.wal_frames())) || self.pause.is_active()
+        (is_idle && self.should_checkpoint(writer.wal_position().frames)) || self.pause.is_active()
     }
 
     /// Returns whether to attempt a checkpoint of a WAL that has `frames` frames. The backoff after an attempt normally
@@ -221,7 +221,7 @@ impl Checkpoints {
         options: &DatabaseOptions,
         in_background: bool,
     ) -> Result<(), Error> {
-        let frames = writer.wal_frames();
+        let frames = writer.wal_position().frames;
         self.needs_empty_pipeline = false;
         let growth_frames_max = self.threshold_frames.saturating_mul(TRANSACTION_ABORT_WAL_FACTOR);
         if frames < self.last_frames {

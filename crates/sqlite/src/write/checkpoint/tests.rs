@@ -7,11 +7,11 @@ fn writeback_advances_in_chunks_and_resets_when_wal_restarts() {
     let dir = tempfile::tempdir().unwrap();
     let database = dir.path().join("db");
     let mut wal = WalFile::for_database(&database);
-    wal.start_writeback(10 * WRITEBACK_THRESHOLD_BYTES).unwrap();
+    wal.start_writeback(0, 10 * WRITEBACK_THRESHOLD_BYTES).unwrap();
     assert_eq!(wal.writeback_offset, 0, "the file does not exist yet");
     std::fs::write(dir.path().join("db-wal"), vec![1; 1 << 20]).unwrap();
     let mut offset_after = |bytes| {
-        wal.start_writeback(bytes).unwrap();
+        wal.start_writeback(0, bytes).unwrap();
         wal.writeback_offset
     };
     assert_eq!(offset_after(WRITEBACK_THRESHOLD_BYTES - 1), 0);
@@ -27,5 +27,7 @@ fn writeback_advances_in_chunks_and_resets_when_wal_restarts() {
         offset_after(3 * WRITEBACK_THRESHOLD_BYTES),
         3 * WRITEBACK_THRESHOLD_BYTES
     );
-    assert_eq!(offset_after(100), 0, "the WAL has restarted");
+    assert_eq!(offset_after(100), 100, "commits were discarded");
+    wal.start_writeback(1, 200).unwrap();
+    assert_eq!(wal.writeback_offset, 0, "the WAL has restarted");
 }

@@ -238,15 +238,12 @@ fn check_recovery(page_bytes: usize, seed: u64, steps: usize) {
     let mut workload = Workload::new(&path, page_bytes, seed);
     workload.writer.make_durable().unwrap();
     let mut durable = 0;
-    let mut restarts = 0;
     for step in 0..steps {
-        let frames_before = workload.writer.head.frames();
+        let before = workload.writer.wal_position();
+        let header_before = fs::read(&wal.path).unwrap()[..32].to_vec();
         match workload.random.below(100) {
             _ if wal.versions.lock().len() > 30 => drop(workload.writer.make_durable().unwrap()),
-            0..50 => {
-                workload.execute();
-                restarts += usize::from(workload.writer.head.frames() < frames_before);
-            }
+            0..50 => workload.execute(),
             50..88 => drop(workload.history.lock().publish_next()),
             88..93 => workload.discard(),
             93..96 => drop(workload.writer.checkpoint().unwrap()),
@@ -269,6 +266,15 @@ fn check_recovery(page_bytes: usize, seed: u64, steps: usize) {
         }
         let database = fs::read(&path).unwrap();
         let current = fs::read(&wal.path).unwrap();
+        let has_restarted = workload.writer.wal_position().restarts > before.restarts;
+        // SQLite also writes a new header if the WAL is empty.
+        if before.frames > 0 {
+            assert_eq!(
+                has_restarted,
+                current[..32] != header_before,
+                "seed {seed}, step {step}"
+            );
+        }
         let after_kill = recover(&database, &current, &workload.history);
         assert_eq!(after_kill, published, "seed {seed}, step {step}");
         wal.versions.lock().push(current);
@@ -276,6 +282,7 @@ fn check_recovery(page_bytes: usize, seed: u64, steps: usize) {
         assert!(after_power_loss >= durable, "seed {seed}, step {step}");
     }
     disk::remove_faults(dir.path());
+    let restarts = workload.writer.wal_position().restarts;
     assert!(restarts > 0, "seed {seed} never restarted the WAL");
 }
 
@@ -327,7 +334,7 @@ fn concurrent_readers_and_checkpoints_see_only_published_commits() {
             for step in 0..1200 {
                 may_checkpoint.store(step > 600, Ordering::Relaxed);
                 workload.execute();
-                frames_max = frames_max.max(workload.writer.wal_frames());
+                frames_max = frames_max.max(workload.writer.wal_position().frames);
                 match workload.random.below(40) {
                     0 => workload.discard(),
                     1..4 if step > 600 => {

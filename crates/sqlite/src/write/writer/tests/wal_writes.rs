@@ -31,7 +31,7 @@ fn only_whole_parts_of_uncommitted_frames_can_be_written() {
         let db = create_database(page_bytes);
         let head = db.writer.head();
         let frame_bytes = 24 + page_bytes;
-        let next = 32 + head.frames() as usize * frame_bytes;
+        let next = 32 + head.position().frames as usize * frame_bytes;
         let check = |offset: usize, length| head.check_wal_write(offset as u64, &vec![1; length]);
         for (shape, offset, length) in [
             ("a whole frame", next, frame_bytes),
