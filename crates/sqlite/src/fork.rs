@@ -382,15 +382,15 @@ impl ForkConnection {
         if self.context.schema_changed.load(Ordering::Relaxed) {
             self.schema_version = None;
         }
-        let is_rolled_back = self.engine().is_rolled_back() || self.engine().run_internal("ROLLBACK").is_ok();
+        let is_rolled_back = matches!(self.engine().try_rollback(), Ok(true));
         self.reader = snapshot.end();
+        if !is_rolled_back {
+            return false;
+        }
         fork_vfs::attach_snapshot(self.cached_connection.connection(), None);
         // A virtual table may have cached data that is later discarded.
         let has_only_published_data = snapshot.unpublished_read_index().is_none() && !snapshot.is_discarded();
-        is_rolled_back
-            && has_only_published_data
-            && self.reader.is_some()
-            && !self.context.has_replaced_like.load(Ordering::Relaxed)
+        has_only_published_data && self.reader.is_some() && !self.context.has_replaced_like.load(Ordering::Relaxed)
     }
 }
 

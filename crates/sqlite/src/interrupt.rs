@@ -7,6 +7,9 @@ use std::sync::atomic::{AtomicBool, AtomicU32};
 use parking_lot::Mutex;
 use rusqlite::{Connection, InterruptHandle};
 
+#[cfg(test)]
+mod tests;
+
 /// Number of SQLite virtual machine steps between two calls of the progress handler.
 pub(crate) const STEPS_PER_POLL: i32 = 4096;
 
@@ -16,7 +19,11 @@ pub(crate) const STEPS_PER_POLL: i32 = 4096;
 /// An interrupted write has no valid result, so the caller must roll back the transaction. A committed log entry is
 /// therefore interrupted only on a node that is about to replace its database (invariant D13).
 ///
-/// Only user statements are interrupted, because a failure of an internal statement would stop the node.
+/// Only user statements receive an interrupt, but it can outlast them. SQLite clears its interrupt flag only when no
+/// statement is active, and counts an open BLOB handle as a statement. An R*Tree keeps such a handle until the
+/// transaction ends, so RELEASE and even ROLLBACK can fail too. After an interrupt, every write therefore ends with
+/// [`Error::Interrupted`](crate::Error::Interrupted), and
+/// [`DatabaseWriter::rollback`](crate::DatabaseWriter::rollback) replaces a connection that cannot roll back.
 #[derive(Clone, Default)]
 pub struct Interrupt {
     state: Arc<InterruptState>,
@@ -25,7 +32,7 @@ pub struct Interrupt {
 #[derive(Default)]
 struct InterruptState {
     is_requested: AtomicBool,
-    /// Number of [`Interrupt::poll`] calls that remain until `is_requested` is set, or 0 if no countdown is running.
+    /// Number of [`Interrupt::poll`] calls that remain until the interrupt is requested, or 0 if no countdown is running.
     polls_left: AtomicU32,
     /// The interrupt handle of the writer's connection. Present only while a user statement is running.
     running_connection: Mutex<Option<InterruptHandle>>,
@@ -61,7 +68,7 @@ impl Interrupt {
     pub fn poll(&self) -> bool {
         match self.state.polls_left.load(Relaxed) {
             0 => {}
-            1 => self.state.is_requested.store(true, Relaxed),
+            1 => self.request(),
             left => self.state.polls_left.store(left - 1, Relaxed),
         }
         self.is_requested()
@@ -72,7 +79,8 @@ impl Interrupt {
     /// `sqlite3_interrupt` alone is not enough, because SQLite ignores an interrupt that arrives just before a
     /// statement's first step.
     pub(crate) fn on_progress(&self) -> bool {
-        self.state.running_connection.lock().is_some() && self.poll()
+        let is_user_statement = self.state.running_connection.lock().is_some();
+        is_user_statement && self.poll()
     }
 
     /// Allows [`Self::request`] to interrupt `connection`, which is about to run a user statement.

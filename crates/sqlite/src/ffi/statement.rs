@@ -188,6 +188,11 @@ impl CachedConnection {
         &self.connection
     }
 
+    #[cfg(test)]
+    pub(crate) fn connection_mut(&mut self) -> &mut Connection {
+        &mut self.connection
+    }
+
     /// Prepares the first statement in `sql`, or takes it from the cache. Also returns the remaining SQL.
     ///
     /// The statement is `None` if `sql` contains only whitespace, comments and semicolons. Only SQL that consists of a

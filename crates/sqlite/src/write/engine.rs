@@ -20,6 +20,7 @@ use protocol::rows::CellRef;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ffi};
 use sql_syntax::Setting;
+use tracing::debug;
 
 use crate::accounting;
 use crate::disk;
@@ -274,8 +275,8 @@ impl<'a> Engine<'a> {
     /// # Errors
     ///
     /// Returns the disk or memory failure that the VFS or the allocator recorded, if any. Otherwise returns
-    /// [`Error::CorruptDatabase`] if the database is corrupt, [`Error::Unrepeatable`] if a tentative write may have
-    /// caused the error, or [`Error::NodeFailure`].
+    /// [`Error::Interrupted`] after an interrupt, [`Error::CorruptDatabase`] if the database is corrupt,
+    /// [`Error::Unrepeatable`] if a tentative write may have caused the error, or [`Error::NodeFailure`].
     pub(crate) fn run_internal_operation<T>(
         &self,
         what: impl std::fmt::Display,
@@ -283,8 +284,8 @@ impl<'a> Engine<'a> {
     ) -> Result<T, Error> {
         self.without_authorizer(operation).map_err(|error| {
             let what = what.to_string();
-            if let Err(recorded) = disk::check_failure(&what) {
-                return recorded;
+            if let Err(cause) = disk::check_failure(&what).and_then(|()| self.check_interrupt()) {
+                return cause;
             }
             let is_duplicate_key =
                 [ffi::SQLITE_CONSTRAINT_PRIMARYKEY, ffi::SQLITE_CONSTRAINT_UNIQUE].contains(&error.code);
@@ -395,9 +396,10 @@ impl<'a> Engine<'a> {
             let on = wanted.has(setting);
             if current.has(setting) != on {
                 self.apply_setting(setting, on)?;
+                // Record each change separately, because the next one can fail.
+                self.context.set_settings(self.context.settings().with(setting, on));
             }
         }
-        self.context.set_settings(wanted);
         Ok(())
     }
 
@@ -592,10 +594,34 @@ impl<'a> Engine<'a> {
         self.context.interrupt.attach(self.connection());
     }
 
-    /// Stops delivering interrupts to the connection after a user statement has finished, so that internal statements
-    /// cannot be interrupted.
+    /// Stops delivering interrupts to the connection after a user statement has finished.
     pub(crate) fn end_statement(&self) {
         self.context.interrupt.detach();
+    }
+
+    /// Returns [`Error::Interrupted`] if an interrupt has been requested.
+    pub(crate) fn check_interrupt(&self) -> Result<(), Error> {
+        if self.context.interrupt.is_requested() {
+            return Err(Error::Interrupted);
+        }
+        Ok(())
+    }
+
+    /// Rolls back the transaction, unless SQLite has already done so. Returns false if the connection must be closed
+    /// instead, because ROLLBACK has failed or a BLOB handle is still open; see [`crate::Interrupt`].
+    ///
+    /// # Errors
+    ///
+    /// Returns the disk or memory failure that made ROLLBACK fail.
+    pub(crate) fn try_rollback(&self) -> Result<bool, Error> {
+        if !self.is_rolled_back()
+            && let Err(error) = self.without_authorizer(|connection| connection.run_statement("ROLLBACK", &[]))
+        {
+            disk::check_failure("run `ROLLBACK`")?;
+            debug!(error = %error.message, "closing a connection that could not roll back");
+            return Ok(false);
+        }
+        Ok(!self.connection().is_busy())
     }
 
     /// Returns whether no transaction is open. While a batch is being applied, `true` means that SQLite has rolled back
@@ -626,9 +652,7 @@ impl<'a> Engine<'a> {
     /// [`Error::Unrepeatable`] in a tentative write.
     pub(crate) fn check_node_failure(&self, error: &SqlError) -> Result<(), Error> {
         disk::check_failure("run a statement")?;
-        if self.context.interrupt.is_requested() {
-            return Err(Error::Interrupted);
-        }
+        self.check_interrupt()?;
         match error.primary_code() {
             ffi::SQLITE_BUSY | ffi::SQLITE_PROTOCOL => Err(Error::NodeFailure {
                 what: "run a statement".to_owned(),

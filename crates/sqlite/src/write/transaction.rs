@@ -379,10 +379,7 @@ impl DatabaseWriter {
             let bytes_max = self.limits().entry_memory_max;
             engine.cached_connection.with_memory_limit(bytes_max, replay)
         });
-        // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
-        // connection.
-        self.restore_settings()?;
-        let is_committed = is_committed?;
+        let is_committed = self.finish_write(is_committed)?;
         let is_rolled_back = engine.is_rolled_back();
         let effect = self.state().effect;
         if is_rolled_back {

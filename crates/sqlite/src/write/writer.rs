@@ -11,7 +11,9 @@
 //! ```
 //!
 //! A commit is *pending* until it is published: only this connection sees it, and it does not survive a crash. See
-//! `ffi::head`.
+//! `ffi::head`. There are two ways back: [`DatabaseWriter::rollback`] undoes the open transaction, and
+//! [`DatabaseWriter::discard_pending_commits`] also discards every pending commit. Pending commits belong to the head and
+//! not to the connection, so a connection that cannot roll back is replaced without losing them.
 //!
 //! Invariants:
 //!
@@ -32,7 +34,6 @@ use protocol::rows::CellRef;
 use protocol::{Position, entry, fault};
 use rusqlite::Connection;
 use sql_syntax::Setting;
-use tracing::debug;
 
 use crate::allowlist::{self, AllowedOn};
 use crate::disk;
@@ -76,6 +77,8 @@ pub struct DatabaseWriter {
     limits: SqlLimits,
     path: PathBuf,
     wal: WalFile,
+    /// See [`Self::set_wal_size_limit`].
+    wal_bytes_max: Option<u64>,
     page_bytes: u64,
     /// The `sqlite_quorlite` row, including uncommitted changes.
     state: ReplicaState,
@@ -160,16 +163,15 @@ impl DatabaseWriter {
         open::set_pragma(&anchor, "writable_schema", "RESET")?;
         anchor.release_memory().map_err(Error::sqlite("free the page cache"))?;
         let head = Arc::new(Head::open(path, anchor, page_bytes as u64)?);
-        let mut connection = open::open_head_writer(path, options, &head)?;
         let context = Arc::new(WriterContext::new(options, WriterMode::Request(Finality::Committed)));
-        install_callbacks(&mut connection, options, &context)?;
+        let cached_connection = open_write_connection(path, options, &head, &context, None)?;
         options.extensions.log_loaded();
         let settings = context.settings();
         let mut writer = Self {
             settings,
             committed_settings: settings,
             references_system_table: false,
-            cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
+            cached_connection,
             context,
             head,
             needs_reopen: false,
@@ -177,6 +179,7 @@ impl DatabaseWriter {
             limits: options.limits,
             path: path.to_owned(),
             wal: WalFile::for_database(path),
+            wal_bytes_max: None,
             page_bytes: page_bytes as u64,
             committed: state.clone(),
             published: Arc::new(Mutex::new((state.clone(), settings))),
@@ -415,10 +418,7 @@ impl DatabaseWriter {
             .with_memory_limit(self.limits.entry_memory_max, || {
                 EntryExecutor::new(engine, &mut self.state, request, savepoint_policy, &self.limits).run(retry_state)
             });
-        // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
-        // connection.
-        self.restore_settings()?;
-        outcome
+        self.finish_write(outcome)
     }
 
     /// Runs an SQL dump atomically in the current transaction, and advances the clock and counters in [`Self::state`].
@@ -460,8 +460,20 @@ impl DatabaseWriter {
         let outcome = self
             .cached_connection
             .with_memory_limit(self.limits.entry_memory_max, run);
+        self.finish_write(outcome)
+    }
+
+    /// Restores the settings after a write has ended with `outcome`, and returns that outcome unless the write has been
+    /// interrupted.
+    pub(super) fn finish_write<T>(&self, outcome: Result<T, Error>) -> Result<T, Error> {
+        // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
+        // connection.
         self.restore_settings()?;
-        outcome
+        let outcome = outcome?;
+        // Even a write that seems to have succeeded must not be committed. A virtual table may have ignored the error of
+        // a nested statement, or the interrupt may be waiting for the next statement.
+        self.engine().check_interrupt()?;
+        Ok(outcome)
     }
 
     /// Returns whether `request` is a single VACUUM, which cannot run inside a transaction.
@@ -565,8 +577,19 @@ impl DatabaseWriter {
         &self.head
     }
 
-    /// Rolls back the transaction, if one is open, and discards all pending commits. None of them may be published
-    /// concurrently or afterward. If this fails because resources are exhausted, it can be called again.
+    /// Undoes the open transaction, if there is one, including its changes to the state and the settings. Pending commits
+    /// are kept. If ROLLBACK fails, closes the connection instead, and opens a new one on the same head.
+    ///
+    /// # Errors
+    ///
+    /// Returns a disk or memory failure. If resources are exhausted, the call can be repeated.
+    pub fn rollback(&mut self) -> Result<(), Error> {
+        self.end_transaction()?;
+        self.return_to_last_commit()
+    }
+
+    /// Like [`Self::rollback`], but also discards all pending commits. None of them may be published concurrently or
+    /// afterward.
     pub fn discard_pending_commits(&mut self) -> Result<(), Error> {
         self.end_transaction()?;
         if self.pending_frames().is_some() {
@@ -574,34 +597,20 @@ impl DatabaseWriter {
             self.needs_reopen = true;
             (self.committed, self.committed_settings) = self.published.lock().clone();
         }
-        self.rollback()
+        self.return_to_last_commit()
     }
 
-    /// Undoes the open transaction, if there is one. If ROLLBACK fails, closing the connection undoes it instead.
-    ///
-    /// ROLLBACK fails after an interrupt if the transaction has written to an R*Tree. The R*Tree keeps a BLOB handle open
-    /// until the transaction ends, and SQLite clears its interrupt flag only when no statement or handle is active.
+    /// Rolls back the open transaction, or else marks the connection for replacement.
     fn end_transaction(&mut self) -> Result<(), Error> {
         self.context.callbacks.row_changes.clear();
-        let engine = self.engine();
         // A failure may have interrupted a direct change of `sqlite_schema`.
-        engine.set_schema_writable(false)?;
-        if engine.is_rolled_back() {
-            return Ok(());
-        }
-        let Err(error) = engine.without_authorizer(|connection| connection.run_statement("ROLLBACK", &[])) else {
-            return Ok(());
-        };
-        disk::check_failure("run `ROLLBACK`")?;
-        debug!(error = %error.message, "reopening the write connection after a failed rollback");
-        self.needs_reopen = true;
-        self.reopen_if_needed()
+        self.engine().set_schema_writable(false)?;
+        self.needs_reopen |= !self.engine().try_rollback()?;
+        Ok(())
     }
 
-    /// Rolls back the transaction, unless SQLite has already done so, and discards uncommitted changes to the state and
-    /// the settings. Pending commits are kept.
-    pub fn rollback(&mut self) -> Result<(), Error> {
-        self.end_transaction()?;
+    /// Resets the head, the state and the connection to the last commit that is pending or published.
+    fn return_to_last_commit(&mut self) -> Result<(), Error> {
         self.needs_reopen |= self.head.discard_unrecorded();
         self.state = self.committed.clone();
         self.settings = self.committed_settings;
@@ -664,6 +673,13 @@ impl DatabaseWriter {
         wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES)
     }
 
+    /// Replaces the progress handler with `on_step`, which SQLite calls at every virtual machine step.
+    #[cfg(test)]
+    pub(crate) fn observe_steps(&mut self, on_step: Option<impl FnMut() -> bool + Send + 'static>) {
+        let connection = self.cached_connection.connection_mut();
+        connection.progress_handler(1, on_step).unwrap();
+    }
+
     /// Runs a checkpoint between two transactions.
     #[cfg(test)]
     pub(crate) fn checkpoint(&self) -> Result<Option<connection::CheckpointProgress>, Error> {
@@ -672,8 +688,9 @@ impl DatabaseWriter {
 
     /// Makes SQLite truncate the WAL file to the size of `frames` frames whenever the WAL restarts. This is safe
     /// against power loss, because SQLite fsyncs the new WAL header first.
-    pub fn set_wal_size_limit(&self, frames: u32) -> Result<(), Error> {
-        let bytes = wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES);
+    pub fn set_wal_size_limit(&mut self, frames: u32) -> Result<(), Error> {
+        let bytes = self.wal_length(frames);
+        self.wal_bytes_max = Some(bytes);
         self.engine()
             .run_internal_operation("limit the size of the WAL", |cached_connection| {
                 let connection = cached_connection.connection();
@@ -753,7 +770,7 @@ impl DatabaseWriter {
     /// Resets the settings that an entry has changed, except for foreign key enforcement, which each entry sets for
     /// itself. Changing a setting discards all prepared statements, and libSQL sessions enable foreign keys in every
     /// entry. No internal statement depends on that setting, unless a foreign key references a system table.
-    pub(super) fn restore_settings(&self) -> Result<(), Error> {
+    fn restore_settings(&self) -> Result<(), Error> {
         if self.references_system_table {
             return self.engine().apply_settings(self.settings);
         }
@@ -778,19 +795,16 @@ impl DatabaseWriter {
         }
     }
 
-    /// Reopens the connection if `PRAGMA case_sensitive_like` has replaced its LIKE function, which cannot be reverted
-    /// on an open connection, or if it may have cached data from a discarded commit. Must be called between transactions.
+    /// Replaces the connection if it could not roll back, if it may have cached data from a discarded commit, or if
+    /// `PRAGMA case_sensitive_like` has replaced its LIKE function, which cannot be reverted on an open connection.
+    /// Closing the old connection undoes its transaction.
     fn reopen_if_needed(&mut self) -> Result<(), Error> {
         if !self.needs_reopen && !self.context.has_replaced_like.load(Relaxed) {
             return Ok(());
         }
-        let explain_failure = |error| disk::take_exhaustion_error_or("reopen the write connection", error);
-        let mut connection = open::open_head_writer(&self.path, &self.options, &self.head).map_err(explain_failure)?;
-        install_callbacks(&mut connection, &self.options, &self.context).map_err(explain_failure)?;
-        hooks::install_preupdate_hook(&connection, &self.context.callbacks);
-        self.cached_connection = CachedConnection::new(connection, CACHED_STATEMENTS_MAX);
-        let initial_settings = EnabledSettings::default().with(Setting::ForeignKeys, self.options.foreign_keys);
-        self.context.set_settings(initial_settings);
+        let opened = open_write_connection(&self.path, &self.options, &self.head, &self.context, self.wal_bytes_max);
+        self.cached_connection =
+            opened.map_err(|error| disk::take_exhaustion_error_or("reopen the write connection", error))?;
         self.engine().apply_settings(self.settings)?;
         self.engine().scan_schema()?;
         self.context.has_replaced_like.store(false, Relaxed);
@@ -880,6 +894,25 @@ fn read_or_create_system_tables(path: &Path, connection: &Connection) -> Result<
             "table sqlite_quorlite has format {format}, which was written by a newer release; upgrade this node"
         ))),
     }
+}
+
+/// Opens a write connection on `head`. The connection can be replaced after any transaction, so everything that must
+/// outlast a transaction is configured here, except for the cluster's settings, which the caller applies.
+fn open_write_connection(
+    path: &Path,
+    options: &DatabaseOptions,
+    head: &Arc<Head>,
+    context: &Arc<WriterContext>,
+    wal_bytes_max: Option<u64>,
+) -> Result<CachedConnection, Error> {
+    let mut connection = open::open_head_writer(path, options, head)?;
+    if let Some(bytes) = wal_bytes_max {
+        open::set_pragma(&connection, "journal_size_limit", &bytes.to_string())?;
+    }
+    install_callbacks(&mut connection, options, context)?;
+    hooks::install_preupdate_hook(&connection, &context.callbacks);
+    context.set_settings(EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys));
+    Ok(CachedConnection::new(connection, CACHED_STATEMENTS_MAX))
 }
 
 /// Installs the extensions, SQL functions, hooks, authorizer and progress handler, all of which share `context`.

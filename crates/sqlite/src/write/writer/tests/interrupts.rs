@@ -72,3 +72,47 @@ fn rollback_after_an_interrupt_keeps_pending_commits() {
         assert_eq!(summary, "2 0 ok", "{module}");
     }
 }
+
+#[test]
+fn connection_that_replaces_an_interrupted_one_has_the_same_configuration() {
+    let mut db = Fixture::new();
+    db.execute("CREATE VIRTUAL TABLE place USING rtree(id, x0, x1); CREATE TABLE t(a)");
+    db.writer.set_wal_size_limit(100).unwrap();
+    db.writer.set_foreign_key_enforcement(true).unwrap();
+    db.writer.set_change_capture(true);
+    let read_configuration = |db: &mut Fixture| {
+        db.execute("INSERT INTO t VALUES(1)");
+        let mut groups = 0;
+        let taken = db.writer.take_changes(1, |_| {
+            groups += 1;
+            Ok(())
+        });
+        taken.unwrap();
+        let pragmas = "cache_size foreign_keys journal_size_limit recursive_triggers synchronous wal_autocheckpoint";
+        let values = db.writer.without_authorizer(|connection| {
+            let read = |pragma| connection.pragma_query_value(None, pragma, |row| row.get::<_, i64>(0));
+            pragmas.split(' ').map(read).collect::<Result<Vec<_>, _>>()
+        });
+        (groups, values.unwrap())
+    };
+    let before = read_configuration(&mut db);
+    assert_eq!(before.0, 1);
+
+    install_interrupting_function(&db);
+    db.writer.begin().unwrap();
+    let statements = [
+        "PRAGMA recursive_triggers=ON",
+        "INSERT INTO place VALUES(1, 0, 1)",
+        ENDLESS_QUERY,
+    ];
+    assert!(matches!(run(&mut db, &statements), Err(Error::Interrupted)));
+    db.writer.interrupt_handle().clear();
+    db.writer.rollback().unwrap();
+    assert_eq!(
+        db.request("SELECT soundex('a') AS a"),
+        "[a: A000]",
+        "the connection was replaced"
+    );
+    db.writer.take_changes(1, |_| Ok(())).unwrap();
+    assert_eq!(read_configuration(&mut db), before);
+}
