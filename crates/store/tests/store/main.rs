@@ -16,6 +16,7 @@ mod events;
 mod extensions;
 mod flags;
 mod idle;
+mod interrupts;
 mod leadership;
 mod load;
 mod membership;
