@@ -1,16 +1,31 @@
 //! The proposer task, which executes batches of the proposal queue on the apply thread, and proposes them to Raft.
 //!
-//! ```text
-//!  wait for the base ──► execute ──► propose ──► wait until the batch is in the log ──► next batch
-//!                                                    └──► a separate task waits for the replies
-//! ```
-//!
 //! A batch's *base* is the last entry in the log. It has either been applied, or is the end of the previous batch, whose
 //! commits are still pending. The first batch of a term can also follow the leader's blank entry before Raft has
 //! committed that entry, which shortens a failover by one round trip.
 //!
-//! While a batch is executing, the task also checks for timeouts and loss of leadership, because the apply thread
-//! cannot do so in the middle of a statement.
+//! The task is always in one of four steps: *idle* ([`run`]), *waiting* for a base ([`wait_for_base`]), *executing*
+//! ([`execute_batch`]) or *proposing* ([`propose`]). It continues with *idle* instead of *waiting* if the queue is empty.
+//! The apply thread cannot check timeouts or leadership in the middle of a statement, so this task does.
+//!
+//! | Step | Event | Effect | Next step |
+//! | --- | --- | --- | --- |
+//! | idle | A request is submitted. | | waiting |
+//! | waiting | This node cannot propose, e.g. after a leader change. | The waiting requests fail. | waiting |
+//! | waiting | The log has been applied, or ends with the previous batch or the blank entry. | | executing |
+//! | executing | The first request times out or is canceled. | Undo the transaction. The request fails. | waiting |
+//! | executing | A later request is slow or fails. | Undo the transaction. Its requests run again. | executing |
+//! | executing | The log has moved past the base. | Undo the transaction. Its requests run again. | waiting |
+//! | executing | The next request needs an empty pipeline. | The next base must have been applied. | waiting |
+//! | executing | A rollback runs out of resources. | Discard the pending commits. The waiting requests fail. | waiting |
+//! | executing | The disk fails. | The node stops (invariant D4). | |
+//! | executing | The batch commits in SQLite. | The commit is pending. | proposing |
+//! | proposing | The leader has no lease yet. | | proposing |
+//! | proposing | The log has moved past the base. | Discard the pending commits. The requests run again. | waiting |
+//! | proposing | Raft rejects the batch or times out. | Discard the pending commits. The requests fail. | waiting |
+//! | proposing | Raft appends the batch. | A separate task delivers the results ([`deliver_results`]). | waiting |
+//!
+//! Undoing a transaction never affects the batches that have already been proposed; see [`crate::apply`].
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};
