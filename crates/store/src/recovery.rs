@@ -20,7 +20,7 @@ use tracing::{error, info, warn};
 
 use crate::apply::recovery_hints::RecoveryHints;
 use crate::apply::thread::Executor;
-use crate::apply::{Applier, LastApplied};
+use crate::apply::{LastApplied, ReplicaDatabase};
 use crate::database::Databases;
 use crate::error::{Error, error_chain};
 use crate::health::{DatabaseOrigin, ReplicaHealth};
@@ -226,7 +226,7 @@ impl<'a> DatabaseRecovery<'a> {
         }
     }
 
-    /// Checks that the database includes all entries that were purged from the log, and returns `applier` if so. If
+    /// Checks that the database includes all entries that were purged from the log, and returns `database` if so. If
     /// another program (e.g. the `sqlite3` shell) has opened the database, also requests a verification, which compares
     /// the nodes' content hashes.
     ///
@@ -234,18 +234,18 @@ impl<'a> DatabaseRecovery<'a> {
     ///
     /// Returns [`sqlite::Error::CorruptDatabase`] if entries are missing between the last applied entry and the start
     /// of the log.
-    pub(crate) fn validate(&self, applier: Applier) -> Result<Applier, sqlite::Error> {
-        if let Some(message) = describe_log_gap(self.log.status().purged, applier.applied().position) {
+    pub(crate) fn validate(&self, database: ReplicaDatabase) -> Result<ReplicaDatabase, sqlite::Error> {
+        if let Some(message) = describe_log_gap(self.log.status().purged, database.applied().position) {
             return Err(sqlite::Error::CorruptDatabase {
                 what: "reconcile log and database".to_owned(),
                 message,
             });
         }
-        if applier.was_closed_by_another_program() {
+        if database.writer().was_closed_by_another_program() {
             self.health
                 .request_verification("another program has opened this node's database and may have modified it");
         }
-        Ok(applier)
+        Ok(database)
     }
 
     /// Replaces the unusable database with an empty one. `cause` is the error that made the database unusable.
@@ -299,9 +299,8 @@ impl<'a> DatabaseRecovery<'a> {
         cause: &sqlite::Error,
     ) -> Result<(), Error> {
         let pending = self.databases.begin_generation()?;
-        let mut placeholder = Applier::open(&pending.database(), self.databases.options())?;
+        let placeholder = ReplicaDatabase::open(&pending.database(), self.databases.options())?;
         placeholder.make_placeholder(purged, membership, membership_at)?;
-        drop(placeholder);
         DatabaseOrigin::record_placeholder(pending.dir())?;
         let (generation, kept_dir) = self.databases.switch_keeping_previous(pending)?;
         let reason = format!(

@@ -192,6 +192,25 @@ impl DatabaseWriter {
         Ok(writer)
     }
 
+    /// Closes the database and opens it again, e.g. to load other extensions. No commit may be pending.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::open`]. After an error, the writer cannot write anymore.
+    pub fn reopen(&mut self) -> Result<(), Error> {
+        // A power loss can destroy one WAL frame and leave the later frames intact. Reapplying the entries rewrites the
+        // lost frame, and SQLite's recovery would then treat the stale frames after it as committed.
+        self.truncate_wal()?;
+        self.head.close();
+        *self = Self::open(&self.path, &self.options)?;
+        Ok(())
+    }
+
+    /// Returns the options with which the database was opened.
+    pub fn options(&self) -> &DatabaseOptions {
+        &self.options
+    }
+
     /// Returns the path of the database file.
     pub fn path(&self) -> &Path {
         &self.path

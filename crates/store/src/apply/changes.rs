@@ -41,15 +41,14 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use prost::Message;
 use protocol::changes::ChangeGroup;
-use protocol::entry::ClusterSettings;
-use sqlite::{DatabaseWriter, EncodedGroup, PendingCommit, SqlError};
+use sqlite::EncodedGroup;
 use tokio::sync::watch;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
-use crate::apply::Applier;
 use crate::apply::changes::frames::FrameReader;
 
+pub(super) mod capture;
 mod frames;
 pub mod reader;
 pub(crate) mod transfer;
@@ -321,7 +320,7 @@ impl ChangeLog {
         last.filter(|last| last.groups > 0 && last.since_us < now_us.saturating_sub(span_us))
     }
 
-    /// Returns whether [`Applier::rotate_change_log_if_old`] would start a new segment.
+    /// Returns whether [`super::Applier::rotate_change_log_if_old`] would start a new segment.
     pub(crate) fn needs_rotation(&self, now_us: i64) -> bool {
         self.segment_to_rotate(now_us).is_some()
     }
@@ -642,7 +641,7 @@ impl ChangeWriter {
     /// # Errors
     ///
     /// See [`Self::check_sync_failure`].
-    pub(super) fn flush(&mut self) -> Result<(), sqlite::Error> {
+    fn flush(&mut self) -> Result<(), sqlite::Error> {
         if std::mem::take(&mut self.is_dirty)
             && let Some(file) = &self.file
         {
@@ -659,7 +658,7 @@ impl ChangeWriter {
     }
 
     /// Returns a fatal error if any fsync of the change log has failed.
-    pub(super) fn check_sync_failure(&self) -> Result<(), sqlite::Error> {
+    fn check_sync_failure(&self) -> Result<(), sqlite::Error> {
         self.sync_failure.get().map_or(Ok(()), |message| {
             Err(sqlite::Error::NodeFailure {
                 what: "sync the change log".to_owned(),
@@ -750,168 +749,4 @@ impl ChangeWriter {
 struct EntryStamp {
     index: u64,
     clock_us: i64,
-}
-
-/// Returns the index and the timestamp of the last committed entry.
-fn last_committed(writer: &DatabaseWriter) -> EntryStamp {
-    let committed = writer.committed();
-    EntryStamp {
-        index: committed.applied.map_or(0, |at| at.index),
-        clock_us: committed.clock_us,
-    }
-}
-
-/// Moves the row changes captured since the last call from the SQLite connection to the change log. Discards them if
-/// there is no change log, as in point-in-time recovery.
-///
-/// `next` is the index of the entry that is about to be marked as applied by [`Applier::set_applied`]. Most entries
-/// are marked before they run, so the captured changes normally belong to the previously marked entry. A load,
-/// however, runs before it is marked, and is always alone in its transaction. If the current transaction has not
-/// marked any entry yet, the changes are therefore attributed to `next`.
-fn collect_changes(writer: &DatabaseWriter, changes: Option<&mut ChangeWriter>, next: u64) {
-    let Some(changes) = changes else {
-        writer.take_changes(next, |_| Ok(())).ok();
-        return;
-    };
-    let before = last_committed(writer);
-    let applied = writer.state().applied.map_or(0, |at| at.index);
-    let entry = if applied == before.index { next } else { applied };
-    if let Err(error) = writer.take_changes(entry, |group| changes.append_group(before, entry, group)) {
-        changes.discard_changes(&error);
-    }
-}
-
-impl Applier {
-    /// Sets the destination for captured row changes.
-    pub(crate) fn set_change_writer(&mut self, changes: ChangeWriter) {
-        self.changes = Some(changes);
-    }
-
-    /// Turns change capture on or off to match the cluster settings, starting with the next entry.
-    pub(super) fn update_change_capture(&mut self) {
-        let writer = &mut self.database_mut().writer;
-        let settings = ClusterSettings::decode_stored(&writer.committed().settings);
-        writer.set_change_capture(settings.is_some_and(|settings| settings.captures_changes));
-        self.resume_change_log();
-        self.publish_state();
-    }
-
-    /// If capture is enabled, makes any gap at the end of the change log visible to readers immediately, instead of at
-    /// the next write.
-    fn resume_change_log(&mut self) {
-        let (Some(changes), Some(open)) = (&mut self.changes, &self.open) else {
-            return;
-        };
-        if open.writer.captures_changes() {
-            let last = last_committed(&open.writer);
-            if let Err(error) = changes.resume(last.index, last.clock_us) {
-                warn!(%error, "could not resume writing the change log");
-            }
-        }
-    }
-
-    /// Moves the row changes captured since the last call to the change log; see [`collect_changes`].
-    pub(super) fn collect_changes(&mut self, next: u64) {
-        if let Some(open) = &self.open {
-            collect_changes(&open.writer, self.changes.as_mut(), next);
-        }
-    }
-
-    /// Prepares the change log for a new transaction.
-    pub(super) fn begin_changes(&mut self) {
-        let has_pending_commits = self.has_pending_commits();
-        if let Some(changes) = &mut self.changes {
-            changes.has_pending_commits = has_pending_commits;
-        }
-    }
-
-    /// Returns whether the next transaction would start a new segment, which it cannot do while a commit is pending.
-    pub(super) fn needs_new_change_segment(&self) -> bool {
-        let writer = &self.database().writer;
-        let Some(changes) = &self.changes else {
-            return false;
-        };
-        writer.captures_changes() && changes.needs_new_segment(last_committed(writer).index)
-    }
-
-    /// Commits the SQLite transaction, whose last entry is `through`, without publishing it. Its row changes are written
-    /// to the change log before the commit takes effect.
-    pub(super) fn commit_with_changes(
-        &mut self,
-        through: u64,
-    ) -> Result<Result<(PendingCommit, Option<PendingChanges>), SqlError>, sqlite::Error> {
-        let mut changes = self.changes.take();
-        let committed = self.database_mut().writer.commit_pending(|writer| {
-            collect_changes(writer, changes.as_mut(), through);
-            if let Some(changes) = changes.as_mut()
-                && writer.captures_changes()
-            {
-                changes.finish_batch(last_committed(writer), through);
-            }
-        });
-        self.changes = changes;
-        let captures_changes = self.database().writer.captures_changes();
-        let changes = if captures_changes { self.changes.as_mut() } else { None };
-        Ok(committed?.map(|commit| (commit, changes.and_then(|changes| changes.commit(through)))))
-    }
-
-    /// Removes the changes of the current transaction and of all pending commits.
-    pub(super) fn discard_pending_changes(&mut self) {
-        if let Some(changes) = &mut self.changes {
-            changes.discard_pending();
-        }
-    }
-
-    /// Removes the changes of a transaction that was rolled back.
-    pub(super) fn rollback_changes(&mut self) {
-        if let Some(changes) = &mut self.changes {
-            changes.rollback();
-        }
-    }
-
-    /// Starts a new segment if the active segment is old. The active segment is never deleted, so without rotation its
-    /// changes would not expire on an idle node.
-    pub(crate) fn rotate_change_log_if_old(&mut self, now_us: i64) {
-        let is_pipeline_empty = !self.needs_rollback && !self.has_pending_commits();
-        let Some(changes) = &mut self.changes else { return };
-        let Some(last) = changes.log.segment_to_rotate(now_us) else {
-            return;
-        };
-        if !is_pipeline_empty {
-            changes.is_rotation_due = true;
-        } else if let Err(error) = changes.begin_segment(Some(last), last.through, now_us) {
-            warn!(%error, "could not rotate the change log; old row changes are retained for now");
-        }
-    }
-
-    /// Fsyncs the change log. Must be called before the database is fsynced.
-    pub(super) fn flush_changes(&mut self) -> Result<(), sqlite::Error> {
-        self.changes.as_mut().map_or(Ok(()), ChangeWriter::flush)
-    }
-
-    /// Appends a reset marker for entry `index` to the current transaction. Readers of the change log must rebuild
-    /// their copies of the data when they reach this marker.
-    pub(super) fn append_reset(&mut self, index: u64) {
-        if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
-            && open.writer.captures_changes()
-        {
-            changes.append_reset(last_committed(&open.writer), index);
-        }
-    }
-
-    /// Appends a reset marker for entry `index`, which has replaced the database, and makes the marker visible to
-    /// readers immediately.
-    pub(super) fn publish_reset(&mut self, index: u64) {
-        if let (Some(changes), Some(open)) = (&mut self.changes, &self.open)
-            && open.writer.captures_changes()
-        {
-            let before = EntryStamp {
-                index: self.applied_before_reopen.position.map_or(0, |at| at.index),
-                clock_us: open.writer.committed().clock_us,
-            };
-            changes.append_reset(before, index);
-            changes.finish_batch(before, index);
-            changes.commit(index).iter().for_each(PendingChanges::publish);
-        }
-    }
 }

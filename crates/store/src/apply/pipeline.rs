@@ -13,20 +13,19 @@
 //! Some work needs an empty pipeline, i.e. no pending commits: restarting the WAL, starting a change log segment, and
 //! every command that is not [`Batching::Shared`].
 
+use std::mem;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use memory::Share;
 use prost::Message;
+use protocol::Position;
 use protocol::entry::{Command, CommandAction, LoadFormat};
 use protocol::request::{RecordedFailure, WriteReply};
-use protocol::{Position, fault};
 use sqlite::{DatabaseWriter, Error, Finality, Interrupt, RetryState, SavepointPolicy, reply_bytes};
 use tokio::time::Instant;
 
 use crate::apply::load::{LoadOutcome, as_load};
-use crate::apply::publisher::ExecutedEntries;
-use crate::apply::{Applier, Entry, EntryBody, EntryOutcome, REPLIES_BYTES_MAX, reconfigures_connection};
+use crate::apply::{Applier, Entry, EntryBody, EntryOutcome, REPLIES_BYTES_MAX, State, reconfigures_connection};
 
 /// Maximum number of [`RecordedFailure`]s in an entry. Each one takes another attempt, and up to 300 bytes in the log.
 const RECORDED_FAILURES_MAX: usize = 1024;
@@ -84,22 +83,27 @@ impl Batching {
 impl Applier {
     /// Returns a handle that interrupts [`Self::execute_ahead`] from any thread.
     pub(crate) fn interrupt_handle(&self) -> Interrupt {
-        self.database().writer.interrupt_handle()
+        self.database.writer.interrupt_handle()
     }
 
     /// Counts the statements that [`Self::execute_ahead`] has executed since the last call in the statement statistics.
     pub(crate) fn publish_statistics(&self) {
-        self.database().writer.publish_statistics();
+        self.database.writer.publish_statistics();
     }
 
     /// Leaves those statements out of the statement statistics, because they will be executed again.
     pub(crate) fn discard_statistics(&self) {
-        self.database().writer.discard_statistics();
+        self.database.writer.discard_statistics();
+    }
+
+    /// Requests a verification if SQLite has reported corruption to [`Self::execute_ahead`].
+    pub(crate) fn publish_corruption_flag(&self) {
+        self.reporter.report_corruption(&self.database);
     }
 
     /// Returns the position of the last entry that was executed, whether or not it has been committed or published.
-    pub(crate) fn last_executed(&self) -> Option<Position> {
-        self.database().writer.state().applied
+    pub(super) fn last_executed(&self) -> Option<Position> {
+        self.database.writer.state().applied
     }
 
     pub(crate) fn has_pending_commits(&self) -> bool {
@@ -113,7 +117,7 @@ impl Applier {
     ///
     /// See [`Self::apply`].
     pub(crate) fn prepare_batch(&mut self, base: Position) -> Result<bool, Error> {
-        self.finish_rollback()?;
+        self.undo_transaction()?;
         if self.last_executed() != Some(base) {
             self.discard_pending_commits()?;
         }
@@ -127,32 +131,21 @@ impl Applier {
                 body: EntryBody::Blank,
             };
             let committed = self.execute_ahead(blank, i64::MAX).and_then(|_| self.commit_ahead());
-            self.rollback_ahead()?;
+            self.undo_transaction()?;
             committed?;
         }
-        self.database_mut().checkpoints.is_executing_ahead = true;
+        self.checkpoints.is_executing_ahead = true;
         self.advance_checkpoint()?;
         Ok(self.last_executed() == Some(base) && !self.needs_empty_pipeline())
     }
 
     /// Returns whether the pending commits must be published before the next transaction begins.
     pub(crate) fn needs_empty_pipeline(&self) -> bool {
-        let open = self.database();
         self.has_pending_commits()
-            && (open.writer.pending_frames() >= Some(PENDING_FRAMES_MAX)
-                || open.checkpoints.needs_empty_pipeline()
-                || self.needs_new_change_segment()
+            && (self.database.writer.pending_frames() >= Some(PENDING_FRAMES_MAX)
+                || self.checkpoints.needs_empty_pipeline()
+                || self.changes.needs_new_segment(&self.database.writer)
                 || self.publisher.pending_bytes() >= PENDING_BYTES_MAX.min(Share::Writes.limit() / 4))
-    }
-
-    /// Returns the size of the database, including uncommitted and unpublished changes, in bytes.
-    pub(crate) fn file_bytes(&self) -> Result<u64, Error> {
-        self.database().writer.file_bytes()
-    }
-
-    /// Returns the size of the database without its free pages, in bytes.
-    pub(crate) fn used_bytes(&self) -> Result<u64, Error> {
-        self.database().writer.used_bytes()
     }
 
     /// Executes `entry`, which is not in the log yet, with at most `memory_bytes_max` bytes of memory. Begins a
@@ -160,17 +153,16 @@ impl Applier {
     ///
     /// # Errors
     ///
-    /// See [`Self::apply`]. After an error or an interrupt, the caller must call [`Self::rollback_ahead`].
+    /// See [`Self::apply`]. After an error or an interrupt, the caller must call [`Self::undo_transaction`].
     pub(crate) fn execute_ahead(&mut self, mut entry: Entry, memory_bytes_max: i64) -> Result<BatchStep, Error> {
         if entry.runs_client_sql() {
-            self.options.extensions.check_none_missing()?;
+            self.database.writer.options().extensions.check_none_missing()?;
         }
-        if self.executed_ahead.is_none() {
-            self.executed_ahead = Some(ExecutedEntries::default());
-            self.begin_transaction()?;
+        if !matches!(self.state, State::ExecutingAhead(_)) {
+            self.begin_transaction(Finality::Tentative)?;
         }
-        let own_limit = self.options.limits.entry_memory_max;
-        let writer = &mut self.database_mut().writer;
+        let own_limit = self.database.writer.options().limits.entry_memory_max;
+        let writer = &mut self.database.writer;
         // The memory budget for apply (`Share::Apply`) limits only writes that can still be discarded. A committed
         // entry must be applied, so it may exceed that budget.
         let committed_limit = memory_bytes_max.min(own_limit);
@@ -184,16 +176,18 @@ impl Applier {
         writer.set_finality(Finality::Tentative);
         let started_at = Instant::now();
         let reply = self.execute_with_retries(&mut entry);
-        self.record_apply_time(started_at);
-        let writer = &mut self.database_mut().writer;
+        self.reporter.report_apply_time(started_at);
+        let writer = &mut self.database.writer;
         writer.set_finality(Finality::Committed);
         writer.set_memory_limit(own_limit);
         let Some(reply) = reply? else {
             return Ok(BatchStep::NeedsEmptyBatch);
         };
-        self.record_effect_hash();
-        let is_last = self.database().writer.needs_own_transaction();
-        let executed = self.executed_ahead.get_or_insert_default();
+        self.hashes.record(self.database.writer.state());
+        let is_last = self.database.writer.needs_own_transaction();
+        let State::ExecutingAhead(executed) = &mut self.state else {
+            unreachable!("an entry that has succeeded leaves its transaction open")
+        };
         executed.reply_bytes += reply_bytes(&reply);
         if let EntryBody::Command(command) = &entry.body {
             executed.command_bytes += command.encoded_len() + command.overhead_bytes();
@@ -211,7 +205,9 @@ impl Applier {
     /// entry's command, which may also have gained [`RecordedFailure`]s. The caller must propose it instead of the
     /// original, so that the commit matches the log.
     pub(crate) fn mark_last_entry_if_failed(&mut self) -> Option<Arc<Command>> {
-        let executed = self.executed_ahead.as_mut()?;
+        let State::ExecutingAhead(executed) = &mut self.state else {
+            return None;
+        };
         let entry = executed.entries.last_mut()?;
         let reply = executed.replies.last()?;
         let EntryBody::Command(command) = &mut entry.body else {
@@ -231,7 +227,8 @@ impl Applier {
             let (LoadOutcome::InTransaction(reply) | LoadOutcome::Replaced(reply)) = self.run_load(entry, load)?;
             return Ok(Some(reply));
         }
-        let has_earlier_entries = self.executed_ahead.as_ref().is_some_and(|it| !it.entries.is_empty());
+        let has_earlier_entries =
+            matches!(&self.state, State::ExecutingAhead(executed) if !executed.entries.is_empty());
         let mut attempt = (SavepointPolicy::AsNeeded, RetryState::default());
         loop {
             attempt = match self.apply_entry(entry, attempt.0, attempt.1)? {
@@ -242,8 +239,7 @@ impl Applier {
             if let Some(failure) = attempt.1.take_unrepeatable_failure() {
                 record_failure(entry, failure)?;
             }
-            self.rollback()?;
-            self.begin_transaction()?;
+            self.restart_transaction()?;
         }
     }
 
@@ -256,77 +252,16 @@ impl Applier {
     ///
     /// See [`Self::execute_ahead`].
     pub(crate) fn commit_ahead(&mut self) -> Result<bool, Error> {
-        if self.executed_ahead.is_none() {
+        let State::ExecutingAhead(executed) = &mut self.state else {
             return Ok(true);
-        }
-        self.database().writer.check_writable()?;
-        let Ok(publication) = self.commit_pending()? else {
-            return self.rollback_ahead().map(|()| false);
         };
-        let executed = self.executed_ahead.take().unwrap_or_default();
+        let executed = mem::take(executed);
+        self.database.writer.check_writable()?;
+        let Ok(publication) = self.commit_pending()? else {
+            return self.undo_transaction().map(|()| false);
+        };
         self.publisher.push(publication, executed);
         Ok(true)
-    }
-
-    /// Rolls back the open transaction, if there is one, and completes any earlier rollback that failed. Pending commits
-    /// are kept.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::apply`].
-    pub(crate) fn rollback_ahead(&mut self) -> Result<(), Error> {
-        if self.executed_ahead.take().is_none() {
-            return self.finish_rollback();
-        }
-        // A runaway write may have filled the disk with uncommitted WAL frames. For a large transaction, use
-        // `finish_rollback`, which also truncates the WAL.
-        self.needs_rollback = true;
-        if self.needs_discard || self.database().writer.is_large_transaction() {
-            return self.finish_rollback();
-        }
-        self.rollback()?;
-        self.needs_rollback = false;
-        Ok(())
-    }
-
-    /// Like [`Self::rollback_ahead`], but also discards all pending commits. If Raft commits their entries after all,
-    /// the entries are executed again.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::apply`].
-    pub(crate) fn discard_pending_commits(&mut self) -> Result<(), Error> {
-        let pending = self.publisher.take_pending();
-        fault!(KeepPendingCommits, self.publish_without_entries(&pending)?);
-        if !pending.is_empty() {
-            self.needs_rollback = true;
-            self.needs_discard = true;
-            if let Some(node_state) = &self.node_state {
-                node_state.metrics.mispredicted_batches.fetch_add(1, Ordering::Relaxed);
-            }
-        }
-        self.rollback_ahead()
-    }
-
-    /// Returns whether a pending commit contains the final entry of a load. The load's staging file is still needed if
-    /// the commit is discarded.
-    pub(super) fn has_uncommitted_load(&self) -> bool {
-        self.publisher.has_pending_entry(|entry| as_load(entry).is_some())
-    }
-
-    /// Fault injection for the simulator: keeps the data of entries that Raft did not commit.
-    #[cfg(all(debug_assertions, feature = "mutations"))]
-    fn publish_without_entries(&mut self, pending: &[super::publisher::Publication]) -> Result<(), Error> {
-        if pending.is_empty() {
-            return Ok(());
-        }
-        let writer = &mut self.database_mut().writer;
-        let before = writer.published();
-        writer.rollback()?;
-        pending.iter().try_for_each(|it| it.commit.publish())?;
-        writer.begin()?;
-        *writer.state_mut() = before;
-        writer.commit().map(drop)
     }
 }
 

@@ -23,13 +23,13 @@ use protocol::request::WriteReply;
 use sqlite::{Error, PendingCommit};
 
 use crate::apply::changes::PendingChanges;
-use crate::apply::state_hash::{StateHash, StateHashes};
+use crate::apply::state_hash::PendingHashes;
 use crate::apply::{Entry, EntryBody, as_write};
 use crate::state::{KnownKeys, NodeState};
 
 /// The pending commits of a node, shared by the apply thread and the state machine.
-#[derive(Default)]
 pub(crate) struct Publisher {
+    node_state: Option<Arc<NodeState>>,
     /// Locked while a commit is being published, which writes to the disk.
     state: Mutex<State>,
     /// See [`Self::last_pending_index`]. 0 means `None`.
@@ -38,7 +38,6 @@ pub(crate) struct Publisher {
 
 #[derive(Default)]
 struct State {
-    node_state: Option<Arc<NodeState>>,
     /// Oldest first.
     pending: VecDeque<(Publication, ExecutedEntries)>,
     /// The error that prevented a commit from being published. The apply thread reports it.
@@ -52,8 +51,7 @@ pub(super) struct Publication {
     pub has_changed_schema: bool,
     /// The timestamp of the previous commit, in microseconds since the Unix epoch.
     pub previous_clock_us: i64,
-    /// The effect hashes that the transaction recorded, and their destination.
-    pub hashes: (Vec<StateHash>, Arc<StateHashes>),
+    pub hashes: PendingHashes,
     pub changes: Option<PendingChanges>,
 }
 
@@ -77,14 +75,18 @@ pub(crate) enum Remainder {
 }
 
 impl Publisher {
-    pub(super) fn set_node_state(&self, node_state: Arc<NodeState>) {
-        self.state.lock().node_state = Some(node_state);
+    pub(super) fn new(node_state: Option<Arc<NodeState>>) -> Self {
+        Self {
+            node_state,
+            state: Mutex::default(),
+            last_pending_index: AtomicU64::new(0),
+        }
     }
 
     /// Publishes a commit of entries that Raft has already committed. No commit may be pending.
     pub(super) fn publish(&self, publication: &Publication) -> Result<(), Error> {
         publication.commit.publish()?;
-        publication.announce(self.state.lock().node_state.as_deref());
+        publication.announce(self.node_state.as_deref());
         Ok(())
     }
 
@@ -123,10 +125,10 @@ impl Publisher {
                 state.failure = Some(error);
                 return (replies, Remainder::Unexecuted);
             }
-            publication.announce(state.node_state.as_deref());
+            publication.announce(self.node_state.as_deref());
             #[cfg(all(debug_assertions, feature = "mutations"))]
             super::thread::notify_batch_listener(&executed.entries);
-            if let Some(node_state) = &state.node_state {
+            if let Some(node_state) = &self.node_state {
                 let writes = executed.entries.iter().filter_map(as_write);
                 writes.for_each(|write| node_state.record_maintenance(write));
             }
@@ -190,8 +192,7 @@ impl Publication {
                 node_state.schema_changed_index.store(index, Ordering::Relaxed);
             }
         }
-        let (hashes, destination) = &self.hashes;
-        hashes.iter().for_each(|hash| destination.record(*hash));
+        self.hashes.publish();
         if let Some(changes) = &self.changes {
             changes.publish();
         }

@@ -8,7 +8,8 @@
 //!   up to its last entry, so the log alone may understate what this node has acknowledged.
 //!
 //! Invariant: the file is fsynced before a snapshot is acknowledged, and before the log is purged through any entry
-//! that the file refers to. The latter holds because every purge calls [`Applier::make_durable`] first.
+//! that the file refers to. The latter holds because every purge calls [`super::Applier::make_durable`]
+//! first.
 
 use std::path::{Path, PathBuf};
 
@@ -16,9 +17,8 @@ use bytes::Bytes;
 use common::state_file::{self, StateFileFormat};
 use prost::Message;
 use protocol::Position;
-use sqlite::Error;
+use sqlite::{Error, ReplicaState};
 
-use crate::apply::Applier;
 use crate::error;
 
 const HINTS_FILE_NAME: &str = "recall";
@@ -75,80 +75,18 @@ impl RecoveryHints {
         self.record.received
     }
 
-    fn write(&mut self, record: HintsRecord) -> Result<(), Error> {
+    /// Durably stores the membership of `state` and the position of the last `received` snapshot, if they have changed.
+    pub(super) fn update(&mut self, state: &ReplicaState, received: Option<Position>) -> Result<(), Error> {
+        let record = HintsRecord {
+            membership: state.membership.clone(),
+            membership_at: state.membership_at,
+            received,
+        };
         if record == self.record {
             return Ok(());
         }
         HINTS_FORMAT.write(&self.path, &record)?;
         self.record = record;
         Ok(())
-    }
-}
-
-impl Applier {
-    /// Sets the hints file, which is updated whenever the database is made durable.
-    pub(crate) fn set_recovery_hints(&mut self, recovery_hints: RecoveryHints) {
-        self.recovery_hints = Some(recovery_hints);
-    }
-
-    /// Makes the applied entries durable, and returns the position of the last durable entry.
-    ///
-    /// # Errors
-    ///
-    /// A failed fsync is fatal and is never retried (invariant D5).
-    pub fn make_durable(&mut self) -> Result<Option<Position>, Error> {
-        // Once the database is durable, its entries are never reapplied. The load staging files and change log segments
-        // that those entries wrote must therefore be fsynced first.
-        self.flush_loads()?;
-        self.flush_changes()?;
-        let durable = self.database_mut().writer.make_durable()?;
-        let received = self
-            .recovery_hints
-            .as_ref()
-            .and_then(RecoveryHints::received_snapshot_position);
-        self.write_recovery_hints(received)?;
-        if let Some(at) = durable {
-            self.remove_obsolete_loads(at.index)?;
-        }
-        Ok(durable)
-    }
-
-    /// Records that the current database is a snapshot from another node, covering all entries up to `at`. Must be
-    /// called before the snapshot is acknowledged.
-    ///
-    /// # Errors
-    ///
-    /// If the file cannot be written. The node must then stop.
-    pub(crate) fn record_received_snapshot(&mut self, at: Position) -> Result<(), Error> {
-        self.write_recovery_hints(Some(at))
-    }
-
-    fn write_recovery_hints(&mut self, received: Option<Position>) -> Result<(), Error> {
-        let state = self.database().writer.published();
-        let record = HintsRecord {
-            membership: state.membership.clone(),
-            membership_at: state.membership_at,
-            received,
-        };
-        self.recovery_hints
-            .as_mut()
-            .map_or(Ok(()), |recovery_hints| recovery_hints.write(record))
-    }
-
-    /// Turns this empty database into a placeholder for a lost database that had applied all entries up to `at`. The
-    /// placeholder has the position and the membership, but none of the content.
-    pub(crate) fn make_placeholder(
-        &mut self,
-        at: Position,
-        membership: Bytes,
-        membership_at: Position,
-    ) -> Result<(), Error> {
-        self.begin_transaction()?;
-        let state = self.database_mut().writer.state_mut();
-        state.applied = Some(at);
-        state.membership = membership;
-        state.membership_at = Some(membership_at);
-        self.commit()?;
-        self.make_durable().map(drop)
     }
 }

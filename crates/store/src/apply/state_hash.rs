@@ -11,11 +11,11 @@
 //! visible to other nodes only after that entry has been published.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::mem;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-
-use crate::apply::Applier;
+use sqlite::ReplicaState;
 
 #[cfg(test)]
 mod tests;
@@ -140,32 +140,66 @@ impl State {
 }
 
 /// Default number of entries between two effect hashes.
-pub(super) const DEFAULT_HASH_INTERVAL: u64 = 256;
+const DEFAULT_HASH_INTERVAL: u64 = 256;
 
-impl Applier {
-    /// Configures the applier to record the effect hash in `state_hashes` at every log index that is a multiple of
-    /// `entries`.
-    pub(crate) fn configure_hashing(&mut self, entries: u64, state_hashes: Arc<StateHashes>) {
-        self.hash_interval = entries.max(1);
-        self.state_hashes = state_hashes;
+/// The part of the applier that records the effect hash at regular log indexes.
+pub(crate) struct EffectHashes {
+    interval: u64,
+    destination: Arc<StateHashes>,
+    /// The hashes of the open transaction.
+    uncommitted: Vec<StateHash>,
+}
+
+/// The effect hashes of one commit, which other nodes cannot see yet.
+pub(super) struct PendingHashes {
+    hashes: Vec<StateHash>,
+    destination: Arc<StateHashes>,
+}
+
+impl Default for EffectHashes {
+    fn default() -> Self {
+        Self::new(DEFAULT_HASH_INTERVAL, Arc::default())
     }
+}
 
-    /// Records the effect hash if the last applied index is a multiple of the hash interval. The hash is published
-    /// after the commit.
-    pub(super) fn record_effect_hash(&mut self) {
-        let state = self.database().writer.state();
-        let index = state.applied.map_or(0, |at| at.index);
-        let hash = state.effect;
-        if index > 0 && index.is_multiple_of(self.hash_interval) {
-            let kind = HashKind::Effect;
-            self.pending_hashes.push(StateHash { kind, index, hash });
+impl EffectHashes {
+    /// Records a hash in `destination` at every log index that is a multiple of `interval`.
+    pub(crate) fn new(interval: u64, destination: Arc<StateHashes>) -> Self {
+        Self {
+            interval: interval.max(1),
+            destination,
+            uncommitted: Vec::new(),
         }
     }
 
-    /// Publishes the hashes of an entry that has replaced the database.
-    pub(super) fn publish_hashes(&mut self) {
-        self.pending_hashes
-            .drain(..)
-            .for_each(|state_hash| self.state_hashes.record(state_hash));
+    /// Records the effect hash of `state` if its applied index is a multiple of the interval.
+    pub(super) fn record(&mut self, state: &ReplicaState) {
+        let index = state.applied.map_or(0, |at| at.index);
+        if index > 0 && index.is_multiple_of(self.interval) {
+            self.uncommitted.push(StateHash {
+                kind: HashKind::Effect,
+                index,
+                hash: state.effect,
+            });
+        }
+    }
+
+    /// Returns the hashes of the transaction that has just committed.
+    pub(super) fn commit(&mut self) -> PendingHashes {
+        PendingHashes {
+            hashes: mem::take(&mut self.uncommitted),
+            destination: Arc::clone(&self.destination),
+        }
+    }
+
+    pub(super) fn rollback(&mut self) {
+        self.uncommitted.clear();
+    }
+}
+
+impl PendingHashes {
+    /// Makes the hashes visible to other nodes.
+    pub(super) fn publish(&self) {
+        self.hashes.iter().for_each(|hash| self.destination.record(*hash));
     }
 }

@@ -9,7 +9,8 @@ use protocol::entry::{Command, CommandAction};
 use protocol::request::{IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, WriteReply, WriteRequest};
 use sqlite::{ContentSnapshot, DatabaseOptions, GenerationStore, QueryCancelToken, SnapshotLimits};
 
-use super::{Applier, Entry, EntryBody, Position};
+use super::checkpoint::CheckpointOptions;
+use super::{Applier, ApplierParts, Entry, EntryBody, Position, ReplicaDatabase};
 
 mod changes;
 mod checkpoints;
@@ -47,9 +48,9 @@ impl Fixture {
 
     fn in_dir(dir: &Path, options: DatabaseOptions) -> Self {
         let generations = GenerationStore::open(dir).unwrap();
-        let applier = Applier::open(&generations.current().database(), &options).unwrap();
+        let database = ReplicaDatabase::open(&generations.current().database(), &options).unwrap();
         Self {
-            applier: Some(applier),
+            applier: Some(Applier::new(database, ApplierParts::default())),
             generations,
             options,
             _dir: None,
@@ -61,8 +62,26 @@ impl Fixture {
     }
 
     fn reopen(&mut self) {
+        self.reopen_with(|_| ApplierParts::default());
+    }
+
+    /// Restarts the applier with the parts that `make_parts` returns.
+    fn reopen_with(&mut self, make_parts: impl FnOnce(&ReplicaDatabase) -> ApplierParts) {
         self.applier = None;
-        self.applier = Some(Applier::open(&self.generations.current().database(), &self.options).unwrap());
+        let database = ReplicaDatabase::open(&self.generations.current().database(), &self.options).unwrap();
+        let parts = make_parts(&database);
+        self.applier = Some(Applier::new(database, parts));
+    }
+
+    fn reopen_with_checkpoints(&mut self, checkpoints: CheckpointOptions) {
+        self.reopen_with(|_| ApplierParts {
+            checkpoints,
+            ..ApplierParts::default()
+        });
+    }
+
+    fn wal_bytes(&mut self) -> u64 {
+        self.applier().database.writer.wal_bytes()
     }
 
     fn next_index(&self) -> u64 {

@@ -171,7 +171,7 @@ impl Executor {
 fn run_job<R>(shared: &mut SharedApplier, job: impl FnOnce(&mut Applier) -> R) -> Option<R> {
     let mut applier = shared.take()?;
     let result = job(&mut applier);
-    if applier.is_open() {
+    if !applier.is_stopped() {
         *shared = Some(applier);
     }
     Some(result)

@@ -20,11 +20,11 @@ use protocol::request::{ABORTED_CODE, IdempotencyKey, WriteReply};
 use sqlite::{Error, ReplayOutcome, RetryState, SavepointPolicy};
 
 use crate::apply::idempotency::KeyLookup;
-use crate::apply::{Applier, Entry, EntryOutcome, with_entry_index};
+use crate::apply::{Entry, EntryOutcome, ReplicaDatabase, with_entry_index};
 
 const ABORTED_MESSAGE: &str = "the transaction was aborted before its COMMIT and had no effect";
 
-impl Applier {
+impl ReplicaDatabase {
     /// Replays an interactive transaction within the current SQLite transaction.
     pub(super) fn apply_transaction(
         &mut self,
@@ -35,16 +35,15 @@ impl Applier {
         if let KeyLookup::Resolved(reply) = self.lookup_key(entry, transaction.key.as_ref())? {
             return Ok(EntryOutcome::Applied(reply));
         }
-        let writer = &mut self.database_mut().writer;
-        let is_unchanged = writer.state().content_id() == transaction.base;
-        let outcome = writer.run_transaction(transaction, is_unchanged, retry_state)?;
+        let is_unchanged = self.writer.state().content_id() == transaction.base;
+        let outcome = self.writer.run_transaction(transaction, is_unchanged, retry_state)?;
         let executed = match outcome {
             ReplayOutcome::Committed(executed) | ReplayOutcome::Conflict(executed) => executed,
             ReplayOutcome::RolledBack(retry_state) => {
                 return Ok(EntryOutcome::Retry(SavepointPolicy::Always, retry_state));
             }
         };
-        self.database_mut().writer.state_mut().effect = executed.effect;
+        self.writer.state_mut().effect = executed.effect;
         self.store_outcome(entry, transaction.key.as_ref(), executed.reply)
             .map(EntryOutcome::Applied)
     }

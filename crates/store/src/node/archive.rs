@@ -32,8 +32,9 @@ use raft_log::Log;
 use sqlite::clock::SKEW_MAX_US;
 use sqlite::{HashedRange, JournalMode, LocalExtension, QueryCancelToken};
 
+use crate::apply::load::staging::Loads;
 use crate::apply::state_hash::HashKind;
-use crate::apply::{Applier, Entry, EntryBody};
+use crate::apply::{Applier, ApplierParts, Entry, EntryBody, ReplicaDatabase};
 use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::{Environment, Runner};
@@ -121,7 +122,8 @@ impl Node {
                     return Ok(None);
                 };
                 let databases = Databases::open(&Config::new(scratch, String::new(), String::new()), runner)?;
-                let mut applier = Applier::open(&databases.path(), databases.options())?;
+                let database = ReplicaDatabase::open(&databases.path(), databases.options())?;
+                let mut applier = Applier::new(database, ApplierParts::default());
                 applier.apply_prefix(&[first_entry.decode_entry()?], &mut Vec::new())?;
                 let initial =
                     backup::open_snapshot(&databases, &backup::BackupKind::Archive, &QueryCancelToken::new())?;
@@ -546,15 +548,18 @@ impl ArchiveReplay {
         let written = File::create(&path).and_then(|mut file| io::copy(base_backup, &mut file));
         written.map_err(Error::io(format!("could not write {}", path.display())))?;
         databases.switch(building)?;
-        let applied = Applier::open(&databases.path(), databases.options())?.applied();
+        let applied = ReplicaDatabase::open(&databases.path(), databases.options())?.applied();
         drop(databases);
         // The cluster settings affect statement results, so reopen the database with them.
         if let Some(settings) = applied.settings {
             config.foreign_keys = settings.foreign_keys;
         }
         let databases = Arc::new(Databases::open(&config, runner)?);
-        let mut applier = Applier::open(&databases.path(), databases.options())?;
-        applier.enable_loads(databases.clone());
+        let parts = ApplierParts {
+            loads: Loads::new(databases.clone()),
+            ..ApplierParts::default()
+        };
+        let applier = Applier::new(ReplicaDatabase::open(&databases.path(), databases.options())?, parts);
         let base = Revision::from_applied(&applier.applied(), 0);
         if applier.applied().position.is_none_or(|at| at.index > INDEX_MAX) {
             return Err(Error::Archive("base backup has no valid log position".to_owned()));

@@ -24,7 +24,8 @@ use tokio::time::Instant;
 use tracing::info;
 
 use crate::apply::load::Generations;
-use crate::apply::{Applier, EntryBody, GenerationSwitch};
+use crate::apply::load::staging::Loads;
+use crate::apply::{EntryBody, GenerationSwitch, ReplicaDatabase};
 use crate::database::Databases;
 use crate::error::Error;
 use crate::member::Leadership;
@@ -158,7 +159,11 @@ impl Node {
     /// Returns whether all chunks of a load are staged on this node.
     async fn is_fully_staged(&self, request: &LoadRequest) -> Result<bool, Error> {
         let load = request.load_id;
-        let staged = self.inner.executor.run(move |applier| applier.staged_bytes(load)).await;
+        let staged = self
+            .inner
+            .executor
+            .run(move |applier| applier.database().staged_bytes(load))
+            .await;
         Ok(staged.map_err(|error| Error::Stopped(error.to_string()))?? == Some(request.bytes))
     }
 
@@ -189,7 +194,7 @@ impl Node {
             let abandoned = self
                 .inner
                 .executor
-                .run(move |applier| applier.loads_idle_since(index))
+                .run(move |applier| applier.database().loads_idle_since(index))
                 .await;
             for load in abandoned.map_err(|error| Error::Stopped(error.to_string()))?? {
                 let discard = LoadRequest {
@@ -380,28 +385,26 @@ impl Drop for LoadCheckGuard<'_> {
     }
 }
 
-/// Enables loads in `applier`. Chunks of unfinished loads that are still in the log are written to their staging files
-/// again (restaged).
+/// Writes the chunks of unfinished loads that are still in the log to their staging files again (restages them).
 ///
 /// Returns a reason if this node must resync, i.e. download a fresh copy of the database. Staged chunks are fsynced
 /// when the log is purged, and later chunks can normally be restaged from the log. After a power failure, however, the
 /// log may end before SQLite's applied index. Chunks that the database records as staged may then be missing from both
 /// the log and the staged file.
 pub(crate) fn resume_loads(
-    applier: &mut Applier,
-    databases: &Arc<Databases>,
+    loads: &mut Loads,
+    database: &ReplicaDatabase,
     log: &Log,
 ) -> Result<Option<&'static str>, Error> {
-    applier.enable_loads(databases.clone());
-    if !applier.has_loads()? {
+    if !loads.needs_recovery(database)? {
         return Ok(None);
     }
-    let position = applier.applied().position;
+    let position = database.applied().position;
     let applied = position.map_or(0, |at| at.index);
     let state = log.status();
     let flushed = state.purged.map_or(0, |at| at.index);
     let is_in_log = position.is_none_or(|at| log.position_at(at.index).is_some_and(|stored| stored.term == at.term));
-    let may_have_lost_chunks = !is_in_log && applier.has_chunks_after(flushed)?;
+    let may_have_lost_chunks = !is_in_log && database.has_chunks_after(flushed)?;
     let mut next = state.purged.map_or(0, |at| at.index) + 1;
     let last = state.last.map_or(0, |at| at.index);
     let mut pending_loads = Vec::new();
@@ -421,13 +424,13 @@ pub(crate) fn resume_loads(
             // Restage applied chunks, which may not have been fsynced. Keep the files of loads whose final entry is
             // still to be applied.
             match &command.action {
-                Some(CommandAction::Chunk(chunk)) if at.index <= applied => applier.restage_chunk(chunk)?,
+                Some(CommandAction::Chunk(chunk)) if at.index <= applied => loads.restage_chunk(database, chunk)?,
                 Some(CommandAction::Load(load)) if at.index > applied => pending_loads.push(load.load_id),
                 _ => {}
             }
         }
     }
-    applier.schedule_load_cleanup(&pending_loads)?;
+    loads.schedule_cleanup(database, &pending_loads)?;
     Ok(may_have_lost_chunks.then_some(LOST_CHUNKS_REASON))
 }
 

@@ -20,10 +20,13 @@ use raft_log::{FlushStep, Flusher, Log};
 use tokio::sync::{Notify, OnceCell, watch};
 use tracing::info;
 
-use crate::apply::changes::{self, ChangeLimits, ChangeLog};
+use crate::apply::changes::{self, ChangeLimits, ChangeLog, ChangeWriter};
+use crate::apply::checkpoint::{CheckpointOptions, DEFAULT_THRESHOLD_FRAMES};
+use crate::apply::load::staging::Loads;
 use crate::apply::recovery_hints::RecoveryHints;
+use crate::apply::state_hash::EffectHashes;
 use crate::apply::thread::Executor;
-use crate::apply::{Applier, LastApplied};
+use crate::apply::{Applier, ApplierParts, LastApplied, ReplicaDatabase};
 use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
 use crate::environment::{Clock, Environment, Random, Runner};
@@ -68,18 +71,28 @@ impl Node {
         let state = Arc::new(NodeState::new(clock, crash_guard));
         let (log, flush_thread) = open_log(&config, &environment, identity.salt, &state)?;
         let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &health);
-        let mut applier = open_applier(&config, &database_recovery, environment.runner)?;
-        resume_loads(&mut applier, &database_recovery, &databases)?;
+        let recovery_hints = RecoveryHints::open(&config.dir)?;
+        let database = open_database(&database_recovery, &recovery_hints)?;
+        let loads = resume_loads(&database, &database_recovery, &databases)?;
         let flags = FlagSettings::new(&config);
-        fault!(ApplyTwice, rewind_last_applied_entry(&log, &mut applier)?);
-        let applied = applier.applied();
+        fault!(ApplyTwice, let database = rewind_last_applied_entry(&log, database)?);
+        let applied = database.applied();
         if let Some(settings) = &applied.settings {
             flags.warn_if_ignored(settings);
         }
         let identity = claim_identity_unless_recovering(identity, &log, &applied, &config, &environment).await?;
 
-        let changes = open_change_log(&mut applier, &config, &state);
-        let executor = start_executor(applier, &config, &environment, &state)?;
+        let (changes, change_writer) = open_change_log(&applied, &config, &state);
+        let parts = ApplierParts {
+            checkpoints: checkpoint_options(&config, &databases, environment.runner),
+            changes: Some(change_writer),
+            loads,
+            hashes: EffectHashes::new(config.effect_hash_entries, health.state_hashes.clone()),
+            node_state: Some(state.clone()),
+            recovery_hints: Some(recovery_hints),
+            crash_guard: environment.crash_guard.clone(),
+        };
+        let executor = start_executor(Applier::new(database, parts), &config, &environment, &state)?;
         recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
         let identity = recover_cluster(identity, &log, &applied, &config, &environment, &state, &health).await?;
         let committed_at_start = log.status().committed.map_or(0, |at| at.index);
@@ -215,39 +228,36 @@ async fn flush_inline(
 }
 
 /// Opens the database, replacing it with an empty one if it is too corrupt to read.
-fn open_applier(config: &Config, database_recovery: &DatabaseRecovery<'_>, runner: Runner) -> Result<Applier, Error> {
+fn open_database(
+    database_recovery: &DatabaseRecovery<'_>,
+    recovery_hints: &RecoveryHints,
+) -> Result<ReplicaDatabase, Error> {
     let databases = database_recovery.databases;
-    let recovery_hints = RecoveryHints::open(&config.dir)?;
-    let opened = Applier::open(&databases.path(), databases.options());
-    let mut applier = match opened.and_then(|applier| database_recovery.validate(applier)) {
+    let open = || ReplicaDatabase::open(&databases.path(), databases.options());
+    match open().and_then(|database| database_recovery.validate(database)) {
         Err(corruption) if corruption.is_unreadable() => {
-            database_recovery.recover(&recovery_hints, &corruption)?;
-            Applier::open(&databases.path(), databases.options())?
+            database_recovery.recover(recovery_hints, &corruption)?;
+            Ok(open()?)
         }
-        opened => opened?,
-    };
-    applier.set_recovery_hints(recovery_hints);
-    applier.set_reader_pools(
-        databases.readers(),
-        databases.forks(),
-        databases.transaction_pause().clone(),
-    );
-    if runner == Runner::Threads {
-        applier.enable_background_checkpoints();
+        opened => Ok(opened?),
     }
-    if config.snapshot_wal_bytes > 0 {
-        applier
-            .set_checkpoint_threshold(u32::try_from(config.snapshot_wal_bytes / WAL_FRAME_BYTES).unwrap_or(u32::MAX));
-    }
-    applier.configure_hashing(
-        config.effect_hash_entries,
-        database_recovery.health.state_hashes.clone(),
-    );
-    Ok(applier)
 }
 
-/// Opens the change log and makes `applier` append captured row changes to it.
-fn open_change_log(applier: &mut Applier, config: &Config, state: &NodeState) -> ChangeLog {
+fn checkpoint_options(config: &Config, databases: &Databases, runner: Runner) -> CheckpointOptions {
+    CheckpointOptions {
+        threshold_frames: match config.snapshot_wal_bytes {
+            0 => DEFAULT_THRESHOLD_FRAMES,
+            bytes => u32::try_from(bytes / WAL_FRAME_BYTES).unwrap_or(u32::MAX),
+        },
+        runner,
+        readers: Some(databases.readers()),
+        forks: Some(databases.forks()),
+        pause: databases.transaction_pause().clone(),
+    }
+}
+
+/// Opens the change log of a database whose state is `applied`.
+fn open_change_log(applied: &LastApplied, config: &Config, state: &NodeState) -> (ChangeLog, ChangeWriter) {
     let (changes, change_writer) = ChangeLog::open(
         config.dir.join(changes::CHANGES_DIR),
         ChangeLimits {
@@ -255,48 +265,47 @@ fn open_change_log(applier: &mut Applier, config: &Config, state: &NodeState) ->
             bytes_max: config.changes_bytes_max,
             discards_undelivered: config.discards_undelivered_changes,
         },
-        applier.applied().position.map_or(0, |at| at.index),
+        applied.position.map_or(0, |at| at.index),
         state.cdc_delivered_index.clone(),
     );
     if config.delivers_changes {
         // The node applies entries and enforces the retention limits before CDC has started.
         changes.retain_until_delivered(config.compare_interval);
     }
-    applier.set_change_writer(change_writer);
-    applier.import_changes();
-    changes
+    (changes, change_writer)
 }
 
 /// Resumes unfinished loads. If a power failure may have lost some of their chunks, the node enters quarantine to
 /// resync from another voter. If there is no other voter, the node starts normally.
 fn resume_loads(
-    applier: &mut Applier,
+    database: &ReplicaDatabase,
     database_recovery: &DatabaseRecovery<'_>,
     databases: &Arc<Databases>,
-) -> Result<(), Error> {
-    let Some(reason) = load::resume_loads(applier, databases, database_recovery.log)? else {
-        return Ok(());
+) -> Result<Loads, Error> {
+    let mut loads = Loads::new(databases.clone());
+    let Some(reason) = load::resume_loads(&mut loads, database, database_recovery.log)? else {
+        return Ok(loads);
     };
-    let has_other_voters = recovery::has_other_voters(database_recovery.id, applier.applied().membership.as_deref());
+    let has_other_voters = recovery::has_other_voters(database_recovery.id, database.applied().membership.as_deref());
     if has_other_voters.map_err(Error::io("could not read the membership"))? {
         let generation = databases.current().number();
         database_recovery.health.quarantine.enter(generation, reason);
     }
-    Ok(())
+    Ok(loads)
 }
 
 /// Injects a fault for the simulator: rewinds the applied index so that the last entry is applied twice. Requires that
 /// entry and its predecessor to be in the log.
 #[cfg(all(debug_assertions, feature = "mutations"))]
-fn rewind_last_applied_entry(log: &Log, applier: &mut Applier) -> Result<(), Error> {
-    let applied = applier.applied().position.map_or(0, |at| at.index);
+fn rewind_last_applied_entry(log: &Log, mut database: ReplicaDatabase) -> Result<ReplicaDatabase, Error> {
+    let applied = database.applied().position.map_or(0, |at| at.index);
     let state = log.status();
     let is_in_log = state.last.is_some_and(|last| last.index >= applied);
     let before = log.position_at(applied.saturating_sub(1));
     if is_in_log && let Some(before) = before {
-        applier.rewind_applied(before)?;
+        database.rewind_applied(before)?;
     }
-    Ok(())
+    Ok(database)
 }
 
 /// Calls [`claim_identity`], unless a cluster recovery is pending. In that case, [`recover_cluster`] calls that
@@ -335,17 +344,15 @@ async fn claim_identity(
 
 /// Starts the apply thread.
 fn start_executor(
-    mut applier: Applier,
+    applier: Applier,
     config: &Config,
     environment: &Environment,
     state: &Arc<NodeState>,
 ) -> Result<Executor, Error> {
-    applier.set_node_state(state.clone());
     let applied = applier.applied().position;
     info!(applied = applied.map_or(0, |at| at.index), "database opened");
     let guard = &environment.crash_guard;
     guard.attach(&config.dir, environment, applied.map_or(0, |at| at.index))?;
-    applier.set_crash_guard(Arc::clone(guard));
     state.applied.send_replace(applied.map_or(0, |at| at.index));
     let has_data = applied.is_some();
     state

@@ -351,11 +351,7 @@ impl StateMachine {
         let databases = self.databases.clone();
         let replaced = self
             .executor
-            .run(move |applier| {
-                applier.replace(|| databases.switch(pending))?;
-                applier.import_changes();
-                Ok::<_, sqlite::Error>(())
-            })
+            .run(move |applier| applier.install_snapshot(|| databases.switch(pending)))
             .await?;
         replaced.map_err(|error| {
             self.state

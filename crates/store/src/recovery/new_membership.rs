@@ -40,7 +40,7 @@ use protocol::Position;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::apply::{Applier, LastApplied};
+use crate::apply::{LastApplied, ReplicaDatabase};
 use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::{Runner, open_log_disk};
@@ -273,22 +273,22 @@ pub fn preview_recovery(dir: &Path, discard_from: Option<u64>) -> Result<Recover
     let identity = identity::read(dir)?.ok_or_else(no_member)?;
     let config = Config::new(dir.to_owned(), String::new(), identity.address.clone());
     let databases = Databases::open(&config, Runner::Inline)?;
-    let applier = Applier::open(&databases.path(), databases.options())?;
+    let database = ReplicaDatabase::open(&databases.path(), databases.options())?;
     let options = raft_log::LogOptions {
         salt: identity.salt,
         ..config.log.clone()
     };
     // The flusher, which performs the log's queued writes, is never started, so no entries or votes are written.
     let (log, _flusher) = raft_log::open(open_log_disk(dir)?, options)?;
-    let last = log_storage::last_membership(&log, &applier.applied())
+    let last = log_storage::last_membership(&log, &database.applied())
         .map_err(Error::io("could not read the last membership"))?;
     let find_discarded = |index| {
-        find_last_kept_entry(dir, &log, &applier.applied(), index)?;
+        find_last_kept_entry(dir, &log, &database.applied(), index)?;
         let discarded = log.position_at(index).zip(log.status().last);
         discarded.ok_or_else(|| invalid_data_dir(dir, format!("the log has no entry {index}")))
     };
     let last = last.ok_or_else(no_member)?;
-    let end = log.status().last.max(applier.applied().position);
+    let end = log.status().last.max(database.applied().position);
     Ok(RecoveryPreview {
         id: identity.id(),
         members: last.members(),

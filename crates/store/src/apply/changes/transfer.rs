@@ -20,7 +20,6 @@ use bytes::Bytes;
 use prost::Message;
 use tracing::warn;
 
-use crate::apply::Applier;
 use crate::apply::changes::{CHANGES_DIR, ChangeWriter, SEGMENT_FILE_EXTENSION, recover_segments};
 
 /// A chunk of a segment file in a snapshot transfer.
@@ -169,7 +168,7 @@ impl ChangeWriter {
     /// Moves the received segments from `dir` into the change log. They replace all local segments that start at or
     /// after the first received segment. `applied` is the applied index of the database that was received with the
     /// segments.
-    fn import_segments(&mut self, dir: &Path, applied: u64) -> io::Result<()> {
+    pub(super) fn import_segments(&mut self, dir: &Path, applied: u64) -> io::Result<()> {
         let received = recover_segments(dir, applied)?;
         let Some(begin) = received.front().map(|first| first.after) else {
             return Ok(());
@@ -202,30 +201,5 @@ impl ChangeWriter {
         }
         self.reopen();
         Ok(())
-    }
-}
-
-impl Applier {
-    /// Imports the row changes that arrived with the current database, if it came from another node. Must be called
-    /// after opening any database that another node may have written.
-    pub(crate) fn import_changes(&mut self) {
-        let (Some(changes), Some(open)) = (&mut self.changes, &self.open) else {
-            return;
-        };
-        let committed = open.writer.committed();
-        let applied = committed.applied.map_or(0, |at| at.index);
-        let Some(dir) = open.writer.path().parent() else {
-            return;
-        };
-        // Discard the uncommitted frames of any transaction that was interrupted on the previous database. If an fsync
-        // fails, the next call to `advance_checkpoint` stops the node.
-        changes.flush().ok();
-        changes.rollback();
-        if let Err(error) = changes.import_segments(dir, applied) {
-            warn!(%error, "could not import row changes from another node; the change feed will have a gap");
-            // Make the next write start a new segment.
-            changes.file = None;
-        }
-        self.resume_change_log();
     }
 }

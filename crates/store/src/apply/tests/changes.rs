@@ -8,6 +8,7 @@ use protocol::entry::{CommandAction, SettingsChange};
 use protocol::request::{Cell, Value};
 
 use super::{Entry, Fixture, command_entry, make_execute_request, make_write_entry};
+use crate::apply::ApplierParts;
 use crate::apply::changes::reader::{ChangeItem, ChangeSelection};
 use crate::apply::changes::{ChangeLimits, ChangeLog};
 
@@ -46,7 +47,7 @@ impl CaptureFixture {
         let dir = tempfile::tempdir().unwrap();
         let changes_dir = dir.path().join("cdc");
         let mut fixture = Fixture::new();
-        let log = attach_change_log(&mut fixture, &changes_dir);
+        let log = reopen_with_change_log(&mut fixture, &changes_dir);
         let mut capturing = Self {
             inner: fixture,
             dir: changes_dir,
@@ -65,8 +66,7 @@ impl CaptureFixture {
     }
 
     fn reopen(&mut self) {
-        self.inner.reopen();
-        self.log = attach_change_log(&mut self.inner, &self.dir);
+        self.log = reopen_with_change_log(&mut self.inner, &self.dir);
     }
 
     /// Returns a summary of each change log item after index `after`.
@@ -84,10 +84,13 @@ impl CaptureFixture {
     }
 }
 
-fn attach_change_log(fixture: &mut Fixture, dir: &Path) -> ChangeLog {
+fn reopen_with_change_log(fixture: &mut Fixture, dir: &Path) -> ChangeLog {
     let applied = fixture.applier().applied().position.map_or(0, |at| at.index);
     let (log, writer) = ChangeLog::open(dir.to_owned(), CHANGE_LIMITS, applied, std::sync::Arc::default());
-    fixture.applier().set_change_writer(writer);
+    fixture.reopen_with(|_| ApplierParts {
+        changes: Some(writer),
+        ..ApplierParts::default()
+    });
     log
 }
 
@@ -100,7 +103,7 @@ fn make_insert_entry(index: u64, count: u32) -> Entry {
 fn failed_fsync_of_the_change_log_is_fatal() {
     let dir = tempfile::tempdir().unwrap();
     let mut fixture = Fixture::new();
-    attach_change_log(&mut fixture, dir.path());
+    reopen_with_change_log(&mut fixture, dir.path());
     // Writing to /dev/null succeeds, but fsyncing it fails.
     std::os::unix::fs::symlink("/dev/null", dir.path().join(format!("{:020}.changes", 1))).unwrap();
     let applier = fixture.applier();
@@ -338,7 +341,8 @@ fn imported_segment_may_overlap_the_local_segment() {
     let name = format!("{:020}.changes", 4);
     let received = receiver.inner.generations.current().database().with_file_name(&name);
     std::fs::copy(sender.dir.join(name), received).unwrap();
-    receiver.inner.applier().import_changes();
+    let applier = receiver.inner.applier();
+    applier.changes.import_received(&applier.database.writer);
     for _ in 0..2 {
         assert_eq!(receiver.items_after(2), ["3:1", "5:2", "6:3"]);
         for after in 0..6 {
@@ -393,7 +397,7 @@ fn changes_of_a_pending_commit_are_visible_only_if_it_is_published() {
         }
         // A rollback must keep the changes of the pending commits.
         applier.execute_ahead(make_insert_entry(6, 1), i64::MAX).unwrap();
-        applier.rollback_ahead().unwrap();
+        applier.undo_transaction().unwrap();
         assert_eq!(fixture.log.last_index(), 2);
         let publisher = fixture.inner.applier().publisher();
         publisher.publish_committed(&[make_insert_entry(3, 1)]);
@@ -414,7 +418,7 @@ fn changes_of_a_pending_commit_are_removed_before_the_database_is_replaced() {
     applier.execute_ahead(make_insert_entry(3, 1), i64::MAX).unwrap();
     applier.commit_ahead().unwrap();
     // Stop directly after the switch, as a crash would.
-    applier.replace(|| Err(sqlite::Error::Busy)).unwrap_err();
+    applier.install_snapshot(|| Err(sqlite::Error::Busy)).unwrap_err();
     let (log, _) = ChangeLog::open(fixture.dir.clone(), CHANGE_LIMITS, 1000, std::sync::Arc::default());
     assert_eq!(log.last_index(), 2);
 }

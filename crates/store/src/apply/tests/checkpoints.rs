@@ -11,7 +11,9 @@ use sqlite::{
     SnapshotLimits,
 };
 
-use super::Fixture;
+use super::{Fixture, make_execute_request, make_write_entry};
+use crate::apply::checkpoint::CheckpointOptions;
+use crate::environment::Runner;
 
 const THRESHOLD_FRAMES: u32 = 1024;
 const FRAME_BYTES: u64 = 4096 + 24;
@@ -45,6 +47,14 @@ impl FileFaults for WalCounters {
     }
 }
 
+fn make_options(threshold_frames: u32, runner: Runner) -> CheckpointOptions {
+    CheckpointOptions {
+        threshold_frames,
+        runner,
+        ..CheckpointOptions::default()
+    }
+}
+
 fn pin_snapshot(fixture: &Fixture) -> ContentSnapshot {
     let limits = SnapshotLimits {
         age_max: Duration::from_secs(600),
@@ -56,14 +66,13 @@ fn pin_snapshot(fixture: &Fixture) -> ContentSnapshot {
 
 #[test]
 fn oversized_wal_shrinks_without_another_write_after_its_reader_finishes() {
-    for in_background in [false, true] {
+    for runner in [Runner::Inline, Runner::Threads] {
         let mut fixture = Fixture::new();
-        fixture.applier().set_checkpoint_threshold(16);
-        fixture.applier().checkpoints_in_background = in_background;
+        fixture.reopen_with_checkpoints(make_options(16, runner));
         let wal = fixture.generations.current().database().with_extension("sqlite-wal");
         let wal_frames_after_maintenance = |fixture: &mut Fixture| {
             for _ in 0..5 {
-                fixture.applier().database_mut().checkpoints.wait_for_backfill();
+                fixture.applier().checkpoints.wait_for_backfill();
                 fixture.applier().advance_checkpoint().unwrap();
             }
             std::fs::metadata(&wal).unwrap().len() / FRAME_BYTES
@@ -90,14 +99,13 @@ fn wal_stays_bounded_when_large_writes_follow_each_other() {
     // More than the writer normally copies itself.
     const WRITE_BYTES: u64 = 17_000_000;
     let mut fixture = Fixture::new();
-    fixture.applier().set_checkpoint_threshold(16);
-    fixture.applier().checkpoints_in_background = true;
+    fixture.reopen_with_checkpoints(make_options(16, Runner::Threads));
     fixture.execute("CREATE TABLE t(a)");
     for _ in 0..5 {
         fixture.execute(&format!("INSERT INTO t VALUES(zeroblob({WRITE_BYTES}))"));
         // The backfill has finished by the time of the next write, but nothing has checked its result yet.
-        fixture.applier().database_mut().checkpoints.wait_for_backfill();
-        let wal_bytes = fixture.applier().wal_bytes();
+        fixture.applier().checkpoints.wait_for_backfill();
+        let wal_bytes = fixture.wal_bytes();
         assert!(wal_bytes < 3 * WRITE_BYTES, "the WAL has {wal_bytes} bytes");
     }
 }
@@ -113,11 +121,11 @@ fn create_table_and_forks(fixture: &mut Fixture, clock: MonotonicClock) -> Arc<F
         Arc::new(Instant::now),
     ));
     let forks: Arc<ForkPool> = ForkPool::new(readers.clone(), fixture.options.clone(), 8, clock).into();
-    fixture
-        .applier()
-        .set_reader_pools(readers, forks.clone(), Arc::default());
-    fixture.applier().set_checkpoint_threshold(16);
-    fixture.applier().checkpoints_in_background = true;
+    fixture.reopen_with_checkpoints(CheckpointOptions {
+        readers: Some(readers),
+        forks: Some(forks.clone()),
+        ..make_options(16, Runner::Threads)
+    });
     forks
 }
 
@@ -125,7 +133,7 @@ fn create_table_and_forks(fixture: &mut Fixture, clock: MonotonicClock) -> Arc<F
 async fn run_maintenance(fixture: &mut Fixture) {
     for _ in 0..5 {
         tokio::time::advance(Duration::from_millis(100)).await;
-        fixture.applier().database_mut().checkpoints.wait_for_backfill();
+        fixture.applier().checkpoints.wait_for_backfill();
         fixture.applier().advance_checkpoint().unwrap();
     }
 }
@@ -141,7 +149,7 @@ async fn overlapping_reads_do_not_keep_an_idle_wal_oversized() {
         reader = pin_snapshot(&fixture);
         run_maintenance(&mut fixture).await;
     }
-    assert!(fixture.applier().wal_bytes() < 16 * FRAME_BYTES);
+    assert!(fixture.wal_bytes() < 16 * FRAME_BYTES);
     drop(reader);
 }
 
@@ -160,13 +168,34 @@ async fn short_transaction_is_aborted_only_if_disk_space_is_low() {
     fixture.applier().set_disk_space_low(true);
     run_maintenance(&mut fixture).await;
     assert!(!forks.has_open_snapshots());
-    assert!(fixture.applier().wal_bytes() < 16 * FRAME_BYTES);
+    assert!(fixture.wal_bytes() < 16 * FRAME_BYTES);
 
     // Aborting a transaction would not free any space while the WAL is small.
     let _next = forks.open(&ForkOptions::default()).unwrap();
     fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
     run_maintenance(&mut fixture).await;
     assert!(forks.has_open_snapshots());
+}
+
+#[tokio::test(start_paused = true)]
+async fn discarding_a_commit_does_not_count_as_a_wal_restart() {
+    let mut fixture = Fixture::new();
+    let now = Instant::now();
+    let forks = create_table_and_forks(&mut fixture, Arc::new(move || now));
+    let pause = fixture.applier().checkpoints.options().pause.clone();
+    let _blocking = forks.open(&ForkOptions::default()).unwrap();
+    fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
+    assert!(pause.is_active());
+    let entry = make_write_entry(fixture.next_index(), make_execute_request(&["INSERT INTO t VALUES(1)"]));
+    fixture.applier().execute_ahead(entry, i64::MAX).unwrap();
+    fixture.applier().commit_ahead().unwrap();
+    run_maintenance(&mut fixture).await;
+
+    // The pause did not help, so another one may begin only after some progress or a restart.
+    fixture.applier().discard_pending_commits().unwrap();
+    fixture.applier().checkpoints.wait_for_backfill();
+    fixture.applier().advance_checkpoint().unwrap();
+    assert!(!pause.is_active());
 }
 
 #[tokio::test(start_paused = true)]
@@ -191,7 +220,7 @@ async fn old_transaction_is_aborted_only_if_the_wal_keeps_growing() {
 
     // The WAL also restarts if a smaller write directly follows the checkpoint of a larger one.
     fixture.execute("INSERT INTO t VALUES(zeroblob(4000000))");
-    fixture.applier().database_mut().checkpoints.wait_for_backfill();
+    fixture.applier().checkpoints.wait_for_backfill();
     fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
     let _after_two_writes = forks.open(&ForkOptions::default()).unwrap();
     run_maintenance(&mut fixture).await;
@@ -212,14 +241,12 @@ async fn old_transaction_is_aborted_only_if_the_wal_keeps_growing() {
 /// checkpoint has to fsync, no matter how long the reader keeps its snapshot open.
 #[test]
 fn pinned_wal_is_synced_as_it_grows() {
-    for in_background in [false, true] {
+    for runner in [Runner::Inline, Runner::Threads] {
         let mut fixture = Fixture::new();
         let counters = Arc::new(WalCounters::default());
         let dir = fixture.generations.current().db_dir().to_owned();
         disk::install_faults(&dir, counters.clone());
-        fixture.reopen();
-        fixture.applier().set_checkpoint_threshold(THRESHOLD_FRAMES);
-        fixture.applier().checkpoints_in_background = in_background;
+        fixture.reopen_with_checkpoints(make_options(THRESHOLD_FRAMES, runner));
         fixture.execute("CREATE TABLE t(a INTEGER PRIMARY KEY, b)");
         let reader = pin_snapshot(&fixture);
 
@@ -227,7 +254,7 @@ fn pinned_wal_is_synced_as_it_grows() {
             fixture.execute("INSERT INTO t(b) VALUES(zeroblob(3000))");
             fixture.applier().advance_checkpoint().unwrap();
             // Let a background backfill finish before the next batch.
-            fixture.applier().database_mut().checkpoints.wait_for_backfill();
+            fixture.applier().checkpoints.wait_for_backfill();
         }
 
         let frames = counters.written.load(Ordering::Relaxed) / FRAME_BYTES;

@@ -253,7 +253,7 @@ fn execute_ahead(applier: &mut Applier, entries: &[Entry]) {
             BatchStep::Executed => {}
             BatchStep::EndsTransaction if applier.commit_ahead().unwrap() => {}
             BatchStep::EndsTransaction | BatchStep::EndsBatch => break,
-            BatchStep::NeedsEmptyBatch => return applier.rollback_ahead().unwrap(),
+            BatchStep::NeedsEmptyBatch => return applier.undo_transaction().unwrap(),
         }
     }
     applier.commit_ahead().unwrap();

@@ -144,7 +144,7 @@ fn stale_wal_frames_after_a_lost_frame_are_discarded() {
         }
     };
     fixture.applier().apply(&batches[..2]).unwrap();
-    let lost_at = fixture.applier().wal_bytes();
+    let lost_at = fixture.wal_bytes();
     apply(&mut fixture, 2);
     let content = fixture.content_hash();
 

@@ -15,6 +15,8 @@ use sqlite::disk::{self, FaultAction, FileFaults};
 use sqlite::{DatabaseOptions, Error};
 
 use super::{Entry, Fixture, make_execute_request, make_write_entry, without_timings};
+use crate::apply::checkpoint::CheckpointOptions;
+use crate::environment::Runner;
 
 /// A file's durable contents, and the writes since its last fsync.
 #[derive(Default)]
@@ -376,18 +378,19 @@ fn durable_entries_survive_power_loss() {
 
 #[test]
 fn the_wal_stays_small_under_steady_writes() {
-    for in_background in [false, true] {
+    for runner in [Runner::Inline, Runner::Threads] {
         let mut faulty = FaultyFixture::new();
-        if in_background {
-            faulty.fixture().applier().enable_background_checkpoints();
-        }
+        faulty.fixture().reopen_with_checkpoints(CheckpointOptions {
+            runner,
+            ..CheckpointOptions::default()
+        });
         faulty.apply(&[make_create_table_entry()]).unwrap();
         let mut largest = 0;
         for index in 2..2000 {
             faulty.apply(&[make_insert_entry(index, 10_000)]).unwrap();
-            largest = largest.max(faulty.fixture().applier().wal_bytes());
+            largest = largest.max(faulty.fixture().wal_bytes());
         }
-        assert!(largest < 40 << 20, "in background {in_background}: {largest} bytes");
+        assert!(largest < 40 << 20, "{runner:?}: {largest} bytes");
     }
 }
 
@@ -401,9 +404,9 @@ fn failed_rollback_of_an_executed_write_is_completed_before_the_next_batch() {
     applier.execute_ahead(schema_change, i64::MAX).unwrap();
     // The rollback has to reload the schema, so failing all reads makes the rollback fail.
     disk.inject_failure("read", "", FaultAction::Fail);
-    applier.rollback_ahead().unwrap_err();
+    applier.undo_transaction().unwrap_err();
     disk.clear_failure();
-    applier.rollback_ahead().unwrap();
+    applier.undo_transaction().unwrap();
     assert_eq!(applier.last_executed().map(|at| at.index), Some(1));
     applier.execute_ahead(make_insert_entry(2, 10), i64::MAX).unwrap();
     assert_eq!(faulty.apply(&[make_insert_entry(2, 10)]).unwrap(), 1);

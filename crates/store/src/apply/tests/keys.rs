@@ -173,7 +173,7 @@ fn write_forwarded_by_a_lagging_node_runs_once() {
             term: 1,
             index: index - 1,
         };
-        fixture.applier().database_mut().writer.state_mut().applied = Some(before);
+        fixture.applier().database.writer.state_mut().applied = Some(before);
         let reply = fixture
             .applier()
             .apply(&[make_write_entry(index, late())])
@@ -273,7 +273,7 @@ fn size_limit_evicts_replies_before_keys() {
     for key in 1..=100 {
         assert_eq!(error_code(&fixture.apply_write(write(key))), "");
     }
-    let known = fixture.applier().known_keys();
+    let known = fixture.applier().database.known_keys();
     assert_eq!((known.count, known.since_index), (75, 26));
     assert_eq!(error_code(&fixture.apply_write(write(100))), "");
     assert_eq!(error_code(&fixture.apply_write(write(26))), "reply_not_kept");
@@ -285,7 +285,7 @@ fn size_limit_evicts_replies_before_keys() {
         "the key was evicted, so the write ran again"
     );
     fixture.reopen();
-    let known = fixture.applier().known_keys();
+    let known = fixture.applier().database.known_keys();
     assert_eq!((known.count, known.since_index), (75, 27));
 }
 
@@ -339,7 +339,7 @@ fn write_first_sent_before_the_oldest_key_is_rejected() {
     for second in 1..=30 {
         fixture.apply_write(keyed_write_at(second, size_limited(&second.to_string())));
     }
-    let known = fixture.applier().known_keys();
+    let known = fixture.applier().database.known_keys();
     assert_eq!((known.since_index, known.since_us), (17, sent(16)));
     let retried = fixture.apply_write(keyed_write_at(31, first));
     assert_eq!(error_code(&retried), "key_expired");

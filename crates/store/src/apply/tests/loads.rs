@@ -16,7 +16,8 @@ use sqlite::{
 };
 
 use super::super::load::Generations;
-use super::super::{Entry, GenerationSwitch};
+use super::super::load::staging::Loads;
+use super::super::{ApplierParts, Entry, GenerationSwitch};
 use super::{Fixture, command_entry, make_execute_request};
 
 const LOAD_ID: u64 = 7;
@@ -45,6 +46,19 @@ impl Generations for TestGenerations {
     fn is_single_node(&self, _: &[u8]) -> bool {
         true
     }
+}
+
+/// Restarts the applier with support for loads, whose files are stored in `dir`.
+fn reopen_with_loads(fixture: &mut Fixture, dir: &Path) {
+    let store = Mutex::new(GenerationStore::open(dir).unwrap());
+    let mut loads = Loads::new(Arc::new(TestGenerations { store }));
+    fixture.reopen_with(|database| {
+        loads.schedule_cleanup(database, &[]).unwrap();
+        ApplierParts {
+            loads,
+            ..ApplierParts::default()
+        }
+    });
 }
 
 /// Returns a database file with one table.
@@ -98,10 +112,7 @@ fn loading_a_file_replaces_the_database() {
     let dir = tempfile::tempdir().unwrap();
     let mut fixture = Fixture::in_dir(dir.path(), DatabaseOptions::default());
     fixture.execute("CREATE TABLE own(a)");
-    let store = GenerationStore::open(dir.path()).unwrap();
-    fixture.applier().enable_loads(Arc::new(TestGenerations {
-        store: Mutex::new(store),
-    }));
+    reopen_with_loads(&mut fixture, dir.path());
     let replies = fixture
         .applier()
         .apply(&make_load_entries(LoadFormat::File, build_database_file()))
@@ -138,9 +149,7 @@ fn load_can_be_retried_after_disk_full_at_any_write() {
         disk::install_faults(dir.path(), Arc::clone(&disk) as Arc<dyn FileFaults>);
         let mut fixture = Fixture::in_dir(dir.path(), DatabaseOptions::default());
         fixture.execute("CREATE TABLE own(a)");
-        fixture.applier().enable_loads(Arc::new(TestGenerations {
-            store: Mutex::new(GenerationStore::open(dir.path()).unwrap()),
-        }));
+        reopen_with_loads(&mut fixture, dir.path());
         fixture.applier().apply(&entries[..1]).unwrap();
         disk.writes_left.store(writes_allowed, Relaxed);
         let applied = fixture.applier().apply(&entries[1..]);
@@ -170,11 +179,7 @@ fn restart_keeps_staging_files_until_the_load_is_durable() {
     let dir = tempfile::tempdir().unwrap();
     let mut fixture = Fixture::new();
     fixture.execute("CREATE TABLE own(a)");
-    let enable_loads = |fixture: &mut Fixture| {
-        let store = Mutex::new(GenerationStore::open(dir.path()).unwrap());
-        fixture.applier().enable_loads(Arc::new(TestGenerations { store }));
-    };
-    enable_loads(&mut fixture);
+    reopen_with_loads(&mut fixture, dir.path());
     let text = Bytes::from_static(b"INSERT INTO own VALUES(1)");
     fixture
         .applier()
@@ -182,9 +187,9 @@ fn restart_keeps_staging_files_until_the_load_is_durable() {
         .unwrap();
     assert_eq!(fixture.query_value("SELECT 'row ' || a FROM own"), "row 1");
     // Simulate a restart after the process was killed: all entries are applied, but nothing has been fsynced.
-    enable_loads(&mut fixture);
-    fixture.applier().schedule_load_cleanup(&[]).unwrap();
-    assert!(fixture.applier().has_loads().unwrap());
-    fixture.applier().make_durable().unwrap();
-    assert!(!fixture.applier().has_loads().unwrap());
+    reopen_with_loads(&mut fixture, dir.path());
+    let applier = fixture.applier();
+    assert!(applier.loads.needs_recovery(&applier.database).unwrap());
+    applier.make_durable().unwrap();
+    assert!(!applier.loads.needs_recovery(&applier.database).unwrap());
 }

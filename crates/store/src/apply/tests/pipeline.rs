@@ -71,7 +71,7 @@ fn interrupted_batch_leaves_no_trace() {
     let result = applier.execute_ahead(make_entry(3, ENDLESS_INSERT), i64::MAX);
     assert!(matches!(result, Err(Error::Interrupted)), "{result:?}");
     applier.interrupt_handle().clear();
-    applier.rollback_ahead().unwrap();
+    applier.undo_transaction().unwrap();
     assert_applies_like_follower(&mut leader, &[make_insert(2, 1), make_insert(3, 2)]);
 }
 
@@ -83,7 +83,7 @@ fn entry_that_rolls_back_the_transaction_must_be_first_in_its_batch() {
     applier.execute_ahead(make_insert(2, 1), i64::MAX).unwrap();
     let step = applier.execute_ahead(conflict(3), i64::MAX).unwrap();
     assert_eq!(step, BatchStep::NeedsEmptyBatch);
-    applier.rollback_ahead().unwrap();
+    applier.undo_transaction().unwrap();
     assert_eq!(
         applier.execute_ahead(conflict(2), i64::MAX).unwrap(),
         BatchStep::Executed
@@ -132,7 +132,7 @@ fn pending_commits_survive_an_interrupt_but_not_a_restart() {
     applier.interrupt_handle().request_after(20);
     assert!(applier.execute_ahead(make_entry(4, ENDLESS_INSERT), i64::MAX).is_err());
     applier.interrupt_handle().clear();
-    applier.rollback_ahead().unwrap();
+    applier.undo_transaction().unwrap();
     assert_eq!(applier.publisher().publish_committed(&[make_insert(2, 1)]).0.len(), 1);
     applier.make_durable().unwrap();
     leader.reopen();
@@ -179,4 +179,19 @@ fn discard_during_a_transaction_also_removes_the_pending_commits() {
     leader.applier().execute_ahead(make_insert(3, 2), i64::MAX).unwrap();
     leader.applier().discard_pending_commits().unwrap();
     assert_applies_like_follower(&mut leader, &[make_insert(2, 1)]);
+}
+
+/// A quarantined node interrupts a committed entry, and keeps maintaining its database until it has resynced.
+#[test]
+fn interrupted_committed_entry_leaves_the_connection_usable() {
+    let mut follower = make_fixture();
+    follower.execute("CREATE VIRTUAL TABLE place USING rtree(id, x0, x1)");
+    let endless = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT count(*) FROM c";
+    let write = make_execute_request(&["INSERT INTO place VALUES(1, 0, 1)", endless]);
+    let applier = follower.applier();
+    applier.interrupt_handle().request_after(20);
+    let result = applier.apply(&[make_write_entry(3, write)]);
+    assert!(matches!(result, Err(Error::Interrupted)), "{result:?}");
+    assert_eq!(applier.database().staged_bytes(1).unwrap(), None);
+    assert_eq!(applier.make_durable().unwrap().map(|at| at.index), Some(2));
 }

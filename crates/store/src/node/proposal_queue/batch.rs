@@ -126,7 +126,7 @@ impl BatchBuilder {
             }
             drop(state);
             applier.discard_statistics();
-            applier.rollback_ahead()?;
+            applier.undo_transaction()?;
             if needs_empty_pipeline {
                 batch.allows_pipelining = false;
                 return Ok(());
@@ -274,12 +274,10 @@ impl BatchBuilder {
         if is_vacuum || !self.disk_space.fits_small_write(command_size(&item.command)) {
             return Err(self.disk_space.full_error());
         }
-        let bytes_before = applier.file_bytes()?;
+        let bytes_before = applier.database().writer().file_bytes()?;
         match self.execute_command(applier, item)? {
             BatchStep::NeedsEmptyBatch => Ok(BatchStep::NeedsEmptyBatch),
-            // After an interrupt, SQLite has rolled back, and any further statement would be interrupted too.
-            step if applier.interrupt_handle().is_requested() => Ok(step),
-            _ if applier.file_bytes()? > bytes_before => Err(self.disk_space.full_error()),
+            _ if applier.database().writer().file_bytes()? > bytes_before => Err(self.disk_space.full_error()),
             _ => Ok(BatchStep::EndsBatch),
         }
     }
@@ -317,7 +315,7 @@ impl BatchBuilder {
     /// the database, and then writes that copy to the WAL. Unlike other writes, it cannot be executed before it is
     /// proposed, so a full disk would be detected too late.
     fn check_space_for_vacuum(&self, applier: &Applier) -> Result<(), Error> {
-        let needed = 2 * applier.used_bytes()?;
+        let needed = 2 * applier.database().writer().used_bytes()?;
         let available = self.disk_space.headroom_bytes();
         if needed <= available {
             return Ok(());

@@ -12,8 +12,8 @@ use openraft::{EntryPayload, OptionalSend, StorageError, StorageHelper};
 use protocol::Position;
 use tempfile::TempDir;
 
-use crate::apply::Applier;
 use crate::apply::thread::Executor;
+use crate::apply::{Applier, ApplierParts, ReplicaDatabase};
 use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
 use crate::environment::{Runner, tests};
@@ -116,7 +116,8 @@ impl Fixture {
         flusher.spawn();
         let config = Config::new(dir.path().to_owned(), "a".to_owned(), "a:4002".to_owned());
         let databases = Arc::new(Databases::open(&config, Runner::Inline).expect("a new database"));
-        let applier = Applier::open(&databases.path(), databases.options()).expect("a writer");
+        let database = ReplicaDatabase::open(&databases.path(), databases.options()).expect("a writer");
+        let applier = Applier::new(database, ApplierParts::default());
         let executor = Executor::start(applier, Runner::Threads).expect("a thread");
         let state = Arc::new(NodeState::new(Arc::new(tests::FrozenClock), Arc::default()));
         let health = Arc::<ReplicaHealth>::default();
@@ -149,7 +150,8 @@ impl Fixture {
     /// Completes a resync with a database from the leader that contains blank entries through `last`.
     async fn resync(&mut self, last: Position) -> io::Result<()> {
         let pending = self.databases.begin_generation().expect("a new generation");
-        let mut leader = Applier::open(&pending.database(), self.databases.options()).expect("an empty database");
+        let database = ReplicaDatabase::open(&pending.database(), self.databases.options()).expect("an empty database");
+        let mut leader = Applier::new(database, ApplierParts::default());
         let blank = |index| to_apply_entry(&make_blank_entry(Position { index, ..last }));
         let entries: Vec<_> = (0..=last.index).map(blank).collect();
         leader.apply(&entries).expect("blank entries should apply");

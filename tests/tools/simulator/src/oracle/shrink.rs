@@ -6,13 +6,14 @@
 //! D3).
 
 use std::fmt::Write as _;
+use std::path::Path;
 use std::sync::Arc;
 
 use protocol::Position;
 use protocol::entry::{Command, CommandAction};
 use protocol::request::{RequestKind, Value, WriteRequest};
 use sqlite::DatabaseOptions;
-use store::apply::{Applier, Entry, EntryBody};
+use store::apply::{Applier, ApplierParts, Entry, EntryBody, ReplicaDatabase};
 
 use crate::oracle::client::reply_errors;
 use crate::oracle::compare;
@@ -124,6 +125,11 @@ pub fn find_mismatch(writes: &[WriteRequest], foreign_keys: bool, batch: usize) 
     })
 }
 
+fn open_applier(path: &Path, options: &DatabaseOptions) -> Result<Applier, String> {
+    let database = ReplicaDatabase::open(path, options).map_err(|error| error.to_string())?;
+    Ok(Applier::new(database, ApplierParts::default()))
+}
+
 fn apply_and_compare(writes: &[WriteRequest], foreign_keys: bool, batch: usize) -> Result<Option<Mismatch>, String> {
     let dir = crate::run::create_scratch_dir().map_err(|error| error.to_string())?;
     let path = dir.path().join("db");
@@ -131,7 +137,7 @@ fn apply_and_compare(writes: &[WriteRequest], foreign_keys: bool, batch: usize) 
         foreign_keys,
         ..DatabaseOptions::default()
     };
-    let mut applier = Applier::open(&path, &options).map_err(|error| error.to_string())?;
+    let mut applier = open_applier(&path, &options)?;
     let mut reference = ReferenceDatabase::new(foreign_keys)?;
     let mut done = 0;
     for writes in writes.chunks(batch) {
@@ -213,7 +219,7 @@ fn read_state_after_apply(writes: &[WriteRequest], foreign_keys: bool, mode: App
         foreign_keys,
         ..DatabaseOptions::default()
     };
-    let open = || Applier::open(&path, &options).map_err(|error| error.to_string());
+    let open = || open_applier(&path, &options);
     let mut applier = open()?;
     let mut index = 0;
     for writes in writes.chunks(mode.batch_size) {
