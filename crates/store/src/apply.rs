@@ -1,19 +1,19 @@
 //! Applies committed log entries to SQLite. A batch of entries normally runs as one SQLite transaction, and each entry
-//! gets a reply; see [`batch`].
+//! gets a reply; see `batch`.
 //!
 //! On the leader, the entries have usually been executed and committed in SQLite before Raft commits them, and only need
-//! to be published; see [`pipeline`] and [`publisher`].
+//! to be published; see `pipeline` and `publisher`.
 //!
 //! The [`Applier`] owns the database and the parts that must commit and roll back together with it: [`changes`],
-//! [`load`] and [`state_hash`]. It is always in one [`State`]:
+//! `load` and [`state_hash`]. It is always in one `State`:
 //!
 //! | State | Event | Next state |
 //! | --- | --- | --- |
 //! | `Idle` | A transaction begins. | `Applying` for committed entries, `ExecutingAhead` for others |
 //! | `Applying` | The transaction commits, and is published. | `Idle` |
 //! | `ExecutingAhead` | The transaction commits, and remains pending. | `Idle` |
-//! | `Applying`, `ExecutingAhead` | [`Applier::undo_transaction`], e.g. after a timeout | `Undoing` |
-//! | any | [`Applier::discard_pending_commits`], e.g. after a leader change, or a committed entry fails | `Discarding` |
+//! | `Applying`, `ExecutingAhead` | `Applier::undo_transaction`, e.g. after a timeout | `Undoing` |
+//! | any | `Applier::discard_pending_commits`, e.g. after a leader change, or a committed entry fails | `Discarding` |
 //! | `Undoing`, `Discarding` | The rollback succeeds. Otherwise it is repeated before the next transaction. | `Idle` |
 //! | any | The database is replaced or reopened. | `Idle`, or `Stopped` if that fails |
 //!

@@ -73,21 +73,22 @@ impl Applier {
         self.publisher.take_failure().map_or(Ok(()), Err)?;
         self.checkpoints.is_executing_ahead = false;
         let started_at = Instant::now();
-        let applied = self.apply_entries(batch, replies);
+        let applied = match self.apply_entries(batch, replies) {
+            Ok(()) => self.advance_checkpoint(),
+            Err(error) => {
+                // Keep only the replies of entries that committed before the failure.
+                let through = self.applied().position;
+                let done = batch.iter().take_while(|entry| Some(entry.position) <= through);
+                replies.truncate(done.count());
+                self.recover_from(&error).and(Err(error))
+            }
+        };
         self.reporter.report_apply_time(started_at);
-        if let Err(error) = &applied {
-            self.recover_from(error)?;
-            // Keep only the replies of entries that committed before the failure.
-            let through = self.applied().position;
-            let done = batch.iter().take_while(|entry| Some(entry.position) <= through);
-            replies.truncate(done.count());
-        }
-        applied
+        applied.inspect_err(|_| self.crash_guard.clear())
     }
 
     /// Returns to the last published commit after applying entries has failed with `error`.
     fn recover_from(&mut self, error: &Error) -> Result<(), Error> {
-        self.crash_guard.clear();
         if self.is_stopped() {
             return Ok(());
         }
@@ -139,7 +140,7 @@ impl Applier {
                 .sum::<usize>();
             rest = &rest[applied_count..];
         }
-        self.advance_checkpoint()
+        Ok(())
     }
 
     /// Applies a prefix of `entries`, in one transaction if possible, and returns the length of that prefix.
