@@ -22,6 +22,7 @@
 //!
 //! * The correct checksum of a commit frame never reaches the file before the commit is published. Withholding the salt
 //!   instead would not be enough, because a torn sector could combine a valid salt with the checksum.
+//! * Withholding fails closed: a write to the WAL whose shape is not known fails before it reaches the file.
 //! * The head holds SQLite's write lock until it is closed. Otherwise a reader that sees a half-written index header
 //!   would take that lock and run recovery.
 //! * The WAL restarts only when no commit is pending.
@@ -50,13 +51,9 @@ use rusqlite::{Connection, ffi};
 
 use crate::disk::{self, FileFaults};
 use crate::error::Error;
-use crate::wal::index::{IndexHeader, IndexRegion, region_number};
+use crate::wal::index::{IndexHeader, IndexRegion, REGION_BYTES, region_number};
+use crate::wal::write::{CHECKSUM_OFFSET, FrameHeader, WalWrite};
 use crate::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES};
-
-/// Position of the checksum in a frame header.
-const CHECKSUM_OFFSET: usize = 16;
-/// Position in a frame header of the database size, which is nonzero only in a commit frame.
-const DATABASE_SIZE_OFFSET: usize = 4;
 
 /// The first lock and the number of locks in a call to `xShmLock`.
 ///
@@ -99,8 +96,23 @@ struct State {
     /// The private index. SQLite keeps pointers to the regions, so they are never removed.
     private: Vec<PrivateRegion>,
     published: IndexHeader,
+    /// See [`WalPosition::restarts`].
+    restarts: u64,
+    /// The number of frames before the last restart, or 0 once a transaction has committed after that restart.
+    frames_before_restart: u32,
     /// Oldest first.
     pending: VecDeque<Arc<Commit>>,
+    /// The frame whose header SQLite wrote last, if that frame is a commit frame.
+    last_commit_frame: Option<u32>,
+}
+
+/// The end of a commit in the WAL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WalPosition {
+    /// How often SQLite has restarted the WAL from its beginning since the database was opened.
+    pub restarts: u64,
+    /// The number of frames since the last restart. It also decreases when pending commits are discarded.
+    pub frames: u32,
 }
 
 /// A commit of the write connection.
@@ -217,7 +229,10 @@ impl Head {
                 shared: Some(shared),
                 private,
                 published,
+                restarts: 0,
+                frames_before_restart: 0,
                 pending: VecDeque::new(),
+                last_commit_frame: None,
             }),
         })
     }
@@ -258,6 +273,9 @@ impl Head {
             outcome: OnceLock::new(),
         });
         state.pending.push_back(Arc::clone(&commit));
+        if header.frames() > 0 {
+            state.frames_before_restart = 0;
+        }
         Ok(commit)
     }
 
@@ -304,8 +322,8 @@ impl Head {
         written.map_err(|error| Error::io(format!("write {}", self.wal_path.display()))(error))
     }
 
-    /// Discards all pending commits. Must be called between transactions. The write connection must then be reopened,
-    /// because its virtual tables may have cached discarded data.
+    /// Discards all pending commits. The write connection must not write again, because its virtual tables may have
+    /// cached discarded data.
     pub(crate) fn discard(&self) {
         let mut state = self.state.lock();
         for commit in state.pending.drain(..) {
@@ -360,9 +378,20 @@ impl Head {
         self.wal_path.parent() == path.parent()
     }
 
-    /// Returns the number of WAL frames, including those of pending commits.
-    pub(crate) fn frames(&self) -> u32 {
-        self.state.lock().last_recorded().frames()
+    /// Returns the end of the last commit, which may be pending.
+    pub(crate) fn position(&self) -> WalPosition {
+        let state = self.state.lock();
+        WalPosition {
+            restarts: state.restarts,
+            frames: state.last_recorded().frames(),
+        }
+    }
+
+    /// Returns the number of frames that a truncation of the WAL must keep. Until the first commit after a restart, this
+    /// includes the old frames, because the file may still have the old header, e.g. if the disk was full.
+    pub(crate) fn frames_to_keep(&self) -> u32 {
+        let state = self.state.lock();
+        state.last_recorded().frames().max(state.frames_before_restart)
     }
 
     /// Returns the number of WAL frames that belong to pending commits, or `None` if no commit is pending.
@@ -382,13 +411,42 @@ impl Head {
 
 /// The hooks that the VFS calls for the files of the write connection.
 impl Head {
-    /// If SQLite is writing the header of a commit frame, returns the bytes to write instead of `data`.
-    pub(super) fn withhold_checksum(data: &[u8]) -> Option<[u8; FRAME_HEADER_BYTES as usize]> {
-        fault!(NoWithheldChecksum, return None);
-        // Every other write to the WAL is longer than a frame header.
-        let mut header = <[u8; FRAME_HEADER_BYTES as usize]>::try_from(data).ok()?;
-        header[CHECKSUM_OFFSET..].iter_mut().for_each(|byte| *byte = !*byte);
-        (header[DATABASE_SIZE_OFFSET..][..4] != [0; 4]).then_some(header)
+    /// Checks a write of `data` at `offset` in the WAL. For the header of a commit frame, returns the bytes to write
+    /// instead, in which the checksum is withheld.
+    ///
+    /// # Errors
+    ///
+    /// Returns the reason why the write must not reach the file.
+    pub(crate) fn check_wal_write(&self, offset: u64, data: &[u8]) -> Result<Option<FrameHeader>, &'static str> {
+        let write = WalWrite::recognize(offset, data, self.page_bytes).ok_or("it is not one header or one page")?;
+        let mut state = self.state.lock();
+        // This includes a commit that has not been recorded yet.
+        let committed_frames = state.private[0].get().header().frames();
+        let frame = match write {
+            WalWrite::WalHeader => 1,
+            WalWrite::FrameHeader { frame } | WalWrite::CommitHeader { frame, .. } | WalWrite::Page { frame } => frame,
+        };
+        if frame <= committed_frames {
+            return Err("it would invalidate a commit");
+        }
+        // With other settings than Quorlite's, SQLite pads a transaction with copies of its commit frame. Only the last
+        // copy would be published, and recovery would stop at the first.
+        if state.last_commit_frame == Some(frame - 1) && frame - 1 > committed_frames {
+            return Err("it continues a transaction after its commit frame");
+        }
+        match write {
+            WalWrite::WalHeader | WalWrite::Page { .. } => Ok(None),
+            WalWrite::FrameHeader { .. } => {
+                state.last_commit_frame = None;
+                Ok(None)
+            }
+            WalWrite::CommitHeader { mut header, .. } => {
+                state.last_commit_frame = Some(frame);
+                fault!(NoWithheldChecksum, return Ok(None));
+                header[CHECKSUM_OFFSET..].iter_mut().for_each(|byte| *byte = !*byte);
+                Ok(Some(header))
+            }
+        }
     }
 
     /// If SQLite is reading the checksum of the last commit frame, returns the correct value.
@@ -437,6 +495,8 @@ impl Head {
         let header = state.private[0].get().header();
         shared.region(0).restart(&header);
         let code = shared.change_lock(range, ffi::SQLITE_SHM_UNLOCK);
+        state.restarts += 1;
+        state.frames_before_restart = state.published.frames();
         state.published = header;
         state
             .private
@@ -525,11 +585,10 @@ impl SharedIndex {
             let file = self.file.as_ptr();
             let mut region = ptr::null_mut();
             let next = self.regions.len() as c_int;
-            let bytes = size_of::<IndexRegion>() as c_int;
             // SAFETY: the file stays open as long as the anchor, and `region` is writable.
             let code = unsafe {
                 let map = (*(*file).pMethods).xShmMap.ok_or(ffi::SQLITE_IOERR_SHMMAP)?;
-                map(file, next, bytes, 1, &raw mut region)
+                map(file, next, REGION_BYTES, 1, &raw mut region)
             };
             match NonNull::new(region.cast()) {
                 Some(region) if code == ffi::SQLITE_OK => self.regions.push(region),

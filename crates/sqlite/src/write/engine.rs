@@ -20,6 +20,7 @@ use protocol::rows::CellRef;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ffi};
 use sql_syntax::Setting;
+use tracing::debug;
 
 use crate::accounting;
 use crate::disk;
@@ -30,7 +31,9 @@ use crate::open::{LengthLimitGuard, LengthLimits};
 use crate::opened_tables::TableNames;
 use crate::system_tables;
 use crate::write::authorizer;
-use crate::write::context::{EnabledSettings, MODULE_PRAGMA_TABLES, StatementFlags, VirtualTables, WriterContext};
+use crate::write::context::{
+    EnabledSettings, Finality, MODULE_PRAGMA_TABLES, StatementFlags, StatementPhase, VirtualTables, WriterContext,
+};
 use crate::write::schema_summary::{self, Definition, SchemaSummary};
 
 // These queries must not rely on LIKE being case-insensitive, because a request can enable `case_sensitive_like`.
@@ -73,16 +76,15 @@ impl<'a> Engine<'a> {
         if self.context.interrupt.is_requested() {
             return Err(SqlError::with_code(ffi::SQLITE_INTERRUPT, "interrupted"));
         }
-        self.context.begin_prepare();
-        let prepared = self.cached_connection.prepare(sql).and_then(|(mut statement, tail)| {
+        let (prepared, flags) = self.context.collect_flags(|| {
+            let (mut statement, tail) = self.cached_connection.prepare(sql)?;
             if let Some(statement) = statement.as_mut()
                 && (self.context.has_flags(StatementFlags::SELECT) || self.context.has_flags(StatementFlags::VIRTUAL))
             {
                 self.authorize_opened_tables(statement, &sql[..sql.len() - tail.len()])?;
             }
-            Ok((statement, tail))
+            Ok::<_, SqlError>((statement, tail))
         });
-        let flags = self.context.end_prepare();
         // SQLite carries out `PRAGMA defer_foreign_keys` while preparing it, but expires the statements that were
         // compiled with the old setting only if the PRAGMA then runs, which it does not under EXPLAIN (invariant D3).
         if flags.has(StatementFlags::DEFERS_FOREIGN_KEYS) {
@@ -162,10 +164,17 @@ impl<'a> Engine<'a> {
 
     /// Runs COMMIT, like [`Self::try_run_internal`].
     pub(crate) fn try_commit(&self) -> Result<Result<(), SqlError>, Error> {
-        self.context.is_committing.store(true, Relaxed);
-        let committed = self.try_run_internal("COMMIT");
-        self.context.is_committing.store(false, Relaxed);
-        committed
+        let Err(error) = self.without_authorizer(|connection| connection.run_statement("COMMIT", &[])) else {
+            return Ok(Ok(()));
+        };
+        match self.check_node_failure(&error) {
+            // A virtual table writes during COMMIT, which the leader cannot try in advance, and SQL can leave a stale
+            // index on a shadow table: FTS3 adopts an existing `_stat` table with its indexes. Every replica then
+            // reports the same error, so it must not quarantine a node.
+            Err(Error::CorruptDatabase { .. }) if error.code == ffi::SQLITE_CORRUPT_INDEX => {}
+            checked => checked?,
+        }
+        Ok(Err(error))
     }
 
     /// Forces virtual tables to write out the changes that they buffer in memory, by opening a savepoint. Does nothing
@@ -266,8 +275,8 @@ impl<'a> Engine<'a> {
     /// # Errors
     ///
     /// Returns the disk or memory failure that the VFS or the allocator recorded, if any. Otherwise returns
-    /// [`Error::CorruptDatabase`] if the database is corrupt, [`Error::Unrepeatable`] if a tentative write may have
-    /// caused the error, or [`Error::NodeFailure`].
+    /// [`Error::Interrupted`] after an interrupt, [`Error::CorruptDatabase`] if the database is corrupt,
+    /// [`Error::Unrepeatable`] if a tentative write may have caused the error, or [`Error::NodeFailure`].
     pub(crate) fn run_internal_operation<T>(
         &self,
         what: impl std::fmt::Display,
@@ -275,8 +284,8 @@ impl<'a> Engine<'a> {
     ) -> Result<T, Error> {
         self.without_authorizer(operation).map_err(|error| {
             let what = what.to_string();
-            if let Err(recorded) = disk::check_failure(&what) {
-                return recorded;
+            if let Err(cause) = disk::check_failure(&what).and_then(|()| self.check_interrupt()) {
+                return cause;
             }
             let is_duplicate_key =
                 [ffi::SQLITE_CONSTRAINT_PRIMARYKEY, ffi::SQLITE_CONSTRAINT_UNIQUE].contains(&error.code);
@@ -302,10 +311,8 @@ impl<'a> Engine<'a> {
 
     /// Runs `operation` with the authorizer disabled.
     pub(crate) fn without_authorizer<T>(&self, operation: impl FnOnce(&CachedConnection) -> T) -> T {
-        self.context.is_internal.store(true, Relaxed);
-        let result = operation(self.cached_connection);
-        self.context.is_internal.store(false, Relaxed);
-        result
+        self.context
+            .run_in_phase(StatementPhase::Internal, || operation(self.cached_connection))
     }
 
     /// Reloads the schema if a statement with `flags` changed the schema or the planner statistics, so that this
@@ -389,9 +396,10 @@ impl<'a> Engine<'a> {
             let on = wanted.has(setting);
             if current.has(setting) != on {
                 self.apply_setting(setting, on)?;
+                // Record each change separately, because the next one can fail.
+                self.context.set_settings(self.context.settings().with(setting, on));
             }
         }
-        self.context.set_settings(wanted);
         Ok(())
     }
 
@@ -434,12 +442,9 @@ impl<'a> Engine<'a> {
             })
         })?;
         let is_fts3_or_fts4 = |sql: &String| sql.contains("fts3") || sql.contains("fts4");
-        let needs_own_transaction = found.definitions.values().any(is_fts3_or_fts4);
-        self.context
-            .has_fts3_or_fts4_tables
-            .store(needs_own_transaction, Relaxed);
         let mut summary = SchemaSummary {
             last_rowid: i64::MIN,
+            has_fts3_or_fts4_tables: found.definitions.values().any(is_fts3_or_fts4),
             ..SchemaSummary::default()
         };
         self.for_each_definition(i64::MIN, |definition| summary.add(definition))?;
@@ -589,10 +594,34 @@ impl<'a> Engine<'a> {
         self.context.interrupt.attach(self.connection());
     }
 
-    /// Stops delivering interrupts to the connection after a user statement has finished, so that internal statements
-    /// cannot be interrupted.
+    /// Stops delivering interrupts to the connection after a user statement has finished.
     pub(crate) fn end_statement(&self) {
         self.context.interrupt.detach();
+    }
+
+    /// Returns [`Error::Interrupted`] if an interrupt has been requested.
+    pub(crate) fn check_interrupt(&self) -> Result<(), Error> {
+        if self.context.interrupt.is_requested() {
+            return Err(Error::Interrupted);
+        }
+        Ok(())
+    }
+
+    /// Rolls back the transaction, unless SQLite has already done so. Returns false if the connection must be closed
+    /// instead, because ROLLBACK has failed or a BLOB handle is still open; see [`crate::Interrupt`].
+    ///
+    /// # Errors
+    ///
+    /// Returns the disk or memory failure that made ROLLBACK fail.
+    pub(crate) fn try_rollback(&self) -> Result<bool, Error> {
+        if !self.is_rolled_back()
+            && let Err(error) = self.without_authorizer(|connection| connection.run_statement("ROLLBACK", &[]))
+        {
+            disk::check_failure("run `ROLLBACK`")?;
+            debug!(error = %error.message, "closing a connection that could not roll back");
+            return Ok(false);
+        }
+        Ok(!self.connection().is_busy())
     }
 
     /// Returns whether no transaction is open. While a batch is being applied, `true` means that SQLite has rolled back
@@ -623,9 +652,7 @@ impl<'a> Engine<'a> {
     /// [`Error::Unrepeatable`] in a tentative write.
     pub(crate) fn check_node_failure(&self, error: &SqlError) -> Result<(), Error> {
         disk::check_failure("run a statement")?;
-        if self.context.interrupt.is_requested() {
-            return Err(Error::Interrupted);
-        }
+        self.check_interrupt()?;
         match error.primary_code() {
             ffi::SQLITE_BUSY | ffi::SQLITE_PROTOCOL => Err(Error::NodeFailure {
                 what: "run a statement".to_owned(),
@@ -646,10 +673,6 @@ impl<'a> Engine<'a> {
         if [ffi::SQLITE_CORRUPT_VTAB, ffi::SQLITE_CORRUPT_SEQUENCE].contains(&error.code) {
             return Ok(());
         }
-        // The same applies to a stale index on a shadow table. FTS3 adopts an existing `_stat` table with its indexes.
-        if error.code == ffi::SQLITE_CORRUPT_INDEX && self.context.is_committing.load(Relaxed) {
-            return Ok(());
-        }
         Err(Error::CorruptDatabase {
             what: "read the database".to_owned(),
             message: error.message.clone(),
@@ -658,7 +681,7 @@ impl<'a> Engine<'a> {
 
     /// Returns whether the running statements are not in the log, so that they can still be failed.
     pub(crate) fn is_tentative(&self) -> bool {
-        self.context.is_tentative.load(Relaxed)
+        self.context.mode().finality() == Finality::Tentative
     }
 
     /// Converts `error` to the error of the running statement, if the statement is tentative and may have caused it.

@@ -11,7 +11,9 @@
 //! ```
 //!
 //! A commit is *pending* until it is published: only this connection sees it, and it does not survive a crash. See
-//! `ffi::head`.
+//! `ffi::head`. There are two ways back: [`DatabaseWriter::rollback`] undoes the open transaction, and
+//! [`DatabaseWriter::discard_pending_commits`] also discards every pending commit. Pending commits belong to the head and
+//! not to the connection, so a connection that cannot roll back is replaced without losing them.
 //!
 //! Invariants:
 //!
@@ -32,14 +34,13 @@ use protocol::rows::CellRef;
 use protocol::{Position, entry, fault};
 use rusqlite::Connection;
 use sql_syntax::Setting;
-use tracing::debug;
 
 use crate::allowlist::{self, AllowedOn};
 use crate::disk;
 use crate::error::{self, Error};
 use crate::extensions::FillRandom;
 use crate::ffi::connection;
-use crate::ffi::head::{Commit, Head};
+use crate::ffi::head::{Commit, Head, WalPosition};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
 use crate::ffi::{functions, hooks, savepoints, vfs};
 use crate::integrity::{self, CheckDepth};
@@ -52,7 +53,7 @@ use crate::system_tables::{self, ReplicaState, SystemTableStatus};
 use crate::wal::{self, LastClosedBy};
 use crate::write::authorizer::{self, ATTACH_UNSUPPORTED_MESSAGE};
 use crate::write::checkpoint::WalFile;
-use crate::write::context::{EnabledSettings, StatementFlags, WriterContext};
+use crate::write::context::{EnabledSettings, Finality, StatementFlags, WriterContext, WriterMode};
 use crate::write::engine::Engine;
 use crate::write::execute::{AttemptOutcome, EffectHash, EntryExecutor, ExecutedEntry, RetryState, SavepointPolicy};
 use crate::write::script::{ScriptFormat, ScriptOutcome, ScriptRun};
@@ -76,6 +77,8 @@ pub struct DatabaseWriter {
     limits: SqlLimits,
     path: PathBuf,
     wal: WalFile,
+    /// See [`Self::set_wal_size_limit`].
+    wal_bytes_max: Option<u64>,
     page_bytes: u64,
     /// The `sqlite_quorlite` row, including uncommitted changes.
     state: ReplicaState,
@@ -92,8 +95,6 @@ pub struct DatabaseWriter {
     /// The position of the last applied entry whose effects are known to be fsynced.
     durable_position: Option<Position>,
     last_closed: LastClosedBy,
-    /// Number of committed WAL frames when the database was opened.
-    wal_frames_at_open: u32,
 }
 
 /// A commit that readers and crash recovery cannot see yet.
@@ -162,24 +163,23 @@ impl DatabaseWriter {
         open::set_pragma(&anchor, "writable_schema", "RESET")?;
         anchor.release_memory().map_err(Error::sqlite("free the page cache"))?;
         let head = Arc::new(Head::open(path, anchor, page_bytes as u64)?);
-        let mut connection = open::open_head_writer(path, options, &head)?;
-        let context = Arc::new(WriterContext::new(options));
-        install_callbacks(&mut connection, options, &context)?;
+        let context = Arc::new(WriterContext::new(options, WriterMode::Request(Finality::Committed)));
+        let cached_connection = open_write_connection(path, options, &head, &context, None)?;
         options.extensions.log_loaded();
         let settings = context.settings();
         let mut writer = Self {
             settings,
             committed_settings: settings,
             references_system_table: false,
-            cached_connection: CachedConnection::new(connection, CACHED_STATEMENTS_MAX),
+            cached_connection,
             context,
-            wal_frames_at_open: head.frames(),
             head,
             needs_reopen: false,
             options: options.clone(),
             limits: options.limits,
             path: path.to_owned(),
             wal: WalFile::for_database(path),
+            wal_bytes_max: None,
             page_bytes: page_bytes as u64,
             committed: state.clone(),
             published: Arc::new(Mutex::new((state.clone(), settings))),
@@ -190,6 +190,25 @@ impl DatabaseWriter {
         writer.engine().scan_schema()?;
         writer.references_system_table = writer.engine().references_system_table()?;
         Ok(writer)
+    }
+
+    /// Closes the database and opens it again, e.g. to load other extensions. No commit may be pending.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::open`]. After an error, the writer cannot write anymore.
+    pub fn reopen(&mut self) -> Result<(), Error> {
+        // A power loss can destroy one WAL frame and leave the later frames intact. Reapplying the entries rewrites the
+        // lost frame, and SQLite's recovery would then treat the stale frames after it as committed.
+        self.truncate_wal()?;
+        self.head.close();
+        *self = Self::open(&self.path, &self.options)?;
+        Ok(())
+    }
+
+    /// Returns the options with which the database was opened.
+    pub fn options(&self) -> &DatabaseOptions {
+        &self.options
     }
 
     /// Returns the path of the database file.
@@ -313,12 +332,12 @@ impl DatabaseWriter {
         self.limits.entry_memory_max = bytes_max;
     }
 
-    /// Sets whether the subsequent writes are tentative, i.e. not in the log yet. If such a write finds corruption, it
+    /// Sets whether the subsequent writes are in the log. If a [`Finality::Tentative`] write finds corruption, it
     /// fails with [`Error::Unrepeatable`], or [`Self::run`] requests a retry without the failed statement; see
     /// [`RetryState::take_unrepeatable_failure`].
-    pub fn set_tentative(&mut self, is_tentative: bool) {
+    pub fn set_finality(&mut self, finality: Finality) {
         fault!(QuarantineOnStatementCorruption, return);
-        self.context.is_tentative.store(is_tentative, Relaxed);
+        self.context.set_mode(WriterMode::Request(finality));
     }
 
     /// Counts the tentative writes since the last call in the statement statistics.
@@ -418,10 +437,7 @@ impl DatabaseWriter {
             .with_memory_limit(self.limits.entry_memory_max, || {
                 EntryExecutor::new(engine, &mut self.state, request, savepoint_policy, &self.limits).run(retry_state)
             });
-        // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
-        // connection.
-        self.restore_settings()?;
-        outcome
+        self.finish_write(outcome)
     }
 
     /// Runs an SQL dump atomically in the current transaction, and advances the clock and counters in [`Self::state`].
@@ -463,8 +479,20 @@ impl DatabaseWriter {
         let outcome = self
             .cached_connection
             .with_memory_limit(self.limits.entry_memory_max, run);
+        self.finish_write(outcome)
+    }
+
+    /// Restores the settings after a write has ended with `outcome`, and returns that outcome unless the write has been
+    /// interrupted.
+    pub(super) fn finish_write<T>(&self, outcome: Result<T, Error>) -> Result<T, Error> {
+        // Restore the settings on failure too: after running out of disk or memory, the batch is retried on this
+        // connection.
         self.restore_settings()?;
-        outcome
+        let outcome = outcome?;
+        // Even a write that seems to have succeeded must not be committed. A virtual table may have ignored the error of
+        // a nested statement, or the interrupt may be waiting for the next statement.
+        self.engine().check_interrupt()?;
+        Ok(outcome)
     }
 
     /// Returns whether `request` is a single VACUUM, which cannot run inside a transaction.
@@ -545,8 +573,9 @@ impl DatabaseWriter {
         // write ended. Clear the recorded failure.
         disk::take_exhaustion();
         disk::check_failure("commit")?;
-        self.wal.start_writeback(self.wal_bytes())?;
         let commit = self.record_commit()?;
+        self.wal
+            .start_writeback(self.wal_position().restarts, self.wal_bytes())?;
         self.committed = self.state.clone();
         self.committed_settings = self.settings;
         Ok(Ok(PendingCommit {
@@ -567,46 +596,40 @@ impl DatabaseWriter {
         &self.head
     }
 
-    /// Rolls back the transaction, if one is open, and discards all pending commits. None of them may be published
-    /// concurrently or afterward. If this fails because resources are exhausted, it can be called again.
+    /// Undoes the open transaction, if there is one, including its changes to the state and the settings. Pending commits
+    /// are kept. If ROLLBACK fails, closes the connection instead, and opens a new one on the same head.
+    ///
+    /// # Errors
+    ///
+    /// Returns a disk or memory failure. If resources are exhausted, the call can be repeated.
+    pub fn rollback(&mut self) -> Result<(), Error> {
+        self.end_transaction()?;
+        self.return_to_last_commit()
+    }
+
+    /// Like [`Self::rollback`], but also discards all pending commits. None of them may be published concurrently or
+    /// afterward.
     pub fn discard_pending_commits(&mut self) -> Result<(), Error> {
         self.end_transaction()?;
-        // Without a commit since the WAL last restarted, `wal_frames` must keep protecting the old frames; see
-        // `truncate_wal`.
         if self.pending_frames().is_some() {
             self.head.discard();
             self.needs_reopen = true;
             (self.committed, self.committed_settings) = self.published.lock().clone();
-            self.context.callbacks.wal_frames.store(self.head.frames(), Relaxed);
         }
-        self.rollback()
+        self.return_to_last_commit()
     }
 
-    /// Undoes the open transaction, if there is one. If ROLLBACK fails, closing the connection undoes it instead.
-    ///
-    /// ROLLBACK fails after an interrupt if the transaction has written to an R*Tree. The R*Tree keeps a BLOB handle open
-    /// until the transaction ends, and SQLite clears its interrupt flag only when no statement or handle is active.
+    /// Rolls back the open transaction, or else marks the connection for replacement.
     fn end_transaction(&mut self) -> Result<(), Error> {
         self.context.callbacks.row_changes.clear();
-        let engine = self.engine();
         // A failure may have interrupted a direct change of `sqlite_schema`.
-        engine.set_schema_writable(false)?;
-        if engine.is_rolled_back() {
-            return Ok(());
-        }
-        let Err(error) = engine.without_authorizer(|connection| connection.run_statement("ROLLBACK", &[])) else {
-            return Ok(());
-        };
-        disk::check_failure("run `ROLLBACK`")?;
-        debug!(error = %error.message, "reopening the write connection after a failed rollback");
-        self.needs_reopen = true;
-        self.reopen_if_needed()
+        self.engine().set_schema_writable(false)?;
+        self.needs_reopen |= !self.engine().try_rollback()?;
+        Ok(())
     }
 
-    /// Rolls back the transaction, unless SQLite has already done so, and discards uncommitted changes to the state and
-    /// the settings. Pending commits are kept.
-    pub fn rollback(&mut self) -> Result<(), Error> {
-        self.end_transaction()?;
+    /// Resets the head, the state and the connection to the last commit that is pending or published.
+    fn return_to_last_commit(&mut self) -> Result<(), Error> {
         self.needs_reopen |= self.head.discard_unrecorded();
         self.state = self.committed.clone();
         self.settings = self.committed_settings;
@@ -617,14 +640,10 @@ impl DatabaseWriter {
 
     /// Fsyncs the WAL and truncates it after the last committed frame. Uncommitted frames can be left by a power loss,
     /// or by a rolled-back transaction that may have filled the disk.
-    ///
-    /// Frames written before SQLite last restarted the WAL from its beginning are kept, because a power loss may
-    /// restore the old WAL header, which refers to those frames.
     pub fn truncate_wal(&mut self) -> Result<(), Error> {
         // Sync first. Otherwise a power loss could restore the header of an older WAL that had more frames.
         self.make_durable()?;
-        let frames = self.head.frames().max(self.wal_frames()).max(self.wal_frames_at_open);
-        let bytes = wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES);
+        let bytes = self.wal_length(self.head.frames_to_keep());
         disk::clear_failure();
         if connection::truncate_wal(self.cached_connection.connection(), bytes) {
             return Ok(());
@@ -660,13 +679,24 @@ impl DatabaseWriter {
 
     /// Returns the number of WAL bytes in use after the last commit.
     pub fn wal_bytes(&self) -> u64 {
-        let count = u64::from(self.context.callbacks.wal_frames.load(Relaxed));
-        wal::WAL_HEADER_BYTES + count * (self.page_bytes + wal::FRAME_HEADER_BYTES)
+        self.wal_length(self.wal_position().frames)
     }
 
-    /// Returns the number of frames in the WAL after the last commit.
-    pub fn wal_frames(&self) -> u32 {
-        self.context.callbacks.wal_frames.load(Relaxed)
+    /// Returns where the last commit, which may be pending, ends in the WAL.
+    pub fn wal_position(&self) -> WalPosition {
+        self.head.position()
+    }
+
+    /// Returns the length in bytes of a WAL that has `frames` frames.
+    fn wal_length(&self, frames: u32) -> u64 {
+        wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES)
+    }
+
+    /// Replaces the progress handler with `on_step`, which SQLite calls at every virtual machine step.
+    #[cfg(test)]
+    pub(crate) fn observe_steps(&mut self, on_step: Option<impl FnMut() -> bool + Send + 'static>) {
+        let connection = self.cached_connection.connection_mut();
+        connection.progress_handler(1, on_step).unwrap();
     }
 
     /// Runs a checkpoint between two transactions.
@@ -677,8 +707,9 @@ impl DatabaseWriter {
 
     /// Makes SQLite truncate the WAL file to the size of `frames` frames whenever the WAL restarts. This is safe
     /// against power loss, because SQLite fsyncs the new WAL header first.
-    pub fn set_wal_size_limit(&self, frames: u32) -> Result<(), Error> {
-        let bytes = wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES);
+    pub fn set_wal_size_limit(&mut self, frames: u32) -> Result<(), Error> {
+        let bytes = self.wal_length(frames);
+        self.wal_bytes_max = Some(bytes);
         self.engine()
             .run_internal_operation("limit the size of the WAL", |cached_connection| {
                 let connection = cached_connection.connection();
@@ -758,7 +789,7 @@ impl DatabaseWriter {
     /// Resets the settings that an entry has changed, except for foreign key enforcement, which each entry sets for
     /// itself. Changing a setting discards all prepared statements, and libSQL sessions enable foreign keys in every
     /// entry. No internal statement depends on that setting, unless a foreign key references a system table.
-    pub(super) fn restore_settings(&self) -> Result<(), Error> {
+    fn restore_settings(&self) -> Result<(), Error> {
         if self.references_system_table {
             return self.engine().apply_settings(self.settings);
         }
@@ -783,19 +814,16 @@ impl DatabaseWriter {
         }
     }
 
-    /// Reopens the connection if `PRAGMA case_sensitive_like` has replaced its LIKE function, which cannot be reverted
-    /// on an open connection, or if it may have cached data from a discarded commit. Must be called between transactions.
+    /// Replaces the connection if it could not roll back, if it may have cached data from a discarded commit, or if
+    /// `PRAGMA case_sensitive_like` has replaced its LIKE function, which cannot be reverted on an open connection.
+    /// Closing the old connection undoes its transaction.
     fn reopen_if_needed(&mut self) -> Result<(), Error> {
         if !self.needs_reopen && !self.context.has_replaced_like.load(Relaxed) {
             return Ok(());
         }
-        let explain_failure = |error| disk::take_exhaustion_error_or("reopen the write connection", error);
-        let mut connection = open::open_head_writer(&self.path, &self.options, &self.head).map_err(explain_failure)?;
-        install_callbacks(&mut connection, &self.options, &self.context).map_err(explain_failure)?;
-        hooks::install_preupdate_hook(&connection, &self.context.callbacks);
-        self.cached_connection = CachedConnection::new(connection, CACHED_STATEMENTS_MAX);
-        let initial_settings = EnabledSettings::default().with(Setting::ForeignKeys, self.options.foreign_keys);
-        self.context.set_settings(initial_settings);
+        let opened = open_write_connection(&self.path, &self.options, &self.head, &self.context, self.wal_bytes_max);
+        self.cached_connection =
+            opened.map_err(|error| disk::take_exhaustion_error_or("reopen the write connection", error))?;
         self.engine().apply_settings(self.settings)?;
         self.engine().scan_schema()?;
         self.context.has_replaced_like.store(false, Relaxed);
@@ -809,11 +837,11 @@ impl DatabaseWriter {
         // Discard the TEMP tables first. If a TEMP table had the same name as an ordinary table, VACUUM would recreate
         // the ordinary table's indexes on the TEMP table.
         engine.close_temp_database()?;
-        self.context.is_vacuuming.store(true, Relaxed);
         let length_guard = engine.allow_long_values()?;
-        let result = run_vacuum_statement(engine, sql);
+        let result = self
+            .context
+            .run_in_mode(WriterMode::Vacuum, || run_vacuum_statement(engine, sql));
         drop(length_guard);
-        self.context.is_vacuuming.store(false, Relaxed);
         // The leader cannot try a VACUUM in advance, so corruption may be found on every replica. The VACUUM then only
         // fails, and the verification decides which replicas are quarantined.
         match result
@@ -887,6 +915,25 @@ fn read_or_create_system_tables(path: &Path, connection: &Connection) -> Result<
     }
 }
 
+/// Opens a write connection on `head`. The connection can be replaced after any transaction, so everything that must
+/// outlast a transaction is configured here, except for the cluster's settings, which the caller applies.
+fn open_write_connection(
+    path: &Path,
+    options: &DatabaseOptions,
+    head: &Arc<Head>,
+    context: &Arc<WriterContext>,
+    wal_bytes_max: Option<u64>,
+) -> Result<CachedConnection, Error> {
+    let mut connection = open::open_head_writer(path, options, head)?;
+    if let Some(bytes) = wal_bytes_max {
+        open::set_pragma(&connection, "journal_size_limit", &bytes.to_string())?;
+    }
+    install_callbacks(&mut connection, options, context)?;
+    hooks::install_preupdate_hook(&connection, &context.callbacks);
+    context.set_settings(EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys));
+    Ok(CachedConnection::new(connection, CACHED_STATEMENTS_MAX))
+}
+
 /// Installs the extensions, SQL functions, hooks, authorizer and progress handler, all of which share `context`.
 pub(crate) fn install_callbacks(
     connection: &mut Connection,
@@ -897,7 +944,7 @@ pub(crate) fn install_callbacks(
     let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
     options.extensions.install_for_writes(connection, &random)?;
     functions::install_functions(connection, &context.callbacks)?;
-    hooks::install_hooks(connection, &context.callbacks);
+    hooks::install_update_hook(connection, &context.callbacks);
     savepoints::install(connection, &context.callbacks)?;
     allowlist::remove_forbidden_modules(connection, AllowedOn::Both);
     let shared = Arc::clone(context);
