@@ -19,8 +19,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{StreamExt, stream};
-use memory::{Reservation, Share};
+use futures_util::stream;
+use memory::{Exhausted, Reservation, Share};
 use net::{BoxFuture, Channel, DeliveryProgress, Dial, Duplex, FRAME_BYTES_MAX, increment_counter};
 use prost::Message;
 use service::BodyStream;
@@ -39,8 +39,7 @@ use crate::counters::RpcCounters;
 use crate::error::Error;
 use crate::message::{
     BootstrapAttempt, CancelRequest, DescribeRequest, Fragment, JoinRequest, NotifyRequest, PayloadKind, PeerRequest,
-    PeerRequestKind, PeerResponse, PeerResponseKind, ReleaseRequest, ReleaseResponse, ResponseHead, VERSION,
-    WINDOW_FRAGMENTS,
+    PeerRequestKind, PeerResponse, PeerResponseKind, ReleaseRequest, ReleaseResponse, VERSION, WINDOW_FRAGMENTS,
 };
 use crate::secret::SecretRecord;
 
@@ -427,25 +426,23 @@ impl PeerClient {
             call.connection.keep_open();
         }
         match start.kind {
-            PeerResponseKind::Head(ResponseHead {
-                payload_kind,
-                fragment,
-                is_complete,
-            }) => {
-                let fragment = fragment.unwrap_or_default();
-                let body = if is_complete {
-                    ResponseBody::Complete(fragment.bytes)
-                } else {
-                    ResponseBody::Stream(call.into_chunks(fragment, start.rest))
+            PeerResponseKind::Head(head) => {
+                let first = head.fragment.unwrap_or_default();
+                let message = |bytes| Payload::Message {
+                    bytes,
+                    substitute: None,
                 };
-                match PayloadKind::try_from(payload_kind) {
-                    Ok(PayloadKind::Body) => Ok(Ok(Payload::Body(body))),
+                let payload = match PayloadKind::try_from(head.payload_kind) {
+                    Ok(PayloadKind::Body) if head.is_complete => Payload::Body(ResponseBody::Complete(first.bytes)),
+                    Ok(PayloadKind::Body) => Payload::Body(ResponseBody::Stream(call.into_chunks(first, start.rest))),
+                    Ok(PayloadKind::Message) if head.is_complete => message(first.bytes),
                     Ok(PayloadKind::Message) => {
-                        let message = receive_message(body, &leader.address, deadline).await?;
-                        Ok(Ok(Payload::Message(message)))
+                        let fragments = ChunkReassembler::new(call, first, start.rest);
+                        message(receive_message(fragments, head.substitute, &leader.address, deadline).await?)
                     }
-                    Err(_) => Err(PeerError::InvalidResponse(leader.address.clone())),
-                }
+                    Err(_) => return Err(PeerError::InvalidResponse(leader.address.clone())),
+                };
+                Ok(Ok(payload))
             }
             PeerResponseKind::Failed(error) => Ok(Err(RouteError::Failed(error))),
             PeerResponseKind::NotLeader(hint) => {
@@ -568,19 +565,22 @@ fn encode_forwarded_request(id: u64, forwarded: &mut ForwardedRequest) -> Bytes 
 }
 
 /// Receives a response that consists of one protobuf message in a single chunk, such as a write's reply.
-async fn receive_message(body: ResponseBody, address: &str, deadline: Instant) -> Result<Bytes, PeerError> {
+/// Returns `substitute` instead if this node has too little memory for the message.
+async fn receive_message(
+    mut fragments: ChunkReassembler,
+    substitute: Option<Bytes>,
+    address: &str,
+    deadline: Instant,
+) -> Result<Bytes, PeerError> {
     let no_response = |cause| PeerError::NoResponse {
         address: address.to_owned(),
         cause,
     };
-    match body {
-        ResponseBody::Complete(bytes) => Ok(bytes),
-        ResponseBody::Stream(mut chunks) => match timeout_at(deadline, chunks.next()).await {
-            Ok(Some(Ok(bytes))) => Ok(bytes),
-            Ok(Some(Err(error))) => Err(no_response(io::Error::other(error))),
-            Ok(None) => Err(no_response(connection_broken_error())),
-            Err(_) => Err(no_response(timeout_error("timed out waiting for response"))),
-        },
+    match (timeout_at(deadline, fragments.next_chunk()).await, substitute) {
+        (Ok(Ok(Some(bytes))), _) | (Ok(Err(ReceiveError::OutOfMemory(_))), Some(bytes)) => Ok(bytes),
+        (Ok(Ok(None)), _) => Err(no_response(connection_broken_error())),
+        (Ok(Err(error)), _) => Err(no_response(io::Error::other(TruncatedBody(error.to_string())))),
+        (Err(_), _) => Err(no_response(timeout_error("timed out waiting for response"))),
     }
 }
 
@@ -657,9 +657,12 @@ struct PendingRequests {
 enum Waiter {
     /// The request is waiting for the first frame of its response.
     FirstFrame(oneshot::Sender<ResponseStart>),
-    /// The first frame ([`ResponseHead`]) has arrived, and more fragments follow.
-    Fragments(mpsc::Sender<PeerResponseKind>),
+    /// The first frame ([`crate::message::ResponseHead`]) has arrived, and more fragments follow.
+    Fragments(mpsc::Sender<LaterFrame>),
 }
+
+/// A frame that follows the first frame of a response, or the reason why this node could not keep the frame.
+type LaterFrame = Result<PeerResponseKind, Exhausted>;
 
 /// The first frame of a response, and a receiver for any remaining frames.
 #[derive(Debug)]
@@ -667,7 +670,7 @@ pub struct ResponseStart {
     /// The content of the first frame.
     pub kind: PeerResponseKind,
     /// The receiver for the remaining frames, if there are any.
-    pub rest: Option<mpsc::Receiver<PeerResponseKind>>,
+    pub rest: Option<mpsc::Receiver<LaterFrame>>,
 }
 
 /// An in-flight request. Dropping this value before the response is complete sends a cancellation to the peer, although
@@ -757,18 +760,13 @@ impl PendingCall {
 
     /// Returns the response as a stream of chunks, starting with the fragment `first`. As the caller consumes the
     /// stream, flow control window updates are sent to the peer.
-    pub fn into_chunks(self, first: Fragment, rest: Option<mpsc::Receiver<PeerResponseKind>>) -> BodyStream {
-        let fragments = ChunkReassembler {
-            call: self,
-            next: Some(first),
-            rest,
-            consumed: 0,
-        };
+    pub fn into_chunks(self, first: Fragment, rest: Option<mpsc::Receiver<LaterFrame>>) -> BodyStream {
+        let fragments = ChunkReassembler::new(self, first, rest);
         Box::pin(stream::unfold(Some(fragments), async |fragments| {
             let mut fragments = fragments?;
             match fragments.next_chunk().await {
                 Ok(chunk) => Some((Ok(chunk?), Some(fragments))),
-                Err(error) => Some((Err(error), None)),
+                Err(error) => Some((Err(TruncatedBody(error.to_string())), None)),
             }
         }))
     }
@@ -805,14 +803,32 @@ fn send_cancellation(tx: &mpsc::Sender<Bytes>, id: u64) {
 struct ChunkReassembler {
     call: PendingCall,
     next: Option<Fragment>,
-    rest: Option<mpsc::Receiver<PeerResponseKind>>,
+    rest: Option<mpsc::Receiver<LaterFrame>>,
     /// Fragments consumed since the last window update.
     consumed: u32,
 }
 
+/// Why a streamed response could not be received completely.
+#[derive(Debug, thiserror::Error)]
+enum ReceiveError {
+    #[error(transparent)]
+    OutOfMemory(#[from] Exhausted),
+    #[error("{0}")]
+    Truncated(String),
+}
+
 impl ChunkReassembler {
+    fn new(call: PendingCall, first: Fragment, rest: Option<mpsc::Receiver<LaterFrame>>) -> Self {
+        Self {
+            call,
+            next: Some(first),
+            rest,
+            consumed: 0,
+        }
+    }
+
     /// Returns the next chunk, or `None` at the end of the response.
-    async fn next_chunk(&mut self) -> Result<Option<Bytes>, TruncatedBody> {
+    async fn next_chunk(&mut self) -> Result<Option<Bytes>, ReceiveError> {
         let Some(fragment) = self.next_fragment().await? else {
             return Ok(None);
         };
@@ -823,13 +839,11 @@ impl ChunkReassembler {
         let mut memory = Reservation::new(Share::Results);
         loop {
             let Some(fragment) = self.next_fragment().await? else {
-                return Err(TruncatedBody(
+                return Err(ReceiveError::Truncated(
                     "incomplete response from leader: the last chunk of data is truncated".to_owned(),
                 ));
             };
-            memory
-                .try_resize(chunk.len() + fragment.bytes.len())
-                .map_err(|denied| TruncatedBody(denied.to_string()))?;
+            memory.try_resize(chunk.len() + fragment.bytes.len())?;
             chunk.extend_from_slice(&fragment.bytes);
             if !fragment.continues {
                 return Ok(Some(memory.into_bytes(chunk)));
@@ -837,12 +851,12 @@ impl ChunkReassembler {
         }
     }
 
-    async fn next_fragment(&mut self) -> Result<Option<Fragment>, TruncatedBody> {
+    async fn next_fragment(&mut self) -> Result<Option<Fragment>, ReceiveError> {
         if let Some(first) = self.next.take() {
             return Ok(Some(first));
         }
         let Some(rest) = &mut self.rest else { return Ok(None) };
-        match rest.recv().await {
+        match rest.recv().await.transpose()? {
             Some(PeerResponseKind::Fragment(fragment)) => {
                 self.consumed += 1;
                 // Update the window when it is half used, so that the peer can keep sending while the update is in
@@ -859,9 +873,11 @@ impl ChunkReassembler {
                 Ok(Some(fragment))
             }
             Some(PeerResponseKind::End(_)) => Ok(None),
-            Some(PeerResponseKind::Aborted(text)) => Err(TruncatedBody(text)),
-            Some(_) => Err(TruncatedBody("unexpected response type from leader".to_owned())),
-            None => Err(TruncatedBody("lost connection to leader".to_owned())),
+            Some(PeerResponseKind::Aborted(text)) => Err(ReceiveError::Truncated(text)),
+            Some(_) => Err(ReceiveError::Truncated(
+                "unexpected response type from leader".to_owned(),
+            )),
+            None => Err(ReceiveError::Truncated("lost connection to leader".to_owned())),
         }
     }
 }
@@ -912,13 +928,13 @@ impl PendingRequests {
                     match Share::Results.reserve(fragment.bytes.len()) {
                         Ok(memory) => fragment.bytes = memory.attach_to(std::mem::take(&mut fragment.bytes)),
                         Err(denial) => {
-                            fragments.try_send(PeerResponseKind::Aborted(denial.to_string())).ok();
+                            fragments.try_send(Err(denial)).ok();
                             return DispatchResult::OrphanedStream;
                         }
                     }
                 }
                 let is_last = !matches!(response, PeerResponseKind::Fragment(_));
-                let result = match fragments.try_send(response) {
+                let result = match fragments.try_send(Ok(response)) {
                     Err(mpsc::error::TrySendError::Full(_)) => DispatchResult::WindowExceeded,
                     Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => DispatchResult::Done,
                 };

@@ -267,6 +267,9 @@ pub struct ResponseHead {
     /// True if no further frames follow.
     #[prost(bool, tag = "3")]
     pub is_complete: bool,
+    /// The message to use if the receiver has too little memory for the payload; see `service::peers::Payload`.
+    #[prost(bytes = "bytes", optional, tag = "4")]
+    pub substitute: Option<Bytes>,
 }
 
 /// The payload type of a forwarded response. The discriminants are part of the wire format.

@@ -400,10 +400,14 @@ impl Connection {
     /// Sends the result of a forwarded operation as the response to request `id`.
     async fn send_result(&self, id: u64, result: Result<Payload, RouteError>) {
         match result {
-            Ok(Payload::Message(bytes)) => self.send_buffered(id, PayloadKind::Message, bytes).await,
-            Ok(Payload::Body(ResponseBody::Complete(bytes))) => self.send_buffered(id, PayloadKind::Body, bytes).await,
+            Ok(Payload::Message { bytes, substitute }) => {
+                self.send_buffered(id, PayloadKind::Message, bytes, substitute).await;
+            }
+            Ok(Payload::Body(ResponseBody::Complete(bytes))) => {
+                self.send_buffered(id, PayloadKind::Body, bytes, None).await;
+            }
             Ok(Payload::Body(ResponseBody::Stream(mut chunks))) => {
-                let mut stream = ResponseStream::new(self, id, PayloadKind::Body);
+                let mut stream = ResponseStream::new(self, id, PayloadKind::Body, None);
                 while let Some(chunk) = chunks.next().await {
                     let sent = match chunk {
                         Ok(chunk) => stream.send_chunk(chunk).await,
@@ -425,7 +429,7 @@ impl Connection {
     }
 
     /// Sends a fully buffered response, in a single frame if it fits.
-    async fn send_buffered(&self, id: u64, payload_kind: PayloadKind, bytes: Bytes) {
+    async fn send_buffered(&self, id: u64, payload_kind: PayloadKind, bytes: Bytes, substitute: Option<Bytes>) {
         if bytes.len() <= FRAGMENT_BYTES_MAX {
             let head = ResponseHead {
                 payload_kind: payload_kind.into(),
@@ -434,10 +438,11 @@ impl Connection {
                     continues: false,
                 }),
                 is_complete: true,
+                substitute: None,
             };
             return self.send(id, PeerResponseKind::Head(head)).await;
         }
-        let mut stream = ResponseStream::new(self, id, payload_kind);
+        let mut stream = ResponseStream::new(self, id, payload_kind, substitute);
         if stream.send_chunk(bytes).await {
             stream.finish(PeerResponseKind::End(Done {})).await;
         }
@@ -451,16 +456,18 @@ struct ResponseStream<'c> {
     control: Arc<StreamControl>,
     id: u64,
     payload_kind: PayloadKind,
+    substitute: Option<Bytes>,
     has_sent_head: bool,
 }
 
 impl<'c> ResponseStream<'c> {
-    fn new(connection: &'c Connection, id: u64, payload_kind: PayloadKind) -> Self {
+    fn new(connection: &'c Connection, id: u64, payload_kind: PayloadKind, substitute: Option<Bytes>) -> Self {
         Self {
             connection,
             control: connection.register_stream(id),
             id,
             payload_kind,
+            substitute,
             has_sent_head: false,
         }
     }
@@ -501,6 +508,7 @@ impl<'c> ResponseStream<'c> {
             payload_kind: self.payload_kind.into(),
             fragment: Some(fragment),
             is_complete: false,
+            substitute: self.substitute.take(),
         };
         self.connection.send(self.id, PeerResponseKind::Head(head)).await;
     }

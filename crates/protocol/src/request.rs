@@ -10,6 +10,7 @@
 use bytes::Bytes;
 
 use crate::error::SqlError;
+use crate::rows::{CellRef, Columns, MalformedRows, RowReader, encode_columns, encode_row};
 
 /// Error code for a write that was executed, but whose results are not available.
 pub const REPLY_NOT_KEPT: &str = "reply_not_kept";
@@ -477,6 +478,13 @@ impl WriteReply {
         }
     }
 
+    /// Returns whether a result has only the hash of its rows, because this node had too little memory for them. Such a
+    /// reply must be replaced with [`Self::without_results`] before it is stored or sent.
+    pub fn has_omitted_rows(&self) -> bool {
+        let is_omitted = |kind: &OutcomeKind| matches!(kind, OutcomeKind::Rows(rows) if rows.omitted_hash.is_some());
+        self.outcomes.iter().flat_map(|result| &result.kind).any(is_omitted)
+    }
+
     /// Returns what this reply reports about the execution of its request.
     pub fn outcome(&self) -> ReplyOutcome {
         let Some(failure) = &self.error else {
@@ -611,27 +619,70 @@ pub struct WriteCounters {
 
 /// A fully buffered result set. Used for statements that run as part of a log entry or in an interactive transaction.
 /// Other reads stream their rows.
+///
+/// The rows stay encoded until they are rendered, one at a time. A result set therefore has the same size in memory as
+/// on the wire, and a result set that is decoded from [`Bytes`] shares their memory and their reservation. As a
+/// [`Row`], a small integer would need dozens of times as much memory.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct ResultSet {
-    /// SQLite's result-column names.
-    #[prost(string, repeated, tag = "1")]
-    pub names: Vec<String>,
-    /// Declared column types in lower case; empty for a column without one.
-    #[prost(string, repeated, tag = "2")]
-    pub types: Vec<String>,
-    /// The rows.
-    #[prost(message, repeated, tag = "3")]
-    pub rows: Vec<Row>,
-    /// The error, if the statement failed partway. `rows` contains the rows returned before the failure.
+    /// The columns, followed by the rows, as events of a [row stream](crate::rows). Empty if there are no columns.
+    #[prost(bytes = "bytes", tag = "5")]
+    pub encoded: Bytes,
+    /// The error, if the statement failed partway. `encoded` contains the rows returned before the failure.
     #[prost(message, optional, tag = "4")]
     pub error: Option<SqlError>,
+    /// If the node has applied a committed entry without keeping these columns and rows, the hash of their encoding.
+    /// Such a result must not be stored or sent; see [`WriteReply::has_omitted_rows`].
+    #[prost(bytes = "vec", optional, tag = "6")]
+    pub omitted_hash: Option<Vec<u8>>,
 }
 
-/// A result row, with one cell per column.
-#[derive(Clone, PartialEq, prost::Message)]
+impl ResultSet {
+    /// Encodes a small result. Each row must have one cell per column.
+    pub fn new(columns: &Columns, rows: &[Row]) -> Self {
+        let mut encoded = Vec::new();
+        let mut put = |part: &[u8]| encoded.extend_from_slice(part);
+        if !columns.names.is_empty() {
+            encode_columns(columns, &mut put);
+        }
+        for row in rows {
+            let cells: Vec<_> = row.cells.iter().map(CellRef::from).collect();
+            encode_row(&cells, &mut put);
+        }
+        Self {
+            encoded: encoded.into(),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the columns, and a reader for the rows.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the encoding is invalid, or if the rows are omitted.
+    pub fn read(&self) -> Result<(Columns, RowReader<'_>), MalformedRows> {
+        if self.omitted_hash.is_some() {
+            return Err(MalformedRows);
+        }
+        RowReader::new(&self.encoded)
+    }
+
+    /// Copies the rows of a small result, e.g. in a test. Fails like [`Self::read`].
+    pub fn to_rows(&self) -> Result<Vec<Row>, MalformedRows> {
+        let (_, mut reader) = self.read()?;
+        let mut rows = Vec::new();
+        while let Some(cells) = reader.next_row()? {
+            let cells = cells.iter().copied().map(Cell::from).collect();
+            rows.push(Row { cells });
+        }
+        Ok(rows)
+    }
+}
+
+/// A decoded result row, with one cell per column.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Row {
     /// The cells.
-    #[prost(message, repeated, tag = "1")]
     pub cells: Vec<Cell>,
 }
 
@@ -641,6 +692,32 @@ pub struct Cell {
     /// The value; `None` is NULL.
     #[prost(oneof = "Value", tags = "1, 2, 3, 4, 6")]
     pub value: Option<Value>,
+}
+
+impl<'a> From<&'a Cell> for CellRef<'a> {
+    fn from(cell: &'a Cell) -> Self {
+        match &cell.value {
+            None => CellRef::Null,
+            Some(Value::Integer(value)) => CellRef::Integer(*value),
+            Some(Value::Real(value)) => CellRef::Real(*value),
+            Some(Value::Text(text)) => CellRef::Text(text.as_bytes()),
+            Some(Value::InvalidText(bytes)) => CellRef::Text(bytes),
+            Some(Value::Blob(bytes)) => CellRef::Blob(bytes),
+        }
+    }
+}
+
+impl From<CellRef<'_>> for Cell {
+    fn from(cell: CellRef<'_>) -> Self {
+        let value = match cell {
+            CellRef::Null => None,
+            CellRef::Integer(value) => Some(Value::Integer(value)),
+            CellRef::Real(value) => Some(Value::Real(value)),
+            CellRef::Text(bytes) => Some(Value::from_text(bytes)),
+            CellRef::Blob(bytes) => Some(Value::Blob(Bytes::copy_from_slice(bytes))),
+        };
+        Self { value }
+    }
 }
 
 /// The consistency level of a read, which determines what a node must confirm before serving it. The discriminants are

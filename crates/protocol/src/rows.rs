@@ -6,7 +6,8 @@
 //! ```
 //!
 //! For example, when a follower forwards a query, the leader writes the rows to a [`RowEncoder`]. The follower passes
-//! each chunk to [`replay`], which makes the same calls on the follower's JSON sink.
+//! each chunk to [`replay`], which makes the same calls on the follower's JSON sink. The buffered results of a write use
+//! the same encoding, and are read with a [`RowReader`].
 //!
 //! Invariants:
 //!
@@ -24,7 +25,6 @@ use prost::Message as _;
 use prost::encoding::{decode_varint, encode_varint};
 
 use crate::error::SqlError;
-use crate::request::{Cell, Value};
 
 #[cfg(test)]
 mod tests;
@@ -63,19 +63,6 @@ impl CellRef<'_> {
         match self {
             Self::Null | Self::Integer(_) | Self::Real(_) => 0,
             Self::Text(bytes) | Self::Blob(bytes) => bytes.len(),
-        }
-    }
-}
-
-impl<'a> From<&'a Cell> for CellRef<'a> {
-    fn from(cell: &'a Cell) -> Self {
-        match &cell.value {
-            None => CellRef::Null,
-            Some(Value::Integer(value)) => CellRef::Integer(*value),
-            Some(Value::Real(value)) => CellRef::Real(*value),
-            Some(Value::Text(text)) => CellRef::Text(text.as_bytes()),
-            Some(Value::InvalidText(bytes)) => CellRef::Text(bytes),
-            Some(Value::Blob(bytes)) => CellRef::Blob(bytes),
         }
     }
 }
@@ -175,45 +162,63 @@ impl RowEncoder {
         encode_varint(bytes.len() as u64, &mut self.bytes);
         self.bytes.extend_from_slice(bytes);
     }
+}
 
-    fn put_cell(&mut self, cell: CellRef<'_>) {
-        match cell {
-            CellRef::Null => self.bytes.push(CELL_NULL),
-            CellRef::Integer(value) => {
-                self.bytes.push(CELL_INTEGER);
-                // Zigzag encoding keeps small negative integers short.
-                encode_varint(((value << 1) ^ (value >> 63)) as u64, &mut self.bytes);
-            }
-            CellRef::Real(value) => {
-                self.bytes.push(CELL_REAL);
-                self.bytes.extend_from_slice(&value.to_le_bytes());
-            }
-            CellRef::Text(text) => {
-                self.bytes.push(CELL_TEXT);
-                self.put_bytes(text);
-            }
-            CellRef::Blob(bytes) => {
-                self.bytes.push(CELL_BLOB);
-                self.put_bytes(bytes);
-            }
+/// Encodes the event for a result's columns, and passes it to `put` in pieces.
+pub fn encode_columns(columns: &Columns, mut put: impl FnMut(&[u8])) {
+    put(&[EVENT_COLUMNS]);
+    for strings in [&columns.names, &columns.types, &columns.tables] {
+        put_varint(None, strings.len() as u64, &mut put);
+        for text in strings {
+            put_string(None, text.as_bytes(), &mut put);
         }
     }
 }
 
+/// Encodes the event for a row, and passes it to `put` in pieces. Text and BLOB values are not copied, so the caller
+/// can measure or hash a large row without memory for it.
+pub fn encode_row(cells: &[CellRef<'_>], mut put: impl FnMut(&[u8])) {
+    put_varint(Some(EVENT_ROW), cells.len() as u64, &mut put);
+    for cell in cells {
+        match *cell {
+            CellRef::Null => put(&[CELL_NULL]),
+            // Zigzag encoding keeps small negative integers short.
+            CellRef::Integer(value) => put_varint(Some(CELL_INTEGER), ((value << 1) ^ (value >> 63)) as u64, &mut put),
+            CellRef::Real(value) => {
+                put(&[CELL_REAL]);
+                put(&value.to_le_bytes());
+            }
+            CellRef::Text(text) => put_string(Some(CELL_TEXT), text, &mut put),
+            CellRef::Blob(bytes) => put_string(Some(CELL_BLOB), bytes, &mut put),
+        }
+    }
+}
+
+/// Passes the `kind` byte, if there is one, and the varint `value` to `put`.
+#[inline]
+fn put_varint(kind: Option<u8>, mut value: u64, put: &mut impl FnMut(&[u8])) {
+    kind.into_iter().for_each(|kind| put(&[kind]));
+    while value >= 0x80 {
+        put(&[value as u8 | 0x80]);
+        value >>= 7;
+    }
+    put(&[value as u8]);
+}
+
+#[inline]
+fn put_string(kind: Option<u8>, bytes: &[u8], put: &mut impl FnMut(&[u8])) {
+    put_varint(kind, bytes.len() as u64, put);
+    put(bytes);
+}
+
 impl RowSink for RowEncoder {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
-        self.bytes.push(EVENT_COLUMNS);
-        for strings in [&columns.names, &columns.types, &columns.tables] {
-            encode_varint(strings.len() as u64, &mut self.bytes);
-            strings.iter().for_each(|text| self.put_bytes(text.as_bytes()));
-        }
+        encode_columns(columns, |part| self.bytes.extend_from_slice(part));
         ControlFlow::Continue(())
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        self.bytes.push(EVENT_ROW);
-        encode_varint(cells.len() as u64, &mut self.bytes);
-        cells.iter().for_each(|cell| self.put_cell(*cell));
+        encode_row(cells, |part| self.bytes.extend_from_slice(part));
         ControlFlow::Continue(())
     }
 
@@ -249,16 +254,9 @@ pub fn replay_resumable(chunk: &mut &[u8], sink: &mut dyn RowSink) -> Result<Rep
     while let Some((event, rest)) = reader.0.split_first() {
         reader.0 = rest;
         let flow = match *event {
-            EVENT_COLUMNS => sink.columns(&Columns {
-                names: reader.read_strings()?,
-                types: reader.read_strings()?,
-                tables: reader.read_strings()?,
-            }),
+            EVENT_COLUMNS => sink.columns(&reader.read_columns()?),
             EVENT_ROW => {
-                cells.clear();
-                for _ in 0..reader.read_varint()? {
-                    cells.push(reader.read_cell()?);
-                }
+                reader.read_cells(&mut cells)?;
                 sink.row(&cells)
             }
             EVENT_COMPLETE => {
@@ -283,6 +281,48 @@ pub fn replay_resumable(chunk: &mut &[u8], sink: &mut dyn RowSink) -> Result<Rep
         }
     }
     Ok(ReplayProgress::More)
+}
+
+/// Decodes the rows of one buffered result, one at a time.
+pub struct RowReader<'c> {
+    reader: ChunkReader<'c>,
+    column_count: usize,
+    cells: Vec<CellRef<'c>>,
+}
+
+impl<'c> RowReader<'c> {
+    /// Decodes the columns at the start of `encoded`, and returns them with a reader for the rows that follow.
+    pub(crate) fn new(encoded: &'c [u8]) -> Result<(Columns, Self), MalformedRows> {
+        let mut reader = ChunkReader(encoded);
+        let columns = match reader.read_byte().ok() {
+            None => Columns::default(),
+            Some(EVENT_COLUMNS) => reader.read_columns()?,
+            Some(_) => return Err(MalformedRows),
+        };
+        let rows = Self {
+            reader,
+            column_count: columns.names.len(),
+            cells: Vec::new(),
+        };
+        Ok((columns, rows))
+    }
+
+    /// Returns the next row, with one cell per column, or `None` after the last row.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`MalformedRows`] if the next event is not such a row.
+    pub fn next_row(&mut self) -> Result<Option<&[CellRef<'c>]>, MalformedRows> {
+        match self.reader.read_byte().ok() {
+            None => return Ok(None),
+            Some(EVENT_ROW) => self.reader.read_cells(&mut self.cells)?,
+            Some(_) => return Err(MalformedRows),
+        }
+        if self.cells.len() != self.column_count {
+            return Err(MalformedRows);
+        }
+        Ok(Some(&self.cells))
+    }
 }
 
 /// A cursor over the unread part of a chunk.
@@ -318,6 +358,23 @@ impl<'c> ChunkReader<'c> {
             strings.push(self.read_string()?);
         }
         Ok(strings)
+    }
+
+    fn read_columns(&mut self) -> Result<Columns, MalformedRows> {
+        Ok(Columns {
+            names: self.read_strings()?,
+            types: self.read_strings()?,
+            tables: self.read_strings()?,
+        })
+    }
+
+    /// Replaces the content of `cells` with the cells of a row.
+    fn read_cells(&mut self, cells: &mut Vec<CellRef<'c>>) -> Result<(), MalformedRows> {
+        cells.clear();
+        for _ in 0..self.read_varint()? {
+            cells.push(self.read_cell()?);
+        }
+        Ok(())
     }
 
     fn read_cell(&mut self) -> Result<CellRef<'c>, MalformedRows> {

@@ -24,6 +24,9 @@ use crate::message::transaction::TransactionReply;
 use crate::peers::Payload;
 use crate::service::{Backend, Service};
 
+/// A response of up to this size is sent whether or not memory is left for it.
+const SMALL_RESPONSE_BYTES_MAX: usize = 64 * 1024;
+
 /// A request that `Service::run` either runs on this node or forwards.
 pub(crate) trait Operation {
     /// The result of a successful run.
@@ -160,21 +163,14 @@ impl Response for ResponseBody {
     fn from_payload(payload: Payload) -> Option<Self> {
         match payload {
             Payload::Body(body) => Some(body),
-            Payload::Message(_) => None,
+            Payload::Message { .. } => None,
         }
     }
 }
 
 impl Response for WriteReply {
     fn into_payload(self) -> Payload {
-        // The thread that applies log entries does not wait for replies to be sent, so large replies can accumulate. If
-        // this reply does not fit within the memory limit, send it without its statement results.
-        let fits = Share::Results.reserve(sqlite::reply_bytes(&self)).is_ok();
-        if fits {
-            encode(&self)
-        } else {
-            encode(&self.without_results(RESULTS_EXCEED_MEMORY))
-        }
+        encode_results(&self, || self.without_results(RESULTS_EXCEED_MEMORY))
     }
 
     fn from_payload(payload: Payload) -> Option<Self> {
@@ -188,7 +184,10 @@ impl Response for WriteReply {
 
 impl Response for TransactionReply {
     fn into_payload(self) -> Payload {
-        encode(&self)
+        encode_results(&self, || Self {
+            has_lost_results: true,
+            ..Self::default()
+        })
     }
 
     fn from_payload(payload: Payload) -> Option<Self> {
@@ -219,12 +218,32 @@ impl<M: PlainMessage> Response for M {
 
 /// Encodes `message` into a buffer that counts toward [`Share::Results`] until it has been sent.
 fn encode(message: &impl Message) -> Payload {
-    Payload::Message(Share::Results.track(message.encode_to_vec()))
+    Payload::Message {
+        bytes: Share::Results.track(message.encode_to_vec()),
+        substitute: None,
+    }
+}
+
+/// Like [`encode`], for a message with statement results. The statements have already run, so the request cannot be
+/// rejected anymore. If this node or the receiver has too little memory, the receiver gets `make_substitute()` instead.
+fn encode_results<M: Message>(message: &M, make_substitute: impl FnOnce() -> M) -> Payload {
+    let bytes = message.encoded_len();
+    if bytes <= SMALL_RESPONSE_BYTES_MAX {
+        return encode(message);
+    }
+    let substitute = make_substitute();
+    match Share::Results.reserve(bytes) {
+        Ok(memory) => Payload::Message {
+            bytes: memory.into_bytes(message.encode_to_vec()),
+            substitute: Some(substitute.encode_to_vec().into()),
+        },
+        Err(_) => encode(&substitute),
+    }
 }
 
 fn decode<M: Message + Default>(payload: Payload) -> Option<M> {
     match payload {
-        Payload::Message(bytes) => M::decode(bytes).ok(),
+        Payload::Message { bytes, .. } => M::decode(bytes).ok(),
         Payload::Body(_) => None,
     }
 }

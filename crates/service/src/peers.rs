@@ -55,7 +55,13 @@ pub trait Peers: Send + Sync + 'static {
 #[derive(Debug)]
 pub enum Payload {
     /// One protobuf message, such as the reply to a write.
-    Message(Bytes),
+    Message {
+        /// The encoded message.
+        bytes: Bytes,
+        /// For a large message, a small message of the same type that reports the outcome without the results. The
+        /// receiver uses it if it has too little memory for `bytes`.
+        substitute: Option<Bytes>,
+    },
     /// Rows or backup data, streamed as they are produced.
     Body(ResponseBody),
 }

@@ -34,6 +34,7 @@ use protocol::request::{
     Cell, OutcomeKind, RequestKind, ResultSet, ResultSummary, Row, SessionContext, Statement, StatementDescription,
     StatementResult, Value, WriteCounters, WriteReply,
 };
+use protocol::rows::Columns;
 use sql_syntax::{BeginMode, Control, Setting, StatementKind, TimeoutPragma};
 
 use crate::caller::{Caller, Served};
@@ -614,15 +615,14 @@ fn error_response(message: &str) -> Served<SqlResponse> {
 
 /// Returns a response with one row and one column.
 fn single_value_response(column: &str, value: i64) -> Served<SqlResponse> {
-    let value = Some(Value::Integer(value));
-    single_result_response(OutcomeKind::Rows(ResultSet {
+    let columns = Columns {
         names: vec![column.to_owned()],
         types: vec![String::new()],
-        rows: vec![Row {
-            cells: vec![Cell { value }],
-        }],
-        error: None,
-    }))
+        tables: Vec::new(),
+    };
+    let value = Some(Value::Integer(value));
+    let cells = vec![Cell { value }];
+    single_result_response(OutcomeKind::Rows(ResultSet::new(&columns, &[Row { cells }])))
 }
 
 fn single_result_response(outcome: OutcomeKind) -> Served<SqlResponse> {

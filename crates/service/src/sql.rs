@@ -59,7 +59,7 @@ impl Response for SqlResponse {
 
     fn from_payload(payload: Payload) -> Option<Self> {
         match payload {
-            Payload::Message(_) => WriteReply::from_payload(payload).map(Self::Reply),
+            Payload::Message { .. } => WriteReply::from_payload(payload).map(Self::Reply),
             Payload::Body(rows) => Some(Self::Rows(rows)),
         }
     }

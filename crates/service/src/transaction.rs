@@ -59,6 +59,9 @@ mod tests;
 /// The [`Policy::name`] of all operations in this module.
 const OPERATION_NAME: &str = "transaction";
 
+const RESULTS_LOST_REASON: &str = "it was rolled back and had no effect, because the results of a statement need more \
+    memory than a node has left to forward them; return fewer rows per request, or give the nodes more memory";
+
 /// Timeout for determining the outcome of a COMMIT by appending an abort entry to the log.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -142,6 +145,10 @@ impl Service {
                     Err(committed) if committed.kind() == FailureKind::TransactionCommitted => committed,
                     Err(_) => lost,
                 })
+            }
+            Ok(served) if served.response.has_lost_results => {
+                Box::pin(self.rollback(caller, token)).await?;
+                Err(aborted_error(RESULTS_LOST_REASON))
             }
             served => served,
         }

@@ -300,10 +300,22 @@ pub(crate) fn record_free(bytes: usize) {
     ACCOUNT.with(|account| account.used.set(account.used.get().wrapping_sub(bytes as i64)));
 }
 
-/// Charges `bytes` bytes of result rows, which are buffered outside SQLite, to the current read. Returns false if they
-/// do not fit. For a write, this does nothing and returns true.
-pub(crate) fn try_charge_result_memory(bytes: u64) -> bool {
-    ACCOUNT.with(|account| account.write_bytes_max.get().is_some()) || try_charge_memory(bytes as usize)
+/// Records that the rows of the current statement, which are buffered outside SQLite, do not fit in [`Share::Results`].
+/// The read or write then fails in the same way as if SQLite had been denied memory.
+pub(crate) fn record_result_denial(denial: Exhausted) {
+    if ACCOUNT.with(|account| account.write_bytes_max.get().is_none()) {
+        ACCOUNT.with(|account| account.denial.set(Some(denial)));
+        return;
+    }
+    disk::record_failure(LocalFailure {
+        operation: disk::MEMORY_LIMIT_OPERATION,
+        path: None,
+        message: format!(
+            "the rows that the write returns need more memory than this node has left for results ({} MB in total)",
+            Share::Results.limit() >> 20
+        ),
+        is_resource_exhausted: true,
+    });
 }
 
 /// Returns whether the memory monitor has canceled the read on this thread because the process is near its memory

@@ -1,4 +1,4 @@
-//! Binds values to statement parameters, and buffers result rows in memory.
+//! Binds values to statement parameters.
 //!
 //! An SQL string can contain several statements that share one list of values. From left to right, each statement
 //! consumes one value per parameter; those values are its *window*. Named values outside the window are also bound if
@@ -10,14 +10,10 @@
 //!  for a statement with two parameters: 7 → first, a → :a @a $a, b → :b @b $b
 //! ```
 
-use std::sync::Arc;
+use protocol::request::{Parameter, Value};
+use protocol::rows::CellRef;
+use rusqlite::ffi::SQLITE_RANGE;
 
-use bytes::Bytes;
-use protocol::request::{Cell, OutcomeKind, Parameter, ResultSet, Row, StatementResult, Value, WriteReply};
-use protocol::rows::{CellRef, Columns};
-use rusqlite::ffi::{SQLITE_RANGE, SQLITE_TOOBIG};
-
-use crate::accounting;
 use crate::ffi::statement::{Execution, SqlError};
 
 #[cfg(test)]
@@ -188,75 +184,6 @@ fn bind_named<'v>(target: &mut impl Bind<'v>, value: &'v Parameter, is_bound: &m
     Ok(())
 }
 
-/// Memory used by a cell in addition to its text or BLOB.
-const CELL_OVERHEAD_BYTES: u64 = 40;
-const REPLY_TOO_LARGE_MESSAGE: &str =
-    "the rows returned by this request exceed the reply size limit; read them with a query instead";
-
-/// Buffered rows from a statement that runs on the write connection or in an interactive transaction's fork, e.g. a
-/// write with RETURNING, or a read in a `/db/request` request that also writes.
-#[derive(Default)]
-pub(crate) struct CollectedRows {
-    columns: Option<Arc<Columns>>,
-    rows: Vec<Row>,
-}
-
-impl CollectedRows {
-    /// Appends the current row and subtracts its size from `bytes_left`.
-    ///
-    /// # Errors
-    ///
-    /// Returns `SQLITE_TOOBIG` if the reply exceeds its size limit. In an interactive transaction's fork, the same
-    /// error is also returned when the rows do not fit in memory.
-    pub(crate) fn append(&mut self, execution: &mut Execution<'_>, bytes_left: &mut u64) -> Result<(), SqlError> {
-        let cells = execution.row()?;
-        let cost: u64 = cells.iter().map(cell_memory_bytes).sum();
-        let Some(left) = bytes_left.checked_sub(cost) else {
-            return Err(reply_too_large_error());
-        };
-        if !accounting::try_charge_result_memory(cost) {
-            return Err(reply_too_large_error());
-        }
-        *bytes_left = left;
-        self.rows.push(Row {
-            cells: cells.iter().map(to_owned_cell).collect(),
-        });
-        Ok(())
-    }
-
-    /// Records the column names and types, which are final after the first step, and subtracts their size from
-    /// `bytes_left`.
-    ///
-    /// # Errors
-    ///
-    /// Returns `SQLITE_TOOBIG` if the reply exceeds its size limit.
-    pub(crate) fn set_columns(&mut self, execution: &mut Execution<'_>, bytes_left: &mut u64) -> Result<(), SqlError> {
-        let text_bytes = execution.columns_bytes() as u64;
-        *bytes_left = bytes_left.checked_sub(text_bytes).ok_or_else(reply_too_large_error)?;
-        let columns = execution.columns();
-        let overhead = columns.names.len() as u64 * CELL_OVERHEAD_BYTES;
-        *bytes_left = bytes_left.checked_sub(overhead).ok_or_else(reply_too_large_error)?;
-        self.columns = Some(columns);
-        Ok(())
-    }
-
-    pub(crate) fn has_rows(&self) -> bool {
-        !self.rows.is_empty()
-    }
-
-    /// Converts the buffered rows into a result set. `error` is a failure that occurred after these rows
-    /// were returned.
-    pub(crate) fn into_result_set(self, error: Option<SqlError>) -> ResultSet {
-        let columns = self.columns.unwrap_or_default();
-        ResultSet {
-            names: columns.names.clone(),
-            types: columns.types.clone(),
-            rows: self.rows,
-            error,
-        }
-    }
-}
-
 /// Truncates an error message so that all messages in one reply total about 16 MiB at most. The total is divided
 /// equally among the `statements` SQL strings of the request, but each message is allowed at least 128 bytes.
 ///
@@ -266,47 +193,4 @@ pub(crate) fn truncate_error_for_reply(error: SqlError, statements: usize) -> Sq
     const MESSAGES_BYTES_MAX: usize = 16 << 20;
     const MESSAGE_BYTES_MIN: usize = 128;
     error.truncated((MESSAGES_BYTES_MAX / statements.max(1)).max(MESSAGE_BYTES_MIN))
-}
-
-/// Returns the sum of [`result_bytes`] over the results of `reply`.
-pub fn reply_bytes(reply: &WriteReply) -> usize {
-    reply.outcomes.iter().map(result_bytes).sum()
-}
-
-/// Returns the memory used by the rows, columns and error message of `result`, in bytes.
-pub fn result_bytes(result: &StatementResult) -> usize {
-    let rows = match &result.kind {
-        Some(OutcomeKind::Rows(rows)) => rows,
-        Some(OutcomeKind::Error(error)) => return error.message.len(),
-        Some(OutcomeKind::Changes(_)) | None => return 0,
-    };
-    let cells = rows.rows.iter().flat_map(|row| &row.cells);
-    let strings = rows
-        .names
-        .iter()
-        .chain(&rows.types)
-        .chain(rows.error.iter().map(|error| &error.message));
-    cells
-        .map(|cell| cell_memory_bytes(&cell.into()) as usize)
-        .sum::<usize>()
-        + strings.map(|text| size_of::<String>() + text.len()).sum::<usize>()
-}
-
-fn reply_too_large_error() -> SqlError {
-    SqlError::with_code(SQLITE_TOOBIG, REPLY_TOO_LARGE_MESSAGE)
-}
-
-fn cell_memory_bytes(cell: &CellRef<'_>) -> u64 {
-    cell.bytes() as u64 + CELL_OVERHEAD_BYTES
-}
-
-fn to_owned_cell(cell: &CellRef<'_>) -> Cell {
-    let value = match *cell {
-        CellRef::Null => None,
-        CellRef::Integer(value) => Some(Value::Integer(value)),
-        CellRef::Real(value) => Some(Value::Real(value)),
-        CellRef::Text(bytes) => Some(Value::from_text(bytes)),
-        CellRef::Blob(bytes) => Some(Value::Blob(Bytes::copy_from_slice(bytes))),
-    };
-    Cell { value }
 }

@@ -14,6 +14,7 @@ pub(crate) mod engine;
 pub(crate) mod execute;
 pub(crate) mod idempotency;
 pub(crate) mod restore_script;
+pub(crate) mod results;
 mod schema_summary;
 mod schema_update;
 pub(crate) mod script;

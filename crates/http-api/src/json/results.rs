@@ -28,7 +28,7 @@ use bytes::Bytes;
 use memory::{Exhausted, OutputBuffer, Share};
 use protocol::error::{SqlError, code_name};
 use protocol::request::{OutcomeKind, ResultSet, StatementResult, WriteCounters, WriteReply};
-use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
+use protocol::rows::{CellRef, Columns, MalformedRows, ReadEnd, ResultEnd, RowSink};
 use service::read::CHUNK_BYTES;
 use service::{EncodeError, ResultEncoder};
 
@@ -260,22 +260,25 @@ impl ResultsWriter {
     }
 
     fn write_rows(&mut self, result_set: &ResultSet, elapsed: Duration) -> ControlFlow<()> {
-        let columns = Columns {
-            names: result_set.names.clone(),
-            types: result_set.types.clone(),
-            tables: Vec::new(),
+        let error = match self.write_columns_and_rows(result_set) {
+            Ok(flow) => {
+                flow?;
+                result_set.error.clone()
+            }
+            Err(malformed) => Some(SqlError::new(format!("the statement was executed: {malformed}"))),
         };
-        self.columns(&columns)?;
-        let mut cells = Vec::new();
-        for row in &result_set.rows {
-            cells.clear();
-            cells.extend(row.cells.iter().map(CellRef::from));
-            self.row(&cells)?;
+        self.end(error.map_or(ResultEnd::Complete, ResultEnd::Failed), elapsed)
+    }
+
+    fn write_columns_and_rows(&mut self, result_set: &ResultSet) -> Result<ControlFlow<()>, MalformedRows> {
+        let (columns, mut rows) = result_set.read()?;
+        let mut flow = self.columns(&columns);
+        while flow.is_continue()
+            && let Some(cells) = rows.next_row()?
+        {
+            flow = self.row(cells);
         }
-        self.end(
-            result_set.error.clone().map_or(ResultEnd::Complete, ResultEnd::Failed),
-            elapsed,
-        )
+        Ok(flow)
     }
 
     /// Writes the column names and types. Call this only when the first row has arrived or the result has ended without

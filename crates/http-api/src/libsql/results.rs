@@ -17,7 +17,7 @@ use futures_util::StreamExt;
 use memory::{Exhausted, OutputBuffer, Reservation, Share};
 use protocol::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError, code_name};
 use protocol::request::{OutcomeKind, ReplyOutcome, RequestFailure, StatementResult, WriteReply};
-use protocol::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowSink, replay};
+use protocol::rows::{CellRef, Columns, MalformedRows, ReplayProgress, ResultEnd, RowSink, replay};
 use service::read::{CHUNK_BYTES, run_cpu_bound};
 use service::{Error, FailureKind, ResponseBody, TruncatedBody, WriteOutcome};
 use sql_syntax::StatementKind;
@@ -31,6 +31,34 @@ const RESULTS_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The error message for results that exceed [`RESULTS_BYTES_MAX`].
 const RESULTS_TOO_LARGE_MESSAGE: &str = "results exceed 64 MiB; use LIMIT and OFFSET to read fewer rows per request";
+
+/// Why a statement's rows cannot be added to the response.
+enum RowsError {
+    /// The buffered results exceed [`RESULTS_BYTES_MAX`].
+    TooLarge,
+    OutOfMemory(Exhausted),
+    Malformed(MalformedRows),
+}
+
+impl RowsError {
+    /// Returns the message for a read outside a transaction, which the client can simply run again.
+    fn describe_for_read(&self) -> String {
+        match self {
+            Self::TooLarge => RESULTS_TOO_LARGE_MESSAGE.to_owned(),
+            Self::OutOfMemory(denial) => denial.to_string(),
+            Self::Malformed(malformed) => malformed.to_string(),
+        }
+    }
+
+    /// Returns the reason without the advice to try again, for a statement that may have written.
+    fn describe_for_write(&self) -> String {
+        match self {
+            Self::TooLarge => "results exceed 64 MiB".to_owned(),
+            Self::OutOfMemory(_) => "they need more memory than this node has left".to_owned(),
+            Self::Malformed(malformed) => malformed.to_string(),
+        }
+    }
+}
 
 /// Error messages are truncated to this many characters when memory is low.
 const TRUNCATED_ERROR_CHARS_MAX: usize = 100;
@@ -352,19 +380,19 @@ impl ResultWriter {
         }
     }
 
-    /// Calls `write`. Discards its output and returns a message for the client if the output does not fit in memory or
+    /// Calls `write`. Discards its output and fails if the output does not fit in memory or
     /// the buffered results exceed [`RESULTS_BYTES_MAX`].
-    fn try_write(&mut self, write: impl FnOnce(&mut Self)) -> Result<(), String> {
+    fn try_write(&mut self, write: impl FnOnce(&mut Self)) -> Result<(), RowsError> {
         if self.json.len() > RESULTS_BYTES_MAX {
-            return Err(RESULTS_TOO_LARGE_MESSAGE.to_owned());
+            return Err(RowsError::TooLarge);
         }
         self.json.begin_attempt();
         write(self);
-        self.json.end_attempt().map_err(|denial| denial.to_string())
+        self.json.end_attempt().map_err(RowsError::OutOfMemory)
     }
 
     /// Begins a result if there is memory for its columns. Fails like [`Self::try_write`].
-    fn try_begin_result(&mut self, columns: &Columns) -> Result<(), String> {
+    fn try_begin_result(&mut self, columns: &Columns) -> Result<(), RowsError> {
         if columns.names.is_empty() {
             self.begin_result(columns);
             return Ok(());
@@ -374,17 +402,17 @@ impl ResultWriter {
     }
 
     /// Appends a row if there is memory for it. Fails like [`Self::try_write`].
-    fn try_push_row(&mut self, cells: &[CellRef<'_>]) -> Result<(), String> {
+    fn try_push_row(&mut self, cells: &[CellRef<'_>]) -> Result<(), RowsError> {
         self.try_write(|results| results.push_row(cells))
     }
 
     /// If `reserved` is an error, meaning that the output exceeded the memory budget or the size limit, records it as
     /// the current statement's error and stops the read.
-    fn stop_if_too_large(&mut self, reserved: Result<(), String>) -> ControlFlow<()> {
-        let Err(message) = reserved else {
+    fn stop_if_too_large(&mut self, reserved: Result<(), RowsError>) -> ControlFlow<()> {
+        let Err(error) = reserved else {
             return ControlFlow::Continue(());
         };
-        self.record_error(HranaError::new("RESPONSE_TOO_LARGE", message));
+        self.record_error(HranaError::new("RESPONSE_TOO_LARGE", error.describe_for_read()));
         ControlFlow::Break(())
     }
 
@@ -594,8 +622,9 @@ pub fn add_reply(reply: &WriteReply, kinds: &[StatementKind], results: &mut Resu
     for (result, kind) in reply.outcomes.iter().zip(kinds) {
         if let Some(error) = result.error() {
             results.record_error(HranaError::from_sqlite(error));
-        } else if let Err(reason) = add_rows(result, results) {
-            results.record_error(HranaError::new("RESPONSE_TOO_LARGE", format!("{effect}: {reason}")));
+        } else if let Err(error) = add_rows(result, results) {
+            let message = format!("{effect}: {}; do not repeat a write", error.describe_for_write());
+            results.record_error(HranaError::new("RESPONSE_TOO_LARGE", message));
         } else {
             results.complete_result(reported_counters(kind, result));
         }
@@ -609,21 +638,16 @@ pub fn add_reply(reply: &WriteReply, kinds: &[StatementKind], results: &mut Resu
 }
 
 /// Begins a result and adds its rows. Fails like [`ResultWriter::try_write`].
-fn add_rows(result: &StatementResult, results: &mut ResultWriter) -> Result<(), String> {
+fn add_rows(result: &StatementResult, results: &mut ResultWriter) -> Result<(), RowsError> {
     let Some(OutcomeKind::Rows(rows)) = &result.kind else {
         return results.try_begin_result(&Columns::default());
     };
-    results.try_begin_result(&Columns {
-        names: rows.names.clone(),
-        types: rows.types.clone(),
-        tables: Vec::new(),
-    })?;
-    let mut cells = Vec::new();
-    rows.rows.iter().try_for_each(|row| {
-        cells.clear();
-        cells.extend(row.cells.iter().map(CellRef::from));
-        results.try_push_row(&cells)
-    })
+    let (columns, mut rows) = rows.read().map_err(RowsError::Malformed)?;
+    results.try_begin_result(&columns)?;
+    while let Some(cells) = rows.next_row().map_err(RowsError::Malformed)? {
+        results.try_push_row(cells)?;
+    }
+    Ok(())
 }
 
 /// Returns only the counters that this kind of statement sets. For example, after an UPDATE, SQLite's

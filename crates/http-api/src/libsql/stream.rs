@@ -217,7 +217,11 @@ impl<'r> HranaStream<'r> {
         if self.rejection.is_none() {
             self.rejection = match out.check_can_grow() {
                 Ok(()) => self.expand_stored_sql(request.sql_sources()).err(),
-                Err(denial) => Some(HranaError::new("RESPONSE_TOO_LARGE", denial.to_string())),
+                // `RESPONSE_TOO_LARGE` would report that a write was applied.
+                Err(denial) => Some(HranaError::new(
+                    "SQLITE_NOMEM",
+                    format!("the request was not executed: {denial}"),
+                )),
             };
         }
         if let Some(rejection) = self.rejection.clone()

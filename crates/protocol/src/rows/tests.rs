@@ -72,6 +72,37 @@ fn encoded_events_round_trip() {
 }
 
 #[test]
+fn result_set_round_trips_and_rejects_incomplete_rows() {
+    use crate::request::{Cell, ResultSet, Row};
+
+    let columns = Columns {
+        names: vec!["a".to_owned(), "b".to_owned()],
+        types: vec![String::new(), "blob".to_owned()],
+        tables: Vec::new(),
+    };
+    let make_row = |cells: &[CellRef<'_>]| Row {
+        cells: cells.iter().copied().map(Cell::from).collect(),
+    };
+    let rows = [
+        make_row(&[CellRef::Null, CellRef::Integer(i64::MIN)]),
+        make_row(&[CellRef::Text(b"\xff"), CellRef::Blob(&[7; 300])]),
+    ];
+    let mut result = ResultSet::new(&columns, &rows);
+    assert_eq!(result.read().unwrap().0, columns);
+    assert_eq!(result.to_rows().unwrap(), rows);
+    result.encoded.truncate(result.encoded.len() - 1);
+    assert_eq!(result.to_rows(), Err(MalformedRows));
+
+    let short_row = ResultSet::new(&columns, &[make_row(&[CellRef::Null])]);
+    assert_eq!(short_row.to_rows(), Err(MalformedRows));
+    let omitted = ResultSet {
+        omitted_hash: Some(vec![0; 16]),
+        ..ResultSet::default()
+    };
+    assert_eq!(omitted.to_rows(), Err(MalformedRows));
+}
+
+#[test]
 fn truncated_events_are_rejected() {
     let mut encoder = RowEncoder::default();
     let mut event_ends = vec![0];

@@ -9,7 +9,7 @@ use http_wire::{Request, Response};
 use hyper::Method;
 use serde_json::{Value, json};
 
-use crate::support::server::{TEST_TIMEOUT, TestServer, temp_data_dir};
+use crate::support::server::{TEST_TIMEOUT, TestServer, assert_same_content, temp_data_dir};
 
 const MB: usize = 1 << 20;
 
@@ -296,6 +296,92 @@ async fn small_replica_catches_up_by_snapshot_and_reports_what_it_cannot_read() 
 
     let dump = replica.get("/db/backup?fmt=sql&noleader").await.body;
     assert!(dump.contains("dumping the database needs more memory"), "{dump:.300}");
+}
+
+/// Increments each of the rows that [`insert_counters`] creates, and returns 15 MB, which exceeds both the `results` and
+/// the `apply` share of a node with 64 MiB.
+const UPDATE_WITH_LARGE_RESULT: &str = "UPDATE t SET a = a + 1 RETURNING a, zeroblob(500000)";
+
+async fn insert_counters(server: &TestServer) {
+    execute_ok(server, &format!("INSERT INTO t VALUES(0){}", ",(0)".repeat(29))).await;
+}
+
+/// Returns how often [`UPDATE_WITH_LARGE_RESULT`] has taken effect.
+async fn count_updates(server: &TestServer) -> Value {
+    let mut response = server.get("/db/query?q=SELECT+max(a)+FROM+t").await.json();
+    response["results"][0]["values"][0][0].take()
+}
+
+fn make_execute(sql: &str) -> Value {
+    json!({"type": "execute", "stmt": {"sql": sql}})
+}
+
+/// Checks that [`UPDATE_WITH_LARGE_RESULT`] aborts a transaction that runs through `server`.
+async fn assert_large_result_aborts_transaction(server: &TestServer) {
+    let requests = ["BEGIN", UPDATE_WITH_LARGE_RESULT, "COMMIT"].map(make_execute);
+    let response = run_pipeline(server, requests.to_vec()).await;
+    let results = &response["results"];
+    assert_eq!(results[1]["error"]["code"], "TRANSACTION_TIMEOUT");
+    assert!(results[1]["error"].to_string().contains("more memory"), "{response}");
+    assert_eq!(results[2]["error"]["code"], "TRANSACTION_TIMEOUT");
+}
+
+#[tokio::test]
+async fn leader_discards_a_write_whose_results_do_not_fit() {
+    let (server, _temp_dir) = start_with_limit(64, &[]).await;
+    insert_counters(&server).await;
+    // None of the results in the second request is large, but their sum is.
+    let mut small_results = vec!["SELECT zeroblob(15000)"; 1000];
+    small_results[0] = "UPDATE t SET a = a + 1";
+    for body in [json!([UPDATE_WITH_LARGE_RESULT]), json!(small_results)] {
+        let response = server.post("/db/request", &body.to_string()).await.json();
+        assert_eq!(response["code"], "write_discarded");
+        assert!(response["error"].to_string().contains("had no effect"), "{response}");
+    }
+    assert_large_result_aborts_transaction(&server).await;
+    assert_eq!(count_updates(&server).await, 0);
+    wait_for_memory_usage(&server, "results", |used| used == 0).await;
+}
+
+#[tokio::test]
+async fn small_replica_forwards_and_applies_writes_whose_results_do_not_fit() {
+    let (leader, _leader_dir) = start_with_limit(1024, &["-node-id", "large"]).await;
+    let (replica, _replica_dir) = join_with_limit(&leader, 64).await;
+    insert_counters(&leader).await;
+    let body = json!([UPDATE_WITH_LARGE_RESULT]).to_string();
+    let key = [("idempotency-key", "large"), ("x-quorlite-attempt", "first")];
+    for reason in ["its results need more memory", "its results are too large to store"] {
+        let response = replica.send(Method::POST, "/db/execute", &key, &body).await.json();
+        assert_eq!(response["code"], "reply_not_kept");
+        let expected = format!("the request was applied, but {reason}");
+        assert!(response["error"].to_string().contains(&expected), "{response}");
+    }
+    let response = run_pipeline(&replica, vec![make_execute(UPDATE_WITH_LARGE_RESULT)]).await;
+    assert_eq!(response["results"][0]["error"]["code"], "RESPONSE_TOO_LARGE");
+    assert_large_result_aborts_transaction(&replica).await;
+    assert_eq!(count_updates(&leader).await, 2);
+
+    // The replica replays this transaction, and must compute the same digest without keeping the rows.
+    let requests = ["BEGIN", UPDATE_WITH_LARGE_RESULT, "COMMIT"].map(make_execute);
+    let response = run_pipeline(&leader, requests.to_vec()).await;
+    assert_eq!(response["results"][2]["type"], "ok");
+    let count = "/db/query?level=none&q=SELECT+max(a)+FROM+t";
+    replica
+        .wait_for(count, |response| response.body.contains("[[3]]"))
+        .await;
+    wait_for_memory_usage(&replica, "results", |used| used == 0).await;
+    assert_same_content(&[leader, replica]).await;
+}
+
+#[tokio::test]
+async fn small_nodes_return_many_small_rows() {
+    let (leader, _leader_dir) = start_with_limit(64, &["-node-id", "small"]).await;
+    let (replica, _replica_dir) = join_with_limit(&leader, 64).await;
+    // At 40 bytes per decoded value, these rows would exceed the `results` share.
+    let insert = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 40000) \
+                  INSERT INTO t SELECT x FROM c RETURNING a, 1, 2, 3, 4, 5, 6, 7, 8, 9";
+    let response = replica.post("/db/execute", &json!([insert]).to_string()).await.json();
+    assert_eq!(response["results"][0]["values"].as_array().map(Vec::len), Some(40_000));
 }
 
 #[tokio::test]

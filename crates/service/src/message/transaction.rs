@@ -228,4 +228,8 @@ pub struct TransactionReply {
     /// After a COMMIT: whether it is certain that no entry was appended to the log, because the transaction only read.
     #[prost(bool, tag = "25")]
     pub has_only_read: bool,
+    /// Whether the statements have run, but a node had too little memory to pass on their results. All other fields are
+    /// then empty, and the receiver must roll back the transaction.
+    #[prost(bool, tag = "26")]
+    pub has_lost_results: bool,
 }

@@ -81,7 +81,7 @@ fn first_integer(result: &StatementResult) -> i64 {
     let Some(OutcomeKind::Rows(rows)) = &result.kind else {
         panic!("{result:?}")
     };
-    match rows.rows[0].cells[0].value {
+    match rows.to_rows().unwrap()[0].cells[0].value {
         Some(Value::Integer(value)) => value,
         _ => panic!("{rows:?}"),
     }

@@ -175,7 +175,7 @@ fn format_result(result: &ForkStatementResult) -> String {
         OutcomeKind::Changes(changes) => format!("{}/{}", changes.last_insert_id, changes.rows_affected),
         OutcomeKind::Error(error) => format!("!{} {error}", error.code),
         OutcomeKind::Rows(rows) => {
-            let cells = rows.rows.iter().map(|row| {
+            let cells = rows.to_rows().unwrap().into_iter().map(|row| {
                 let cells: Vec<_> = row.cells.iter().map(|cell| format_value(cell.value.as_ref())).collect();
                 cells.join(",")
             });

@@ -36,7 +36,7 @@ use std::time::Instant;
 use protocol::error::SQLITE_MISUSE;
 use protocol::fault;
 use protocol::request::{
-    OutcomeKind, RecordedFailure, RequestKind, Row, SessionCounters, Statement as Text, StatementResult, Value,
+    OutcomeKind, RecordedFailure, RequestKind, ResultSet, SessionCounters, Statement as Text, StatementResult,
     WriteCounters, WriteReply, WriteRequest,
 };
 use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_DATATYPE, SQLITE_CONSTRAINT_FOREIGNKEY};
@@ -47,9 +47,10 @@ use crate::ffi::connection;
 use crate::ffi::statement::{CachedStatement, SqlError, StepStatus};
 use crate::limits::SqlLimits;
 use crate::system_tables::{self, ReplicaState};
-use crate::values::{Bindings, CollectedRows, truncate_error_for_reply};
+use crate::values::{Bindings, truncate_error_for_reply};
 use crate::write::context::{EnabledSettings, StatementFlags};
 use crate::write::engine::Engine;
+use crate::write::results::{CollectedRows, RowPolicy, put_rows_hash, rows_bytes};
 
 pub(super) const FOREIGN_KEY_FAILED_MESSAGE: &str = "FOREIGN KEY constraint failed";
 const MAX_ROWID_MESSAGE: &str =
@@ -150,6 +151,9 @@ pub(crate) struct EntryExecutor<'a> {
     changes: i64,
     /// Rows affected by the last INSERT, UPDATE or DELETE in the current unit, or 0 if there was none.
     changed_rows: i64,
+    pub(super) row_policy: RowPolicy,
+    /// The memory that the rows in `outcomes` use, in bytes.
+    rows_bytes: usize,
     reply_bytes_left: u64,
     /// Set while the rows of the running statement do not count toward the reply size limit.
     is_exempt_from_reply_limit: bool,
@@ -334,6 +338,12 @@ impl<'a> EntryExecutor<'a> {
             effect_hash: EffectHash::new(state.effect),
             changes: 0,
             changed_rows: 0,
+            row_policy: if engine.is_tentative() {
+                RowPolicy::Require
+            } else {
+                RowPolicy::KeepIfPossible
+            },
+            rows_bytes: 0,
             reply_bytes_left: limits.reply_bytes_max,
             is_exempt_from_reply_limit: false,
             reply_truncated: false,
@@ -585,7 +595,7 @@ impl<'a> EntryExecutor<'a> {
             Ok(output) => {
                 match &output.outcome {
                     OutcomeKind::Changes(changes) => self.effect_hash.add_changes(changes),
-                    OutcomeKind::Rows(rows) if output.is_returning => self.effect_hash.add_rows(&rows.rows),
+                    OutcomeKind::Rows(rows) if output.is_returning => self.effect_hash.add_rows(rows),
                     OutcomeKind::Rows(_) | OutcomeKind::Error(_) => {}
                 }
                 output.outcome
@@ -597,7 +607,9 @@ impl<'a> EntryExecutor<'a> {
                 failure.into_outcome()
             }
         };
-        self.outcomes.push(self.make_result(kind, started_at));
+        let result = self.make_result(kind, started_at);
+        self.rows_bytes += rows_bytes(&result);
+        self.outcomes.push(result);
     }
 
     /// Captures the result of a unit that rolled back the transaction, with the state that a retry resumes from.
@@ -798,7 +810,7 @@ impl<'a> EntryExecutor<'a> {
         let mut execution = statement.begin();
         bindings.bind(&mut execution)?;
         self.engine.begin_statement();
-        let mut rows = collects_rows.then(CollectedRows::default);
+        let mut rows = collects_rows.then(|| CollectedRows::new(self.row_policy, self.rows_bytes));
         let mut unlimited = u64::MAX;
         let bytes_left = if self.is_exempt_from_reply_limit {
             &mut unlimited
@@ -845,9 +857,7 @@ impl<'a> EntryExecutor<'a> {
     fn build_outcome(&self, rows: Option<CollectedRows>, readonly: bool) -> OutcomeKind {
         match (rows, self.kind) {
             (Some(rows), _) => OutcomeKind::Rows(rows.into_result_set(None)),
-            (None, RequestKind::Request | RequestKind::Query) if readonly => {
-                OutcomeKind::Rows(CollectedRows::default().into_result_set(None))
-            }
+            (None, RequestKind::Request | RequestKind::Query) if readonly => OutcomeKind::Rows(ResultSet::default()),
             (None, _) => OutcomeKind::Changes(WriteCounters {
                 last_insert_id: self.engine.last_rowid(),
                 rows_affected: self.changes,
@@ -1036,33 +1046,14 @@ impl EffectHash {
     }
 
     /// Adds the rows of a RETURNING clause.
-    fn add_rows(&mut self, rows: &[Row]) {
+    fn add_rows(&mut self, rows: &ResultSet) {
         self.hash.update(b"R");
-        for row in rows {
-            self.hash.update(b"r");
-            for cell in &row.cells {
-                self.add_value(cell.value.as_ref());
-            }
-        }
+        put_rows_hash(rows, |hash| self.hash.update(hash));
     }
 
     /// Returns the hash of all entries up to and including this entry.
     pub(crate) fn finish(&self) -> u64 {
         self.hash.digest()
-    }
-
-    fn add_value(&mut self, value: Option<&Value>) {
-        let (kind, bytes): (&[u8], &[u8]) = match value {
-            None => (b"n", &[]),
-            Some(Value::Integer(number)) => (b"i", &number.to_le_bytes()),
-            Some(Value::Real(number)) => (b"d", &number.to_bits().to_le_bytes()),
-            Some(Value::Text(text)) => (b"t", text.as_bytes()),
-            Some(Value::InvalidText(text)) => (b"t", text),
-            Some(Value::Blob(blob)) => (b"b", blob),
-        };
-        self.hash.update(kind);
-        self.hash.update(&(bytes.len() as u64).to_le_bytes());
-        self.hash.update(bytes);
     }
 }
 

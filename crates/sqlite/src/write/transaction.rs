@@ -51,6 +51,7 @@ use crate::write::execute::{
     FinishedEntry, RetryState, SavepointPolicy, StatementFailure, StatementOutcome, StatementProperties,
     StatementScope, UNIT_SAVEPOINT,
 };
+use crate::write::results::{RowPolicy, put_rows_hash};
 use crate::write::script::NESTED_BEGIN_MESSAGE;
 use crate::write::writer::DatabaseWriter;
 
@@ -118,6 +119,7 @@ pub(crate) struct TransactionRun {
     is_read_only: bool,
     /// Whether the statements count toward the statement statistics, which they do not in a replay.
     pub(crate) is_measured: bool,
+    row_policy: RowPolicy,
 }
 
 /// Information collected while executing the statements in one SQL string.
@@ -150,6 +152,7 @@ impl TransactionRun {
             flags: StatementFlags::default(),
             is_read_only,
             is_measured: false,
+            row_policy: RowPolicy::Require,
         }
     }
 
@@ -180,6 +183,7 @@ impl TransactionRun {
         executor.flags = self.flags;
         executor.is_in_transaction = true;
         executor.is_measured = self.is_measured;
+        executor.row_policy = self.row_policy;
         let mut summary = ExecutionSummary {
             is_read_only: self.is_read_only || statement.kind == RequestKind::Query,
             ..ExecutionSummary::default()
@@ -214,8 +218,15 @@ impl TransactionRun {
 /// The digest is stored in log entries, so consecutive Quorlite releases must compute the same value (invariant D11).
 fn result_digest(result: &StatementResult, state: &ReplicaState, is_node_local: bool) -> [u8; 16] {
     let mut hash = Xxh3::new();
-    if !is_node_local {
-        hash.update(&result.encode_to_vec());
+    match &result.kind {
+        _ if is_node_local => {}
+        Some(OutcomeKind::Rows(rows)) => {
+            put_rows_hash(rows, |rows_hash| hash.update(rows_hash));
+            if let Some(error) = &rows.error {
+                hash.update(&error.encode_to_vec());
+            }
+        }
+        Some(OutcomeKind::Changes(_) | OutcomeKind::Error(_)) | None => hash.update(&result.encode_to_vec()),
     }
     // `total_changes` is excluded because it includes rows changed by triggers and cascades, which the client never
     // saw.
@@ -371,6 +382,7 @@ impl DatabaseWriter {
             total_changes: transaction.total_changes,
         };
         let mut run = TransactionRun::new(before, false);
+        run.row_policy = RowPolicy::Omit;
         let engine = self.engine();
         engine.apply_settings(self.settings().with(Setting::ForeignKeys, transaction.foreign_keys))?;
         engine.context.allows_savepoints.store(true, Relaxed);

@@ -38,6 +38,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use memory::{Reservation, Share};
 use prost::Message;
 use protocol::fault;
 use protocol::request::{
@@ -50,6 +51,8 @@ use crate::state::KnownKeys;
 
 /// Maximum size of a stored reply. A larger reply is stored [without its results](WriteReply::without_results).
 const STORED_REPLY_BYTES_MAX: usize = 16 * 1024;
+// Stored replies are replicated state, so no node may omit rows from a reply that is small enough (invariant D3).
+const _: () = assert!(STORED_REPLY_BYTES_MAX <= sqlite::UNRESERVED_ROWS_BYTES_MAX);
 /// Number of sequence numbers that a sliding window of forward keys covers. The forwarding node keeps its pending
 /// writes inside the window.
 const WINDOW_SIZE: u64 = ForwardKey::WINDOW_SIZE;
@@ -58,6 +61,8 @@ const WINDOW_SIZE: u64 = ForwardKey::WINDOW_SIZE;
 const WINDOWS_MAX: usize = 1024;
 /// Maximum number of replies to forwarded writes that are cached in memory.
 const FORWARD_REPLIES_MAX: usize = 1024;
+/// Maximum total size of those replies.
+const FORWARD_REPLIES_BYTES_MAX: usize = 4 << 20;
 
 const REPLY_NOT_STORED_MESSAGE: &str =
     "this request was already executed, but its response is not stored; check the data to see whether it succeeded";
@@ -88,7 +93,16 @@ pub(super) struct IdempotencyKeys {
     /// Undo log: the previous state of each window that the current transaction has changed, or `None` for a new
     /// window.
     undo_log: BTreeMap<WindowKey, Option<StoredWindow>>,
-    replies: VecDeque<(ForwardKey, WriteReply)>,
+    replies: VecDeque<CachedReply>,
+    /// The total size of the encoded `replies`.
+    replies_memory: Reservation,
+}
+
+/// The reply to a forwarded write. It is kept encoded, because a reply with many results is ten times larger otherwise.
+struct CachedReply {
+    key: ForwardKey,
+    index: u64,
+    encoded: Vec<u8>,
 }
 
 impl KnownKeys {
@@ -115,6 +129,7 @@ impl IdempotencyKeys {
                 .collect(),
             undo_log: BTreeMap::new(),
             replies: VecDeque::new(),
+            replies_memory: Reservation::new(Share::Caches),
         })
     }
 
@@ -166,18 +181,26 @@ impl IdempotencyKeys {
             }
             Some(KeyOrigin::Forward(key)) => {
                 self.mark_forward_key_applied(index, key);
-                if self.replies.len() == FORWARD_REPLIES_MAX {
-                    self.replies.pop_front();
-                }
-                let cached = if reply.encoded_len() <= STORED_REPLY_BYTES_MAX {
-                    reply.clone()
-                } else {
-                    reply.without_results(RESULTS_TOO_LARGE_REASON)
-                };
-                self.replies.push_back((*key, cached));
+                self.cache_reply(CachedReply {
+                    key: *key,
+                    index,
+                    encoded: encode_for_retry(reply),
+                });
                 Ok(())
             }
         }
+    }
+
+    /// Adds `reply` to the cache, and evicts the oldest replies that exceed its limits.
+    fn cache_reply(&mut self, reply: CachedReply) {
+        let mut bytes = self.replies_memory.bytes() + reply.encoded.len();
+        while (self.replies.len() >= FORWARD_REPLIES_MAX || bytes > FORWARD_REPLIES_BYTES_MAX)
+            && let Some(oldest) = self.replies.pop_front()
+        {
+            bytes -= oldest.encoded.len();
+        }
+        self.replies.push_back(reply);
+        self.replies_memory.resize(bytes);
     }
 
     /// Writes the changed windows to the database within the current transaction.
@@ -205,7 +228,10 @@ impl IdempotencyKeys {
                 None => self.windows.remove(&key),
             };
         }
-        while self.replies.pop_back_if(|(_, reply)| reply.index > applied).is_some() {}
+        while let Some(reply) = self.replies.pop_back_if(|reply| reply.index > applied) {
+            let bytes = self.replies_memory.bytes() - reply.encoded.len();
+            self.replies_memory.resize(bytes);
+        }
         self.known_pending = None;
     }
 
@@ -219,10 +245,10 @@ impl IdempotencyKeys {
                 .replies
                 .iter()
                 .rev()
-                .find(|(known, _)| is_same_forward_key(known, key));
-            return match known {
-                Some((_, reply)) => KeyLookup::Resolved(reply.clone()),
-                None => reject_write(index, REPLY_NOT_STORED_MESSAGE, REPLY_NOT_KEPT),
+                .find(|known| is_same_forward_key(&known.key, key));
+            return match known.map(|known| WriteReply::decode(&known.encoded[..])) {
+                Some(Ok(reply)) => KeyLookup::Resolved(reply),
+                Some(Err(_)) | None => reject_write(index, REPLY_NOT_STORED_MESSAGE, REPLY_NOT_KEPT),
             };
         }
         // The bit is not set, but an earlier attempt may have been recorded in a window that has since been evicted.
@@ -420,15 +446,20 @@ fn store_client_key(
     Ok(KnownKeys::new(&first, &stored))
 }
 
-fn store_reply(writer: &DatabaseWriter, index: u64, reply: &WriteReply, bytes_max: u64) -> Result<(), Error> {
-    let mut bytes = reply.encode_to_vec();
-    if bytes.len() > STORED_REPLY_BYTES_MAX {
-        let summary = WriteReply {
-            attempt_id: reply.attempt_id,
-            ..reply.without_results(RESULTS_TOO_LARGE_REASON)
-        };
-        bytes = summary.encode_to_vec();
+/// Encodes what a retry receives: `reply` itself, or its summary if it is too large.
+fn encode_for_retry(reply: &WriteReply) -> Vec<u8> {
+    if reply.encoded_len() <= STORED_REPLY_BYTES_MAX && !reply.has_omitted_rows() {
+        return reply.encode_to_vec();
     }
+    let summary = WriteReply {
+        attempt_id: reply.attempt_id,
+        ..reply.without_results(RESULTS_TOO_LARGE_REASON)
+    };
+    summary.encode_to_vec()
+}
+
+fn store_reply(writer: &DatabaseWriter, index: u64, reply: &WriteReply, bytes_max: u64) -> Result<(), Error> {
+    let bytes = encode_for_retry(reply);
     // `cumulative_bytes` is a running total of reply sizes, so subtracting the totals of two rows gives the space that
     // the replies between them use.
     let before = writer.last_reply()?.map_or(0, |last| last.cumulative_bytes);

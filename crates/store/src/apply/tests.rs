@@ -88,7 +88,11 @@ impl Fixture {
         let Some(OutcomeKind::Rows(rows)) = reply.outcomes[0].kind.clone() else {
             panic!("{sql}: {reply:?}");
         };
-        let cell = rows.rows.first().and_then(|row| row.cells[0].value.clone());
+        let cell = rows
+            .to_rows()
+            .unwrap()
+            .first()
+            .and_then(|row| row.cells[0].value.clone());
         cell.map_or("NULL".to_owned(), |value| match value {
             protocol::request::Value::Text(text) => text,
             other => format!("{other:?}"),

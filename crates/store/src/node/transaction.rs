@@ -36,7 +36,9 @@ use protocol::request::{
     IdempotencyKey, OutcomeKind, ReadLevel, ReplyOutcome, RequestKind, SessionCounters, Statement,
     StatementDescription, StatementResult, WriteReply,
 };
-use sqlite::{CONFLICT_CODE, Fork, ForkError, ForkHandle, ForkOptions, ForkStatementResult, SqlError, result_bytes};
+use sqlite::{
+    CONFLICT_CODE, Fork, ForkError, ForkHandle, ForkOptions, ForkStatementResult, SqlError, unreserved_result_bytes,
+};
 use tokio::time::Instant;
 
 use crate::error::{Error, WriteOutcome};
@@ -850,7 +852,7 @@ impl TransactionState {
         let results = statements.into_iter().map(|statement| {
             let result = self.run_statement(statement)?;
             memory
-                .try_grow(result_bytes(&result))
+                .try_grow(unreserved_result_bytes(&result))
                 .map_err(|denied| denied.to_string())?;
             Ok(result)
         });
@@ -872,7 +874,7 @@ impl TransactionState {
             let is_equal = self.entry.statements.last().is_some_and(|last| last.digest == digest);
             if position >= sent_count {
                 memory
-                    .try_grow(result_bytes(&result))
+                    .try_grow(unreserved_result_bytes(&result))
                     .map_err(|denied| denied.to_string())?;
                 results.push(result);
             } else if !is_equal || self.has_rolled_back {

@@ -29,7 +29,7 @@ use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use protocol::Position;
 use protocol::entry::{CommandAction, VerifyEntry};
-use protocol::request::WriteReply;
+use protocol::request::{RESULTS_EXCEED_MEMORY, WriteReply};
 use sqlite::PendingGeneration;
 use tokio::time::Instant;
 
@@ -633,8 +633,11 @@ impl Batch {
         state.metrics.record_apply(done, committed);
         state.applied.send_replace(last.position.index);
         let applied_at = Some(Instant::now());
-        for (responder, reply) in self.responders.drain(..done).zip(replies) {
+        for (responder, mut reply) in self.responders.drain(..done).zip(replies) {
             if let Some(responder) = responder {
+                if reply.has_omitted_rows() {
+                    reply = reply.without_results(RESULTS_EXCEED_MEMORY);
+                }
                 responder.send(ProposalReply { reply, applied_at });
             }
         }

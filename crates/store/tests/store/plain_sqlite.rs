@@ -153,7 +153,7 @@ fn format_result(sql: &str, result: &StatementResult) -> String {
         Some(OutcomeKind::Changes(changes)) if reports_change_counters(sql) => {
             format!("{} after {}", changes.rows_affected, changes.last_insert_id)
         }
-        Some(OutcomeKind::Rows(rows)) if !rows.rows.is_empty() => {
+        Some(OutcomeKind::Rows(rows)) => {
             let row = |row: &protocol::request::Row| {
                 let cells = row.cells.iter().map(|cell| match &cell.value {
                     None => "NULL".to_owned(),
@@ -164,9 +164,9 @@ fn format_result(sql: &str, result: &StatementResult) -> String {
                 });
                 cells.collect::<Vec<_>>().join("|")
             };
-            rows.rows.iter().map(row).collect::<Vec<_>>().join(" ")
+            rows.to_rows().unwrap().iter().map(row).collect::<Vec<_>>().join(" ")
         }
-        Some(OutcomeKind::Changes(_) | OutcomeKind::Rows(_)) | None => String::new(),
+        Some(OutcomeKind::Changes(_)) | None => String::new(),
     }
 }
 

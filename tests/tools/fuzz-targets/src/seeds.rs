@@ -502,6 +502,7 @@ fn sample_peer_responses() -> impl Iterator<Item = PeerResponseKind> {
             payload_kind: PayloadKind::Body.into(),
             fragment: Some(chunk.clone()),
             is_complete: false,
+            substitute: None,
         }),
         PeerResponseKind::Fragment(chunk),
         PeerResponseKind::Failed(service::Error::new(service::FailureKind::Busy, "later")),
@@ -584,12 +585,12 @@ fn sample_write_reply() -> protocol::request::WriteReply {
             cell(Some(Value::Integer(-1))),
         ],
     };
-    let rows = ResultSet {
-        names: vec!["a".to_owned()],
-        types: vec!["text".to_owned()],
-        rows: vec![row],
-        error: None,
+    let columns = protocol::rows::Columns {
+        names: ["a", "b", "c"].map(str::to_owned).into(),
+        types: vec!["text".to_owned(); 3],
+        tables: Vec::new(),
     };
+    let rows = ResultSet::new(&columns, &[row]);
     let mut reply = protocol::request::WriteReply::failed("failed", "key_reused");
     reply.outcomes = vec![
         StatementResult::new(OutcomeKind::Changes(WriteCounters {

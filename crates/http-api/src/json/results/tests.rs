@@ -314,6 +314,16 @@ fn make_result(kind: OutcomeKind) -> StatementResult {
     StatementResult::new(kind)
 }
 
+fn make_single_cell_result(name: &str, declared_type: &str, value: Option<Value>) -> ResultSet {
+    let columns = Columns {
+        names: vec![name.to_owned()],
+        types: vec![declared_type.to_owned()],
+        tables: Vec::new(),
+    };
+    let cells = vec![Cell { value }];
+    ResultSet::new(&columns, &[Row { cells }])
+}
+
 fn make_write_result(last_insert_id: i64, rows_affected: i64) -> StatementResult {
     make_result(OutcomeKind::Changes(WriteCounters {
         last_insert_id,
@@ -350,16 +360,7 @@ fn zero_counters_are_omitted_from_write_results() {
 
 #[test]
 fn encodes_a_mixed_request_in_associative_form() {
-    let rows = ResultSet {
-        names: vec!["nick".to_owned()],
-        types: vec!["text".to_owned()],
-        rows: vec![Row {
-            cells: vec![Cell {
-                value: Some(Value::Text("Kiki".to_owned())),
-            }],
-        }],
-        error: None,
-    };
+    let rows = make_single_cell_result("nick", "text", Some(Value::Text("Kiki".to_owned())));
     let outcomes = vec![
         make_write_result(3, 1),
         make_result(OutcomeKind::Rows(rows)),
@@ -374,12 +375,8 @@ fn encodes_a_mixed_request_in_associative_form() {
 #[test]
 fn failed_result_set_in_write_reply_contains_only_the_error() {
     let rows = ResultSet {
-        names: vec!["a".to_owned()],
-        types: vec![String::new()],
-        rows: vec![Row {
-            cells: vec![Cell { value: None }],
-        }],
         error: Some(SqlError::new("integer overflow")),
+        ..make_single_cell_result("a", "", None)
     };
     assert_eq!(
         encode_reply(

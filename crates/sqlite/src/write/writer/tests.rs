@@ -144,7 +144,8 @@ fn format_reply(reply: &WriteReply) -> String {
 
 fn format_rows(rows: &ResultSet) -> String {
     let lines: Vec<String> = rows
-        .rows
+        .to_rows()
+        .unwrap()
         .iter()
         .map(|row| {
             let cells: Vec<String> = row
@@ -166,7 +167,11 @@ fn format_rows(rows: &ResultSet) -> String {
         .as_ref()
         .map(|error| format!(" !{error}"))
         .unwrap_or_default();
-    format!("[{}: {}{error}]", rows.names.join(","), lines.join(";"))
+    format!(
+        "[{}: {}{error}]",
+        rows.read().unwrap().0.names.join(","),
+        lines.join(";")
+    )
 }
 
 /// Queries one value through a plain SQLite connection.

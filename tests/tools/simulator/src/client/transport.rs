@@ -249,7 +249,10 @@ pub(super) fn convert_results(results: &[StatementResult]) -> StatementResults {
             .collect()
     };
     let rows = results.iter().map(|result| match &result.kind {
-        Some(OutcomeKind::Rows(returned)) => returned.rows.iter().map(convert_row).collect(),
+        Some(OutcomeKind::Rows(returned)) => {
+            let returned = returned.to_rows().expect("a node returns only well-formed rows");
+            returned.iter().map(convert_row).collect()
+        }
         Some(OutcomeKind::Changes(_) | OutcomeKind::Error(_)) | None => Vec::new(),
     });
     StatementResults {

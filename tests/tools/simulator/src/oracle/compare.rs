@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use protocol::request::{OutcomeKind, WriteReply, WriteRequest};
+use protocol::request::{OutcomeKind, ResultSet, Row, WriteReply, WriteRequest};
+use protocol::rows::{Columns, MalformedRows};
 
 use crate::counts::EventCounts;
 use crate::oracle::contents;
@@ -140,6 +141,9 @@ pub fn describe_difference(reply: &WriteReply, expected: &WriteReply) -> Option<
             (Some(OutcomeKind::Error(actual)), Some(OutcomeKind::Error(expected))) => {
                 (actual.code, &actual.message) == (expected.code, &expected.message)
             }
+            (Some(OutcomeKind::Rows(actual)), Some(OutcomeKind::Rows(expected))) => {
+                decode_result(actual) == decode_result(expected) && actual.error == expected.error
+            }
             _ => actual_kind == expected_kind,
         };
         if !is_same {
@@ -153,19 +157,20 @@ pub fn describe_difference(reply: &WriteReply, expected: &WriteReply) -> Option<
     None
 }
 
+fn decode_result(result: &ResultSet) -> Result<(Columns, Vec<Row>), MalformedRows> {
+    Ok((result.read()?.0, result.to_rows()?))
+}
+
 fn format_outcome(outcome: Option<&OutcomeKind>) -> String {
     match outcome {
         None => "missing".to_owned(),
-        Some(OutcomeKind::Rows(rows)) => {
-            let formatted: Vec<String> = rows.rows.iter().map(contents::format_row).collect();
-            format!(
-                "{:?} {:?} {} error {:?}",
-                rows.names,
-                rows.types,
-                formatted.join(" "),
-                rows.error
-            )
-        }
+        Some(OutcomeKind::Rows(result)) => match decode_result(result) {
+            Ok((Columns { names, types, .. }, rows)) => {
+                let formatted: Vec<String> = rows.iter().map(contents::format_row).collect();
+                format!("{names:?} {types:?} {} error {:?}", formatted.join(" "), result.error)
+            }
+            Err(malformed) => malformed.to_string(),
+        },
         Some(other) => format!("{other:?}"),
     }
 }

@@ -14,6 +14,7 @@ use protocol::request::{
     Cell, ClientKey, KeyOrigin, OutcomeKind, Parameter, RequestKind, ResultSet, Row, Statement as Text,
     StatementResult, Value, WriteCounters, WriteReply, WriteRequest,
 };
+use protocol::rows::Columns;
 use rusqlite::config::DbConfig;
 use rusqlite::functions::{Context, FunctionFlags};
 use rusqlite::types::ValueRef;
@@ -274,14 +275,19 @@ impl ReferenceDatabase {
             self.changes
                 .set(i64::try_from(self.connection.changes()).unwrap_or(i64::MAX));
         }
-        let to_rows = |statement: &Statement<'_>, error: Option<SqlError>| ResultSet {
-            names: statement.columns().map(|column| column.name().to_owned()).collect(),
-            types: statement
-                .columns()
-                .map(|column| column.decl_type().unwrap_or_default().to_lowercase())
-                .collect(),
-            rows: rows.clone(),
-            error,
+        let to_rows = |statement: &Statement<'_>, error: Option<SqlError>| {
+            let columns = Columns {
+                names: statement.columns().map(|column| column.name().to_owned()).collect(),
+                types: statement
+                    .columns()
+                    .map(|column| column.decl_type().unwrap_or_default().to_lowercase())
+                    .collect(),
+                tables: Vec::new(),
+            };
+            ResultSet {
+                error,
+                ..ResultSet::new(&columns, &rows)
+            }
         };
         match (ended, kind) {
             (Err(error), RequestKind::Request) if is_readonly && !rows.is_empty() => Err(StatementError {

@@ -50,7 +50,7 @@ fn parse_time_ms(reply: &WriteReply) -> Option<i64> {
     let Some(OutcomeKind::Rows(rows)) = &reply.outcomes.first()?.kind else {
         return None;
     };
-    match rows.rows.first()?.cells.first()?.value {
+    match rows.to_rows().ok()?.first()?.cells.first()?.value {
         Some(Value::Integer(time)) => Some(time),
         Some(Value::Real(_) | Value::Text(_) | Value::InvalidText(_) | Value::Blob(_)) | None => None,
     }
