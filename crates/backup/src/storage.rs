@@ -88,16 +88,21 @@ impl Destination {
         })
     }
 
-    /// Describes the backup's location for messages and `/status`.
+    /// Describes the backup's location for messages, as a path or a URL.
     pub fn describe(&self) -> String {
         self.describe_object(&self.name)
     }
 
-    fn describe_object(&self, name: &str) -> String {
+    /// Describes the backup's location for `/status`, which uses rqlite's notation for a directory.
+    pub fn describe_for_status(&self) -> String {
         match &self.storage {
-            Storage::Directory(_) => format!("dir:{}, file:{name}", self.location),
-            Storage::Object(_) | Storage::Google(_) => format!("{}/{}{name}", self.location, self.prefix),
+            Storage::Directory(_) => format!("dir:{}, file:{}", self.location, self.name),
+            Storage::Object(_) | Storage::Google(_) => self.describe(),
         }
+    }
+
+    fn describe_object(&self, name: &str) -> String {
+        format!("{}/{}{name}", self.location.trim_end_matches('/'), self.prefix)
     }
 
     /// Returns whether the objects' modification times come from the bucket's clock or from the clock of the machine

@@ -146,7 +146,7 @@ impl Uploader {
         let previous = service.auto_backup().current_state();
         // The service already has a backup status only if the previous uploader panicked and this uploader replaces it.
         service.auto_backup().set_initial_state(BackupStatus {
-            destination: config.destination.describe(),
+            destination: config.destination.describe_for_status(),
             interval: config.interval,
             last: previous.as_ref().and_then(|status| status.last),
             changed_since: previous.as_ref().and_then(|status| status.changed_since),

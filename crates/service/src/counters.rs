@@ -447,7 +447,7 @@ impl BackupStatus {
 /// The current state of automatic backups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AutoBackupState {
-    /// The destination of the backups.
+    /// The destination of the backups, in the notation of `/status`, e.g. `dir:/backups, file:main.sqlite`.
     pub destination: String,
     /// Interval between checks for new changes.
     pub interval: Duration,

@@ -9,7 +9,7 @@ use rustix::pty::{grantpt, ptsname, unlockpt};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::node::Node;
+use crate::node::{Node, http_get};
 
 const SHOP: &str = "CREATE TABLE customers(id INTEGER PRIMARY KEY, name);
     CREATE TABLE orders(id INTEGER PRIMARY KEY, customer REFERENCES customers ON DELETE CASCADE);
@@ -98,12 +98,15 @@ fn backups_are_taken_verified_and_restored_through_a_follower() {
     let fixture = Fixture::start(2, &[]);
     assert_eq!(fixture.run("backup now", 0), json!({"index": null}));
     assert_eq!(fixture.run("backup list", 3)["backups"], json!([]));
-    fixture.assert_fails("backup verify", "there is no backup");
+    let path = fixture.dir.path().join("bucket/main.gz");
+    fixture.assert_fails("backup verify", &format!("there is no backup at {}", path.display()));
+    // Only `/status` uses rqlite's notation.
+    let status = http_get(fixture.node().port, "/status?key=auto_backups").unwrap();
+    assert!(status.contains("/bucket, file:main.gz"), "{status}");
     fixture.assert_fails("restore backup", "there is no backup");
 
     fixture.node().execute(SHOP);
     assert!(fixture.run("backup now", 0)["index"].as_u64() > Some(0));
-    let path = fixture.dir.path().join("bucket/main.gz");
     let stored = std::fs::read(&path).unwrap();
     let backups = fixture.run("backup list", 0)["backups"].take();
     assert_eq!(backups.as_array().unwrap().len(), 1, "{backups}");
