@@ -316,7 +316,7 @@ impl Recovery {
                     _ if is_late => continue,
                     _ => {}
                 }
-                if entry.index > last_shown_index && time_us >= since_us {
+                if entry.index > last_shown_index && time_us >= since_us && !described.is_read_only {
                     last_shown_index = entry.index;
                     show(ListedEntry {
                         index: entry.index,

@@ -67,6 +67,9 @@ async fn archive_recovers_from_an_accidental_delete() {
     let before = node.get("/quorlite/hash").await.json()["hash"].clone();
     node.post_text("/db/execute", r#"["DELETE FROM customers"]"#).await;
     node.post_text("/db/execute", r#"["UPDATE missing SET v = 1"]"#).await;
+    node.post_text("/db/request", r#"["SELECT * FROM missing"]"#).await;
+    node.post_text("/db/query?level=strong", r#"["SELECT 'missing'"]"#)
+        .await;
     wait_until_archived(&node).await;
 
     let restore = ["restore", "--from", config.to_str().unwrap()];
@@ -92,6 +95,8 @@ async fn archive_recovers_from_an_accidental_delete() {
     let failed = node.get("/quorlite/archive?contains=missing").await.json();
     assert_eq!(failed["entries"][0]["has_error"], true, "{failed}");
     assert!(writes.contains("  (returned an error) UPDATE missing"), "{writes}");
+    assert_eq!(failed["entries"].as_array().map(Vec::len), Some(1), "{failed}");
+    assert!(!writes.contains("SELECT"), "{writes}");
     let last = (delete_index - 1).to_string();
     let table = node
         .download(&format!("/db/backup?at={last}&fmt=sql&tables=customers"))

@@ -29,6 +29,7 @@ use prost::Message;
 use protocol::Position;
 use protocol::entry::{CommandAction, LoadFormat, VerifyEntry};
 use raft_log::Log;
+use sql_syntax::StatementKind;
 use sqlite::clock::SKEW_MAX_US;
 use sqlite::{HashedRange, JournalMode, LocalExtension, QueryCancelToken};
 
@@ -357,6 +358,9 @@ pub struct EntryDescription {
     pub is_sql_dump: bool,
     /// Whether the entry or any of its statements returned an error. Other statements may still have taken effect.
     pub has_error: bool,
+    /// Whether the entry is a request that contains no write. The log contains such a request if it has the level
+    /// `strong`, or if a query in it could not be prepared, e.g. because of a missing table.
+    pub is_read_only: bool,
 }
 
 fn describe_entry(entry: &Entry) -> EntryDescription {
@@ -403,7 +407,26 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
         is_boot: is_boot(entry),
         is_sql_dump: matches!(entry.action(), Some(CommandAction::Load(load)) if load.form() == LoadFormat::Sql),
         has_error: matches!(&entry.body, EntryBody::Command(command) if command.has_error),
+        is_read_only: match entry.action() {
+            Some(CommandAction::Write(write)) => !write.statements.iter().any(|statement| may_write(&statement.sql)),
+            _ => false,
+        },
     }
+}
+
+/// Returns whether any statement in `sql` may be a write. SQLite cannot report this, because the schema from the time of
+/// the entry is not available.
+fn may_write(sql: &str) -> bool {
+    sql_syntax::split_statements(sql).any(|statement| match sql_syntax::classify(statement) {
+        StatementKind::Query
+        | StatementKind::Control(_)
+        | StatementKind::Get(_)
+        | StatementKind::Set(..)
+        | StatementKind::Timeout(_) => false,
+        StatementKind::Insert | StatementKind::UpdateOrDelete | StatementKind::CreateTemp | StatementKind::Other => {
+            true
+        }
+    })
 }
 
 fn is_boot(entry: &Entry) -> bool {
