@@ -40,6 +40,9 @@ pub enum ClientError {
         /// The server's error message.
         body: String,
     },
+    /// The response comes from a gateway, such as a load balancer, so it does not reveal the outcome of a write.
+    #[error("a gateway responded with {0} instead of the server")]
+    Gateway(StatusCode),
     /// The server reported an error in the response body, or a multi-step operation such as an import failed. Contains
     /// the complete error message.
     #[error("{0}")]

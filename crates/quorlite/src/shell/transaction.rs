@@ -18,6 +18,7 @@
 
 use std::time::Duration;
 
+use client::VERSION_HEADER;
 use sql_syntax::{BeginMode, Control, StatementKind};
 
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
@@ -289,6 +290,8 @@ fn commit_until_outcome_is_known(session: &mut Session) -> Result<serde_json::Va
         let error = match send_commit_or_rollback(session, "COMMIT") {
             Ok(response) if response["code"] == "outcome_unknown" => ClientError::Request(error_message(&response)),
             outcome @ (Ok(_) | Err(ClientError::Interrupted | ClientError::Unauthorized(_))) => return outcome,
+            // A gateway has rejected this attempt, and would also reject the next one.
+            Err(error @ ClientError::Gateway(status)) if !status.is_server_error() => return Err(error),
             Err(error) => error,
         };
         if attempts == COMMIT_ATTEMPTS_MAX {
@@ -318,6 +321,10 @@ fn send_commit_or_rollback(session: &mut Session, statement: &str) -> Result<ser
     // authorized to use that endpoint.
     let request = OutgoingRequest::post("db/query?sqlite_code", Upload::sql(statement.to_owned()));
     let response = client.send(&request.in_session(&session.transaction.headers))?;
+    // Only a node can report the outcome. A gateway's status 409, for example, may follow an attempt that has committed.
+    if response.header(VERSION_HEADER).is_none() {
+        return Err(ClientError::Gateway(response.status()));
+    }
     let headers = response.session_headers();
     let json = match response.status() {
         StatusCode::CONFLICT => response.json()?,

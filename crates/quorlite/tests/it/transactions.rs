@@ -1,7 +1,11 @@
 //! Tests transactions in scripts. Either all statements take effect at COMMIT or none do, and a failed or unfinished
 //! transaction makes the shell exit with code 1.
 
+use std::io::{Read as _, Write as _};
+use std::net::TcpListener;
 use std::process::Command;
+
+use http_wire::{Request, Response};
 
 use crate::node::{Node, run_with_stdin};
 
@@ -267,4 +271,57 @@ fn loads_dumps_of_full_text_tables() {
         (1, true),
         "{printed}"
     );
+}
+
+/// Starts a gateway to `node` that forwards the first COMMIT but responds to it with status 503, and that responds to
+/// every later COMMIT with `later_response`. Returns the gateway's address.
+fn start_gateway(node: &Node, later_response: Response) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let node_address = node.http_address();
+    let later_response = later_response.with_header("Connection", "close").encode();
+    std::thread::spawn(move || {
+        let mut has_seen_commit = false;
+        for client in listener.incoming() {
+            let mut client = client.unwrap();
+            let Ok(request) = Request::read(&mut client) else {
+                continue;
+            };
+            let is_commit = request.body == b"COMMIT";
+            let mut response = Vec::new();
+            if is_commit && has_seen_commit {
+                response.clone_from(&later_response);
+            } else {
+                let mut upstream = request.with_header("Connection", "close").start(&node_address).unwrap();
+                upstream.read_to_end(&mut response).unwrap();
+                if is_commit {
+                    has_seen_commit = true;
+                    response = Response::new(503, "").with_header("Connection", "close").encode();
+                }
+            }
+            // The shell may have disconnected after a timeout.
+            client.write_all(&response).ok();
+        }
+    });
+    address
+}
+
+#[test]
+fn a_gateway_cannot_decide_the_outcome_of_a_resent_commit() {
+    let node = start_node_with_accounts();
+    for (balance, status, body) in [(5, 409, r#"{"error":"conflict"}"#), (6, 200, "{}")] {
+        let gateway = start_gateway(&node, Response::new(status, body));
+        // The savepoint makes the shell use an interactive transaction.
+        let script = format!("BEGIN;\nSAVEPOINT a;\nUPDATE account SET balance = {balance};\nCOMMIT;\n");
+        let output = run_with_stdin(
+            Command::new(env!("CARGO_BIN_EXE_quorlite")).args(["-H", &gateway]),
+            script,
+        );
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(query_balances(&node), format!("{balance},{balance}"), "{error}");
+        assert_eq!(output.status.code(), Some(1), "{error}");
+        assert!(error.contains("The outcome of the transaction is unknown"), "{error}");
+        assert!(error.contains(&format!("a gateway responded with {status}")), "{error}");
+        assert!(!error.contains("rolled back"), "{error}");
+    }
 }
