@@ -84,6 +84,7 @@ paths:
         - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
+        - $ref: "#/components/parameters/skip_statistics"
         - $ref: "#/components/parameters/visible_index"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -121,6 +122,7 @@ paths:
         - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
+        - $ref: "#/components/parameters/skip_statistics"
         - $ref: "#/components/parameters/visible_index"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -315,6 +317,7 @@ paths:
         - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
+        - $ref: "#/components/parameters/skip_statistics"
         - $ref: "#/components/parameters/raft_index"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -1361,6 +1364,7 @@ components:
     exact_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return infinities and text that is not valid UTF-8 exactly. Enabled when present., schema: { type: boolean } }
     sqlite_code: { name: sqlite_code, in: query, allowEmptyValue: true, description: Add the name of SQLite's extended result code to each SQL error. Enabled when present., schema: { type: boolean } }
     qualify_columns: { name: qualify_columns, in: query, allowEmptyValue: true, description: Prefix column names with their table name. Enabled when present., schema: { type: boolean } }
+    skip_statistics: { name: skip_statistics, in: query, allowEmptyValue: true, description: Omit the reads from the statement statistics. Enabled when present., schema: { type: boolean } }
     raft_index: { name: raft_index, in: query, allowEmptyValue: true, description: Include the log index of the request in the response. Enabled when present., schema: { type: boolean } }
     visible_index: { name: visible_index, in: query, allowEmptyValue: true, description: Run all statements on one snapshot and return its log index as raft_index. Enabled when present., schema: { type: boolean } }
     redirect: { name: redirect, in: query, allowEmptyValue: true, description: Redirect to the leader instead of forwarding the request. Enabled when present., schema: { type: boolean } }

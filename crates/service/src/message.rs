@@ -143,6 +143,9 @@ pub struct SqlRequest {
     /// Whether column names are qualified with their table names.
     #[prost(bool, tag = "6")]
     pub qualify_columns: bool,
+    /// Whether the statement statistics omit the reads, e.g. because the console runs them to display the schema.
+    #[prost(bool, tag = "25")]
+    pub skips_statistics: bool,
     /// Whether to report each statement's execution time.
     #[prost(bool, tag = "7")]
     pub timings: bool,

@@ -419,7 +419,7 @@ impl Service {
                 qualify_columns: sql.qualify_columns,
                 deadline: query_deadline(sql),
                 tables: caller.identity.tables().cloned(),
-                is_internal: false,
+                is_internal: sql.skips_statistics,
                 session,
             },
             statements: mem::take(&mut sql.statements),

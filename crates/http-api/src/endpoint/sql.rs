@@ -326,6 +326,7 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
         read: Some(parse_read_consistency(&request.params)),
         db_timeout_us: request.params.db_timeout().map_or(0, to_nonzero_micros),
         qualify_columns: request.params.has_flag("qualify_columns"),
+        skips_statistics: request.params.has_flag("skip_statistics"),
         timings: request.params.has_flag("timings"),
         ..SqlRequest::default()
     })
