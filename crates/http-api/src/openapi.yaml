@@ -937,8 +937,18 @@ paths:
   /quorlite/queries:
     get:
       tags: [diagnostics]
-      summary: List the reads and writes that are running on this node
+      summary: List the reads and writes that are running on this node, or on all members
       operationId: queries
+      parameters:
+        - name: cluster
+          in: query
+          allowEmptyValue: true
+          description: List the queries of all members, with running writes first. Enabled when present.
+          schema: { type: boolean }
+        - $ref: "#/components/parameters/activity_limit"
+        - $ref: "#/components/parameters/activity_node"
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/pretty"
       responses:
         "200":
           description: The running reads and the writes that can still be canceled, oldest first.
@@ -954,14 +964,18 @@ paths:
                       type: object
                       required: [id, kind, sql, age, client]
                       properties:
+                        node: { type: string, description: The member that runs the query. Only with cluster or node. }
                         id: { type: integer }
                         kind: { type: string, enum: [read, write, waiting_write] }
                         sql: { type: string }
                         age: { type: number }
                         client: { type: string, nullable: true }
+                  count: { type: integer, description: "The number of queries, including those that are not listed. Only with cluster or node." }
+                  nodes: { $ref: "#/components/schemas/QueriedMembers" }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
+        "503": { $ref: "#/components/responses/Text" }
     delete:
       tags: [diagnostics]
       summary: Cancel a read or a write
@@ -971,12 +985,18 @@ paths:
           in: query
           required: true
           schema: { type: integer, minimum: 1, maximum: 9223372036854775807 }
+        - name: node
+          in: query
+          description: The ID of the member that runs the query. The default is the node that receives the request.
+          schema: { type: string }
+        - $ref: "#/components/parameters/timeout"
       responses:
         "200": { description: Cancellation was requested. }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "404": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/Text" }
   /quorlite/statements:
     get:
       tags: [diagnostics]

@@ -1,4 +1,4 @@
-//! Collects statement statistics and recent events from all members of the cluster.
+//! Collects statement statistics, running queries and recent events from all members of the cluster.
 //!
 //! Each node knows only its own activity. A follower forwards most statements to the leader, for example, so its own
 //! statistics would hide the application's load. The node that receives a client's request therefore queries every
@@ -16,12 +16,16 @@ use crate::caller::Caller;
 use crate::error::{Error, FailureKind};
 use crate::service::Service;
 
-pub use crate::peers::{ActivityRequest, NodeActivity};
+pub use crate::peers::{ActivityRequest, NodeActivity, QueryKind, QuerySummary};
 pub use sqlite::statistics::{StatementCounters, StatementSummary, StatisticsSnapshot};
 pub use store::events::{Event, EventKind, ReportedEvent};
 
 /// Maximum number of members to query at a time. Each response can take about a megabyte (invariant D12).
 const CONCURRENT_REQUESTS_MAX: usize = 8;
+
+/// Maximum number of queries in a [`NodeActivity`], and maximum length of their SQL. Together, they limit its size.
+const REPORTED_QUERIES_MAX: usize = 200;
+const REPORTED_SQL_BYTES_MAX: usize = 4096;
 
 /// Whether a member has responded to an [`ActivityRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +43,12 @@ pub struct ClusterActivity {
     pub statistics: StatisticsSnapshot,
     /// The events, oldest first.
     pub events: Vec<ReportedEvent>,
+    /// The reads and writes in progress, each with the name of its node, in the order of [`QuerySummary::rank`].
+    pub queries: Vec<(String, QuerySummary)>,
+    /// The number of reads and writes in progress, including any that `queries` omits.
+    pub query_count: u64,
+    /// Whether a member found and canceled [`ActivityRequest::cancels_query`].
+    pub has_canceled_query: bool,
     /// The members that were queried, sorted by name.
     pub members: Vec<MemberResponse>,
 }
@@ -51,13 +61,56 @@ impl Service {
         }
     }
 
+    /// Returns the reads and writes that are in progress on this node, oldest first.
+    pub fn list_queries(&self) -> Vec<QuerySummary> {
+        let to_ns = |age: Duration| u64::try_from(age.as_nanos()).unwrap_or(u64::MAX);
+        let reads = self.reads().queries.all().into_iter().map(|read| QuerySummary {
+            id: read.id,
+            kind: QueryKind::Read.into(),
+            sql: read.sql(),
+            age_ns: to_ns(read.started_at.elapsed()),
+            client: read.client.map(|client| client.to_string()),
+        });
+        let writes = self.active_writes().into_iter().map(|write| {
+            let kind = match (write.is_read_only, write.is_running) {
+                (true, _) => QueryKind::Read,
+                (false, true) => QueryKind::Write,
+                (false, false) => QueryKind::WaitingWrite,
+            };
+            QuerySummary {
+                id: write.id,
+                kind: kind.into(),
+                sql: write.sql,
+                age_ns: to_ns(write.age),
+                client: write.client.map(|client| client.to_string()),
+            }
+        });
+        let mut queries: Vec<QuerySummary> = reads.chain(writes).collect();
+        queries.sort_by_key(|query| query.id);
+        queries
+    }
+
     /// Carries out `request` on this node.
     pub fn report_activity(&self, request: ActivityRequest) -> Result<NodeActivity, Error> {
         let node = &self.backend()?.node;
         if request.resets_statistics {
             node.statement_statistics().reset();
         }
+        let mut queries = if request.wants_queries {
+            self.list_queries()
+        } else {
+            Vec::new()
+        };
+        let query_count = queries.len() as u64;
+        queries.sort_by_key(QuerySummary::rank);
+        queries.truncate(REPORTED_QUERIES_MAX);
+        for QuerySummary { sql, .. } in &mut queries {
+            sql.truncate(sql.floor_char_boundary(REPORTED_SQL_BYTES_MAX));
+        }
         Ok(NodeActivity {
+            queries,
+            query_count,
+            has_canceled_query: request.cancels_query.is_some_and(|id| self.cancel_query(id)),
             statistics: request.wants_statistics.then(|| node.statement_statistics().snapshot()),
             events: if request.wants_events {
                 node.events().list()
@@ -96,13 +149,20 @@ impl Service {
         let statistics = StatementStatistics::default();
         let mut reports = Vec::new();
         let mut members = Vec::new();
+        let mut queries = Vec::new();
+        let mut query_count = 0;
+        let mut has_canceled_query = false;
         while let Some((name, response)) = responses.next().await {
             let error = response.as_ref().err().cloned();
             let activity = response.unwrap_or_default();
             statistics.merge(&activity.statistics.unwrap_or_default());
             reports.extend(activity.events.into_iter().map(|event| (name.clone(), event)));
+            queries.extend(activity.queries.into_iter().map(|query| (name.clone(), query)));
+            query_count = activity.query_count.saturating_add(query_count);
+            has_canceled_query |= activity.has_canceled_query;
             members.push(MemberResponse { name, error });
         }
+        queries.sort_by_key(|(_, query)| query.rank());
         members.sort_by(|a, b| a.name.cmp(&b.name));
         if request.resets_statistics {
             self.audit(caller, "reset the statement statistics", &Ok(()));
@@ -110,6 +170,9 @@ impl Service {
         Ok(ClusterActivity {
             statistics: statistics.snapshot(),
             events: events::merge(reports),
+            queries,
+            query_count,
+            has_canceled_query,
             members,
         })
     }

@@ -1,5 +1,6 @@
 //! The interface to the other nodes, and the messages in which a node describes itself to them.
 
+use std::cmp::Reverse;
 use std::io;
 use std::time::Duration;
 
@@ -273,6 +274,12 @@ pub struct ActivityRequest {
     /// Requests that the node reset its statement statistics.
     #[prost(bool, tag = "3")]
     pub resets_statistics: bool,
+    /// Requests the reads and writes that are in progress.
+    #[prost(bool, tag = "10")]
+    pub wants_queries: bool,
+    /// Requests that the node cancel the read or write with this ID.
+    #[prost(uint64, optional, tag = "11")]
+    pub cancels_query: Option<u64>,
 }
 
 /// The parts of one node's activity that an [`ActivityRequest`] has selected.
@@ -284,4 +291,52 @@ pub struct NodeActivity {
     /// The recent events, oldest first.
     #[prost(message, repeated, tag = "2")]
     pub events: Vec<Event>,
+    /// Some or all of the reads and writes that are in progress, in the order of [`QuerySummary::rank`].
+    #[prost(message, repeated, tag = "10")]
+    pub queries: Vec<QuerySummary>,
+    /// The number of reads and writes in progress, including any that `queries` omits.
+    #[prost(uint64, tag = "11")]
+    pub query_count: u64,
+    /// Whether the node found and canceled [`ActivityRequest::cancels_query`].
+    #[prost(bool, tag = "12")]
+    pub has_canceled_query: bool,
+}
+
+/// A read or write that is in progress on a node, and can still be canceled.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct QuerySummary {
+    /// Identifies the query on its node, until the node restarts.
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    /// What the query is doing.
+    #[prost(enumeration = "QueryKind", tag = "2")]
+    pub kind: i32,
+    /// The SQL of all statements, joined with semicolons. It may be truncated.
+    #[prost(string, tag = "3")]
+    pub sql: String,
+    /// How long the query has been waiting or executing, in nanoseconds.
+    #[prost(uint64, tag = "4")]
+    pub age_ns: u64,
+    /// The client's address; `None` for a forwarded or internal query.
+    #[prost(string, optional, tag = "5")]
+    pub client: Option<String>,
+}
+
+impl QuerySummary {
+    /// Returns a sort key that puts running writes first, because they block other writes, and then the oldest queries.
+    pub fn rank(&self) -> impl Ord + use<> {
+        (self.kind() != QueryKind::Write, Reverse(self.age_ns))
+    }
+}
+
+/// The state of a [`QuerySummary`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum QueryKind {
+    /// A read, which is executing or waiting for a reader thread.
+    Read = 0,
+    /// A write that is executing.
+    Write = 1,
+    /// A write that is waiting for other writes.
+    WaitingWrite = 2,
 }

@@ -1,11 +1,14 @@
-//! Statement statistics (`/quorlite/statements`) and recent cluster events (`/quorlite/events`). Both combine the data of
-//! all members.
+//! Running queries (`/quorlite/queries`), statement statistics (`/quorlite/statements`) and recent cluster events
+//! (`/quorlite/events`). Each can combine the data of all members.
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::time::{Duration, UNIX_EPOCH};
 
 use hyper::{Method, StatusCode};
-use service::activity::{ActivityRequest, ClusterActivity, ReportedEvent, StatementCounters, StatementSummary};
+use service::activity::{
+    ActivityRequest, ClusterActivity, QueryKind, QuerySummary, ReportedEvent, StatementCounters, StatementSummary,
+};
 use service::{FailureKind, Permission};
 
 use crate::endpoint::PathMatch::Exactly;
@@ -17,11 +20,12 @@ use crate::response::ApiResponse;
 /// The routes handled by this module.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
+    json_route("/quorlite/queries", Exactly, &[Method::GET, Method::DELETE], Permission::LeaderOps, |request| Box::pin(handle_queries(request))),
     json_route("/quorlite/statements", Exactly, &[Method::GET, Method::DELETE], Permission::LeaderOps, |request| Box::pin(handle_statements(request))),
     json_route("/quorlite/events", Exactly, GET, Permission::Status, |request| Box::pin(handle_events(request))),
 ];
 
-/// The number of statements or events in a response, unless the request sets `limit`.
+/// The number of queries, statements or events in a response, unless the request sets `limit`.
 const LIMIT_DEFAULT: usize = 100;
 
 /// Returns the value by which statements are sorted.
@@ -40,6 +44,63 @@ const SORT_KEYS: [(&str, SortKey); 7] = [
 
 /// The first keywords of the statements that have a query plan.
 const PLANNED_VERBS: [&str; 7] = ["SELECT", "VALUES", "WITH", "INSERT", "REPLACE", "UPDATE", "DELETE"];
+
+async fn handle_queries(request: &mut ApiRequest) -> HandlerResult {
+    if request.method == Method::DELETE {
+        return cancel_query(request).await;
+    }
+    if !request.params.has_flag("cluster") && !request.params.has_flag("node") {
+        let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
+        json.begin_object();
+        json.key("queries").begin_array();
+        for query in request.service().list_queries() {
+            write_query(&mut json, None, &query);
+        }
+        json.end_array();
+        json.end_object();
+        return Ok(ApiResponse::json(json.out));
+    }
+    let selection = ActivityRequest {
+        wants_queries: true,
+        ..ActivityRequest::default()
+    };
+    respond(request, selection, |json, activity, limit| {
+        json.key("queries").begin_array();
+        for (node, query) in activity.queries.iter().take(limit) {
+            write_query(json, Some(node), query);
+        }
+        json.end_array();
+        json.key("count").integer(activity.query_count);
+    })
+    .await
+}
+
+/// Cancels a query on the member that the `node` parameter names, or on this node.
+async fn cancel_query(request: &mut ApiRequest) -> HandlerResult {
+    let Some(id) = request.params.text("id").and_then(|id| id.parse().ok()) else {
+        return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, "id is not a valid integer").into());
+    };
+    let (place, is_canceled) = match request.params.text("node").map(Cow::into_owned) {
+        None => ("this node".to_owned(), request.service().cancel_query(id)),
+        Some(node) => {
+            let selection = ActivityRequest {
+                cancels_query: Some(id),
+                ..ActivityRequest::default()
+            };
+            let activity = collect_activity(request, selection).await?;
+            if let Some(error) = activity.members.iter().find_map(|member| member.error.as_ref()) {
+                let text = format!("node {node} did not confirm that it canceled query {id}: {error}");
+                return Err(ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, text).into());
+            }
+            (format!("node {node}"), activity.has_canceled_query)
+        }
+    };
+    if !is_canceled {
+        let text = format!("query {id} is not running on {place}");
+        return Err(ApiResponse::failure(StatusCode::NOT_FOUND, text).into());
+    }
+    Ok(ApiResponse::empty(StatusCode::OK))
+}
 
 async fn handle_statements(request: &mut ApiRequest) -> HandlerResult {
     let sort = request.params.text("sort");
@@ -106,17 +167,7 @@ async fn respond(
     else {
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, "limit is not a valid integer").into());
     };
-    let node = request.params.text("node");
-    let collected = request
-        .service()
-        .collect_activity(&request.caller, selection, node.as_deref());
-    let mut activity = match collected.await {
-        Ok(activity) => activity,
-        Err(error) if error.kind() == FailureKind::Rejected => {
-            return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, error).into());
-        }
-        Err(error) => return Err(ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, error).into()),
-    };
+    let mut activity = collect_activity(request, selection).await?;
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     json.begin_object();
     write_fields(&mut json, &mut activity, limit);
@@ -132,6 +183,45 @@ async fn respond(
     json.end_array();
     json.end_object();
     Ok(ApiResponse::json(json.out))
+}
+
+/// Carries out `selection` on the member that the `node` parameter names, or on all members.
+async fn collect_activity(
+    request: &mut ApiRequest,
+    selection: ActivityRequest,
+) -> Result<ClusterActivity, Box<ApiResponse>> {
+    let node = request.params.text("node");
+    let collected = request
+        .service()
+        .collect_activity(&request.caller, selection, node.as_deref());
+    collected.await.map_err(|error| {
+        let status = match error.kind() {
+            FailureKind::Rejected => StatusCode::BAD_REQUEST,
+            _ => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        Box::new(ApiResponse::failure(status, error))
+    })
+}
+
+fn write_query(json: &mut JsonWriter, node: Option<&str>, query: &QuerySummary) {
+    json.begin_object();
+    if let Some(node) = node {
+        json.key("node").string(node);
+    }
+    json.key("id").integer(query.id);
+    json.key("kind").string(match query.kind() {
+        QueryKind::Read => "read",
+        QueryKind::Write => "write",
+        QueryKind::WaitingWrite => "waiting_write",
+    });
+    json.key("sql").string(&query.sql);
+    json.key("age").seconds(Duration::from_nanos(query.age_ns));
+    json.key("client");
+    match &query.client {
+        Some(client) => json.string(client),
+        None => json.null(),
+    }
+    json.end_object();
 }
 
 fn write_statement(json: &mut JsonWriter, StatementSummary { id, sql, counters }: &StatementSummary) {

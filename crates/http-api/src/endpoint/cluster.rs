@@ -44,7 +44,6 @@ pub const ROUTES: &[ApiRoute] = &[
     plain_route(READYZ_PATH, Prefix, PROBE_METHODS, Permission::Ready, |request| Box::pin(handle_readyz(request))),
     plain_route("/snapshot", Exactly, POST, Permission::Snapshot, |request| Box::pin(handle_snapshot(request))),
     json_route("/reap", Exactly, POST, Permission::Snapshot, |request| Box::pin(handle_reap(request))),
-    json_route("/quorlite/queries", Exactly, &[Method::GET, Method::DELETE], Permission::LeaderOps, |request| Box::pin(handle_queries(request))),
     json_route("/quorlite/hash", Exactly, GET, Permission::Status, |request| Box::pin(handle_hash(request))),
     json_route("/quorlite/verify", Exactly, POST, Permission::Snapshot, |request| Box::pin(handle_verify(request))),
     json_route("/quorlite/resync", Exactly, POST, Permission::Load, |request| Box::pin(handle_resync(request))),
@@ -523,55 +522,6 @@ async fn handle_resync(request: &mut ApiRequest) -> HandlerResult {
     match request.service().resync(&request.caller) {
         Ok(()) => Ok(json_response(&json!({ "message": RESYNC_NOTICE }))),
         Err(error) => Err(failure::operation_error(request, "", &error).into()),
-    }
-}
-
-/// Lists the reads and writes in progress on this node (GET), or cancels one (DELETE).
-async fn handle_queries(request: &mut ApiRequest) -> HandlerResult {
-    if request.method == Method::DELETE {
-        return Ok(cancel_query(request));
-    }
-    let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
-    json.begin_object();
-    json.key("queries").begin_array();
-    let reads = request.service().reads().queries.all().into_iter();
-    let reads = reads.map(|read| (read.id, "read", read.sql(), read.started_at.elapsed(), read.client));
-    let writes = request.service().active_writes().into_iter().map(|write| {
-        let kind = match (write.is_read_only, write.is_running) {
-            (true, _) => "read",
-            (false, true) => "write",
-            (false, false) => "waiting_write",
-        };
-        (write.id, kind, write.sql, write.age, write.client)
-    });
-    let mut queries: Vec<_> = reads.chain(writes).collect();
-    queries.sort_by_key(|(id, ..)| *id);
-    for (id, kind, sql, age, client) in queries {
-        json.begin_object();
-        json.key("id").integer(id);
-        json.key("kind").string(kind);
-        json.key("sql").string(sql);
-        json.key("age").seconds(age);
-        json.key("client");
-        match client {
-            Some(client) => json.string(client.to_string()),
-            None => json.null(),
-        }
-        json.end_object();
-    }
-    json.end_array();
-    json.end_object();
-    Ok(ApiResponse::json(json.out))
-}
-
-fn cancel_query(request: &ApiRequest) -> ApiResponse {
-    let Some(id) = request.params.text("id").and_then(|id| id.parse().ok()) else {
-        return ApiResponse::failure(StatusCode::BAD_REQUEST, "id is not a valid integer");
-    };
-    if request.service().cancel_query(id) {
-        ApiResponse::empty(StatusCode::OK)
-    } else {
-        ApiResponse::failure(StatusCode::NOT_FOUND, format!("query {id} is not running on this node"))
     }
 }
 
