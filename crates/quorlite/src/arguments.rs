@@ -1,7 +1,7 @@
 //! Command-line options that several subcommands share: node addresses, credentials and TLS.
 //!
-//! Without options, the address comes from `RQLITE_HOST`, and the credentials come from `QUORLITE_USER` and
-//! `QUORLITE_PASSWORD`, or from `QUORLITE_TOKEN`.
+//! Without options, the address comes from `QUORLITE_URL` or `RQLITE_HOST`, the CA from `QUORLITE_CA_CERT`, and the
+//! credentials from `QUORLITE_USER` and `QUORLITE_PASSWORD`, or from `QUORLITE_TOKEN`.
 
 use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -17,6 +17,9 @@ mod tests;
 
 /// How long to wait for a response, unless the subcommand has an option for it.
 const HTTP_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
+
+/// The node to connect to if neither an option nor the environment names one.
+const HOST_DEFAULT: &str = "127.0.0.1";
 
 /// The command line is invalid in a way that clap cannot detect. Subcommands exit with code 2.
 #[derive(Debug, thiserror::Error)]
@@ -58,7 +61,7 @@ pub fn allow_boolean_value(flag: Arg) -> Arg {
 #[derive(Args)]
 #[command(next_help_heading = "Connection options", mut_arg("insecure", allow_boolean_value))]
 pub struct ConnectionArguments {
-    /// Node to connect to (default: 127.0.0.1), or its URL; additional hosts are used for failover.
+    /// Node to connect to, or its URL (default: QUORLITE_URL, or 127.0.0.1); additional hosts are used for failover.
     #[arg(short = 'H', long, value_name = "HOST[:PORT],…")]
     host: Option<String>,
     /// HTTP port of the node (default: 4001).
@@ -81,7 +84,7 @@ pub struct ConnectionArguments {
     /// Do not verify the server's certificate.
     #[arg(short, long)]
     insecure: bool,
-    /// Path to the CA certificate used to verify the server.
+    /// Path to the CA certificate used to verify the server (default: QUORLITE_CA_CERT).
     #[arg(short, long, value_name = "FILE")]
     ca_cert: Option<PathBuf>,
     /// Path to the client certificate for mutual TLS.
@@ -96,12 +99,12 @@ impl ConnectionArguments {
     /// Combines the options with the environment. May prompt for a password.
     pub fn resolve(&self) -> Result<ClientSettings, UsageError> {
         Ok(ClientSettings {
-            endpoints: self.endpoints(env_var("RQLITE_HOST"))?,
+            endpoints: self.endpoints(env_var)?,
             credentials: self.credentials.resolve()?,
             timeout: HTTP_TIMEOUT_DEFAULT,
             tls: ClientTlsOptions {
                 is_insecure: self.insecure,
-                ca_cert: self.ca_cert.clone(),
+                ca_cert: self.ca_cert.clone().or_else(ca_cert_from_environment),
                 client_cert: self.client_cert.clone(),
                 client_key: self.client_key.clone(),
             },
@@ -116,16 +119,15 @@ impl ConnectionArguments {
         }
     }
 
-    /// Determines the node addresses. Uses `rqlite_host`, the value of `RQLITE_HOST`, only if no option sets the host,
-    /// port or scheme.
-    fn endpoints(&self, rqlite_host: Option<String>) -> Result<Endpoints, UsageError> {
-        let hosts = self.host.as_deref().unwrap_or("127.0.0.1");
+    /// Determines the node addresses. Uses the environment only if no option sets the host, port or scheme.
+    fn endpoints(&self, env_var: impl Fn(&str) -> Option<String>) -> Result<Endpoints, UsageError> {
+        let hosts = self.host.as_deref().unwrap_or(HOST_DEFAULT);
         let invalid = |reason: &str| invalid_hosts_error("--host", hosts, reason);
-        let mut endpoints = match (self.port, self.scheme, rqlite_host) {
-            (None, None, Some(text)) if self.host.is_none() => parse_endpoints("RQLITE_HOST", &text)?,
-            (None, None, _) if hosts.contains('/') => parse_endpoints("--host", hosts)?,
+        let mut endpoints = match (self.port, self.scheme) {
+            (None, None) if self.host.is_none() => default_endpoints(env_var)?,
+            (None, None) if hosts.contains('/') => parse_endpoints("--host", hosts)?,
             _ if hosts.contains('/') => return Err(invalid("a URL cannot be combined with --scheme or --port")),
-            (port, scheme, _) => {
+            (port, scheme) => {
                 let (first, others) = hosts.split_once(',').unwrap_or((hosts, ""));
                 let (host, host_port) = split_host_port(first).map_err(invalid)?;
                 if host_port.is_some() && port.is_some() && host_port != port {
@@ -146,6 +148,26 @@ impl ConnectionArguments {
             .map_err(|reason| invalid_hosts_error("--prefix", &self.prefix, reason))?;
         Ok(endpoints)
     }
+}
+
+/// Returns the node addresses for a command line that has none. `env_var` looks up an environment variable.
+pub fn default_endpoints(env_var: impl Fn(&str) -> Option<String>) -> Result<Endpoints, UsageError> {
+    for name in ["QUORLITE_URL", "RQLITE_HOST"] {
+        if let Some(text) = env_var(name) {
+            return parse_endpoints(name, &text);
+        }
+    }
+    Ok(Endpoints::new(Scheme::Http, HOST_DEFAULT, PORT_DEFAULT))
+}
+
+/// Returns the path of the CA certificate for a command line that has none.
+pub fn ca_cert_from_environment() -> Option<PathBuf> {
+    env_var("QUORLITE_CA_CERT").map(PathBuf::from)
+}
+
+/// Returns whether a command-line argument is a URL, as opposed to a file name or SQL.
+pub fn is_url(argument: &str) -> bool {
+    argument.contains("://") && !argument.contains(char::is_whitespace)
 }
 
 /// Parses a list of node addresses. `source` is the option or environment variable that the list comes from.
@@ -265,6 +287,6 @@ fn prompt_password(name: &str) -> io::Result<Option<String>> {
 }
 
 /// Returns the value of an environment variable, or `None` if it is unset or empty.
-fn env_var(name: &str) -> Option<String> {
+pub fn env_var(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }

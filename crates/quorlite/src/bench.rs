@@ -25,7 +25,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime};
 
 use clap::{CommandFactory as _, Parser};
-use client::{AttemptFailure, ClientSettings, ClientTlsOptions, Retry, RetryPolicy};
+use client::{AttemptFailure, ClientSettings, ClientTlsOptions, Retry, RetryPolicy, SettingsError};
 
 use crate::arguments::{allow_boolean_value, parse_endpoints};
 use crate::bench::connection::{BenchConnection, BenchFailure};
@@ -51,6 +51,8 @@ enum Error {
     Setup { address: String, failure: BenchFailure },
     #[error("could not count the acknowledged writes for --verify: {0}")]
     Verify(BenchFailure),
+    #[error(transparent)]
+    Settings(#[from] SettingsError),
 }
 
 /// Runs `quorlite bench`.
@@ -58,25 +60,25 @@ enum Error {
 /// # Errors
 ///
 /// Fails if the options are invalid, or if setup or verification cannot be completed.
-pub fn main(mut options: BenchOptions) -> anyhow::Result<ExitCode> {
+pub fn main(options: &BenchOptions) -> anyhow::Result<ExitCode> {
     options.validate()?;
-    options.credentials = options.credential_arguments.resolve()?;
+    let settings = options.client_settings()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(tokio::task::LocalSet::new().run_until(run_benchmark(&options)))
+    runtime.block_on(tokio::task::LocalSet::new().run_until(run_benchmark(options, &settings)))
 }
 
 /// Prepares the tables, runs the workload, and then drains the write queues and verifies the rows if required.
 /// Prints the report.
-async fn run_benchmark(options: &BenchOptions) -> anyhow::Result<ExitCode> {
-    let mut control = BenchConnection::new(options, 0, UNMEASURED_REQUEST_TIMEOUT);
+async fn run_benchmark(options: &BenchOptions, settings: &ClientSettings) -> anyhow::Result<ExitCode> {
+    let mut control = BenchConnection::new(settings, 0, UNMEASURED_REQUEST_TIMEOUT)?;
     let first_key = if options.setup {
         with_retry(options, async || workload::prepare_tables(&mut control, options).await)
             .await
-            .map_err(|failure| setup_error(options, failure))?
+            .map_err(|failure| setup_error(settings, failure))?
     } else {
         1
     };
-    let connections = open_connections(options).await?;
+    let connections = open_connections(options, settings).await?;
     let workload = WorkloadGenerator::new(options, first_key);
     let started = SystemTime::now();
     let (workload, recorder) = run::run(
@@ -87,7 +89,7 @@ async fn run_benchmark(options: &BenchOptions) -> anyhow::Result<ExitCode> {
     )
     .await;
     let drain = match options.kind {
-        BenchWorkload::Queued if options.setup => Some(drain_queues(options).await?),
+        BenchWorkload::Queued if options.setup => Some(drain_queues(settings).await?),
         _ => None,
     };
     let verified = if options.verify {
@@ -106,6 +108,7 @@ async fn run_benchmark(options: &BenchOptions) -> anyhow::Result<ExitCode> {
         .sum();
     let report = Report {
         options,
+        addresses: &settings.endpoints.hosts,
         recorder: &recorder,
         started,
         acknowledged,
@@ -125,15 +128,15 @@ async fn run_benchmark(options: &BenchOptions) -> anyhow::Result<ExitCode> {
 }
 
 /// Opens all connections in advance, so that connection setup is not measured.
-async fn open_connections(options: &BenchOptions) -> Result<Vec<BenchConnection>, Error> {
+async fn open_connections(options: &BenchOptions, settings: &ClientSettings) -> Result<Vec<BenchConnection>, Error> {
     let mut connections = Vec::with_capacity(options.clients);
     for client in 0..options.clients {
-        let mut connection = BenchConnection::new(options, client, options.timeout);
+        let mut connection = BenchConnection::new(settings, client, options.timeout)?;
         let opened = workload::open_connection(&mut connection).await;
         if let Err(failure) = opened
             && !options.keep_going
         {
-            return Err(setup_error(options, failure));
+            return Err(setup_error(settings, failure));
         }
         connections.push(connection);
     }
@@ -141,10 +144,10 @@ async fn open_connections(options: &BenchOptions) -> Result<Vec<BenchConnection>
 }
 
 /// Waits until the write queues of all nodes are empty, and returns how long that took.
-async fn drain_queues(options: &BenchOptions) -> Result<Duration, Error> {
+async fn drain_queues(settings: &ClientSettings) -> Result<Duration, Error> {
     let start = Instant::now();
-    for node in 0..options.addresses.len() {
-        let mut connection = BenchConnection::new(options, node, UNMEASURED_REQUEST_TIMEOUT);
+    for node in 0..settings.endpoints.hosts.len() {
+        let mut connection = BenchConnection::new(settings, node, UNMEASURED_REQUEST_TIMEOUT)?;
         workload::drain_queue(&mut connection).await.map_err(Error::Verify)?;
     }
     Ok(start.elapsed())
@@ -167,9 +170,9 @@ async fn with_retry<T>(
     }
 }
 
-fn setup_error(options: &BenchOptions, failure: BenchFailure) -> Error {
+fn setup_error(settings: &ClientSettings, failure: BenchFailure) -> Error {
     Error::Setup {
-        address: options.addresses.join(","),
+        address: settings.endpoints.hosts.join(","),
         failure,
     }
 }

@@ -5,9 +5,12 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 
-use crate::arguments::UsageError;
+use crate::arguments::{UsageError, is_url};
 use crate::shell::{self, ShellArguments};
 use crate::{admin, bench, migrate, proxy, recovery};
+
+#[cfg(test)]
+mod tests;
 
 /// Run SQL and dot commands on a Quorlite or rqlite cluster.
 #[derive(Parser)]
@@ -37,13 +40,13 @@ pub enum Command {
     Settings(admin::SettingsArguments),
 }
 
-/// Parses the process's command line and runs its subcommand. `args` are the arguments after the program name, and must
-/// start with the name of a subcommand.
-pub fn run_subcommand(args: &[String]) -> anyhow::Result<ExitCode> {
+/// Runs a subcommand. `args` must start with its name. `url` is the node's URL if it preceded that name.
+pub fn run_subcommand(args: &[String], url: Option<&str>) -> anyhow::Result<ExitCode> {
     reject_single_dash(args)?;
-    match CommandLine::parse().command {
+    let args = convert_url_to_option(args, url)?;
+    match CommandLine::parse_from(["quorlite".to_owned()].into_iter().chain(args)).command {
         Some(Command::Backup(arguments)) => recovery::run_backup_command(&arguments),
-        Some(Command::Bench(options)) => bench::main(options),
+        Some(Command::Bench(options)) => bench::main(&options),
         Some(Command::Generate(arguments)) => {
             let script = arguments.run(CommandLine::command().after_long_help(shell::manual_text()))?;
             io::stdout().write_all(script.as_bytes())?;
@@ -59,19 +62,59 @@ pub fn run_subcommand(args: &[String]) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// Rejects a long option with one dash, which is how `quorlited` spells its flags. clap would read `-dry-run` as the
-/// option `-d` with the value `ry-run`.
-fn reject_single_dash(args: &[String]) -> Result<(), UsageError> {
+/// Returns the options of the subcommand that `args` start with, including those of a nested subcommand.
+fn find_options(args: &[String]) -> Vec<clap::Arg> {
     let root = CommandLine::command();
     let subcommand = args.first().and_then(|name| root.find_subcommand(name));
     let nested = subcommand
         .zip(args.get(1))
         .and_then(|(command, name)| command.find_subcommand(name));
-    let options = subcommand
-        .into_iter()
-        .chain(nested)
-        .flat_map(clap::Command::get_arguments);
-    let long_names: Vec<&str> = options.filter_map(clap::Arg::get_long).collect();
+    let commands = subcommand.into_iter().chain(nested);
+    commands.flat_map(clap::Command::get_arguments).cloned().collect()
+}
+
+/// Turns the node's URL into the option `--host`, so that every subcommand accepts a URL as the shell does. The URL is
+/// either `leading_url` or one of `args`.
+///
+/// clap cannot do this, because most subcommands already have optional positional arguments.
+fn convert_url_to_option(args: &[String], leading_url: Option<&str>) -> Result<Vec<String>, UsageError> {
+    let options = find_options(args);
+    let expects_value = |arg: &str| options.iter().any(|option| takes_next_argument(option, arg));
+    let (own_args, literal_args) = args.split_at(args.iter().position(|arg| arg == "--").unwrap_or(args.len()));
+    let mut converted: Vec<String> = Vec::new();
+    let mut url = leading_url;
+    for arg in own_args {
+        if arg.starts_with('-') || !is_url(arg) || converted.last().is_some_and(|previous| expects_value(previous)) {
+            converted.push(arg.clone());
+        } else if args[0] == "history" {
+            // Connecting to a URL that the user meant to search for would send the credentials to that site.
+            let hint = "put the node's URL before the word history, or put -- before a URL to search for";
+            return Err(UsageError(format!("ambiguous URL argument; {hint}")));
+        } else if url.replace(arg).is_some() {
+            return Err(UsageError(
+                "more than one URL; separate several nodes with commas".to_owned(),
+            ));
+        }
+    }
+    converted.extend(url.map(|url| format!("--host={url}")));
+    converted.extend_from_slice(literal_args);
+    Ok(converted)
+}
+
+/// Returns whether `arg` is the name of `option`, and the option takes the next argument as its value.
+fn takes_next_argument(option: &clap::Arg, arg: &str) -> bool {
+    let longs = option.get_long_and_visible_aliases().unwrap_or_default();
+    let shorts = option.get_short_and_visible_aliases().unwrap_or_default();
+    let is_named =
+        longs.iter().any(|long| arg == format!("--{long}")) || shorts.iter().any(|short| arg == format!("-{short}"));
+    is_named && option.get_action().takes_values() && !option.is_require_equals_set()
+}
+
+/// Rejects a long option with one dash, which is how `quorlited` spells its flags. clap would read `-dry-run` as the
+/// option `-d` with the value `ry-run`.
+fn reject_single_dash(args: &[String]) -> Result<(), UsageError> {
+    let options = find_options(args);
+    let long_names: Vec<&str> = options.iter().filter_map(clap::Arg::get_long).collect();
     let own_args = args.iter().take_while(|arg| *arg != "--");
     let mut names = own_args.filter_map(|arg| arg.strip_prefix('-')?.split('=').next());
     match names.find(|name| long_names.contains(name)) {

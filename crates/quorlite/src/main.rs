@@ -23,7 +23,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Subcommand as _};
 
-use crate::arguments::UsageError;
+use crate::arguments::{UsageError, is_url};
 use crate::command_line::{Command, CommandLine, run_subcommand};
 use crate::shell::{ProgramName, ShellArguments};
 
@@ -43,7 +43,10 @@ fn main() -> ExitCode {
         (Some("rqlite"), _) => return shell::main(ProgramName::Rqlite, ShellArguments::command(), &args),
         (Some("rqbench"), _) => bench::run_rqbench(&args),
         (_, [command, flag, rest @ ..]) if command == "bench" && flag == "--rqbench" => bench::run_rqbench(rest),
-        (_, [command, ..]) if Command::has_subcommand(command) => run_subcommand(&args),
+        (_, [command, ..]) if Command::has_subcommand(command) => run_subcommand(&args, None),
+        (_, [url, command, ..]) if is_url(url) && Command::has_subcommand(command) => {
+            run_subcommand(&args[1..], Some(url))
+        }
         _ => return shell::main(ProgramName::Quorlite, CommandLine::command(), &args),
     };
     result.unwrap_or_else(|error| {

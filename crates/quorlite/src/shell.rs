@@ -31,7 +31,7 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use client::ClientSettings;
 
-use crate::arguments::{ConnectionArguments, UsageError, parse_duration};
+use crate::arguments::{ConnectionArguments, UsageError, is_url, parse_duration};
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
 use crate::shell::script::LineReader;
@@ -97,7 +97,7 @@ impl ShellArguments {
             return Ok(());
         }
         for (position, argument) in arguments.into_iter().enumerate() {
-            let is_url = argument.contains("://") && !argument.contains(char::is_whitespace);
+            let is_url = is_url(&argument);
             if position > 0 || !is_url {
                 // A second URL is not quoted, because it may contain a password.
                 let shown = if is_url { "URL" } else { &format!("{argument:?}") };
@@ -273,7 +273,8 @@ pub fn manual_text() -> String {
 }
 
 const ENVIRONMENT_HELP: &str = "Environment variables:\n
-RQLITE_HOST: [[SCHEME:]//]HOST[:PORT] of the node, unless set by a flag\n
+QUORLITE_URL, RQLITE_HOST: URL or HOST[:PORT] of the node, unless set by a flag\n
+QUORLITE_CA_CERT: path to the CA certificate, unless set by a flag\n
 QUORLITE_USER, QUORLITE_PASSWORD, QUORLITE_TOKEN: default user name and password, or API token\n
 RQLITE_HISTFILESIZE: number of entries to keep in ~/.rqlite_history (default 100); 0 disables the file\n
 HTTP_PROXY, HTTPS_PROXY, NO_PROXY: proxy settings\n

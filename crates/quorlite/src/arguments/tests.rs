@@ -18,7 +18,10 @@ fn parse(line: &str) -> Result<ConnectionArguments, String> {
 }
 
 fn endpoints(line: &str, rqlite_host: Option<&str>) -> Result<Endpoints, String> {
-    let endpoints = parse(line)?.endpoints(rqlite_host.map(str::to_owned));
+    let endpoints = parse(line)?.endpoints(|name| match name {
+        "RQLITE_HOST" => rqlite_host.map(str::to_owned),
+        _ => None,
+    });
     endpoints.map_err(|error| error.0)
 }
 
@@ -89,6 +92,12 @@ fn flags_override_the_environment() {
         endpoints("-H::1 -a b:1,c:2", None).unwrap().hosts,
         ["[::1]:4001", "b:1", "c:2"]
     );
+}
+
+#[test]
+fn quorlite_url_overrides_rqlite_host() {
+    let found = default_endpoints(|name| Some(format!("https://{}:5", name.to_lowercase())));
+    assert_eq!(found.unwrap(), Endpoints::new(Scheme::Https, "quorlite_url", 5));
 }
 
 #[test]

@@ -5,9 +5,11 @@ use std::future::Future;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Connection, TransportError};
-
-use crate::bench::options::BenchOptions;
+use client::{
+    ClientSettings, Connection, ConnectionTimeouts, Endpoints, NodePool, Scheme, SettingsError, TransportError,
+};
+use reqwest::header::CONTENT_TYPE;
+use reqwest::{Method, StatusCode};
 
 /// A POST request with a JSON body.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
@@ -39,19 +41,65 @@ pub trait SendRequest {
 /// A connection with a request timeout. If a node is unavailable, the request fails, and the next request goes to the
 /// next node.
 pub struct BenchConnection {
-    connection: Connection,
+    transport: Transport,
     timeout: Duration,
     body: Bytes,
 }
 
 impl BenchConnection {
-    /// Creates a connection to the address at index `node`, modulo the number of addresses.
-    pub fn new(options: &BenchOptions, node: usize, timeout: Duration) -> BenchConnection {
-        BenchConnection {
-            connection: Connection::new(&options.addresses, node, options.credentials.as_ref())
-                .with_prefix(&options.prefix),
+    /// Creates a connection to the host at index `node`, modulo the number of hosts. Fails if a certificate or key file
+    /// is unusable.
+    pub fn new(settings: &ClientSettings, node: usize, timeout: Duration) -> Result<BenchConnection, SettingsError> {
+        let Endpoints { scheme, hosts, prefix } = &settings.endpoints;
+        let transport = match scheme {
+            Scheme::Http => {
+                Transport::Plaintext(Connection::new(hosts, node, settings.credentials.as_ref()).with_prefix(prefix))
+            }
+            Scheme::Https => {
+                let timeouts = ConnectionTimeouts {
+                    connect: timeout,
+                    dead_peer: ConnectionTimeouts::DEAD_PEER_TOLERANT,
+                };
+                Transport::Tls {
+                    pool: Box::new(NodePool::new(settings.clone(), timeouts)?),
+                    node: node % hosts.len(),
+                }
+            }
+        };
+        Ok(BenchConnection {
+            transport,
             timeout,
             body: Bytes::new(),
+        })
+    }
+}
+
+enum Transport {
+    /// Takes the least CPU time from a server on the same machine.
+    Plaintext(Connection),
+    /// The shell's HTTP client. It has one request in flight, so it uses one connection to the host at index `node`.
+    Tls { pool: Box<NodePool>, node: usize },
+}
+
+impl Transport {
+    async fn post(&mut self, path: &'static str, body: Bytes) -> Result<(StatusCode, Bytes), TransportError> {
+        match self {
+            Transport::Plaintext(connection) => connection.post(path, body).await,
+            Transport::Tls { pool, node } => {
+                let url = pool.url(&pool.settings().endpoints.hosts[*node], path.trim_start_matches('/'));
+                let request = pool
+                    .request(Method::POST, &url)
+                    .header(CONTENT_TYPE, "application/json");
+                let response = pool.send(request.body(body)).await?;
+                Ok((response.status(), response.bytes().await?))
+            }
+        }
+    }
+
+    fn fail_over(&mut self) {
+        match self {
+            Transport::Plaintext(connection) => connection.fail_over(),
+            Transport::Tls { pool, node } => *node = (*node + 1) % pool.settings().endpoints.hosts.len(),
         }
     }
 }
@@ -60,9 +108,7 @@ impl SendRequest for BenchConnection {
     async fn call(&mut self, request: &BenchRequest) -> Result<BenchResponse<'_>, BenchFailure> {
         // Release the previous response first, so that the connection can reuse its read buffer.
         self.body = Bytes::new();
-        let sending = self
-            .connection
-            .post(request.path, Bytes::copy_from_slice(&request.body));
+        let sending = self.transport.post(request.path, Bytes::copy_from_slice(&request.body));
         let received = match tokio::time::timeout(self.timeout, sending).await {
             Ok(Ok(response)) => Ok(response),
             Ok(Err(TransportError::Connect(reason))) => Err(BenchFailure::Connect(reason)),
@@ -72,7 +118,7 @@ impl SendRequest for BenchConnection {
         // Switch to the next node after a connection error, a timeout or a 5xx status. A 5xx status may mean that this
         // node cannot reach the leader.
         if !received.as_ref().is_ok_and(|(status, _)| !status.is_server_error()) {
-            self.connection.fail_over();
+            self.transport.fail_over();
         }
         let (status, body) = received?;
         self.body = body;
@@ -83,7 +129,10 @@ impl SendRequest for BenchConnection {
     }
 
     fn node(&self) -> usize {
-        self.connection.node()
+        match &self.transport {
+            Transport::Plaintext(connection) => connection.node(),
+            Transport::Tls { node, .. } => *node,
+        }
     }
 }
 

@@ -1,12 +1,16 @@
 //! The command line of `quorlite bench`.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::{ArgPredicate, RangedU64ValueParser};
 use clap::{ArgAction, Parser, ValueEnum, value_parser};
-use client::Credentials;
+use client::{ClientSettings, ClientTlsOptions};
 
-use crate::arguments::{CredentialArguments, UsageError, parse_duration, parse_prefix};
+use crate::arguments::{
+    CredentialArguments, UsageError, ca_cert_from_environment, default_endpoints, env_var, parse_duration,
+    parse_endpoints, parse_prefix,
+};
 
 /// The type of workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -101,12 +105,18 @@ pub struct BenchOptions {
     /// The workload to run.
     #[arg(value_name = "WORKLOAD")]
     pub kind: BenchWorkload,
-    /// Node addresses; clients are distributed across them.
-    #[arg(short, long, value_name = "HOST:PORT,…", action = ArgAction::Set, value_delimiter = ',', default_value = "127.0.0.1:4001")]
-    pub addresses: Vec<String>,
+    /// Node addresses or URLs (default: QUORLITE_URL, or 127.0.0.1:4001); clients are distributed across them.
+    #[arg(
+        short,
+        long,
+        visible_short_alias = 'H',
+        visible_alias = "host",
+        value_name = "HOST[:PORT],…"
+    )]
+    addresses: Option<String>,
     /// Path prefix to add to request URLs if the nodes are behind a reverse proxy, e.g. /quorlite/.
     #[arg(short = 'P', long, value_name = "PATH", default_value = "/", value_parser = parse_prefix)]
-    pub prefix: String,
+    prefix: String,
     /// Number of connections, each with one request in flight.
     #[arg(short, long, value_name = "N", default_value = "1", value_parser = RangedU64ValueParser::<usize>::from(1..))]
     pub clients: usize,
@@ -166,13 +176,44 @@ pub struct BenchOptions {
     #[arg(short, long)]
     pub json: bool,
     #[command(flatten)]
-    pub credential_arguments: CredentialArguments,
-    /// The credentials, or `None` to connect anonymously.
-    #[arg(skip)]
-    pub credentials: Option<Credentials>,
+    credentials: CredentialArguments,
+    /// Do not verify the server's certificate.
+    #[arg(long)]
+    insecure: bool,
+    /// Path to the CA certificate used to verify the server (default: QUORLITE_CA_CERT).
+    #[arg(long, value_name = "FILE")]
+    ca_cert: Option<PathBuf>,
+    /// Path to the client certificate for mutual TLS.
+    #[arg(long, value_name = "FILE")]
+    client_cert: Option<PathBuf>,
+    /// Path to the client's private key.
+    #[arg(long, value_name = "FILE")]
+    client_key: Option<PathBuf>,
 }
 
 impl BenchOptions {
+    /// Combines the connection options with the environment. May prompt for a password.
+    pub fn client_settings(&self) -> Result<ClientSettings, UsageError> {
+        let mut endpoints = match &self.addresses {
+            Some(addresses) => parse_endpoints("--addresses", addresses)?,
+            None => default_endpoints(env_var)?,
+        };
+        endpoints
+            .set_prefix(&self.prefix)
+            .map_err(|reason| UsageError(format!("--prefix={}: {reason}", self.prefix)))?;
+        Ok(ClientSettings {
+            endpoints,
+            credentials: self.credentials.resolve()?,
+            timeout: self.timeout,
+            tls: ClientTlsOptions {
+                is_insecure: self.insecure,
+                ca_cert: self.ca_cert.clone().or_else(ca_cert_from_environment),
+                client_cert: self.client_cert.clone(),
+                client_key: self.client_key.clone(),
+            },
+        })
+    }
+
     /// Returns when the measurement ends.
     pub fn length(&self) -> RunLength {
         self.requests
@@ -181,9 +222,7 @@ impl BenchOptions {
 
     /// Rejects combinations of options that clap cannot check.
     pub fn validate(&self) -> Result<(), UsageError> {
-        let problem = if self.addresses.iter().any(|address| !address.contains(':')) {
-            "--addresses must be a comma-separated list of host:port"
-        } else if self.rate.is_some_and(|rate| !rate.is_finite() || rate <= 0.0) {
+        let problem = if self.rate.is_some_and(|rate| !rate.is_finite() || rate <= 0.0) {
             "--rate must be greater than 0"
         } else if (self.verify || self.failover_trace) && !self.kind.has_writes() {
             "--verify and --failover-trace require a workload that writes"

@@ -27,6 +27,8 @@ const TIMELINE_WINDOW: Duration = Duration::from_millis(100);
 pub struct Report<'a> {
     /// Options of the run.
     pub options: &'a BenchOptions,
+    /// `HOST:PORT` of each node.
+    pub addresses: &'a [String],
     /// The recorded latencies and failures.
     pub recorder: &'a Recorder,
     /// Wall-clock start time of the run, for correlating the results with external events, such as a node being killed.
@@ -158,9 +160,9 @@ impl Report<'_> {
             report["gap"] = json!({
                 "ms": gap.length().as_secs_f64() * 1e3,
                 "from_ms": gap.from.0.as_secs_f64() * 1e3,
-                "from_node": self.options.addresses[gap.from.1],
+                "from_node": self.addresses[gap.from.1],
                 "until_ms": gap.until.0.as_secs_f64() * 1e3,
-                "until_node": self.options.addresses[gap.until.1],
+                "until_node": self.addresses[gap.until.1],
             });
         }
         if self.options.timeline {
@@ -209,7 +211,7 @@ impl Report<'_> {
         let Some(gap) = self.recorder.gap else {
             return "fewer than two writes were acknowledged".to_owned();
         };
-        let addresses = &self.options.addresses;
+        let addresses = self.addresses;
         let from = &addresses[gap.from.1];
         let until = &addresses[gap.until.1];
         let at = gap.from.0.as_secs_f64();

@@ -6,6 +6,7 @@ use crate::bench::options::{ConsistencyLevel, RunLength};
 fn parse_options(line: &str) -> anyhow::Result<BenchOptions> {
     let options = BenchOptions::try_parse_from(["bench"].into_iter().chain(line.split_whitespace()))?;
     options.validate()?;
+    options.client_settings()?;
     Ok(options)
 }
 
@@ -13,7 +14,6 @@ fn parse_options(line: &str) -> anyhow::Result<BenchOptions> {
 fn workload_without_flags_uses_defaults() {
     let options = parse_options("write").unwrap();
     assert_eq!((options.kind, options.clients), (BenchWorkload::Write, 1));
-    assert_eq!(options.addresses, ["127.0.0.1:4001"]);
     assert_eq!(
         (options.length(), options.warmup),
         (RunLength::Time(Duration::from_secs(5)), Duration::from_millis(500))
@@ -25,7 +25,7 @@ fn workload_without_flags_uses_defaults() {
 fn flags_override_defaults() {
     let options =
         parse_options("read -a h1:1,h2:2 -c 64 -d 2s -r 500.5 --warmup 1s -l strong --keys 77 --json").unwrap();
-    assert_eq!(options.addresses, ["h1:1", "h2:2"]);
+    assert_eq!(options.client_settings().unwrap().endpoints.hosts, ["h1:1", "h2:2"]);
     assert_eq!(
         (options.clients, options.rate, options.level),
         (64, Some(500.5), ConsistencyLevel::Strong)
@@ -69,7 +69,7 @@ fn invalid_arguments_are_rejected_with_a_reason() {
         ("write -n 5 -d 5s", "cannot be used with"),
         ("write -r 0", "--rate"),
         ("write -n 0", "--requests"),
-        ("write -a localhost", "--addresses"),
+        ("write -a localhost:http", "--addresses"),
         ("read -l sure", "--level"),
         ("read --verify", "require a workload that writes"),
         ("write --verify --no-setup", "--verify"),

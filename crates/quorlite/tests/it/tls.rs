@@ -159,3 +159,38 @@ fn never_sends_plaintext_when_tls_is_required() {
     let expected = format!("ignoring http://127.0.0.1:{} because", node.port);
     wait_until(&expected, || proxy.log().contains(&expected));
 }
+
+#[test]
+fn every_command_accepts_the_url_as_an_argument_or_from_the_environment() {
+    let node = Node::start();
+    let proxy = Proxy::start(&node);
+    let url = format!("https://localhost:{}", proxy.port);
+    std::fs::create_dir(node.path("migrations")).unwrap();
+    node.write_file("migrations/1_init.sql", "CREATE TABLE t(a);");
+    let create_command = |line: &str| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        command.args(line.split(' ')).current_dir(node.dir.path());
+        command.args(["--client-cert", "client.pem", "--client-key", "client.key"]);
+        command.env("QUORLITE_CA_CERT", "ca.pem");
+        command
+    };
+    for line in [
+        "-e .tables",
+        "settings",
+        "migrate migrations",
+        "backup download a.db",
+        "bench write -n 2",
+    ] {
+        for output in [
+            create_command(line).env("QUORLITE_URL", &url).output(),
+            create_command(&format!("{line} {url}")).output(),
+            create_command(&format!("{url} {line}")).output(),
+            create_command(&format!("{line} -H {url}"))
+                .env("QUORLITE_URL", "invalid:port")
+                .output(),
+        ] {
+            let output = output.unwrap();
+            assert!(output.status.success(), "{line}: {output:?}");
+        }
+    }
+}

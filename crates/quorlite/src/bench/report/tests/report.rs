@@ -34,6 +34,7 @@ fn table_shows_rate_latency_and_write_gap() {
     let recorder = sample_recorder();
     let text = Report {
         options: &options,
+        addresses: &["127.0.0.1:4001".to_owned()],
         recorder: &recorder,
         started: SystemTime::UNIX_EPOCH,
         acknowledged: 100,
@@ -66,6 +67,7 @@ fn json_contains_latency_gap_queue_verification_and_timeline() {
     });
     let json = Report {
         options: &options,
+        addresses: &["127.0.0.1:4001".to_owned()],
         recorder: &recorder,
         started: SystemTime::UNIX_EPOCH,
         acknowledged: 100,
@@ -91,6 +93,7 @@ fn failures_and_missing_rows_invalidate_a_run() {
     let is_valid = |line: &str, recorder: &Recorder, verified: Option<RowVerification>| {
         Report {
             options: &parse_options(line),
+            addresses: &["127.0.0.1:4001".to_owned()],
             recorder,
             started: SystemTime::UNIX_EPOCH,
             acknowledged: 100,
