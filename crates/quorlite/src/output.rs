@@ -3,6 +3,7 @@
 pub mod display;
 pub mod export;
 pub mod pager;
+pub mod plan;
 pub mod renderer;
 mod table;
 pub mod text;

@@ -11,6 +11,7 @@ mod activity;
 mod command_arguments;
 pub mod commands;
 mod doctor;
+mod hints;
 mod import;
 mod input;
 mod query;

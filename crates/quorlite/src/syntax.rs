@@ -126,6 +126,14 @@ pub fn is_control(statement: &str) -> bool {
     matches!(classify(statement), StatementKind::Control(_))
 }
 
+/// Returns whether `statement` starts with EXPLAIN QUERY PLAN.
+pub fn is_explain_query_plan(statement: &str) -> bool {
+    let mut words = tokenize(statement);
+    ["EXPLAIN", "QUERY", "PLAN"]
+        .iter()
+        .all(|word| words.accept_keyword(word))
+}
+
 /// Returns whether `statement` starts with CREATE, DROP or ALTER, and therefore may change the schema.
 pub fn changes_schema(statement: &str) -> bool {
     begins_with(statement, &["CREATE", "DROP", "ALTER"])
@@ -140,6 +148,17 @@ pub fn looks_like_query(text: &str) -> bool {
             StatementKind::Query | StatementKind::Get(_) | StatementKind::Set(..) | StatementKind::Timeout(_)
         )
     })
+}
+
+/// Returns whether `text` is a single SELECT, VALUES or EXPLAIN statement.
+pub fn is_select(text: &str) -> bool {
+    classify(text) == StatementKind::Query && !begins_with(text, &["PRAGMA"]) && split_statements(text).count() == 1
+}
+
+/// Returns whether `text` contains an `ALTER TABLE … ALTER COLUMN`. The server supports libSQL's form of that statement,
+/// which SQLite's parser rejects.
+pub fn alters_column(text: &str) -> bool {
+    tokenize(text).filter(|word| word.eq_ignore_ascii_case("ALTER")).count() > 1
 }
 
 /// Returns whether the last statement in `text` can change rows. For other statements, `rows_affected` in the response

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use crate::arguments::parse_duration;
 use crate::client::{ClientError, Method, OutgoingRequest, RequestTimeout, StatusCode, Upload};
+use crate::output::plan::format_plan;
 use crate::output::text::{format_on_off, replace_control_chars};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
 use crate::shell::command_arguments::{parse_path, require_argument, split_first_word};
@@ -457,31 +458,7 @@ fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientEr
         require_argument(query, "a query")?,
         session.transaction.token(),
     )?;
-    let mut text = String::from("QUERY PLAN\n");
-    append_plan_tree(&steps, "0", "", &mut text);
-    session
-        .result_writer()
-        .write_all(text.as_bytes())
-        .map_err(ClientError::Output)
-}
-
-/// Appends the query plan steps that descend from the step with ID `parent` to `text`, formatted as a tree. Each step
-/// is a row of `EXPLAIN QUERY PLAN`.
-fn append_plan_tree(steps: &[Vec<String>], parent: &str, indent: &str, text: &mut String) {
-    let children = steps.iter().filter_map(|row| match row.as_slice() {
-        [id, step_parent, _, detail] if step_parent.as_str() == parent => Some((id, detail)),
-        _ => None,
-    });
-    let children: Vec<(&String, &String)> = children.collect();
-    for (at, (id, detail)) in children.iter().enumerate() {
-        let (branch, below) = if at + 1 == children.len() {
-            ("└─ ", "   ")
-        } else {
-            ("├─ ", "│  ")
-        };
-        text.push_str(&format!("{indent}{branch}{detail}\n"));
-        append_plan_tree(steps, id, &format!("{indent}{below}"), text);
-    }
+    write_output(session, &format_plan(&steps))
 }
 
 fn watch_query(session: &mut Session, argument: &str) -> Result<(), ClientError> {

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, Upload};
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
+use crate::syntax::parse_error_subject;
 
 /// Runs one of the shell's internal queries, and returns its rows as strings. If `transaction` contains a token, the
 /// query runs inside that transaction. If `timeout` is [`RequestTimeout::Short`], the node reads its local database
@@ -39,9 +40,9 @@ fn fetch_rows(
     transaction: Option<&str>,
 ) -> Result<Vec<Vec<String>>, ClientError> {
     let path = if timeout == RequestTimeout::Short {
-        "db/query?level=none"
+        "db/query?skip_statistics&level=none"
     } else {
-        "db/query"
+        "db/query?skip_statistics"
     };
     let request = OutgoingRequest::post(path, body)
         .with_timeout(timeout)
@@ -52,6 +53,23 @@ fn fetch_rows(
         Some(error) => Err(ClientError::Request(error)),
         None => Ok(rows.rows),
     }
+}
+
+/// Makes the connected node parse `texts` without executing them. Returns SQLite's syntax error for each text, or `None`
+/// if it has none.
+pub fn check_syntax(client: &ApiClient, texts: &[&str]) -> Result<Vec<Option<String>>, ClientError> {
+    if texts.is_empty() {
+        return Ok(Vec::new());
+    }
+    let request = OutgoingRequest::post("db/sql", make_json_body(texts)).with_timeout(RequestTimeout::Short);
+    let response = client.fetch(&request)?.json()?;
+    let results = response["results"].as_array().map_or(&[][..], Vec::as_slice);
+    // Accept only SQLite's own messages. An rqlite server uses another parser here, which rejects some valid SQL.
+    let is_from_sqlite = |message: &&str| parse_error_subject(message).is_some();
+    let errors = results
+        .iter()
+        .map(|result| result["error"].as_str().filter(is_from_sqlite));
+    Ok(errors.map(|error| error.map(str::to_owned)).collect())
 }
 
 /// Encodes statements as a JSON request body.

@@ -106,6 +106,8 @@ pub struct Session {
     /// Whether an earlier request showed that the user has permission to query but not to write. Queries are then sent
     /// directly to `/db/query`.
     pub is_read_only_user: bool,
+    /// Whether the server has responded to a write of this session.
+    pub has_completed_write: bool,
     /// The most recently run SQL.
     pub last_sql: String,
     /// Text that the next prompt starts with, so that the user can review and submit it. Set by `.edit`.
@@ -164,6 +166,7 @@ impl Session {
             has_http_timeout: false,
             is_reading_file: false,
             is_read_only_user: false,
+            has_completed_write: false,
             last_sql: String::new(),
             draft: None,
             should_exit: false,
@@ -209,6 +212,11 @@ impl Session {
                 && !self.settings.blobarray
                 && !self.preserves_values(),
         }
+    }
+
+    /// Returns whether the user has typed the current statement, as opposed to running it from a script.
+    pub fn is_typed(&self) -> bool {
+        self.source == InputSource::Terminal && !self.is_reading_file
     }
 
     /// Returns whether the current script must stop. `errors_before` is the session's error count when that script

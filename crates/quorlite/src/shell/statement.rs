@@ -1,7 +1,6 @@
 //! Sends statements, and prints their results and errors.
 
 use std::borrow::Cow;
-use std::fmt::Write as _;
 use std::io::{self, Write};
 use std::rc::Rc;
 use std::time::Duration;
@@ -12,16 +11,20 @@ use sql_syntax::{StatementKind, TimeoutPragma};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::OutputMode;
 use crate::output::display::DisplayOptions;
+use crate::output::plan::PlanRenderer;
 use crate::output::renderer::{Renderer, TerminalSize};
-use crate::output::text::{RED, colorize};
 use crate::results::{self, CellValue, ResultSink, ResultSummary};
-use crate::shell::query::make_json_body;
+use crate::shell::hints::print_error_details;
+use crate::shell::query::{check_syntax, make_json_body};
 use crate::shell::session::{InputSource, ProgramName, Session};
 use crate::shell::transaction_state::Location;
-use crate::syntax::{self, ErrorSubject, FUNCTIONS, KEYWORDS, is_keyword};
+use crate::syntax;
 
 /// The largest `db_timeout` that the server can parse, which is about 292 years.
 const STATEMENT_TIMEOUT_MAX: Duration = Duration::from_nanos(i64::MAX.unsigned_abs());
+
+/// A larger request is sent without a syntax check, which would upload it twice.
+const SYNTAX_CHECK_BYTES_MAX: usize = 256 * 1024;
 
 /// The outcome of a request.
 #[derive(Debug)]
@@ -84,17 +87,25 @@ pub fn send_batch(session: &mut Session, batch: &StatementBatch<'_>) -> Result<R
             .texts
             .iter()
             .all(|text| syntax::looks_like_query(text) || syntax::is_control(text));
+    // `/db/request` would pass a query that it cannot prepare to the writer, e.g. because of a misspelled table.
+    let is_single_select =
+        session.transaction.token().is_none() && matches!(batch.texts, [text] if syntax::is_select(text));
+    if is_read && (is_single_select || session.is_read_only_user) {
+        return send_and_print(session, "db/query", batch);
+    }
+    if let Some(error) = find_syntax_error(session, batch)? {
+        return report_syntax_error(session, batch, error);
+    }
     let path = if session.settings.forcewrites {
         "db/execute"
-    } else if is_read && session.is_read_only_user {
-        "db/query"
     } else {
         "db/request"
     };
     let result = send_and_print(session, path, batch);
+    session.has_completed_write |= !is_read && result.is_ok();
     // A read-only user is not authorized to use `/db/request`, even for queries, so retry the query with
     // `/db/query`.
-    if is_read && !session.is_read_only_user && matches!(result, Err(ClientError::Unauthorized(_))) {
+    if is_read && matches!(result, Err(ClientError::Unauthorized(_))) {
         let result = send_and_print(session, "db/query", batch);
         session.is_read_only_user = result.is_ok();
         return result;
@@ -111,6 +122,62 @@ pub fn send_batch(session: &mut Session, batch: &StatementBatch<'_>) -> Result<R
             .print_error("The statement may still have taken effect. Check the data before you retry the statement.")?;
     }
     result
+}
+
+/// Returns the first syntax error in `batch`, without involving the writer.
+///
+/// The server parses a write only when it is that write's turn, so a typo would otherwise wait behind a slow write of
+/// another client. The check takes a round trip. A script therefore omits it for queries and row changes after its first
+/// write has completed.
+fn find_syntax_error(session: &Session, batch: &StatementBatch<'_>) -> Result<Option<StatementError>, ClientError> {
+    if batch.texts.iter().map(|text| text.len()).sum::<usize>() > SYNTAX_CHECK_BYTES_MAX {
+        return Ok(None);
+    }
+    let checks_everything = session.is_typed() || !session.has_completed_write;
+    let needs_check = |text: &str| match sql_syntax::classify(text) {
+        _ if syntax::alters_column(text) => false,
+        StatementKind::Other | StatementKind::CreateTemp => true,
+        StatementKind::Query | StatementKind::Insert | StatementKind::UpdateOrDelete => checks_everything,
+        // The server carries out these statements without SQLite, which rejects some of them, e.g. BEGIN CONCURRENT.
+        StatementKind::Control(_) | StatementKind::Get(_) | StatementKind::Set(..) | StatementKind::Timeout(_) => false,
+    };
+    let checked = batch.texts.iter().enumerate().filter(|(_, text)| needs_check(text));
+    let (positions, texts): (Vec<usize>, Vec<&str>) = checked.unzip();
+    let errors = match check_syntax(&session.client, &texts) {
+        Ok(errors) => errors,
+        Err(error @ (ClientError::Interrupted | ClientError::Connect(_) | ClientError::NoHostAvailable)) => {
+            return Err(error);
+        }
+        // The writer reports the same errors, so continue, e.g. if the user does not have the `query` permission.
+        Err(_) => return Ok(None),
+    };
+    Ok(positions.into_iter().zip(errors).find_map(|(position, message)| {
+        Some(StatementError {
+            position,
+            code: "SQLITE_ERROR".to_owned(),
+            message: message?,
+        })
+    }))
+}
+
+/// Reports `error` as if `batch` had been sent.
+fn report_syntax_error(
+    session: &mut Session,
+    batch: &StatementBatch<'_>,
+    error: StatementError,
+) -> Result<RequestOutcome, ClientError> {
+    if session.terminal_size().is_none() && session.source != InputSource::Script {
+        let mut out = session.result_writer();
+        writeln!(out, "Error: {}", error.message)
+            .and_then(|()| out.flush())
+            .map_err(ClientError::Output)?;
+    }
+    report_statement_errors(session, batch, std::slice::from_ref(&error))?;
+    let is_write = |text: &&str| !syntax::looks_like_query(text) && !syntax::is_control(text);
+    Ok(RequestOutcome {
+        is_rolled_back: batch.texts.iter().take(error.position).any(is_write),
+        error: Some(error),
+    })
 }
 
 /// Sends a request to `/db/load`. The inner `Result` contains the last statement's result (JSON null if a SQLite file
@@ -327,8 +394,12 @@ impl ResultPrinter<'_> {
 impl ResultSink for ResultPrinter<'_> {
     fn begin_table(&mut self, summary: &ResultSummary) -> io::Result<()> {
         self.flush_row_count_lines()?;
+        let text = self.texts.get(self.result_count).copied().unwrap_or_default();
+        // Scripts written for rqlite's shell expect a table.
         let renderer = if self.preserves_values {
             self.mode.create_export_renderer()
+        } else if self.name == ProgramName::Quorlite && syntax::is_explain_query_plan(text) {
+            Box::new(PlanRenderer::default())
         } else {
             self.mode.create_renderer(self.screen)
         };
@@ -390,60 +461,4 @@ impl ResultSink for ResultPrinter<'_> {
         }
         Ok(())
     }
-}
-
-/// Maximum number of occurrences of a token to check when locating a syntax error.
-const ERROR_CANDIDATES_MAX: usize = 20;
-
-/// Prints the error for `statement`. If possible, also underlines the error's position and suggests a correction.
-fn print_error_details(session: &Session, statement: &str, error: &str) -> Result<(), ClientError> {
-    let mut text = format!("{} {error}", colorize("Error:", RED));
-    if let Some(subject) = syntax::parse_error_subject(error) {
-        if let Some(span) = locate_error(session, statement, subject) {
-            let _ = write!(text, "\n{}", syntax::underline_span(statement, span));
-        }
-        if let Some(suggestion) = suggest_name(session, statement, subject) {
-            let _ = write!(text, "\n  Did you mean {suggestion}?");
-        }
-    }
-    session.print_error(&text)
-}
-
-/// Returns the byte range in `statement` that caused an error.
-///
-/// For a syntax error, SQLite reports only the offending token, which may occur several times. In that case, the shell
-/// sends the prefix of the statement up to each occurrence to the server for parsing. The first prefix that fails with
-/// an error other than "incomplete input" ends at the offending occurrence.
-fn locate_error(session: &Session, statement: &str, subject: ErrorSubject<'_>) -> Option<(usize, usize)> {
-    let spans = syntax::find_error_spans(statement, subject);
-    if spans.len() < 2 || !matches!(subject, ErrorSubject::Syntax(_)) {
-        return spans.first().copied();
-    }
-    let prefixes = spans
-        .iter()
-        .take(ERROR_CANDIDATES_MAX)
-        .map(|(_, end)| &statement[..*end]);
-    let prefixes: Vec<&str> = prefixes.collect();
-    let request = OutgoingRequest::post("db/sql", make_json_body(&prefixes)).with_timeout(RequestTimeout::Short);
-    let response = session.client.fetch(&request).ok()?.json().ok()?;
-    let fails = |result: &Value| {
-        result["error"]
-            .as_str()
-            .is_some_and(|error| error != "incomplete input")
-    };
-    let first = response["results"].as_array()?.iter().position(fails)?;
-    spans.get(first).copied()
-}
-
-/// Suggests the name that the user probably meant.
-fn suggest_name(session: &Session, statement: &str, subject: ErrorSubject<'_>) -> Option<String> {
-    let names = session.schema.load_names();
-    let found = match subject {
-        ErrorSubject::Table(name) => common::closest_match(name, names.tables()),
-        ErrorSubject::Column(name) => common::closest_match(name, names.columns_for_statement(statement)),
-        ErrorSubject::Function(name) => common::closest_match(name, FUNCTIONS.iter().copied()),
-        ErrorSubject::Syntax(word) if !is_keyword(word) => common::closest_match(word, KEYWORDS.iter().copied()),
-        ErrorSubject::Syntax(_) | ErrorSubject::EndOfInput => None,
-    };
-    found.map(str::to_owned)
 }

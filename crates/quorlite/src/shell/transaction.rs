@@ -59,7 +59,7 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
     let statements: Vec<&str> = sql_syntax::split_statements(text)
         .map(syntax::to_sqlite_syntax)
         .collect();
-    let is_typed = session.source == InputSource::Terminal && !session.is_reading_file;
+    let is_typed = session.is_typed();
     if session.transaction.is_autocommit() && can_send_in_one_request(&statements) {
         return run_in_one_request(session, text, &statements);
     }

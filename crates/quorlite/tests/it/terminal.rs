@@ -260,7 +260,17 @@ fn tab_key_completes_names_and_typos_are_underlined() {
     // The error is at the second FROM.
     terminal.enter_until_shown("SELECT 1 FROM pet WHERE FROM 2;", "\n                          ^^^^");
     terminal.wait_for_text("syntax error");
-    terminal.enter_and_wait("SELCT 1;", "Did you mean SELECT?");
+    terminal.enter_until_shown("SELCT 1;", "Did you mean SELECT?");
+    terminal.enter_until_shown("SELECT nick FORM pet;", "Did you mean FROM?");
+    terminal.enter_until_shown("SELECT nick FROM pet ODER BY 1;", "Did you mean ORDER?");
+    terminal.enter_and_wait("SELECT now();", "In SQLite, use datetime('now').");
+    terminal.enter_and_wait("CREATE USER ada;", "-auth file");
+    // TYPE resembles no keyword, and ROWZ resembles ROW, which cannot follow CREATE.
+    for statement in ["CREATE TYPE mood;", "CREATE ROWZ a;"] {
+        terminal.enter_and_wait(statement, "^^^^");
+        let screen = terminal.wait_until("the next prompt", ends_with_prompt);
+        assert!(!screen.contains("Did you mean"), "{screen}");
+    }
     terminal.enter_and_wait(".tabels", "did you mean .tables?");
     terminal.wait_for_prompt();
     terminal.type_keys(&format!(".mo{TAB}js{TAB}"));
