@@ -1,13 +1,15 @@
-//! Implements `.statements` and `.events`, which show the cluster's statement statistics and its recent events.
+//! Implements `.queries`, `.cancel`, `.statements` and `.events`: the cluster's running statements, its statement
+//! statistics and its recent events. The connected node collects them from all members.
 
 use std::io::Write as _;
 
 use serde::Deserialize;
 
-use crate::client::{ClientError, Method, OutgoingRequest};
+use crate::client::{ClientError, Method, OutgoingRequest, StatusCode};
 use crate::output::OutputMode;
 use crate::output::text::replace_control_chars;
 use crate::results::CellValue;
+use crate::shell::command_arguments::require_argument;
 use crate::shell::session::Session;
 
 /// The number of statements that `.statements` shows.
@@ -33,13 +35,26 @@ const SORT_ORDERS: [(&str, &str); 7] = [
     ("scans", "full_scans"),
 ];
 
-/// A response of `/quorlite/statements` or `/quorlite/events`.
+/// A response of `/quorlite/queries`, `/quorlite/statements` or `/quorlite/events`.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Activity {
+    queries: Vec<Query>,
     statements: Vec<Statement>,
     events: Vec<Event>,
+    /// The number of queries or statements, including those that are not listed.
+    count: usize,
     nodes: Vec<MemberResponse>,
+}
+
+#[derive(Deserialize)]
+struct Query {
+    node: String,
+    id: u64,
+    kind: String,
+    sql: String,
+    age: f64,
+    client: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -67,6 +82,61 @@ struct Event {
 struct MemberResponse {
     id: String,
     error: Option<String>,
+}
+
+/// Shows the statements that are in progress on any member. Running writes come first, because they block other writes.
+pub fn show_queries(session: &mut Session, _argument: &str) -> Result<(), ClientError> {
+    let activity = fetch_activity(session, Method::GET, "queries?cluster&")?;
+    let queries = &activity.queries;
+    let ages: Vec<String> = queries.iter().map(|query| format!("{:.1}", query.age)).collect();
+    let rows = queries.iter().zip(&ages).map(|(query, age)| {
+        vec![
+            // Each node numbers its own queries.
+            CellValue::Text(format!("{}/{}", query.node, query.id).into()),
+            CellValue::Text(query.kind.as_str().into()),
+            CellValue::Number(age),
+            CellValue::Text(query.client.as_deref().unwrap_or("another node").into()),
+            CellValue::Text(query.sql.as_str().into()),
+        ]
+    });
+    let is_terminal = session.terminal_size().is_some();
+    if is_terminal && queries.is_empty() {
+        session.print("No statements are running.")?;
+    } else {
+        session.print_cells(&["id", "kind", "seconds", "client", "sql"], rows)?;
+    }
+    if activity.count > queries.len() {
+        let notice = format!("Only {} of {} statements are listed.", queries.len(), activity.count);
+        session.print_error(&notice)?;
+    }
+    if is_terminal && !queries.is_empty() {
+        session.print("Enter .cancel ID to cancel a statement.")?;
+    }
+    report_missing_members(session, &activity)
+}
+
+/// Cancels the statement whose ID in the output of `.queries` is `argument`.
+pub fn cancel_query(session: &mut Session, argument: &str) -> Result<(), ClientError> {
+    let argument = require_argument(argument, "the ID of a statement, as listed by .queries")?;
+    let parts = argument.rsplit_once('/');
+    let Some((node, id)) = parts.filter(|(node, id)| !node.is_empty() && id.parse::<u64>().is_ok()) else {
+        return Err(ClientError::Usage(format!(
+            "invalid ID '{argument}': expected NODE/NUMBER, as listed by .queries"
+        )));
+    };
+    let node: String = form_urlencoded::byte_serialize(node.as_bytes()).collect();
+    let path = format!("quorlite/queries?node={node}&id={id}&timeout={MEMBER_TIMEOUT}");
+    let request = OutgoingRequest {
+        method: Method::DELETE,
+        ..OutgoingRequest::get(&path)
+    };
+    match session.client.fetch(&request).map(drop) {
+        Ok(()) => session.print(&format!("Canceled statement {argument}.")),
+        Err(ClientError::Status { status, .. }) if status == StatusCode::NOT_FOUND => Err(ClientError::Request(
+            format!("could not cancel statement {argument}: it is not running, or its commit has already begun"),
+        )),
+        Err(error) => Err(error),
+    }
 }
 
 /// Shows the top statements in the order that `argument` names, or resets the statistics.

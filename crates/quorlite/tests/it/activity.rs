@@ -1,6 +1,8 @@
-//! Tests `.statements`, `.plan` with a statement's ID, and `.events` against a real node.
+//! Tests `.queries`, `.cancel`, `.statements`, query plans and `.events` against real nodes.
 
-use crate::node::{Node, wait_until};
+use std::process::{Child, Stdio};
+
+use crate::node::{Node, run_with_stdin, wait_until};
 
 /// Runs `line` with `quorlite -e`. Returns the exit code and stderr.
 fn run_failing_command(node: &Node, line: &str) -> (Option<i32>, String) {
@@ -51,4 +53,134 @@ fn events_are_listed_oldest_first() {
     let kinds: Vec<&str> = listed.lines().filter_map(|line| line.split(',').nth(1)).collect();
     assert_eq!(kinds[..3], ["kind", "startup", "election"], "{listed}");
     assert_eq!(node.execute(".events 1").lines().count(), 2);
+}
+
+/// Starts a leader without a write timeout, and a read replica. The replica forwards requests like any other follower,
+/// but cannot start an election on a slow machine.
+fn start_leader_and_replica() -> (Node, Node) {
+    let leader = Node::start_with(&["-db-write-timeout=0s"]);
+    let replica = Node::start_with(&["-db-write-timeout=0s", "-raft-non-voter=true", "-join", &leader.id()]);
+    leader.execute("CREATE TABLE t(a)");
+    (leader, replica)
+}
+
+const ENDLESS_QUERY: &str = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n";
+
+/// Starts `sql` in another shell, and waits until `.queries` lists it with `kind`. Returns the shell and the ID.
+fn start_statement(node: &Node, sql: &str, kind: &str) -> (Child, String) {
+    let mut command = node.shell_command(&["-t", "10m", "-e", sql]);
+    let shell = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let id = launcher::poll_until("the statement is listed", || {
+        let listed = node.execute(".queries");
+        let line = listed.lines().find(|line| line.contains(sql))?;
+        let (id, rest) = line.split_once(',')?;
+        rest.starts_with(&format!("{kind},")).then(|| id.to_owned())
+    });
+    (shell, id.unwrap())
+}
+
+#[test]
+fn statements_on_the_leader_are_listed_and_canceled_through_a_follower() {
+    let (leader, replica) = start_leader_and_replica();
+    assert_eq!(replica.execute(".queries"), "id,kind,seconds,client,sql\n");
+    let (reader, read_id) = start_statement(&replica, &format!("{ENDLESS_QUERY} WHERE i > 0"), "read");
+    let (blocker, write_id) = start_statement(&replica, &format!("INSERT INTO t {ENDLESS_QUERY}"), "write");
+    let (waiter, _) = start_statement(&replica, "INSERT INTO t VALUES(7)", "waiting_write");
+    assert!(write_id.starts_with(&format!("{}/", leader.id())), "{write_id}");
+    // The running write comes first, although the read is older.
+    let listed = replica.execute(".queries");
+    assert!(listed.lines().nth(1).unwrap().starts_with(&write_id), "{listed}");
+
+    for (shell, id) in [(reader, &read_id), (blocker, &write_id)] {
+        assert_eq!(
+            replica.execute(&format!(".cancel {id}")),
+            format!("Canceled statement {id}.\n")
+        );
+        let output = shell.wait_with_output().unwrap();
+        assert!(
+            String::from_utf8_lossy(&output.stderr).contains("canceled"),
+            "{output:?}"
+        );
+    }
+    assert!(waiter.wait_with_output().unwrap().status.success());
+    assert_eq!(replica.execute("SELECT a FROM t"), "a\n7\n");
+    for (argument, message) in [
+        (write_id.as_str(), "it is not running"),
+        ("12", "expected NODE/NUMBER"),
+        ("nobody/12", "node nobody is not a member"),
+    ] {
+        let (code, error) = run_failing_command(&replica, &format!(".cancel {argument}"));
+        assert!(code == Some(1) && error.contains(message), "{argument}: {error}");
+    }
+
+    let leader_id = leader.id();
+    drop(leader);
+    let (_, notice) = run_failing_command(&replica, ".queries");
+    assert!(
+        notice.contains(&format!("Node {leader_id} is not included")),
+        "{notice}"
+    );
+    let (code, error) = run_failing_command(&replica, &format!(".cancel {write_id}"));
+    assert!(code == Some(1) && error.contains("did not confirm"), "{error}");
+}
+
+#[test]
+fn typos_are_reported_while_another_write_blocks_the_writer() {
+    let (_leader, replica) = start_leader_and_replica();
+    let (blocker, id) = start_statement(&replica, &format!("INSERT INTO t {ENDLESS_QUERY}"), "write");
+    for (sql, message) in [
+        ("selct 1;", "near \"selct\": syntax error"),
+        ("SELECT * FORM t;", "near \"FORM\": syntax error"),
+        ("SELECT * FROM missing;", "no such table: missing"),
+        ("INSERT INTO t VALUS(1);", "near \"VALUS\": syntax error"),
+        ("CREATE TABLE u(a,);", "near \")\": syntax error"),
+        ("DELETE FROM t; selct 1;", "Nothing was changed"),
+        (
+            "BEGIN;\nDELETE FROM t;\nDELETE t;\nCOMMIT;",
+            "this statement failed: DELETE t",
+        ),
+    ] {
+        // The shell omits the check if the node takes more than a second for it, and the write then times out.
+        wait_until(sql, || {
+            let output = run_with_stdin(&mut replica.shell_command(&["-t", "2s"]), sql);
+            let error = String::from_utf8_lossy(&output.stderr);
+            assert!(
+                error.contains(message) || error.contains("no response"),
+                "{sql}: {error}"
+            );
+            assert_eq!(output.status.code(), Some(1));
+            error.contains(message)
+        });
+    }
+    replica.execute(&format!(".cancel {id}"));
+    assert!(!blocker.wait_with_output().unwrap().status.success());
+    // SQLite's parser rejects these statements, but the server supports them.
+    replica.execute("ALTER TABLE t ALTER COLUMN a TO a DEFAULT 1");
+    replica.execute("BEGIN CONCURRENT; INSERT INTO t DEFAULT VALUES; ROLLBACK");
+}
+
+#[test]
+fn explain_query_plan_prints_a_tree_unless_the_output_is_for_programs() {
+    let node = Node::start();
+    node.execute("CREATE TABLE t(a)");
+    let explain = "explain query plan SELECT a FROM t UNION ALL SELECT 1";
+    let output = node
+        .shell_command(&["-e", &format!("SELECT 5 AS n; {explain}")])
+        .output()
+        .unwrap();
+    let expected = "\
++---+
+| n |
++---+
+| 5 |
++---+
+QUERY PLAN
+└─ COMPOUND QUERY
+   ├─ LEFT-MOST SUBQUERY
+   │  └─ SCAN t
+   └─ UNION ALL
+      └─ SCAN CONSTANT ROW
+";
+    assert_eq!(String::from_utf8(output.stdout).unwrap(), expected);
+    assert!(node.execute(explain).starts_with("id,parent,notused,detail\n"));
 }
