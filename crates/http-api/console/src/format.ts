@@ -32,6 +32,9 @@ export function formatBytes(value: number): string {
   return `${unit === 0 || value >= 100 ? Math.round(value) : value.toPrecision(3)} ${UNITS[unit]}`;
 }
 
+/** Formats a backup location from `/status`, which uses rqlite's notation `dir:/backups, file:main.sqlite` for a path. */
+export const formatDestination = (destination: string): string => destination.replace(/^dir:(.*?)\/*, file:/, "$1/");
+
 const twoDigits = (n: number): string => String(n).padStart(2, "0");
 
 /** Formats a time as `09:41`, and includes the date unless it is today. */

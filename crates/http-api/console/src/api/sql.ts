@@ -89,10 +89,10 @@ export interface Rows {
   rows: Cell[][];
 }
 
-/** Runs queries with small results and returns all their rows. Throws if any query fails. */
+/** Runs the console's own queries, which the statement statistics omit, and returns all their rows. Throws if any query fails. */
 export async function queryRows(statements: Statement[], query = "", request?: RequestOptions): Promise<Rows[]> {
   const rowsByResult: Cell[][][] = statements.map(() => []);
-  const response = await sendStatements(`/db/query?${STORED_VALUES}${query}`, statements, (index, _, rows) => Boolean(rowsByResult[index]?.push(...rows)), request);
+  const response = await sendStatements(`/db/query?${STORED_VALUES}&skip_statistics${query}`, statements, (index, _, rows) => Boolean(rowsByResult[index]?.push(...rows)), request);
   const error = response.error ?? response.results.find((result) => result.error)?.error;
   if (error) throw new Error(error);
   return response.results.map((result, index) => ({ columns: result.columns ?? [], rows: rowsByResult[index] ?? [] }));

@@ -5,9 +5,10 @@ import { apiUrl } from "../api/request";
 import { isLeader, hasPermission, members, metrics, offlineSince, status } from "../cluster/state";
 import { parseDurationSeconds } from "../cluster/health";
 import { readSchema, schema } from "../data/schema";
-import { formatBytes, formatTime, formatCount, pluralize, formatDuration } from "../format";
+import { formatBytes, formatDestination, formatTime, formatCount, pluralize, formatDuration } from "../format";
 import { copyToClipboard, showToast } from "../ui/copy";
 import { confirmation } from "../ui/dialog";
+import { AutomaticBackups } from "./automatic";
 import { PointInTimeRecovery } from "./recovery";
 import { type FileKind, detectFileKind, type Progress, uploadFile, uploadPath } from "./upload";
 
@@ -36,13 +37,14 @@ function summarizeBackups(auto: AutoBackups | undefined): BackupSummary {
     const last = lastDownload ? ` The last backup was taken from this node at ${formatTime(Date.parse(lastDownload))}.` : "";
     return { level: "", title: "Automatic backups are disabled.", text: `Start each node with -auto-backup FILE, and the leader will upload backups automatically. Set "continuous": true in that file to enable point-in-time recovery. Alternatively, run the command below from cron.${last}` };
   }
+  const destination = formatDestination(auto.upload_destination ?? "");
   const interval = auto.upload_interval ?? "";
-  const schedule = `The leader uploads a backup to ${auto.upload_destination} every ${formatDuration(parseDurationSeconds(interval))}.`;
+  const schedule = `The leader uploads a backup to ${destination} every ${formatDuration(parseDurationSeconds(interval))}.`;
   const { archive } = auto;
   if (archive?.last_error) return { level: "warn", title: `The log archive is behind${archive.recoverable_until ? `: it ends at ${formatTime(Date.parse(archive.recoverable_until))}` : ""}.`, text: `${archive.last_error}. ${schedule}` };
   if (archive?.recoverable_until) {
     const lagSeconds = (Date.now() - Date.parse(archive.recoverable_until)) / 1000;
-    return { level: "", title: "Point-in-time recovery is available.", text: `You can restore to any time up to ${formatDuration(lagSeconds)} ago. The leader archives every write to ${auto.upload_destination}.` };
+    return { level: "", title: "Point-in-time recovery is available.", text: `You can restore to any time up to ${formatDuration(lagSeconds)} ago. The leader archives every write to ${destination}.` };
   }
   const uploadedAt = Date.parse(auto.last_upload_time ?? "");
   if (auto.last_error) return { level: "warn", title: `The last backup failed${uploadedAt > 0 ? `; the last successful backup was at ${formatTime(uploadedAt)}` : ""}.`, text: `${auto.last_error}. ${schedule}` };
@@ -255,6 +257,7 @@ export function BackupPage() {
           )}
         </div>
       </div>
+      {!offlineSince.value && status.value?.auto_backups && <AutomaticBackups />}
       {!offlineSince.value && status.value?.auto_backups && hasPermission("backup") && <PointInTimeRecovery />}
       {!offlineSince.value && (
         <div class="pair">

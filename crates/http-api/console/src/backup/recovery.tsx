@@ -1,12 +1,13 @@
 // Point-in-time recovery: search the log archive, download an earlier state of the database, or restore tables.
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { apiUrl, fetchJson, NetworkError, readLines, sendRequest } from "../api/request";
+import { apiUrl, fetchJson } from "../api/request";
 import { hasPermission } from "../cluster/state";
 import { readSchema, schema } from "../data/schema";
-import { formatBytes, formatCount, formatTimestamp, pluralize } from "../format";
+import { formatCount, formatTimestamp, pluralize } from "../format";
 import { showToast } from "../ui/copy";
 import { confirmation } from "../ui/dialog";
+import { runTask, TaskError } from "./task";
 
 interface Entry {
   index: number;
@@ -51,14 +52,6 @@ interface RestorePlan {
   notes: string[];
 }
 
-/** A line of that endpoint's response. */
-interface TaskLine {
-  progress?: { stage: string; bytes?: number; index?: number };
-  result?: RestorePlan;
-  error?: string;
-  code?: string;
-}
-
 const OUTCOME_UNKNOWN = "The restore either took effect completely or not at all. Check the data before you repeat it.";
 
 const beforeEntry = ({ index, time }: Entry): RestorePoint => ({ at: String(index - 1), description: `before entry ${formatCount(index)}`, time: Date.parse(time) });
@@ -97,21 +90,12 @@ function Timeline({ entries, restorePoint, setRestorePoint }: { entries: Entry[]
 
 /** Previews (GET) or performs (POST) a table restore, and reports its progress. */
 async function runRestore(method: "GET" | "POST", path: string, onProgress: (text: string) => void, signal?: AbortSignal): Promise<RestorePlan> {
-  let last: TaskLine = {};
   try {
-    for await (const line of readLines(await sendRequest(path, { method, signal }))) {
-      last = JSON.parse(line) as TaskLine;
-      if (!last.progress) continue;
-      const { stage, bytes, index } = last.progress;
-      onProgress(`Progress: ${stage}${bytes ? `, ${formatBytes(bytes)}` : index ? `, entry ${formatCount(index)}` : ""}…`);
-    }
+    return await runTask<RestorePlan>(path, { method, signal }, onProgress);
   } catch (error) {
-    // A lost connection is reported below. Reading the body fails with a TypeError, and a partial line with a SyntaxError.
-    if (![NetworkError, TypeError, SyntaxError].some((type) => error instanceof type)) throw error;
+    if (!(error instanceof TaskError)) throw error;
+    throw new Error(`${error.message}\n${method === "POST" && error.isOutcomeUnknown ? OUTCOME_UNKNOWN : "No changes were made."}`);
   }
-  if (last.result) return last.result;
-  const isUnknown = method === "POST" && (!last.error || last.code === "outcome_unknown");
-  throw new Error(`${last.error ?? "The connection to the node was lost."}\n${isUnknown ? OUTCOME_UNKNOWN : "No changes were made."}`);
 }
 
 function PlanSummary({ plan, addTable }: { plan: RestorePlan; addTable: (name: string) => void }) {
@@ -158,12 +142,19 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
   const [tables, setTables] = useState("");
   const [state, setState] = useState<PanelState>({});
   const preview = useRef<AbortController | null>(null);
+  const previewsNextChange = useRef(false);
   const path = restorePath(restorePoint, tables);
   // A preview is valid only for the tables and the restore point for which it was requested.
   useLayoutEffect(() => {
     setState({});
+    if (previewsNextChange.current) void loadPreview();
+    previewsNextChange.current = false;
     return () => preview.current?.abort();
   }, [path]);
+  const addTable = (name: string) => {
+    previewsNextChange.current = true;
+    setTables(`${tables}, ${name}`);
+  };
   const loadPreview = async () => {
     const { signal } = (preview.current = new AbortController());
     const update = (next: PanelState) => signal.aborted || setState(next);
@@ -219,8 +210,10 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
       </p>
       <div role="status">
         {progress && <p class="soft">{progress}</p>}
+        {!progress && !plan && !error && <p class="soft">{tables.trim() ? "Click Preview to see what would change. A restore requires a preview of the same tables and time." : "To restore tables, enter their names and click Preview."}</p>}
+        {plan && !hasPermission("load") && <p class="soft">Restoring tables requires the load permission.</p>}
         {plan && <p class="soft">{isRestored ? "The restore made these changes:" : "The restore would make these changes:"}</p>}
-        {plan && <PlanSummary plan={plan} addTable={(name) => setTables(`${tables}, ${name}`)} />}
+        {plan && <PlanSummary plan={plan} addTable={addTable} />}
       </div>
       {error && (
         <p class="error" role="alert">

@@ -81,7 +81,12 @@ const PAGES = {
     await page.getByRole("group", { name: "Plan" }).waitFor();
   },
   events: async (page) => page.getByRole("table", { name: "Events" }).waitFor(),
-  backup: async (page) => page.getByRole("heading", { name: "Download" }).waitFor(),
+  backup: async (page) => {
+    await fetch(new URL("/quorlite/backups", page.url()), { method: "POST" }).then((response) => response.text());
+    await page.getByRole("button", { name: "Refresh" }).click();
+    await page.getByRole("button", { name: "Verify main.sqlite" }).waitFor();
+    await page.getByRole("list", { name: "Log entries, newest first" }).waitFor();
+  },
 };
 
 async function findViolations(page) {

@@ -13,6 +13,12 @@ export const activity = {
     await page.getByRole("dialog").getByRole("button", { name: "Reset", exact: true }).click();
     await page.getByText("No statements have run yet.").waitFor();
 
+    // The console's own queries are not counted.
+    await page.goto(`${url}/console/#data/measured`);
+    await page.locator('[data-cell="0,1"]').waitFor();
+    await page.getByRole("link", { name: "Statements", exact: true }).click();
+    await page.getByText("No statements have run yet.").waitFor();
+
     for (const nick of ["secret", "a", "b"]) await fetch(`${url}/db/query?q=${encodeURIComponent(`SELECT id FROM measured WHERE nick = '${nick}'`)}`);
     await execute(url, "INSERT INTO measured VALUES(3, 'secret'), (4, 'secret'), (5, 'secret')");
     await page.getByRole("button", { name: "Refresh" }).click();

@@ -1,6 +1,6 @@
 // Tests for the Backup page: download, restore and point-in-time recovery.
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 
 export const backup = {
   "backup can be downloaded and restored on all nodes": async ({ nodes, leader, execute, open }) => {
@@ -46,6 +46,32 @@ export const backup = {
     page.check();
   },
 
+  "backup page lists, takes and verifies automatic backups through a follower": async ({ nodes, leader, execute, open }) => {
+    const leaderId = await leader();
+    const url = nodes[Object.keys(nodes).find((id) => id !== leaderId)];
+    await execute(url, "CREATE TABLE IF NOT EXISTS unrelated(a)");
+    const { destination } = await (await fetch(`${url}/quorlite/backups`)).json();
+    const page = await open(url);
+    await page.getByRole("link", { name: "Backup", exact: true }).click();
+    await page.getByText(`The leader uploads a backup to ${destination} every`).waitFor();
+    await page.getByRole("button", { name: "Back up now…" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Back up", exact: true }).click();
+    await page.getByText("Stored a backup of the database at entry").waitFor();
+    await page.getByRole("row").filter({ hasText: "main.sqlite" }).getByText("this cluster").waitFor();
+    await page.getByRole("button", { name: "Verify latest" }).click();
+    await page.getByText("main.sqlite can be restored. The log archive can be restored up to entry").waitFor();
+
+    const intact = await readFile(destination);
+    await writeFile(destination, intact.subarray(0, intact.length / 2));
+    try {
+      await page.getByRole("button", { name: "Verify main.sqlite" }).click();
+      await page.getByRole("alert").getByText("main.sqlite cannot be restored").waitFor();
+    } finally {
+      await writeFile(destination, intact);
+    }
+    page.check();
+  },
+
   "backup page finds an accidental DELETE and restores only the selected tables": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
     // The log archive starts from a base backup, and an empty database is not backed up. Entries before the base backup are
@@ -80,8 +106,12 @@ export const backup = {
     await preview.click();
     await page.getByText("insert 1 row, update 0, delete 0").waitFor();
     await page.getByText("Child table part may need a restore too: 1 row missing, 0 changed.").waitFor();
-    await page.getByRole("button", { name: "Add part" }).click();
+    // Editing the tables discards the preview, and the page explains why the restore is disabled.
+    await tables.fill("lost ");
+    await page.getByText("A restore requires a preview of the same tables and time.").waitFor();
+    assert.ok(await page.getByRole("button", { name: "Restore…" }).isDisabled());
     await preview.click();
+    await page.getByRole("button", { name: "Add part" }).click();
     await page.getByRole("button", { name: "Restore…" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Restore", exact: true }).click();
     await page.getByText("Restored lost, part to the state before entry").waitFor();
