@@ -84,6 +84,7 @@ paths:
         - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
+        - $ref: "#/components/parameters/skip_statistics"
         - $ref: "#/components/parameters/visible_index"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -121,6 +122,7 @@ paths:
         - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
+        - $ref: "#/components/parameters/skip_statistics"
         - $ref: "#/components/parameters/visible_index"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -315,6 +317,7 @@ paths:
         - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
         - $ref: "#/components/parameters/qualify_columns"
+        - $ref: "#/components/parameters/skip_statistics"
         - $ref: "#/components/parameters/raft_index"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -934,8 +937,18 @@ paths:
   /quorlite/queries:
     get:
       tags: [diagnostics]
-      summary: List the reads and writes that are running on this node
+      summary: List the reads and writes that are running on this node, or on all members
       operationId: queries
+      parameters:
+        - name: cluster
+          in: query
+          allowEmptyValue: true
+          description: List the queries of all members, with running writes first. Enabled when present.
+          schema: { type: boolean }
+        - $ref: "#/components/parameters/activity_limit"
+        - $ref: "#/components/parameters/activity_node"
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/pretty"
       responses:
         "200":
           description: The running reads and the writes that can still be canceled, oldest first.
@@ -951,14 +964,18 @@ paths:
                       type: object
                       required: [id, kind, sql, age, client]
                       properties:
+                        node: { type: string, description: The member that runs the query. Only with cluster or node. }
                         id: { type: integer }
                         kind: { type: string, enum: [read, write, waiting_write] }
                         sql: { type: string }
                         age: { type: number }
                         client: { type: string, nullable: true }
+                  count: { type: integer, description: "The number of queries, including those that are not listed. Only with cluster or node." }
+                  nodes: { $ref: "#/components/schemas/QueriedMembers" }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
+        "503": { $ref: "#/components/responses/Text" }
     delete:
       tags: [diagnostics]
       summary: Cancel a read or a write
@@ -968,12 +985,18 @@ paths:
           in: query
           required: true
           schema: { type: integer, minimum: 1, maximum: 9223372036854775807 }
+        - name: node
+          in: query
+          description: The ID of the member that runs the query. The default is the node that receives the request.
+          schema: { type: string }
+        - $ref: "#/components/parameters/timeout"
       responses:
         "200": { description: Cancellation was requested. }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "404": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/Text" }
   /quorlite/statements:
     get:
       tags: [diagnostics]
@@ -1361,6 +1384,7 @@ components:
     exact_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return infinities and text that is not valid UTF-8 exactly. Enabled when present., schema: { type: boolean } }
     sqlite_code: { name: sqlite_code, in: query, allowEmptyValue: true, description: Add the name of SQLite's extended result code to each SQL error. Enabled when present., schema: { type: boolean } }
     qualify_columns: { name: qualify_columns, in: query, allowEmptyValue: true, description: Prefix column names with their table name. Enabled when present., schema: { type: boolean } }
+    skip_statistics: { name: skip_statistics, in: query, allowEmptyValue: true, description: Omit the reads from the statement statistics. Enabled when present., schema: { type: boolean } }
     raft_index: { name: raft_index, in: query, allowEmptyValue: true, description: Include the log index of the request in the response. Enabled when present., schema: { type: boolean } }
     visible_index: { name: visible_index, in: query, allowEmptyValue: true, description: Run all statements on one snapshot and return its log index as raft_index. Enabled when present., schema: { type: boolean } }
     redirect: { name: redirect, in: query, allowEmptyValue: true, description: Redirect to the leader instead of forwarding the request. Enabled when present., schema: { type: boolean } }

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use crate::arguments::parse_duration;
 use crate::client::{ClientError, Method, OutgoingRequest, RequestTimeout, StatusCode, Upload};
+use crate::output::plan::format_plan;
 use crate::output::text::{format_on_off, replace_control_chars};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
 use crate::shell::command_arguments::{parse_path, require_argument, split_first_word};
@@ -42,6 +43,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".backup", arguments: "FILE", help: "Back up the database to FILE", run: transfer::backup_database },
     DotCommand { name: ".blobarray", arguments: "[on|off]", help: "Show BLOBs as arrays of numbers", run: configure_blobarray },
     DotCommand { name: ".boot", arguments: "FILE", help: "Replace the database of a single-node cluster with the SQLite file FILE", run: transfer::boot_node },
+    DotCommand { name: ".cancel", arguments: "ID", help: "Cancel a running statement, given its ID from .queries", run: activity::cancel_query },
     DotCommand { name: ".changes", arguments: "[on|off]", help: "Show the last insert ID after writes", run: configure_changes },
     DotCommand { name: ".consistency", arguments: "[none|weak|linearizable|strong]", help: "Show or set the read consistency level", run: configure_consistency },
     DotCommand { name: ".doctor", arguments: "", help: "Check the health of every node and suggest fixes", run: doctor::check_cluster_health },
@@ -65,6 +67,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".once", arguments: "FILE", help: "Send the next result to FILE", run: configure_once },
     DotCommand { name: ".output", arguments: "[FILE]", help: "Send results to FILE, or back to stdout", run: configure_output },
     DotCommand { name: ".plan", arguments: "[QUERY]", help: "Show the query plan for QUERY, an ID from .statements, or the last query", run: show_query_plan },
+    DotCommand { name: ".queries", arguments: "", help: "Show the statements that are running or waiting on any node", run: activity::show_queries },
     DotCommand { name: ".quit", arguments: "", help: "Exit the shell", run: exit_shell },
     DotCommand { name: ".read", arguments: "FILE", help: "Run the SQL in FILE", run: run_script_file },
     DotCommand { name: ".ready", arguments: "", help: "Show whether the node is ready", run: show_readiness },
@@ -457,31 +460,7 @@ fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientEr
         require_argument(query, "a query")?,
         session.transaction.token(),
     )?;
-    let mut text = String::from("QUERY PLAN\n");
-    append_plan_tree(&steps, "0", "", &mut text);
-    session
-        .result_writer()
-        .write_all(text.as_bytes())
-        .map_err(ClientError::Output)
-}
-
-/// Appends the query plan steps that descend from the step with ID `parent` to `text`, formatted as a tree. Each step
-/// is a row of `EXPLAIN QUERY PLAN`.
-fn append_plan_tree(steps: &[Vec<String>], parent: &str, indent: &str, text: &mut String) {
-    let children = steps.iter().filter_map(|row| match row.as_slice() {
-        [id, step_parent, _, detail] if step_parent.as_str() == parent => Some((id, detail)),
-        _ => None,
-    });
-    let children: Vec<(&String, &String)> = children.collect();
-    for (at, (id, detail)) in children.iter().enumerate() {
-        let (branch, below) = if at + 1 == children.len() {
-            ("└─ ", "   ")
-        } else {
-            ("├─ ", "│  ")
-        };
-        text.push_str(&format!("{indent}{branch}{detail}\n"));
-        append_plan_tree(steps, id, &format!("{indent}{below}"), text);
-    }
+    write_output(session, &format_plan(&steps))
 }
 
 fn watch_query(session: &mut Session, argument: &str) -> Result<(), ClientError> {
