@@ -16,6 +16,7 @@
 //! * If a backup may exist but was not restored, the cluster does not overwrite it until an operator allows that.
 //!   Only the log entry that completes a restore resumes automatic backups.
 
+use std::convert::Infallible;
 use std::fs::File;
 use std::io::{self, Read, Seek};
 use std::path::{Path, PathBuf};
@@ -37,6 +38,7 @@ use store::node::ReadRequest;
 use store::node::archive::RecoveryTarget;
 use store::node::load::{INVALID_FILE_CODE, LoadRequest};
 use store::node::timeline::RestoreSource;
+use store::problems::{ProblemKind, Watchdog};
 use tracing::{info, warn};
 
 use crate::archive::{Recovery, format_utc};
@@ -159,6 +161,9 @@ impl Restore {
         let mut last_logged = String::new();
         let initial_backoff = Backoff::new(POLL_INTERVAL * 2, BACKOFF_MAX);
         let mut backoff = initial_backoff;
+        let watchdog = node
+            .problems()
+            .add_watchdog(ProblemKind::RestoreStalled, "restoring the backup");
         loop {
             tokio::time::sleep(delay).await;
             if !node.is_ready() {
@@ -167,6 +172,7 @@ impl Restore {
             if !node.is_leader(Leadership::Active) {
                 delay = POLL_INTERVAL;
                 backoff = initial_backoff;
+                watchdog.clear();
                 if !was_follower && is_backup {
                     increment(&copies.num_auto_restores_skipped);
                     info!(
@@ -194,6 +200,7 @@ impl Restore {
             if is_backup {
                 increment(&copies.num_auto_restores_failed);
             }
+            watchdog.record_failure(&error);
             delay = backoff.next_delay();
             let message = error.to_string();
             if last_logged != message {
@@ -297,11 +304,21 @@ async fn download_database(
     info!(%source, archive = config.is_archive, "downloading backup to restore");
     let downloader = &service.counters().downloader;
     let job = node.begin_job(JobKind::Restore);
-    let fetching = async {
+    let watchdog = node
+        .problems()
+        .add_watchdog(ProblemKind::RestoreStalled, format!("downloading {source}"));
+    let downloading = async {
         if config.is_archive {
-            build_from_archive(config, dir, node).await
+            build_from_archive(config, dir, node, &watchdog).await
         } else {
             download_backup(config, dir, job.clone()).await
+        }
+    };
+    let fetching = async {
+        tokio::select! {
+            biased;
+            fetched = watchdog.watch(downloading) => fetched,
+            never = forward_download_progress(config, &watchdog) => match never {},
         }
     };
     let fetched = match config.timeout {
@@ -312,6 +329,17 @@ async fn download_database(
     increment(&downloader.num_downloads_ok);
     add(&downloader.download_bytes, received);
     Ok(database)
+}
+
+/// Restarts the timer of `watchdog` whenever data has arrived from the source of the restore.
+async fn forward_download_progress(config: &AutoRestore, watchdog: &Watchdog) -> Infallible {
+    loop {
+        let count = config.source.received_chunk_count();
+        tokio::time::sleep(POLL_INTERVAL).await;
+        if config.source.received_chunk_count() > count {
+            watchdog.record_progress();
+        }
+    }
 }
 
 async fn with_timeout<T>(
@@ -390,7 +418,12 @@ async fn select_backup(config: &AutoRestore) -> Result<(String, Option<RestoreSo
 }
 
 /// Rebuilds the latest state from the log archive. Returns the database file and its size.
-async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Result<(FetchedDatabase, usize), Error> {
+async fn build_from_archive(
+    config: &AutoRestore,
+    dir: &Path,
+    node: &Node,
+    watchdog: &Watchdog,
+) -> Result<(FetchedDatabase, usize), Error> {
     let what = format!("build a database in {}", dir.display());
     let recovery = Recovery::for_auto_restore(config).await?;
     // The scratch directory and its contents are deleted when `scratch` is dropped.
@@ -399,11 +432,13 @@ async fn build_from_archive(config: &AutoRestore, dir: &Path, node: &Node) -> Re
         .tempdir_in(node.database_dir());
     let scratch = scratch.map_err(Error::file(what.clone()))?;
     let mut file = tempfile::tempfile_in(dir).map_err(Error::file(what.clone()))?;
-    let mut ignore = |_, _| ();
+    let mut progress = |_, _| watchdog.record_progress();
     let extensions = node.extensions();
     let replay = recovery
-        .build(RecoveryTarget::End, scratch.path(), extensions, &mut ignore)
+        .build(RecoveryTarget::End, scratch.path(), extensions, &mut progress)
         .await?;
+    // Saving a large database takes minutes.
+    watchdog.suspend();
     let revision = replay.revision();
     let source = Some(RestoreSource {
         point: replay.point(),
@@ -429,6 +464,9 @@ async fn load_through_log(mut file: File, node: &Node) -> Result<u64, AttemptErr
     let job = node.begin_job(JobKind::Restore);
     let total_bytes = file.metadata().map_err(read_error)?.len();
     file.rewind().map_err(read_error)?;
+    let watchdog = node
+        .problems()
+        .add_watchdog(ProblemKind::RestoreStalled, "replicating the backup");
     loop {
         job.set_progress(JobPhase::Copying, offset, total_bytes);
         let chunk = run_blocking(move || {
@@ -443,7 +481,9 @@ async fn load_through_log(mut file: File, node: &Node) -> Result<u64, AttemptErr
         }
         let length = bytes.len() as u64;
         let bytes = bytes.into();
+        watchdog.start();
         append_chunk(node, LoadChunk { load_id, offset, bytes }).await?;
+        watchdog.clear();
         offset += length;
     }
     job.set_progress(JobPhase::Installing, 0, 0);

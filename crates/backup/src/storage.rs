@@ -17,6 +17,8 @@ mod google;
 pub(crate) mod object;
 mod object_bucket;
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -54,6 +56,7 @@ pub(crate) struct Destination {
     location: String,
     /// The first key encrypts uploads, and any key may decrypt downloads. If empty, encryption is disabled.
     keys: Vec<EncryptionKey>,
+    received_chunk_count: Arc<AtomicU64>,
 }
 
 /// A storage backend.
@@ -85,6 +88,7 @@ impl Destination {
             name: name.to_owned(),
             location,
             keys,
+            received_chunk_count: Arc::default(),
         })
     }
 
@@ -182,7 +186,16 @@ impl Destination {
 
     /// Downloads and decrypts the object called `name`.
     pub async fn get(&self, name: &str) -> Result<Download, Error> {
-        Ok(encryption::decrypt(self.keys.clone(), self.download_raw(name).await?))
+        let count = Arc::clone(&self.received_chunk_count);
+        let chunks = self.download_raw(name).await?.inspect(move |_| {
+            count.fetch_add(1, Ordering::Relaxed);
+        });
+        Ok(encryption::decrypt(self.keys.clone(), Box::pin(chunks)))
+    }
+
+    /// Returns the number of chunks that all calls to [`Self::get`] have received, as a measure of their progress.
+    pub fn received_chunk_count(&self) -> u64 {
+        self.received_chunk_count.load(Ordering::Relaxed)
     }
 
     /// Downloads the object called `name` without decrypting it.
@@ -197,15 +210,24 @@ impl Destination {
     }
 
     /// Copies the object called `name` to `copy_name` without decrypting it. `metadata` is the object's metadata, and
-    /// `bytes` is its approximate size.
-    pub async fn copy(&self, name: &str, copy_name: &str, metadata: BackupMetadata, bytes: u64) -> Result<u64, Error> {
+    /// `bytes` is its approximate size. See [`ObjectUpload::progress`] for `progress`.
+    pub async fn copy(
+        &self,
+        name: &str,
+        copy_name: &str,
+        metadata: BackupMetadata,
+        bytes: u64,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> Result<u64, Error> {
         let chunks = self.download_raw(name).await?;
         let what = format!("read {}", self.describe_object(name));
         let to_stream_error = move |failure| TruncatedBody(Error::bucket(what.clone())(failure).to_string());
         let body = Box::pin(chunks.map(move |chunk| chunk.map_err(&to_stream_error)));
         let upload = ObjectUpload {
             metadata: Some(metadata),
-            ..ObjectUpload::from_stream(body, bytes)
+            body,
+            bytes,
+            progress,
         };
         self.put_without_encrypting(copy_name, upload).await
     }

@@ -31,6 +31,7 @@ use store::Node;
 use store::history::{Lineage, Relation};
 use store::member::Leadership;
 use store::node::backup::Revision;
+use store::problems::{ProblemKind, Watchdog};
 use tokio::sync::watch;
 use tokio::time::Instant as TokioInstant;
 use tracing::{debug, info, warn};
@@ -58,6 +59,9 @@ const ROLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// request to the destination.
 const REFRESH_INTERVAL_MIN: Duration = Duration::from_millis(250);
 const REFRESH_INTERVAL_MAX: Duration = Duration::from_secs(60);
+
+/// Maximum delay before a leader tries again to read the destination.
+const READ_RETRY_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// Maximum number of attempts to start copying the database.
 const COPY_ATTEMPTS_MAX: usize = 10;
@@ -103,6 +107,11 @@ pub struct Uploader {
     foreign_backup_seen: Option<Instant>,
     /// Why the last backup could not be stored under the configured name, if it could not.
     name_problem: Option<String>,
+    backup_watchdog: Watchdog,
+    /// Watches a new leader's first read of the destination, which may be many hours before its first backup.
+    read_watchdog: Watchdog,
+    /// Whether that read has failed, and must be repeated.
+    has_read_failed: bool,
 }
 
 /// Where a backup is stored.
@@ -154,7 +163,12 @@ impl Uploader {
             error: previous.as_ref().map(|_| PANIC_MESSAGE.to_owned()),
             archive: previous.and_then(|status| status.archive),
         });
+        let destination = config.destination.describe();
+        let add_watchdog = |task| node.problems().add_watchdog(ProblemKind::BackupFailing, task);
         Self {
+            backup_watchdog: add_watchdog(format!("the backup to {destination}")),
+            read_watchdog: add_watchdog(format!("reading the backups at {destination}")),
+            has_read_failed: false,
             schedule: Schedule::new(config.interval, formed_at),
             due: None,
             inventory: InventoryReader::new(&config),
@@ -194,18 +208,14 @@ impl Uploader {
             let previous = self.schedule.latest.clone();
             let outcome = self.back_up(trigger, &stop).await;
             match &outcome {
-                Ok(_) => self.update_status(|status| {
-                    let shared = self
-                        .is_destination_shared()
-                        .then(|| SHARED_DESTINATION_MESSAGE.to_owned());
-                    status.error = self.name_problem.clone().or(shared);
-                }),
+                Ok(index) => self.record_success(*index),
                 Err(Error::Stopped) => return,
                 Err(error) => {
                     warn!(%error, %destination, "automatic backup failed; retrying later");
                     let event = Event::warning(EventKind::Backup, "automatic backup failed");
                     self.service.record_event(event.with_detail(error.to_string()));
                     self.update_status(|status| status.error = Some(error.to_string()));
+                    self.backup_watchdog.record_failure(error);
                 }
             }
             self.update_status(|status| status.uploaded_bytes = None);
@@ -216,6 +226,24 @@ impl Uploader {
                 interval
             };
             self.due = Some((started + delay, term));
+        }
+    }
+
+    /// Records a backup at the log index `index`, or `None` for a skipped backup.
+    fn record_success(&mut self, index: Option<u64>) {
+        let shared = self
+            .is_destination_shared()
+            .then(|| SHARED_DESTINATION_MESSAGE.to_owned());
+        let error = self.name_problem.clone().or(shared);
+        match &error {
+            Some(error) => self.backup_watchdog.record_failure(error),
+            None => self.backup_watchdog.clear(),
+        }
+        self.update_status(|status| status.error = error);
+        // The credentials may allow only writing, which is enough for timestamped backups.
+        if index.is_some() {
+            self.has_read_failed = false;
+            self.read_watchdog.clear();
         }
     }
 
@@ -232,7 +260,12 @@ impl Uploader {
             }
             let has_role_changed = leader_term != self.due.map(|(_, term)| term);
             if (has_role_changed || TokioInstant::now() >= refresh_at) && self.refresh_status(leader_term).await {
-                refresh_at = TokioInstant::now() + refresh_interval;
+                let delay_max = if self.has_read_failed {
+                    READ_RETRY_DELAY_MAX
+                } else {
+                    Duration::MAX
+                };
+                refresh_at = TokioInstant::now() + refresh_interval.min(delay_max);
             }
             let mut delay = ROLE_POLL_INTERVAL.min(self.config.interval);
             if let Some((due, term)) = self.due.filter(|(_, term)| Some(*term) == leader_term) {
@@ -261,12 +294,20 @@ impl Uploader {
         let Some(revision) = revision.ok().filter(|revision| revision.index > 0) else {
             return false;
         };
-        // A leader takes all backups of its term, so it reads the destination only once.
+        if leader_term.is_none() {
+            self.backup_watchdog.clear();
+            self.read_watchdog.clear();
+        }
+        // A leader takes all backups of its term, so it needs to read the destination only once.
+        let is_scheduled = leader_term.is_some() && leader_term == self.due.map(|(_, term)| term);
         let mut is_known = true;
-        if leader_term.is_none() || leader_term != self.due.map(|(_, term)| term) {
-            is_known = self.load_latest_backup(&revision).await;
-            let due = TokioInstant::now() + self.schedule.time_until_due(SystemTime::now());
-            self.due = leader_term.map(|term| (due, term));
+        if !is_scheduled || self.has_read_failed {
+            is_known = self.load_latest_backup(&revision, leader_term).await;
+            self.has_read_failed = leader_term.is_some() && !is_known;
+            if !is_scheduled || is_known {
+                let due = TokioInstant::now() + self.schedule.time_until_due(SystemTime::now());
+                self.due = leader_term.map(|term| (due, term));
+            }
         }
         let tag = self.config.destination.revision_tag(&revision);
         let changed_since = self.schedule.observe_revision(&revision, &tag, SystemTime::now());
@@ -287,14 +328,18 @@ impl Uploader {
 
     /// Reads this cluster's latest trusted backup from the destination into the schedule and the shared status. Returns false
     /// if the destination cannot be read.
-    async fn load_latest_backup(&mut self, revision: &Revision) -> bool {
-        let latest = match self.read_inventory(revision).await {
+    async fn load_latest_backup(&mut self, revision: &Revision, leader_term: Option<u64>) -> bool {
+        let reading = self.read_inventory(revision);
+        let inventory = match leader_term {
+            Some(_) => self.read_watchdog.watch(reading).await,
+            None => reading.await,
+        };
+        let latest = match inventory {
             Ok(inventory) => self.find_latest_backup(&inventory).map(|latest| StoredBackup {
                 metadata: latest.metadata.clone(),
                 time: latest.object.time(),
             }),
             Err(error) => {
-                // The leader reports the error when it attempts the next backup.
                 debug!(%error, "could not read the metadata of the latest backup");
                 return false;
             }
@@ -344,6 +389,8 @@ impl Uploader {
             increment(&counters.uploader.num_uploads_skipped);
             return Ok(None);
         }
+        // The earlier steps wait only for the writer and the leader, which have their own problems.
+        self.backup_watchdog.start();
         // Check the destination even if nothing has changed, because another cluster may have overwritten the backup.
         let inventory = self.read_inventory(&revision).await;
         if let Ok(inventory) = &inventory {
@@ -511,7 +558,10 @@ impl Uploader {
             }
         }
         let bytes = database_bytes(&self.service);
-        destination.copy(name, &copy_name, metadata.clone(), bytes).await?;
+        let progress = |_| self.backup_watchdog.record_progress();
+        destination
+            .copy(name, &copy_name, metadata.clone(), bytes, &progress)
+            .await?;
         warn!(
             name = copy_name,
             "preserved a backup of another history under a new name"
@@ -561,7 +611,9 @@ impl Uploader {
         target: &UploadTarget,
     ) -> Result<(BackupMetadata, Revision), Error> {
         let started = Instant::now();
-        let BackupStream { revision, body } = self.start_database_copy(kind).await?;
+        // Vacuuming a large database takes minutes.
+        let copying = self.start_database_copy(kind);
+        let BackupStream { revision, body } = self.backup_watchdog.suspend_during(copying).await?;
         let log_due = AtomicU64::new(PROGRESS_LOG_INTERVAL_S);
         let service = self.service.clone();
         let name = &target.name;
@@ -587,6 +639,7 @@ impl Uploader {
             body: fail_if_leadership_lost(body, move || service.leader_term(Leadership::Active) == Some(term)),
             bytes: database_bytes(&self.service),
             progress: &|sent| {
+                self.backup_watchdog.record_progress();
                 self.update_status(|backup| backup.uploaded_bytes = Some(sent));
                 let seconds = started.elapsed().as_secs();
                 if seconds >= log_due.load(Relaxed) {
@@ -698,6 +751,7 @@ impl Uploader {
             if let Err(error) = destination.remove(&name).await {
                 return report_failure(error);
             }
+            self.backup_watchdog.record_progress();
             increment(&uploader.num_removed);
             info!(name, "deleted expired backup");
         }

@@ -82,6 +82,14 @@ impl CdcEndpoint {
             }
         }
     }
+
+    /// Returns the webhook's scheme, host and port, or `stdout`. The rest of a URL may contain a token.
+    pub fn origin(&self) -> String {
+        match self {
+            Self::Stdout => STDOUT_ENDPOINT.to_owned(),
+            Self::Webhook { url, .. } => url.origin().ascii_serialization(),
+        }
+    }
 }
 
 impl Config {

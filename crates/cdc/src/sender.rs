@@ -22,6 +22,7 @@ use service::changes::{ChangeItem, ChangeReader};
 use service::counters::CdcSink;
 use store::Node;
 use store::member::Leadership;
+use store::problems::{ProblemKind, Watchdog};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::{info, warn};
@@ -54,6 +55,9 @@ pub struct CdcSender {
     persisted: (Instant, u64),
     /// Numbers the parts of an entry whose changes are split across several change groups.
     parts: PartCounter,
+    delivery_watchdog: Watchdog,
+    /// Watches the steps before a delivery: enabling change capture, and reading the changes.
+    capture_watchdog: Watchdog,
 }
 
 /// A batch of changes that is delivered in one request.
@@ -122,7 +126,11 @@ impl CdcSender {
             service_id: config.service_id.clone(),
             last_error: None,
         });
+        let origin = config.endpoint.origin();
+        let add_watchdog = |task| node.problems().add_watchdog(ProblemKind::CdcDeliveryFailing, task);
         Self {
+            delivery_watchdog: add_watchdog(format!("delivering row changes to {origin}")),
+            capture_watchdog: add_watchdog(format!("capturing row changes for {origin}")),
             persisted: (Instant::now(), node.changes().delivered()),
             config,
             view,
@@ -137,10 +145,14 @@ impl CdcSender {
         info!(endpoint = self.config.endpoint.name(), "started change data capture");
         while stop.has_changed().is_ok() {
             self.persist_watermark(false);
-            if self.node.is_leader(Leadership::Active)
-                && self.service.enable_change_capture(ENABLE_CAPTURE_TIMEOUT).await.is_ok()
-            {
-                self.run_as_leader(&mut stop).await;
+            if self.node.is_leader(Leadership::Active) {
+                let enabling = self.service.enable_change_capture(ENABLE_CAPTURE_TIMEOUT);
+                if self.capture_watchdog.watch(enabling).await.is_ok() {
+                    self.run_as_leader(&mut stop).await;
+                }
+            } else {
+                self.capture_watchdog.clear();
+                self.delivery_watchdog.clear();
             }
             tokio::select! {
                 () = tokio::time::sleep(LEADER_CHECK_INTERVAL) => {}
@@ -190,10 +202,14 @@ impl CdcSender {
             // Persist the watermark here too, because the next change may not arrive for a long time.
             self.persist_watermark(false);
             let is_caught_up = match self.fill_document(&mut document, reader) {
-                Ok(is_caught_up) => is_caught_up,
+                Ok(is_caught_up) => {
+                    self.capture_watchdog.clear();
+                    is_caught_up
+                }
                 // First deliver the changes that were read before the error.
                 Err(_) if document.groups > 0 => false,
                 Err(error) => {
+                    self.capture_watchdog.record_failure(&error);
                     if !std::mem::replace(&mut has_warned, true) {
                         warn!(%error, "could not read row changes; retrying");
                     }
@@ -272,7 +288,7 @@ impl CdcSender {
         let mut backoff = self.config.backoff;
         loop {
             attempts += 1;
-            let sent = self.send_once(&document).await;
+            let sent = self.delivery_watchdog.watch(self.send_once(&document)).await;
             cdc.set_error(sent.as_ref().err().cloned());
             let Err(error) = sent else {
                 if attempts > 1 {

@@ -18,6 +18,7 @@
 //! ```text
 //!  split                   detects nodes that should be in this cluster, but have formed another one
 //!  plan, server            selects and runs one way to find the cluster; handles the requests of other nodes
+//!  diagnosis               reports why a node has no cluster or no leader
 //!  search, registry        finds the cluster through a list of addresses, or through Consul or etcd
 //!  join                    joins, admits and leaves
 //!  formation               the components that a node needs to form or join a cluster
@@ -39,6 +40,7 @@
 pub mod bootstrap;
 pub mod client;
 mod counters;
+pub mod diagnosis;
 mod error;
 mod formation;
 pub mod join;

@@ -12,7 +12,7 @@ use crate::error::Error;
 use crate::formation::Formation;
 use crate::join::{self, JoinOptions, TargetProbe};
 use crate::registry::{Registry, RegistrySearch};
-use crate::search::{ClusterSearch, TargetSource};
+use crate::search::{ClusterSearch, TargetSource, add_discovery_watchdog, look_up_once};
 
 /// How a node finds or creates its cluster. The flags select the plan:
 ///
@@ -79,8 +79,6 @@ impl Formation {
                 join::join(&self.node, &self.bootstrap, &self.client, self.is_voter, &options).await
             }
             FormationPlan::Bootstrap { targets, timeout } => {
-                let addresses = targets.resolve_addresses().await.unwrap_or_default();
-                join::reject_http_addresses(&addresses).await?;
                 let search = ClusterSearch {
                     formation: &self,
                     targets,
@@ -114,6 +112,16 @@ impl FormationPlan {
         }
     }
 
+    /// Names the addresses or the discovery service through which the node finds its cluster.
+    pub fn location(&self) -> String {
+        match self {
+            Self::Resume => "its data directory".to_owned(),
+            Self::Join(options) => options.targets.location(),
+            Self::Bootstrap { targets, .. } => targets.location(),
+            Self::DiscoverLeader(registry) => registry.location(),
+        }
+    }
+
     /// Looks for an existing cluster. Returns the address in the discovery key, or else one of the plan's
     /// addresses, other than this node's own, whose node belongs to a cluster.
     ///
@@ -123,9 +131,17 @@ impl FormationPlan {
         let mut addresses = match self {
             Self::Resume => Vec::new(),
             Self::Join(options) => options.targets.clone(),
-            Self::Bootstrap { targets, .. } => targets.resolve_addresses().await.unwrap_or_default(),
+            Self::Bootstrap { targets, timeout } => look_up_once(node, targets.as_ref(), *timeout).await,
             // Do not probe this address: until the next leader rewrites the key, it may be this node's own.
-            Self::DiscoverLeader(registry) => return registry.read().await.ok().flatten().map(|record| record.addr),
+            Self::DiscoverLeader(registry) => {
+                let watchdog = add_discovery_watchdog(node, &registry.location());
+                return watchdog
+                    .watch(registry.read())
+                    .await
+                    .ok()
+                    .flatten()
+                    .map(|record| record.addr);
+            }
         };
         addresses.retain(|address| *address != node.peer().address);
         let probes = join::probe_targets(client, &addresses).await;

@@ -31,6 +31,7 @@ use crate::error::Error;
 use crate::formation::Formation;
 use crate::join::{self, probe_other_cluster};
 use crate::membership::is_single_node;
+use crate::search::add_discovery_watchdog;
 
 /// Maximum delay between reads of the leader key while a node is searching for its cluster.
 pub const KEY_READ_INTERVAL_MAX: Duration = Duration::from_secs(2);
@@ -98,8 +99,9 @@ impl RegistrySearch<'_> {
         if was_member {
             self.wait_for_leader(LEADER_WAIT_AFTER_RESTART).await;
         }
+        let watchdog = add_discovery_watchdog(node, &self.registry.location());
         while node.leader().is_none() {
-            let reason = match self.registry.read().await {
+            let reason = match watchdog.watch(self.registry.read()).await {
                 Err(error) => format!("could not read {}: {error}", self.registry.location()),
                 Ok(None) => self.try_create_leader_key().await?,
                 Ok(Some(record)) => self.join_or_form_from_record(&record).await?,
@@ -212,27 +214,25 @@ impl RegistrySearch<'_> {
 pub async fn publish_leader(node: Node, client: PeerClient, service: Service, registry: Arc<dyn Registry>) {
     let mut last_write: Option<Instant> = None;
     let mut reported_conflict = String::new();
-    let mut has_failed = false;
+    let watchdog = add_discovery_watchdog(&node, &registry.location());
     loop {
         tokio::time::sleep(KEY_WRITE_CHECK_INTERVAL).await;
         if !node.is_leader(Leadership::Elected) {
             last_write = None;
+            watchdog.clear();
             continue;
         }
         if last_write.is_some_and(|last_write| last_write.elapsed() < KEY_WRITE_INTERVAL) {
             continue;
         }
+        watchdog.start();
         let previous = registry.read().await;
         match registry.write(&make_leader_record(&node, &service)).await {
             Ok(()) => {
                 last_write = Some(Instant::now());
-                has_failed = false;
+                watchdog.clear();
             }
-            Err(error) if !has_failed => {
-                warn!(place = registry.location(), %error, "could not publish the leader's address to the discovery service; retrying");
-                has_failed = true;
-            }
-            Err(_) => {}
+            Err(error) => watchdog.record_failure(error),
         }
         // Probe only after the write. The key often names a failed leader, which may never respond.
         if let Ok(Some(found)) = previous

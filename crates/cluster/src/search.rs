@@ -10,10 +10,7 @@
 //! Joining always takes precedence over bootstrapping. For example, a fourth node with `-bootstrap-expect 3` joins the
 //! running cluster in step 1. Read replicas skip steps 2 and 3. So does every node once it has found a target that
 //! belongs to a cluster, even if that cluster has no leader.
-//!
-//! After the search, [`watch_leader`] diagnoses why there is no leader.
 
-use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,8 +18,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use net::BoxFuture;
 use service::Service;
-use service::peers::{NodeDescription, PeerError};
-use store::member::{ClusterMember, Peer};
+use store::Node;
+use store::member::Peer;
+use store::problems::{ProblemKind, Watchdog};
 use tokio::time::Instant;
 use tracing::{debug, info, warn};
 
@@ -36,6 +34,9 @@ use crate::secret::SecretRecord;
 
 /// Minimum time between two warnings that a member's cluster is unavailable.
 const UNAVAILABLE_WARNING_INTERVAL_MIN: Duration = Duration::from_secs(60);
+
+/// The shortest time after which a round is interrupted, so that even a very short timeout allows one round.
+const ROUND_TIME_MIN: Duration = Duration::from_secs(3);
 
 /// How often to check for a leader while sleeping between rounds.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -55,6 +56,9 @@ pub trait TargetSource: Send + Sync + 'static {
     /// Returns the current inter-node addresses of potential members. The list may include this node's own address.
     fn resolve_addresses(&self) -> BoxFuture<'_, io::Result<Vec<String>>>;
 
+    /// Names the source for messages, e.g. `DNS name nodes.example.com`.
+    fn location(&self) -> String;
+
     /// Returns whether every lookup has the same result.
     fn is_fixed(&self) -> bool {
         false
@@ -66,9 +70,26 @@ impl TargetSource for Vec<String> {
         Box::pin(async { Ok(self.clone()) })
     }
 
+    fn location(&self) -> String {
+        self.join(", ")
+    }
+
     fn is_fixed(&self) -> bool {
         true
     }
+}
+
+/// Creates the watchdog for the requests to the discovery service at `location`.
+pub(crate) fn add_discovery_watchdog(node: &Node, location: &str) -> Watchdog {
+    let task = format!("discovery through {location}");
+    node.problems().add_watchdog(ProblemKind::DiscoveryFailing, task)
+}
+
+/// Looks up `targets` before the search has begun. Returns no addresses after an error or after `timeout`.
+pub(crate) async fn look_up_once(node: &Node, targets: &dyn TargetSource, timeout: Duration) -> Vec<String> {
+    let watchdog = add_discovery_watchdog(node, &targets.location());
+    let looked_up = tokio::time::timeout(timeout, watchdog.watch(targets.resolve_addresses())).await;
+    looked_up.ok().and_then(Result::ok).unwrap_or_default()
 }
 
 /// The result of trying to join through every target.
@@ -93,6 +114,38 @@ impl ClusterSearch<'_> {
     /// Returns [`Error::FormationTimeout`] after the timeout, unless this node is a member whose cluster is only
     /// unreachable or has no leader. Disk and store errors also end the search.
     pub async fn run(&self) -> Result<(), Error> {
+        tokio::select! {
+            biased;
+            result = self.run_rounds() => result,
+            error = self.wait_for_timeout() => Err(error),
+        }
+    }
+
+    /// Interrupts a round that is still waiting at the timeout, e.g. for a DNS server that does not respond. The process
+    /// then exits, which is as safe as a crash at that point. Never completes on a member.
+    async fn wait_for_timeout(&self) -> Error {
+        tokio::time::sleep(self.timeout.max(ROUND_TIME_MIN)).await;
+        let node = &self.formation.node;
+        if is_member_at_any_address(node) || node.leader().is_some() {
+            return std::future::pending().await;
+        }
+        let reason = self.formation.service.cluster_search().waiting_reason();
+        Error::FormationTimeout {
+            seconds: self.timeout.as_secs(),
+            reason: reason.unwrap_or_else(|| format!("no response from {}", self.targets.location())),
+        }
+    }
+
+    /// Looks up the targets. Returns `None` if a leader becomes known first.
+    async fn look_up_targets(&self, watchdog: &Watchdog) -> Option<io::Result<Vec<String>>> {
+        tokio::select! {
+            biased;
+            looked_up = watchdog.watch(self.targets.resolve_addresses()) => Some(looked_up),
+            () = wait_for_leader(&self.formation.service) => None,
+        }
+    }
+
+    async fn run_rounds(&self) -> Result<(), Error> {
         if self.formation.bootstrap.expect > 1 && is_single_node(&self.formation.node) {
             warn!(
                 "this node is a single-node cluster and will not join another cluster; other nodes can join this \
@@ -102,8 +155,13 @@ impl ClusterSearch<'_> {
         let was_member = self.formation.node.is_initialized();
         let mut deadline = Instant::now() + self.timeout;
         let mut was_rejected = false;
-        while self.formation.node.leader().is_none() {
-            let looked_up = self.targets.resolve_addresses().await;
+        let watchdog = add_discovery_watchdog(&self.formation.node, &self.targets.location());
+        if let Some(Ok(addresses)) = self.look_up_targets(&watchdog).await {
+            join::reject_http_addresses(&addresses).await?;
+        }
+        while self.formation.node.leader().is_none()
+            && let Some(looked_up) = self.look_up_targets(&watchdog).await
+        {
             let targets = looked_up.as_deref().unwrap_or_default();
             let mut others = targets.to_vec();
             others.retain(|target| *target != self.formation.node.peer().address);
@@ -154,7 +212,10 @@ impl ClusterSearch<'_> {
     /// Describes this node's progress in joining or forming a cluster.
     fn describe_progress(&self, looked_up: &io::Result<Vec<String>>) -> String {
         match looked_up {
-            Err(error) => format!("could not look up the addresses of other nodes: {error}"),
+            Err(error) => format!(
+                "could not look up the addresses of other nodes in {}: {error}",
+                self.targets.location()
+            ),
             Ok(targets) if targets.is_empty() => "no node addresses are known yet".to_owned(),
             Ok(_) if self.formation.node.is_initialized() => match self.formation.node.former_member() {
                 Some(former) => join::address_change_reason(former),
@@ -344,121 +405,8 @@ impl ClusterSearch<'_> {
     }
 }
 
-async fn wait_for_leader(service: &Service) {
+pub(crate) async fn wait_for_leader(service: &Service) {
     while service.leader().is_none() {
         tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
     }
-}
-
-/// How often [`watch_leader`] checks for a leader.
-const LEADERLESS_CHECK_INTERVAL: Duration = Duration::from_millis(250);
-
-/// How long a normal election may take. After this long without a leader, [`watch_leader`] queries the voters to find
-/// out why, and then repeats the query at the same interval.
-const NO_LEADER_DIAGNOSIS_DELAY: Duration = Duration::from_secs(2);
-
-/// Diagnoses why a cluster member has had no leader for longer than an election takes, and reports the reason in the
-/// log, `/readyz` and `/status`. Runs until it is dropped.
-///
-/// ```text
-///  no leader ──► query every voter ─┬─ one has a leader but does not list this node ──► this node was removed
-///                                   ├─ one is incompatible ──► report the cause, e.g. its release
-///                                   ├─ too few respond ──► quorum is lost: list the unreachable voters
-///                                   └─ enough respond ──► report nothing: a leader is about to be elected
-/// ```
-///
-/// A removed node does not rejoin automatically, because an operator may have removed it on purpose. A voter counts as
-/// unreachable if it does not respond within `progress_timeout` (see [`net::progress_timeout`]).
-pub async fn watch_leader(service: &Service, progress_timeout: Duration) -> Infallible {
-    let mut last_check = Instant::now();
-    let mut is_reported = false;
-    loop {
-        tokio::time::sleep(LEADERLESS_CHECK_INTERVAL).await;
-        if let Some(leader) = service.leader() {
-            if is_reported {
-                service.cluster_search().clear_waiting_reason();
-                info!(%leader, "leader is available again");
-            }
-            last_check = Instant::now();
-            is_reported = false;
-        } else if last_check.elapsed() >= NO_LEADER_DIAGNOSIS_DELAY {
-            let diagnosis = tokio::select! {
-                biased;
-                () = wait_for_leader(service) => None,
-                diagnosis = diagnose_no_leader(service, progress_timeout) => diagnosis,
-            };
-            if let Some(reason) = diagnosis {
-                service.cluster_search().set_waiting_reason(reason);
-                is_reported = true;
-            }
-            last_check = Instant::now();
-        }
-    }
-}
-
-/// Returns the reason why there is no leader, or `None` if no cause was found, e.g. because a quorum is reachable and
-/// an election is in progress.
-async fn diagnose_no_leader(service: &Service, timeout: Duration) -> Option<String> {
-    let status = service.status().ok()?;
-    let voters = status.members.into_iter().filter(|member| member.is_active_voter());
-    let responses = join_all(voters.map(|voter| describe_voter(service, voter, timeout))).await;
-    let others = responses
-        .iter()
-        .filter_map(|(_, result)| result.as_ref()?.as_ref().ok());
-    others
-        .filter_map(|other| removal_reason(other, &status.peer))
-        .next()
-        .or_else(|| {
-            responses
-                .iter()
-                .find_map(|(_, result)| result.as_ref()?.as_ref().err()?.incompatibility_reason())
-        })
-        .or_else(|| quorum_loss_reason(&responses))
-}
-
-/// The result of querying a voter for its description, or `None` if the request timed out.
-type DescribeResult = Option<Result<NodeDescription, PeerError>>;
-
-async fn describe_voter(service: &Service, voter: ClusterMember, timeout: Duration) -> (Peer, DescribeResult) {
-    let request = service.describe_peer(&voter.peer.address, timeout);
-    let result = tokio::time::timeout(timeout, request).await;
-    (voter.peer, result.ok())
-}
-
-/// Returns a message stating that this node (`me`) was removed from its cluster, if the node described by `other` has a
-/// leader but does not list `me` as a member.
-fn removal_reason(other: &NodeDescription, me: &Peer) -> Option<String> {
-    let leader = Peer::from(other.leader.as_ref()?);
-    let is_removed = !other.members.is_empty() && !other.members.contains(&me.id.0);
-    is_removed.then(|| {
-        format!(
-            "this node was removed from its cluster or replaced by another node; to rejoin, restart it with -join {}",
-            leader.address
-        )
-    })
-}
-
-fn quorum_loss_reason(responses: &[(Peer, DescribeResult)]) -> Option<String> {
-    let names = |is_reachable: bool| {
-        let matching = responses
-            .iter()
-            .filter(|(_, result)| matches!(result, Some(Ok(_))) == is_reachable);
-        matching.map(|(peer, _)| peer.to_string()).collect::<Vec<_>>()
-    };
-    let reachable = names(true);
-    let unreachable = names(false);
-    let needed = responses.len() / 2 + 1;
-    (reachable.len() < needed && !responses.is_empty()).then(|| {
-        let reachable = if reachable.is_empty() {
-            "none".to_owned()
-        } else {
-            reachable.join(", ")
-        };
-        format!(
-            "quorum lost: writes are unavailable until {needed} of {} voters are reachable; reachable: {reachable}; \
-             unreachable: {}",
-            responses.len(),
-            unreachable.join(", ")
-        )
-    })
 }

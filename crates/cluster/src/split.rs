@@ -25,7 +25,7 @@ use crate::join::probe_other_cluster;
 use crate::membership::is_single_node;
 use crate::plan::FormationPlan;
 use crate::registry::{Registry, make_leader_record};
-use crate::search::TargetSource;
+use crate::search::{TargetSource, add_discovery_watchdog, look_up_once};
 
 /// How long a node waits after writing the leader key, for the nodes that have read the key at the same moment to write
 /// it too.
@@ -36,6 +36,9 @@ const LOOKUP_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How often [`watch_other_clusters`] repeats the address lookup.
 const WATCH_INTERVAL: Duration = Duration::from_secs(60);
+
+/// How soon [`watch_other_clusters`] repeats a failed lookup, so that a single failure does not become a problem.
+const WATCH_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How often [`watch_other_clusters`] checks whether this node has learned its cluster ID.
 const CLUSTER_ID_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -60,8 +63,8 @@ pub async fn check_at_startup(
     match plan {
         FormationPlan::Resume => Ok(()),
         FormationPlan::Join(options) => check_addresses(node, client, &options.targets).await,
-        FormationPlan::Bootstrap { targets, .. } => {
-            check_targets(targets.as_ref(), bootstrap_expect, node, client).await
+        FormationPlan::Bootstrap { targets, timeout } => {
+            check_targets(targets.as_ref(), bootstrap_expect, *timeout, node, client).await
         }
         FormationPlan::DiscoverLeader(registry) => check_leader_key(registry.as_ref(), node, client, service).await,
     }
@@ -69,17 +72,18 @@ pub async fn check_at_startup(
 
 /// Probes the addresses from `targets`. DNS may not yet list the nodes that are starting, so this repeats while the lookup
 /// fails or returns fewer than `expect` addresses. It gives up after the progress timeout, because the other nodes may be
-/// permanently gone.
+/// permanently gone. `lookup_timeout` limits each lookup.
 async fn check_targets(
     targets: &dyn TargetSource,
     expect: usize,
+    lookup_timeout: Duration,
     node: &Node,
     client: &PeerClient,
 ) -> Result<(), Error> {
     let deadline = Instant::now() + node.progress_timeout();
     loop {
+        let addresses = look_up_once(node, targets, lookup_timeout).await;
         let is_last_round = targets.is_fixed() || Instant::now() >= deadline;
-        let addresses = targets.resolve_addresses().await.unwrap_or_default();
         check_addresses(node, client, &addresses).await?;
         if is_last_round || addresses.len() >= expect.max(1) {
             return Ok(());
@@ -121,7 +125,8 @@ async fn check_leader_key(
     service: &Service,
 ) -> Result<(), Error> {
     let own = make_leader_record(node, service);
-    let Ok(first) = registry.read().await else {
+    let watchdog = add_discovery_watchdog(node, &registry.location());
+    let Ok(first) = watchdog.watch(registry.read()).await else {
         return Ok(());
     };
     if first.as_ref() == Some(&own) {
@@ -130,7 +135,7 @@ async fn check_leader_key(
     // Probe nothing between the read and the write. A dead address would delay the write for longer than the other nodes
     // wait, and their records would be overwritten unread.
     let mut last = None;
-    let is_written = registry.write(&own).await.is_ok();
+    let is_written = watchdog.watch(registry.write(&own)).await.is_ok();
     if is_written {
         tokio::time::sleep(KEY_SETTLE_TIME).await;
         last = registry.read().await.ok().flatten();
@@ -157,10 +162,13 @@ pub async fn watch_other_clusters(node: Node, client: PeerClient, service: Servi
     while node.cluster_id() == 0 {
         tokio::time::sleep(CLUSTER_ID_POLL_INTERVAL).await;
     }
+    let watchdog = add_discovery_watchdog(&node, &targets.location());
     let mut reported = String::new();
     loop {
-        // The `TargetSource` implementation reports lookup failures itself.
-        let found = targets.resolve_addresses().await.unwrap_or_default();
+        let Ok(found) = watchdog.watch(targets.resolve_addresses()).await else {
+            tokio::time::sleep(WATCH_RETRY_INTERVAL).await;
+            continue;
+        };
         let probes = found.iter().map(async |target| {
             let cluster = probe_other_cluster(&node, &client, target).await?;
             Some(format!("{target} ({cluster})"))

@@ -191,6 +191,15 @@ impl TargetSource for Dns {
         })
     }
 
+    fn location(&self) -> String {
+        let server = self.server.map_or(String::new(), |server| format!(" at {server}"));
+        match &self.query {
+            DnsQuery::Name { name, .. } => format!("DNS name {name}{server}"),
+            DnsQuery::Service { name, service } => format!("DNS name _{service}._tcp.{name}{server}"),
+            DnsQuery::Static(addresses) => addresses.join(", "),
+        }
+    }
+
     fn is_fixed(&self) -> bool {
         matches!(self.query, DnsQuery::Static(_))
     }

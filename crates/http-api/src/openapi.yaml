@@ -1068,10 +1068,48 @@ paths:
                       required: [time, kind, level, summary, detail, reported_by]
                       properties:
                         time: { type: string, format: date-time }
-                        kind: { type: string, description: "One of election, membership, transfer, quarantine, alarm, backup and startup. Later releases may add kinds." }
+                        kind: { type: string, description: "One of election, membership, transfer, quarantine, problem, backup and startup. Later releases may add kinds." }
                         level: { type: string, enum: [info, warning] }
                         summary: { type: string }
                         detail: { type: string, description: The reason or further information. May be empty. }
+                        reported_by: { type: array, items: { type: string } }
+                  nodes: { $ref: "#/components/schemas/QueriedMembers" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "503": { $ref: "#/components/responses/Text" }
+  /quorlite/problems:
+    get:
+      tags: [diagnostics]
+      summary: List the current problems of all members
+      operationId: problems
+      parameters:
+        - $ref: "#/components/parameters/activity_node"
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The problems, the most serious first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [status, problems, nodes]
+                properties:
+                  status: { type: string, enum: [healthy, warning, critical] }
+                  problems:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, severity, node, since, summary, description, remedy, reported_by]
+                      properties:
+                        name: { type: string, description: The stable name of the kind of problem. Later releases may add names. }
+                        severity: { type: string, enum: [warning, critical] }
+                        node: { type: string, description: The ID of the affected node. }
+                        since: { type: string, format: date-time }
+                        summary: { type: string }
+                        description: { type: string }
+                        remedy: { type: string }
                         reported_by: { type: array, items: { type: string } }
                   nodes: { $ref: "#/components/schemas/QueriedMembers" }
         "400": { $ref: "#/components/responses/BadRequest" }
@@ -1554,18 +1592,6 @@ components:
         catching_up: { type: boolean, description: The node will become a voter after it has caught up. }
         applied_index: { type: integer, description: The index of the last log entry that the node has applied. }
         quarantine: { type: string, description: The reason that the node is quarantined. }
-        stalls:
-          type: array
-          description: The stalls that the node observes, on itself or on other nodes. Omitted if there are none.
-          items:
-            type: object
-            required: [node_id, cause, description, hint, seconds]
-            properties:
-              node_id: { type: string, description: The affected node. }
-              cause: { type: string, enum: [unreachable, replication, slow_fsync, disk_full, cdc_backlog, disk_budget] }
-              description: { type: string }
-              hint: { type: string, description: What an operator can do. }
-              seconds: { type: integer, description: The time since the stall was first reported. }
         time: { type: number }
         time_s: { type: string }
         error: { type: string }

@@ -138,6 +138,13 @@ pub struct TcpTransport {
 }
 
 impl TcpTransport {
+    /// Returns each dialed address whose host name currently cannot be resolved and for which `is_needed` returns true,
+    /// together with the error. Also repeats those lookups, because a connection to the last known address may stay open
+    /// indefinitely, and no further dial would then notice the recovery.
+    pub fn retry_failing_lookups(&self, is_needed: impl Fn(&str) -> bool) -> Vec<(String, String)> {
+        self.resolver.retry_failing_lookups(is_needed)
+    }
+
     /// Creates a transport that authenticates with `secrets`. `dial_timeout` covers the host name lookup, connecting
     /// and the handshake.
     pub fn new(dial_timeout: Duration, bulk: BulkRuntime, secrets: NodeSecrets) -> Self {

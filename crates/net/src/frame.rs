@@ -90,7 +90,8 @@ pub enum ConnectionError {
     /// The channel requires authentication, but the nodes do not share a secret.
     #[error(
         "the nodes do not share a cluster secret: one of them has not joined the cluster yet, or the file \
-         \"secret\" is missing from that node's data directory; start that node with -join to fetch the secret"
+         \"secret\" is missing from that node's data directory; a node fetches the secret when it joins, which \
+         requires a leader"
     )]
     Unauthenticated,
     /// Both nodes have a `-cluster-secret-file`, but the secrets differ.

@@ -33,6 +33,9 @@ pub(crate) const NAMES_MAX: usize = 1024;
 /// Maximum number of concurrent lookups of names that have never been dialed, for the same reason.
 pub(crate) const UNDIALED_LOOKUPS_MAX: usize = 64;
 
+/// A lookup that has been in flight for this long counts as failing.
+const LOOKUP_TIME_MAX: Duration = Duration::from_secs(10);
+
 type LookupFn = dyn Fn(String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> + Send + Sync;
 
 /// The addresses of a name, or the reason why the lookup failed.
@@ -50,7 +53,8 @@ struct CachedName {
     addresses: Vec<SocketAddr>,
     latest: Lookup,
     is_dialed: bool,
-    is_failing: bool,
+    /// The error of the last completed lookup, if it failed.
+    error: Option<String>,
 }
 
 #[derive(Clone)]
@@ -142,6 +146,27 @@ impl Resolver {
         }
     }
 
+    /// See [`crate::TcpTransport::retry_failing_lookups`].
+    pub fn retry_failing_lookups(&self, is_needed: impl Fn(&str) -> bool) -> Vec<(String, String)> {
+        let mut names = self.lock();
+        let mut failing = Vec::new();
+        for (name, cached) in names
+            .iter()
+            .filter(|(name, cached)| cached.is_dialed && is_needed(name))
+        {
+            let is_hanging = cached.latest.is_in_flight() && cached.latest.started_at.elapsed() >= LOOKUP_TIME_MAX;
+            let error = cached
+                .error
+                .clone()
+                .or_else(|| is_hanging.then(|| "the lookup does not return".to_owned()));
+            failing.extend(error.map(|error| (name.clone(), error)));
+        }
+        for (name, _) in &failing {
+            self.refresh(&mut names, name);
+        }
+        failing
+    }
+
     /// Returns the cache entry for `name`, after starting a lookup unless one is in flight.
     fn refresh<'n>(&self, names: &'n mut HashMap<String, CachedName>, name: &str) -> &'n mut CachedName {
         if names.len() >= NAMES_MAX && !names.contains_key(name) {
@@ -160,7 +185,7 @@ impl Resolver {
             addresses: Vec::new(),
             latest: self.start_lookup(name),
             is_dialed: false,
-            is_failing: false,
+            error: None,
         })
     }
 
@@ -183,7 +208,7 @@ impl Resolver {
     fn record_result(&self, name: &str, result: &LookupResult) {
         let mut names = self.lock();
         let Some(cached) = names.get_mut(name) else { return };
-        let was_failing = std::mem::replace(&mut cached.is_failing, result.is_err());
+        let was_failing = std::mem::replace(&mut cached.error, result.as_ref().err().cloned()).is_some();
         let is_in_use = cached.is_dialed && !cached.addresses.is_empty();
         match result {
             Ok(found) => {

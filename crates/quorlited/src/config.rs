@@ -340,6 +340,7 @@ fn build_store_config(
     };
     config.voter = !parsed.bool("raft-non-voter");
     config.foreign_keys = parsed.bool("fk");
+    config.has_foreign_keys_flag = parsed.explicit_value("fk").is_some();
     config.extensions = extensions::parse_built_in_extensions(parsed)?;
     config.readers_max = count_flag_value(parsed, "db-max-ro-conns");
     config.snapshot_wal_bytes = parsed.uint("raft-snap-wal-size");

@@ -7,5 +7,6 @@ pub mod commands;
 pub mod config;
 mod extensions;
 pub mod flags;
+mod problems;
 pub mod process;
 pub mod server;

@@ -34,9 +34,10 @@ use anyhow::{Error, Result, anyhow};
 use auth::{AccessControl, AuditLog};
 use backup::archive::{Archiver, PastStateBuilder};
 use backup::{AutoBackup, AutoRestore, Restore, StoredBackups, Uploader};
+use cluster::diagnosis::{FormationPhase, LeaderWatch};
 use cluster::join::{self, JoinOptions};
 use cluster::registry::{self, Registry};
-use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, SecretFile, search, split};
+use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, SecretFile, split};
 use discovery::DiscoveryBackend;
 use http_api::server::{self, ShutdownHandle};
 use http_api::{ApiOptions, ApiState};
@@ -58,6 +59,7 @@ use tracing::{info, warn};
 use crate::commands::recover;
 use crate::commands::restore::IDENTITY_FILE;
 use crate::config::{Config, HttpConfig};
+use crate::problems::ProcessChecks;
 use crate::process::{
     self, FileDescriptorBudget, SIGTERM, SecureRandom, ServiceState, ShutdownSignals, WallClock, detect_host_machine,
     raise_open_file_limit,
@@ -142,6 +144,14 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
         .with_tls(listeners.connector);
     let environment = build_environment(&config, transport.clone(), &random, &crash_guard)?;
     let node = open_store(&config, &backups, environment, &mut signals).await?;
+    service.attach_node(&node);
+    let checks = ProcessChecks {
+        node: node.clone(),
+        service: service.clone(),
+        transport: transport.clone(),
+        tls_ports: listeners.tls_ports,
+    };
+    checks.start();
 
     let rpc_counters = Arc::new(cluster::RpcCounters::new(listeners.counters));
     let client = PeerClient::with_access(transport, rpc_counters, access);
@@ -301,6 +311,12 @@ impl RunningServer {
         signals: &mut ShutdownSignals,
     ) -> StopReason {
         let stopped = |reason| StopReason::Failed(anyhow!("node stopped to protect data: {reason}"));
+        let leader_watch = LeaderWatch {
+            node: self.node.clone(),
+            client: formation.client.clone(),
+            service: self.service.clone(),
+            location: join.plan.location(),
+        };
         tokio::select! {
             joined = join.run(formation) => if let Err(error) = joined {
                 return StopReason::Failed(error_with_causes(error));
@@ -311,6 +327,7 @@ impl RunningServer {
                 None => StopReason::Failed(interrupted_error(name)),
             },
             reason = self.node.wait_stopped() => return stopped(reason),
+            never = leader_watch.run(FormationPhase::Searching) => match never {},
         }
         info!(
             url = config.service.api_url,
@@ -322,7 +339,7 @@ impl RunningServer {
         tokio::select! {
             name = signals.next() => StopReason::Signal(name),
             reason = self.node.wait_stopped() => stopped(reason),
-            never = search::watch_leader(&self.service, config.progress_timeout()) => match never {},
+            never = leader_watch.run(FormationPhase::Finished) => match never {},
             never = self.print_url_when_ready(&config.service.api_url), if config.is_ephemeral => match never {},
         }
     }

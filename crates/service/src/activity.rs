@@ -1,4 +1,4 @@
-//! Collects statement statistics and recent events from all members of the cluster.
+//! Collects statement statistics, recent events and current problems from all members of the cluster.
 //!
 //! Each node knows only its own activity. A follower forwards most statements to the leader, for example, so its own
 //! statistics would hide the application's load. The node that receives a client's request therefore queries every
@@ -14,6 +14,7 @@ use store::member::Peer;
 
 use crate::caller::Caller;
 use crate::error::{Error, FailureKind};
+use crate::problems::{self, Problem, ProblemKind, ReportedProblem};
 use crate::service::Service;
 
 pub use crate::peers::{ActivityRequest, NodeActivity};
@@ -39,6 +40,8 @@ pub struct ClusterActivity {
     pub statistics: StatisticsSnapshot,
     /// The events, oldest first.
     pub events: Vec<ReportedEvent>,
+    /// The problems, most urgent first. A member that has not responded is listed as unreachable.
+    pub problems: Vec<ReportedProblem>,
     /// The members that were queried, sorted by name.
     pub members: Vec<MemberResponse>,
 }
@@ -51,20 +54,23 @@ impl Service {
         }
     }
 
-    /// Carries out `request` on this node.
+    /// Carries out `request` on this node. Only the problems are available before the store has been opened.
     pub fn report_activity(&self, request: ActivityRequest) -> Result<NodeActivity, Error> {
-        let node = &self.backend()?.node;
+        let node = || self.0.local_node.get().ok_or_else(|| Error::from(FailureKind::NotOpen));
+        let mut activity = NodeActivity::default();
         if request.resets_statistics {
-            node.statement_statistics().reset();
+            node()?.statement_statistics().reset();
         }
-        Ok(NodeActivity {
-            statistics: request.wants_statistics.then(|| node.statement_statistics().snapshot()),
-            events: if request.wants_events {
-                node.events().list()
-            } else {
-                Vec::new()
-            },
-        })
+        if request.wants_statistics {
+            activity.statistics = Some(node()?.statement_statistics().snapshot());
+        }
+        if request.wants_events {
+            activity.events = node()?.events().list();
+        }
+        if request.wants_problems {
+            activity.problems = self.list_problems();
+        }
+        Ok(activity)
     }
 
     /// Carries out `request` on the member named `only`, or on all members, and combines their responses. Waits for at
@@ -79,7 +85,10 @@ impl Service {
         request: ActivityRequest,
         only: Option<&str>,
     ) -> Result<ClusterActivity, Error> {
-        let me = self.backend()?.node.peer();
+        let Ok(backend) = self.backend() else {
+            return self.collect_own_activity(request);
+        };
+        let me = backend.node.peer();
         // Include this node even if it has not joined yet or was removed.
         let others = self.members().into_iter().map(|member| member.peer);
         let mut peers: Vec<Peer> = others.filter(|peer| peer.id != me.id).chain([me.clone()]).collect();
@@ -95,10 +104,20 @@ impl Service {
         let mut responses = stream::iter(requests).buffer_unordered(CONCURRENT_REQUESTS_MAX);
         let statistics = StatementStatistics::default();
         let mut reports = Vec::new();
+        let mut problems = Vec::new();
         let mut members = Vec::new();
         while let Some((name, response)) = responses.next().await {
             let error = response.as_ref().err().cloned();
+            if request.wants_problems
+                && let Some(error) = &error
+            {
+                let now_us = backend.node.problems().now_us();
+                let problem = Problem::new(ProblemKind::NodeUnreachable, &name, now_us, error);
+                // This report comes first, because the members' own reports do not include the error.
+                problems.insert(0, (me.name.clone(), problem));
+            }
             let activity = response.unwrap_or_default();
+            problems.extend(activity.problems.into_iter().map(|problem| (name.clone(), problem)));
             statistics.merge(&activity.statistics.unwrap_or_default());
             reports.extend(activity.events.into_iter().map(|event| (name.clone(), event)));
             members.push(MemberResponse { name, error });
@@ -110,7 +129,20 @@ impl Service {
         Ok(ClusterActivity {
             statistics: statistics.snapshot(),
             events: events::merge(reports),
+            problems: problems::merge(problems),
             members,
+        })
+    }
+
+    /// Carries out `request` on this node only, which cannot contact the other members before the service is open.
+    fn collect_own_activity(&self, request: ActivityRequest) -> Result<ClusterActivity, Error> {
+        let activity = self.report_activity(request)?;
+        let name = self.local_name().to_owned();
+        Ok(ClusterActivity {
+            statistics: activity.statistics.unwrap_or_default(),
+            events: events::merge(activity.events.into_iter().map(|it| (name.clone(), it)).collect()),
+            problems: problems::merge(activity.problems.into_iter().map(|it| (name.clone(), it)).collect()),
+            members: vec![MemberResponse { name, error: None }],
         })
     }
 

@@ -24,10 +24,11 @@ use common::Backoff;
 use protocol::request::{IdempotencyKey, OutcomeKind, ReplyOutcome, Statement, WriteReply};
 use store::error::WriteOutcome;
 use store::member::Leadership;
+use store::problems::{Finding, ProblemKind, Watchdog};
 use tracing::{debug, error, warn};
 
 use crate::caller::Caller;
-use crate::counters::{ServiceCounters, add, increment};
+use crate::counters::{add, increment};
 use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
 use crate::message::SqlRequest;
 use crate::outcome::Outcome;
@@ -54,19 +55,20 @@ const RESOURCE_RETRIES_MAX: u32 = 8;
 const LIMIT_RETRIES_MAX: u32 = 1;
 
 /// Flushes batches until the service is dropped. An idle flusher does not keep the service alive.
-pub(crate) async fn run(service: Weak<ServiceInner>, mut batches: BatchReceiver) {
+pub(crate) async fn run(service: Weak<ServiceInner>, mut batches: BatchReceiver, watchdog: Watchdog) {
     while let Some(batch) = batches.receive().await
         && let Some(service) = service.upgrade().map(Service)
     {
+        watchdog.start();
         flush_batch(&service, batch).await;
+        watchdog.clear();
     }
 }
 
 /// Proposes a batch, and sends the result to the clients that are waiting for it.
 async fn flush_batch(service: &Service, batch: Batch) {
     let queue = service.queue();
-    let counters = service.counters();
-    increment(&counters.queue.num_flush);
+    increment(&service.counters().queue.num_flush);
     let count = batch.requests.len();
     match propose_batch(service, batch.statements, &batch.identity).await {
         // The leader has discarded the whole batch, possibly because of a single request. Propose each request
@@ -77,13 +79,13 @@ async fn flush_batch(service: &Service, batch: Batch) {
                 let own = statements.by_ref().take(request.statement_count).collect();
                 let attempt = propose_batch(service, own, &batch.identity).await;
                 let result = retry_while_discarded(service, attempt, &batch.identity).await;
-                record_batch_result(counters, &result, std::slice::from_ref(&request));
+                record_batch_result(service, &result, std::slice::from_ref(&request));
                 queue.finish(request, &result);
             }
         }
         attempt => {
             let result = retry_while_discarded(service, attempt, &batch.identity).await;
-            record_batch_result(counters, &result, &batch.requests);
+            record_batch_result(service, &result, &batch.requests);
             for request in batch.requests {
                 queue.finish(request, &result);
             }
@@ -133,7 +135,8 @@ async fn retry_while_discarded(
 }
 
 /// Counts the result of one proposal, and logs a failure.
-fn record_batch_result(counters: &ServiceCounters, result: &QueueResult, requests: &[BatchedRequest]) {
+fn record_batch_result(service: &Service, result: &QueueResult, requests: &[BatchedRequest]) {
+    let counters = service.counters();
     let statements = requests.iter().map(|request| request.statement_count).sum();
     match result {
         QueueResult::Applied(_) | QueueResult::EarlierWriteDropped { .. } => {
@@ -144,6 +147,14 @@ fn record_batch_result(counters: &ServiceCounters, result: &QueueResult, request
             increment(&counters.requests.queued_executions_failed);
             let first_sequence = requests.first().map(|request| request.sequence);
             error!(%message, %code, first_sequence, requests = requests.len(), "dropping queued writes after a permanent failure");
+            if let Ok(backend) = service.backend() {
+                // The message is not included, because it may quote SQL.
+                let description = format!("writes that had been acknowledged failed with the code {code}");
+                backend
+                    .node
+                    .problems()
+                    .report_incident(Finding::new(ProblemKind::QueuedWritesDropped, description));
+            }
         }
     }
 }

@@ -39,6 +39,7 @@ mod open_transactions;
 mod operation;
 mod outcome;
 pub mod peers;
+pub mod problems;
 pub mod queue;
 pub mod read;
 pub mod recovery;

@@ -15,6 +15,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use store::Node;
+use store::problems::ProblemKind;
 use store::supervisor::stop_on_panic;
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::{debug, warn};
@@ -29,12 +30,22 @@ use crate::service::{Backend, Service};
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Service {
+    /// Makes the problems and events of `node` readable before [`Self::open`], e.g. while a backup is being downloaded.
+    /// Later calls are ignored.
+    pub fn attach_node(&self, node: &Node) {
+        self.0.local_node.get_or_init(|| node.clone());
+    }
+
     /// Provides the service with its store, `node`, once the store is open, and starts flushing queued writes. Later
     /// calls are ignored.
     ///
     /// `boot_id` must be a random number that is generated each time the process starts (it is unrelated to `/boot`).
     /// The number keeps this process's idempotency keys distinct from the keys used before a restart.
     pub fn open(&self, node: Node, peers: Arc<dyn Peers>, boot_id: u64) {
+        self.attach_node(&node);
+        let watchdog = node
+            .problems()
+            .add_watchdog(ProblemKind::QueuedWritesStalled, "submitting a batch of queued writes");
         let backend = Backend {
             node,
             peers,
@@ -47,7 +58,7 @@ impl Service {
         if let Some(batches) = batches {
             tokio::spawn(stop_on_panic(
                 "queued writes",
-                flusher::run(Arc::downgrade(&self.0), batches),
+                flusher::run(Arc::downgrade(&self.0), batches, watchdog),
             ));
         }
     }

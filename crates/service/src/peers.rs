@@ -8,7 +8,7 @@ use net::{BoxFuture, ConnectionError};
 use sqlite::statistics::StatisticsSnapshot;
 use store::events::Event;
 use store::member::{NodeId, Peer};
-use store::node::status::Stall;
+use store::problems::Problem;
 use tokio::time::Instant;
 
 use crate::body::ResponseBody;
@@ -172,9 +172,6 @@ pub struct NodeDescription {
     /// has a restore pending, and 0 if it never had one.
     #[prost(uint64, tag = "12")]
     pub restore_index: u64,
-    /// The stalls that the node observes, on itself or on other nodes.
-    #[prost(message, repeated, tag = "20")]
-    pub stalls: Vec<StallRecord>,
     /// The node's place in its cluster. Only set in the response to a probe, which does not list the members.
     #[prost(enumeration = "Standing", tag = "21")]
     pub standing: i32,
@@ -193,38 +190,6 @@ pub enum Standing {
     Member = 1,
     /// The node is a single-node cluster.
     OnlyMember = 2,
-}
-
-/// A [`Stall`], as it is encoded in messages between nodes and in the HTTP API.
-#[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct StallRecord {
-    /// The user-assigned ID of the affected node.
-    #[prost(string, tag = "1")]
-    pub node_id: String,
-    /// The identifier of the probable cause, e.g. `slow_fsync`.
-    #[prost(string, tag = "2")]
-    pub cause: String,
-    /// The problem, for an operator.
-    #[prost(string, tag = "3")]
-    pub description: String,
-    /// What an operator can do about the problem.
-    #[prost(string, tag = "4")]
-    pub hint: String,
-    /// The number of seconds since the stall was first reported.
-    #[prost(uint64, tag = "5")]
-    pub seconds: u64,
-}
-
-impl From<&Stall> for StallRecord {
-    fn from(stall: &Stall) -> Self {
-        Self {
-            node_id: stall.node.clone(),
-            cause: stall.cause.name().to_owned(),
-            description: stall.cause.description().to_owned(),
-            hint: stall.cause.hint().to_owned(),
-            seconds: stall.duration.as_secs(),
-        }
-    }
 }
 
 /// A node's identity, as it is encoded in messages between nodes.
@@ -273,6 +238,9 @@ pub struct ActivityRequest {
     /// Requests that the node reset its statement statistics.
     #[prost(bool, tag = "3")]
     pub resets_statistics: bool,
+    /// Requests the current problems.
+    #[prost(bool, tag = "10")]
+    pub wants_problems: bool,
 }
 
 /// The parts of one node's activity that an [`ActivityRequest`] has selected.
@@ -284,4 +252,7 @@ pub struct NodeActivity {
     /// The recent events, oldest first.
     #[prost(message, repeated, tag = "2")]
     pub events: Vec<Event>,
+    /// The current problems.
+    #[prost(message, repeated, tag = "10")]
+    pub problems: Vec<Problem>,
 }

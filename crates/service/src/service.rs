@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use auth::AccessControl;
 use protocol::entry::ClusterSettings;
@@ -64,6 +64,9 @@ pub(crate) struct ServiceInner {
     /// The write queue's receiver. It is moved to the flusher task when the store opens.
     pub batches: Mutex<Option<BatchReceiver>>,
     pub backend: OnceLock<Backend>,
+    /// See [`Service::attach_node`].
+    pub local_node: OnceLock<Node>,
+    pub created_at: SystemTime,
 }
 
 impl Service {
@@ -96,6 +99,8 @@ impl Service {
             restore_index: AtomicU64::new(0),
             batches: Mutex::new(Some(batches)),
             backend: OnceLock::new(),
+            local_node: OnceLock::new(),
+            created_at: SystemTime::now(),
             access,
             counters,
             options,
@@ -302,7 +307,6 @@ impl Service {
             applied_index: status.applied.index,
             members: status.members.iter().map(|member| member.peer.id.0).collect(),
             cluster: status.cluster_id,
-            stalls: status.stalls.iter().map(Into::into).collect(),
             restore_index: match self.backend()?.node.check_not_restoring() {
                 Ok(()) => self.0.restore_index.load(Ordering::Acquire),
                 Err(_) => u64::MAX,

@@ -32,6 +32,8 @@ pub struct Config {
     pub leader_priority: i64,
     /// Whether to enforce foreign keys (`-fk`).
     pub foreign_keys: bool,
+    /// Whether `foreign_keys` was requested by the operator, as opposed to being the default.
+    pub has_foreign_keys_flag: bool,
     /// The SQLite extensions that are available on this node.
     pub extensions: Vec<sqlite::LocalExtension>,
     /// Resource limits for statements. They must be the same on every node.
@@ -89,7 +91,7 @@ pub struct Config {
     pub changes_age_max: Duration,
     /// Maximum disk space for captured changes. Zero means unlimited.
     pub changes_bytes_max: u64,
-    /// Whether `changes_bytes_max` also deletes changes that CDC has not delivered. If not, the node reports a stall.
+    /// Whether `changes_bytes_max` also deletes changes that CDC has not delivered. If not, the node reports a problem.
     pub discards_undelivered_changes: bool,
     /// Whether this node runs CDC, and therefore retains changes until they have been delivered.
     pub delivers_changes: bool,
@@ -122,6 +124,7 @@ impl Config {
             election_timeout: Duration::from_millis(500),
             leader_priority: 0,
             foreign_keys: false,
+            has_foreign_keys_flag: false,
             extensions: Vec::new(),
             limits: sqlite::SqlLimits::default(),
             write_timeout: Duration::from_secs(60),
@@ -207,6 +210,7 @@ pub struct ReapTimeouts {
 #[derive(Clone, Debug)]
 pub(crate) struct FlagSettings {
     settings: ClusterSettings,
+    has_foreign_keys_flag: bool,
 }
 
 impl FlagSettings {
@@ -219,6 +223,7 @@ impl FlagSettings {
                 captures_changes: config.captures_changes,
                 lineage: None,
             },
+            has_foreign_keys_flag: config.has_foreign_keys_flag,
         }
     }
 
@@ -227,10 +232,10 @@ impl FlagSettings {
         &self.settings
     }
 
-    /// Warns if this node's `-fk` flag is ignored because it differs from the cluster setting.
+    /// Warns if `-fk` was passed, and is ignored because it differs from the cluster setting.
     /// [`crate::node::extensions`] does the same for the extension flags.
     pub(crate) fn warn_if_ignored(&self, cluster_settings: &ClusterSettings) {
-        if cluster_settings.foreign_keys != self.settings.foreign_keys {
+        if self.has_foreign_keys_flag && cluster_settings.foreign_keys != self.settings.foreign_keys {
             let cluster = cluster_settings.foreign_keys;
             let value = if self.settings.foreign_keys { "on" } else { "off" };
             warn!(

@@ -19,7 +19,7 @@ use sqlite::limits::STACK_BYTES;
 use sqlite::read::scheduler::{BackgroundWork, is_priority_lowered, lower_thread_priority};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
-use tracing::{info, warn};
+use tracing::warn;
 
 use crate::environment::crash_guard::CrashGuard;
 use crate::error::Error;
@@ -315,8 +315,8 @@ impl ClockMonitor {
             .collect()
     }
 
-    /// Stores the newly `measured` offsets of other clocks from the clock of this node (`me`). Logs when a clock
-    /// becomes skewed or recovers. A member that is missing from `measured` keeps its previous offset.
+    /// Stores the newly `measured` offsets of other clocks from the clock of this node (`me`). A member that
+    /// is missing from `measured` keeps its previous offset.
     pub(crate) fn update_offsets(
         &self,
         me: NodeId,
@@ -330,14 +330,7 @@ impl ClockMonitor {
             offsets.retain(|id, _| members.iter().any(|member| member.peer.id == *id));
             find_skewed_clocks(&offsets, members)
         };
-        let mut known = self.skews_us.lock();
-        for (node, offset_us) in skews.iter().filter(|(node, _)| !known.contains_key(*node)) {
-            warn!(%node, by = format_offset(*offset_us), "clock skew detected; if the skewed node is the leader, write timestamps will come from its clock");
-        }
-        for node in known.keys().filter(|node| !skews.contains_key(*node)) {
-            info!(%node, "clock skew resolved");
-        }
-        *known = skews;
+        *self.skews_us.lock() = skews;
     }
 
     /// Logs that write timestamps went backward at `index`, from `before_us` to `now_us`. If any nodes are known to
@@ -378,7 +371,7 @@ fn find_skewed_clocks(ahead_us: &BTreeMap<NodeId, i64>, members: &[ClusterMember
 }
 
 /// Formats a clock offset, e.g. `+30s` or `-1.5s`.
-fn format_offset(us: i64) -> String {
+pub(crate) fn format_offset(us: i64) -> String {
     let sign = if us < 0 { '-' } else { '+' };
     let milliseconds = us.unsigned_abs() / 1000;
     format!("{sign}{:?}", Duration::from_millis(milliseconds))

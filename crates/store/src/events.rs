@@ -40,9 +40,9 @@ pub enum EventKind {
     Transfer,
     /// A node has entered or left quarantine.
     Quarantine,
-    /// A problem such as divergence, corruption or a stall has begun or ended.
-    Alarm,
-    /// A backup or log archiving has succeeded or failed.
+    /// A [problem](crate::problems) has started or ended.
+    Problem,
+    /// A backup has succeeded or failed.
     Backup,
 }
 
@@ -55,7 +55,7 @@ impl EventKind {
             Self::Membership => "membership",
             Self::Transfer => "transfer",
             Self::Quarantine => "quarantine",
-            Self::Alarm => "alarm",
+            Self::Problem => "problem",
             Self::Backup => "backup",
         }
     }

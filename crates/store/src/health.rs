@@ -7,7 +7,7 @@
 //!
 //! ```text
 //!  apply ──► effect hash every 256 entries ──────┐
-//!  Verify entries ──► range and content hashes,  ├─► state hashes ──► compared by all nodes ──► alarm on every node
+//!  Verify entries ──► range and content hashes,  ├─► state hashes ──► compared by all nodes ──► problem is reported
 //!                     SQLite's integrity check ──┘                            │ node in the minority
 //!                                                                             ▼
 //!                            resume ◄── switch databases ◄── resync ◄── quarantine
@@ -16,15 +16,15 @@
 //! Invariants:
 //!
 //! * Only hashes of the same kind at the same index are compared. A majority of all voters decides which hash is
-//!   correct. Without a majority, the nodes only raise an alarm.
+//!   correct. Without a majority, the nodes only report a problem.
 //! * A quarantined node still votes and acknowledges entries, because its log is unaffected. It does not serve reads,
 //!   send its database to other nodes or apply entries. If it is the leader, it transfers leadership.
-//! * Corruption quarantines a node only if another copy is intact. Otherwise the node raises an alarm and keeps serving.
+//! * Corruption quarantines a node only if another copy is intact. Otherwise the node reports it and keeps serving.
 //! * A quarantine ends atomically with the durable switch to another database, even if the node crashes.
 //! * When hashes are compared, a node that received its database from a peer and that peer together count as one vote,
 //!   until a complete [`verification`] pass confirms the received database.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -52,7 +52,6 @@ mod corruption;
 pub mod verification;
 #[cfg(test)]
 mod tests {
-    mod health;
     mod quarantine;
 }
 
@@ -68,12 +67,6 @@ pub struct DatabaseHealth {
     /// The corruption that the latest verification found in this node's database, or `None` if it found none. Unless
     /// the node is in quarantine, no intact copy is known. This state survives a restart.
     pub corruption: Option<String>,
-    /// Number of divergence and corruption alarms that this process has raised.
-    pub alarms: u64,
-    /// The message of the most recent alarm.
-    pub last_alarm: Option<String>,
-    /// The messages of earlier alarms, oldest first. Only a limited number are kept.
-    pub earlier_alarms: Vec<String>,
     /// Number of resyncs that replaced this node's quarantined database.
     pub resyncs: u64,
     /// The latest effect hash, which covers the effects of all writes so far.
@@ -93,9 +86,11 @@ pub struct DatabaseHealth {
     pub sqlite_versions: BTreeSet<String>,
 }
 
-/// Number of alarm messages to keep, which should be enough to last until an operator investigates. Older alarms appear
-/// only in the node's log output.
-const ALARM_HISTORY_MAX: usize = 16;
+/// The reason for a quarantine that an operator has requested.
+pub(crate) const REQUESTED_RESYNC_REASON: &str = "an operator requested a resync";
+
+/// The version of Quorlite that this node reports to its peers.
+pub(crate) const RELEASE: &str = env!("CARGO_PKG_VERSION");
 
 /// The hint for a node whose database is corrupt when there is no other voter to resync from.
 const ONLY_VOTER_CORRUPT_HINT: &str = "there is no other voter to resync from, so this may be the last copy of the data: back up the data directory, \
@@ -112,12 +107,10 @@ pub(crate) struct ReplicaHealth {
     pub state_hashes: Arc<StateHashes>,
     pub verifier: Verifier,
     pub hash_requests: HashRequests,
-    /// Number of divergence and corruption alarms that this process has raised.
-    pub alarms: AtomicU64,
     /// Number of resyncs that replaced this node's quarantined database.
     pub resyncs: AtomicU64,
     sqlite_version: String,
-    /// Peer reports, alarm history and other state that changes rarely.
+    /// Peer reports and other state that changes rarely.
     state: Mutex<State>,
     /// True while this node's database may be corrupt or may have diverged, so that the node requests a cluster-wide
     /// verification. See [`HealthReport::is_suspect`].
@@ -129,8 +122,6 @@ pub(crate) struct ReplicaHealth {
 #[derive(Debug, Default)]
 struct State {
     peers: BTreeMap<NodeId, HealthReport>,
-    /// The latest alarms, oldest first.
-    alarms: VecDeque<String>,
     /// When this node last started a verification.
     last_verification: Option<Instant>,
     origin: Option<DatabaseOrigin>,
@@ -171,9 +162,6 @@ pub(crate) struct HealthReport {
     pub state_hashes: Vec<StateHash>,
     /// Why the node is in quarantine, or `None` if it is not.
     pub quarantine: Option<String>,
-    /// How many times the node's process has been in quarantine, and the most recent reason. The count lets peers
-    /// notice a quarantine that began and ended between two polls.
-    pub quarantines: (u64, String),
     /// True if the node requests a cluster-wide verification, e.g. because it has read corrupt pages.
     pub is_suspect: bool,
     pub pass: PassReport,
@@ -188,6 +176,8 @@ pub(crate) struct HealthReport {
     pub extensions: Option<Vec<ExtensionId>>,
     /// The version of SQLite that the node runs, e.g. `3.51.3`.
     pub sqlite_version: String,
+    /// The version of Quorlite that the node runs.
+    pub release: String,
     /// Index of the last entry that the node has applied.
     pub applied: u64,
     /// Index of the entry that is blocked on the node, e.g. because it crashed the process.
@@ -286,12 +276,12 @@ impl ReplicaHealth {
             fitness,
             state_hashes: self.state_hashes.all(),
             quarantine: self.quarantine.reason(),
-            quarantines: self.quarantine.history(),
             is_suspect: self.is_suspect.load(Ordering::Relaxed) || self.is_pass_queued(),
             pass: self.verifier.report(),
             source: origin.as_ref().map(|origin| origin.source),
             root: origin.as_ref().map(|origin| origin.root),
             sqlite_version: self.sqlite_version.clone(),
+            release: RELEASE.to_owned(),
             entry_memory_max: i64::MAX,
             ..HealthReport::default()
         }
@@ -364,39 +354,9 @@ impl ReplicaHealth {
         state.peers.get(&peer).is_some_and(has_entry)
     }
 
-    /// Logs, counts and stores a divergence alarm.
-    pub(crate) fn raise_alarm(&self, text: String) {
-        error!("replicas have diverged: {text}");
-        self.store_alarm(text);
-    }
-
-    /// Logs, counts and stores the alarm that this node's database has `problem`, and that no copy is intact.
-    pub(crate) fn raise_corruption_alarm(&self, problem: &str) {
-        const ALARM: &str = "database is corrupt and no reachable node has an intact copy";
-        const HINT: &str = "download a backup, then run REINDEX or DROP INDEX if an index is affected; see \
-                            docs/operations/disaster-recovery.md";
-        error!(problem, hint = HINT, "{ALARM}");
-        self.store_alarm(format!("{ALARM}: {problem}; {HINT}"));
-    }
-
-    fn store_alarm(&self, text: String) {
-        let alarms = &mut self.state.lock().alarms;
-        self.alarms.fetch_add(1, Ordering::Relaxed);
-        if alarms.len() == ALARM_HISTORY_MAX {
-            alarms.pop_front();
-        }
-        alarms.push_back(text);
-    }
-
     /// Summarizes the health of this node's database for status reporting. `now_us` is the wall-clock time.
     pub(crate) fn summary(&self, now_us: i64) -> DatabaseHealth {
         let (quarantines, last_quarantine) = self.quarantine.history();
-        // Read the count under the lock, so that it matches the messages.
-        let (mut alarms, alarm_count) = {
-            let state = self.state.lock();
-            (state.alarms.clone(), self.alarms.load(Ordering::Relaxed))
-        };
-        let last_alarm = alarms.pop_back();
         let mut sqlite_versions = BTreeSet::from([self.sqlite_version.clone()]);
         sqlite_versions.extend(
             self.state
@@ -410,9 +370,6 @@ impl ReplicaHealth {
             quarantines,
             last_quarantine,
             corruption: self.corruption.problem(),
-            alarms: alarm_count,
-            last_alarm,
-            earlier_alarms: alarms.into(),
             resyncs: self.resyncs.load(Ordering::Relaxed),
             effect: self.state_hashes.last(HashKind::Effect),
             content: self.state_hashes.last(HashKind::Content),

@@ -25,6 +25,7 @@ pub mod history;
 pub mod member;
 pub mod metrics;
 pub mod node;
+pub mod problems;
 mod raft;
 pub mod recovery;
 mod state;

@@ -24,11 +24,12 @@ pub mod load;
 mod maintenance;
 mod observer;
 mod open;
+mod problem_checks;
+mod progress;
 pub mod proposal_queue;
 pub mod restore;
 mod retention;
 mod sqlite_versions;
-mod stalls;
 pub mod status;
 pub mod timeline;
 pub mod transaction;
@@ -57,7 +58,7 @@ use crate::database::spill::SpillFile;
 use crate::environment::{Environment, Runner};
 use crate::error::Error;
 use crate::events::EventLog;
-use crate::health::ReplicaHealth;
+use crate::health::{REQUESTED_RESYNC_REASON, ReplicaHealth};
 use crate::member::{AddMemberOutcome, ClusterMember, Leadership, Peer, RemovalPolicy};
 use crate::metrics;
 use crate::metrics::jobs::{Job, JobKind};
@@ -65,8 +66,8 @@ use crate::node::disk_space::DiskSpace;
 use crate::node::load::LoadChecks;
 use crate::node::open::FlushThread;
 use crate::node::proposal_queue::{ProposalQueue, WriteOptions};
-use crate::node::status::Stall;
 use crate::node::write_lock::{WriteAccess, WriteLock};
+use crate::problems::{Problem, ProblemKind, ProblemList};
 use crate::raft::successor::TransferReason;
 use crate::raft::{RaftNode, control};
 use crate::recovery::identity::DirectoryLock;
@@ -113,8 +114,7 @@ pub(crate) struct Inner {
     /// The highest index known to be committed at startup.
     pub committed_at_start: u64,
     pub disk_space: Arc<DiskSpace>,
-    /// The stalls that the maintenance loop last observed.
-    pub stalls: Mutex<Vec<Stall>>,
+    pub problems: ProblemList,
     /// Set when shutdown begins, so that this node is not chosen as the next leader.
     pub is_leaving: AtomicBool,
     /// Set during shutdown to close incoming peer streams.
@@ -735,7 +735,7 @@ impl Node {
             return Err(Error::Membership(message.to_owned()));
         }
         let generation = self.inner.databases.current().number();
-        health.quarantine.enter(generation, "an operator requested a resync");
+        health.quarantine.enter(generation, REQUESTED_RESYNC_REASON);
         Ok(())
     }
 
@@ -752,6 +752,29 @@ impl Node {
     /// Returns the recent events that this node has observed.
     pub fn events(&self) -> &EventLog {
         &self.inner.state.events
+    }
+
+    /// Returns the list to which components report their problems.
+    pub fn problems(&self) -> &ProblemList {
+        &self.inner.problems
+    }
+
+    /// Returns the problems to display. Never waits for the writer or the disk.
+    ///
+    /// A missing leader is included without the delay that keeps ordinary elections out of the log, because a node
+    /// without a leader must never be shown as healthy.
+    pub fn list_problems(&self) -> Vec<Problem> {
+        let has_leader = self.inner.raft_node.leader_id().is_some();
+        self.inner.problems.select(|kind, is_due| match kind {
+            ProblemKind::NoLeader => !has_leader,
+            ProblemKind::NotJoined => is_due || !has_leader,
+            _ => is_due,
+        })
+    }
+
+    /// Returns whether this node is receiving another node's database, and the transfer makes progress.
+    pub fn is_receiving_database(&self) -> bool {
+        self.inner.databases.jobs.is_receiving_database()
     }
 }
 

@@ -103,6 +103,7 @@ const STORE_MODULES: &[&str] = &[
     "metrics",
     "events",
     "state",
+    "problems",
     "history",
     "apply",
     "database",

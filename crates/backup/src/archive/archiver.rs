@@ -17,7 +17,6 @@ use std::time::{Duration, SystemTime};
 use common::{Backoff, duration};
 use futures_util::TryStreamExt;
 use service::Service;
-use service::activity::{Event, EventKind};
 use service::counters::LogArchiveStatus as ArchiveStatus;
 use service::transfer::BackupStream;
 use store::Node;
@@ -25,6 +24,7 @@ use store::history::{History, Lineage, Point, StoredPoint, Timeline};
 use store::member::Leadership;
 use store::node::archive::{ArchiveSegment, ClockRegression, NextSegment, release_versions};
 use store::node::backup::Revision;
+use store::problems::{ProblemKind, Watchdog};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, MissedTickBehavior};
@@ -104,6 +104,7 @@ pub struct Archiver {
     reassert_backoff: Backoff,
     /// A description of the other histories that an unattended restore could select, or `None` if there are none.
     conflict: Option<String>,
+    watchdog: Watchdog,
 }
 
 /// The current leader's view of the archive. For each timeline, the leader rebuilds this state from the stored objects.
@@ -152,8 +153,11 @@ struct BaseBackupUpload {
 impl Archiver {
     /// Creates an archiver that uploads new log entries at intervals of `delay`.
     pub fn new(config: &AutoBackup, delay: Duration, node: Node, service: Service) -> Self {
+        let archive = Archive::new(config.destination.clone());
+        let task = format!("archiving the log to {}", archive.describe());
         Self {
-            archive: Archive::new(config.destination.clone()),
+            watchdog: node.problems().add_watchdog(ProblemKind::ArchiveFailing, task),
+            archive,
             delay,
             retention: config.retention,
             node,
@@ -176,7 +180,6 @@ impl Archiver {
         info!(%archive, delay = duration::format_duration(self.delay), "log archiving enabled");
         let mut ticks = tokio::time::interval(self.delay);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut last_error = None;
         loop {
             tokio::select! {
                 _ = ticks.tick() => {}
@@ -184,25 +187,15 @@ impl Archiver {
             }
             // Never cancel `tick`. While it runs, `tick` owns the `ArchiveState`, which is the only record of which
             // archived entries follow the base backup that is being uploaded.
+            self.watchdog.start();
             let error = self.tick().await.err().map(|error| error.to_string());
-            // Log each distinct error once, not on every tick.
             match &error {
-                Some(error) if last_error.as_ref() != Some(error) => {
-                    warn!(%error, %archive, "log archiving failed; pending entries will be uploaded as soon as archiving works again");
-                    let event = Event::warning(EventKind::Backup, "log archiving failed");
-                    self.service.record_event(event.with_detail(error));
-                }
-                None if last_error.is_some() => {
-                    info!(%archive, "log archiving resumed");
-                    self.service
-                        .record_event(Event::info(EventKind::Backup, "log archiving resumed"));
-                }
-                Some(_) | None => {}
+                Some(error) => self.watchdog.record_failure(error),
+                None => self.watchdog.clear(),
             }
             if self.is_leading() || error.is_some() {
                 self.update_status(|status| status.error.clone_from(&error));
             }
-            last_error = error;
         }
         // Archive the remaining entries. The server limits how long shutdown waits for this task.
         if let Err(error) = self.tick().await {
@@ -244,7 +237,7 @@ impl Archiver {
             self.service.auto_backup().update(|backup| backup.archive = None);
             return Ok(());
         }
-        let revision = self.node.fetch_revision().await?;
+        let revision = self.watchdog.suspend_during(self.node.fetch_revision()).await?;
         // Archive nothing until the first write. Otherwise, restores would select this cluster's empty database instead
         // of the data that an earlier cluster archived to the same location.
         if revision.is_pristine || self.node.check_not_restoring().is_err() {
@@ -287,7 +280,7 @@ impl Archiver {
     /// that is due.
     async fn archive_pending_entries(&mut self, state: &mut ArchiveState) -> Result<(), Error> {
         self.poll_base_backup(state).await;
-        let revision = self.node.fetch_revision().await?;
+        let revision = self.watchdog.suspend_during(self.node.fetch_revision()).await?;
         store_missing_records(&self.archive, &revision.lineage, &mut state.records).await?;
         if state.needs_initial_backup {
             state.base = self.archive_from_start(state, revision.index).await?;
@@ -298,7 +291,8 @@ impl Archiver {
                 return Ok(());
             }
             let now = SystemTime::now();
-            let next_segment = self.node.read_segment_after(state.last, SEGMENT_TARGET_BYTES).await?;
+            let reading = self.node.read_segment_after(state.last, SEGMENT_TARGET_BYTES);
+            let next_segment = self.watchdog.suspend_during(reading).await?;
             let is_caught_up = match next_segment {
                 NextSegment::UpToDate => true,
                 // The timeline has ended, so the entries may not belong to it.
@@ -583,6 +577,7 @@ impl Archiver {
             time_us,
         };
         self.archive.put_segment(&object, segment).await?;
+        self.watchdog.record_progress();
         state.last = last;
         state.time_us = time_us;
         state.clock_regressions = clock_regressions;
@@ -672,8 +667,12 @@ impl Archiver {
         };
         let archive = self.archive.clone();
         let bytes = database_bytes(&self.service);
+        let task = format!("uploading a base backup to {}", archive.describe());
+        let watchdog = self.node.problems().add_watchdog(ProblemKind::ArchiveFailing, task);
         let task = tokio::spawn(async move {
-            let sent = archive.put_base_backup(&base, abort_on_stop(stop, body), bytes).await?;
+            let progress = |_| watchdog.record_progress();
+            let upload = archive.put_base_backup(&base, abort_on_stop(stop, body), bytes, &progress);
+            let sent = watchdog.watch(upload).await?;
             if let Err(error) = remove_expired_objects(&archive, &revision, retention).await {
                 warn!(%error, "could not delete expired objects from the log archive");
             }

@@ -140,10 +140,20 @@ impl Archive {
             .boxed()
     }
 
-    pub(super) async fn put_base_backup(&self, base: &BaseBackup, body: BodyStream, bytes: u64) -> Result<u64, Error> {
-        self.destination
-            .put(&self.base_backup_path(base), ObjectUpload::from_stream(body, bytes))
-            .await
+    pub(super) async fn put_base_backup(
+        &self,
+        base: &BaseBackup,
+        body: BodyStream,
+        bytes: u64,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> Result<u64, Error> {
+        let upload = ObjectUpload {
+            metadata: None,
+            body,
+            bytes,
+            progress,
+        };
+        self.destination.put(&self.base_backup_path(base), upload).await
     }
 
     pub(super) fn base_backup_path(&self, base: &BaseBackup) -> String {

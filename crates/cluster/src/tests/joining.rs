@@ -63,6 +63,10 @@ fn member_names(node: &TestNode) -> Vec<String> {
 struct ReportingTargets(Node, mpsc::UnboundedSender<u64>);
 
 impl TargetSource for ReportingTargets {
+    fn location(&self) -> String {
+        "a test".to_owned()
+    }
+
     fn resolve_addresses(&self) -> BoxFuture<'_, io::Result<Vec<String>>> {
         self.1.send(self.0.cluster_id()).unwrap();
         Box::pin(async { Ok(Vec::new()) })

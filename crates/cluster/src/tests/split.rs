@@ -91,6 +91,10 @@ async fn node_gives_the_key_back_to_the_other_cluster() {
 struct ScriptedDns(Mutex<std::vec::IntoIter<io::Result<Vec<String>>>>);
 
 impl TargetSource for ScriptedDns {
+    fn location(&self) -> String {
+        "a test".to_owned()
+    }
+
     fn resolve_addresses(&self) -> BoxFuture<'_, io::Result<Vec<String>>> {
         let response = self.0.lock().unwrap().next();
         Box::pin(async { response.unwrap_or(Err(io::ErrorKind::NotFound.into())) })

@@ -1,11 +1,12 @@
-//! Statement statistics (`/quorlite/statements`) and recent cluster events (`/quorlite/events`). Both combine the data of
-//! all members.
+//! Statement statistics (`/quorlite/statements`), recent cluster events (`/quorlite/events`) and current problems
+//! (`/quorlite/problems`). Each combines the data of all members.
 
 use std::cmp::Reverse;
 use std::time::{Duration, UNIX_EPOCH};
 
 use hyper::{Method, StatusCode};
 use service::activity::{ActivityRequest, ClusterActivity, ReportedEvent, StatementCounters, StatementSummary};
+use service::problems::ReportedProblem;
 use service::{FailureKind, Permission};
 
 use crate::endpoint::PathMatch::Exactly;
@@ -19,10 +20,15 @@ use crate::response::ApiResponse;
 pub const ROUTES: &[ApiRoute] = &[
     json_route("/quorlite/statements", Exactly, &[Method::GET, Method::DELETE], Permission::LeaderOps, |request| Box::pin(handle_statements(request))),
     json_route("/quorlite/events", Exactly, GET, Permission::Status, |request| Box::pin(handle_events(request))),
+    json_route("/quorlite/problems", Exactly, GET, Permission::Status, |request| Box::pin(handle_problems(request))),
 ];
 
 /// The number of statements or events in a response, unless the request sets `limit`.
 const LIMIT_DEFAULT: usize = 100;
+
+/// How long `/quorlite/problems` waits for each member, unless the request sets `timeout`. A new TLS connection takes
+/// 5 s at a round-trip time of 1 s.
+const PROBLEMS_TIMEOUT_DEFAULT: Duration = Duration::from_secs(7);
 
 /// Returns the value by which statements are sorted.
 type SortKey = fn(&StatementCounters) -> u64;
@@ -92,6 +98,28 @@ async fn handle_events(request: &mut ApiRequest) -> HandlerResult {
     .await
 }
 
+async fn handle_problems(request: &mut ApiRequest) -> HandlerResult {
+    if request.params.text("timeout").is_none() {
+        request.caller.timeout = PROBLEMS_TIMEOUT_DEFAULT;
+    }
+    let selection = ActivityRequest {
+        wants_problems: true,
+        ..ActivityRequest::default()
+    };
+    respond(request, selection, |json, activity, _| {
+        let most_urgent = activity.problems.first();
+        json.key("status")
+            .string(most_urgent.map_or("healthy", |it| &it.problem.severity));
+        json.key("problems").begin_array();
+        activity
+            .problems
+            .iter()
+            .for_each(|problem| write_problem(json, problem));
+        json.end_array();
+    })
+    .await
+}
+
 /// Collects `selection` from the members, and responds with the fields that `write_fields` adds and the list of members.
 /// The last argument of `write_fields` is the `limit` parameter.
 async fn respond(
@@ -151,9 +179,8 @@ fn write_statement(json: &mut JsonWriter, StatementSummary { id, sql, counters }
 }
 
 fn write_event(json: &mut JsonWriter, ReportedEvent { event, nodes }: &ReportedEvent) {
-    let time = UNIX_EPOCH + Duration::from_micros(u64::try_from(event.time_us).unwrap_or(0));
     json.begin_object();
-    json.key("time").string(writer::format_time(time));
+    json.key("time").string(format_time_us(event.time_us));
     json.key("kind").string(&event.kind);
     json.key("level")
         .string(if event.is_warning { "warning" } else { "info" });
@@ -163,6 +190,25 @@ fn write_event(json: &mut JsonWriter, ReportedEvent { event, nodes }: &ReportedE
     nodes.iter().for_each(|node| json.string(node));
     json.end_array();
     json.end_object();
+}
+
+fn write_problem(json: &mut JsonWriter, ReportedProblem { problem, nodes }: &ReportedProblem) {
+    json.begin_object();
+    json.key("name").string(&problem.name);
+    json.key("severity").string(&problem.severity);
+    json.key("node").string(&problem.node);
+    json.key("since").string(format_time_us(problem.since_us));
+    json.key("summary").string(&problem.summary);
+    json.key("description").string(&problem.description);
+    json.key("remedy").string(&problem.remedy);
+    json.key("reported_by").begin_array();
+    nodes.iter().for_each(|node| json.string(node));
+    json.end_array();
+    json.end_object();
+}
+
+fn format_time_us(time_us: i64) -> String {
+    writer::format_time(UNIX_EPOCH + Duration::from_micros(u64::try_from(time_us).unwrap_or(0)))
 }
 
 fn mean_ns(counters: &StatementCounters) -> u64 {

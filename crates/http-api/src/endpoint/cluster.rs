@@ -18,12 +18,10 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use service::message::{RemoveNodeRequest, StepDownRequest};
 use service::node::ClusterMember;
-use service::peers::StallRecord;
 use service::peers::{NodeDescription, PeerError};
 use service::{Error, FailureKind, Permission, Served, Service};
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};
-use crate::endpoint::status::describe_stall;
 use crate::endpoint::{
     self, ApiRoute, GET, GET_POST, HandlerResult, POST, PROBE_METHODS, READYZ_PATH, json_route, plain_route,
 };
@@ -66,7 +64,6 @@ struct ReportedStatus {
     version: String,
     is_leader: bool,
     quarantine: String,
-    stalls: Vec<StallRecord>,
     applied_index: u64,
     elapsed: Duration,
 }
@@ -112,7 +109,6 @@ async fn describe_node(service: &Service, member: ClusterMember, timeout: Durati
             version: description.version,
             is_leader: description.is_leader,
             quarantine: description.quarantine,
-            stalls: description.stalls,
             applied_index: description.applied_index,
             elapsed: began.elapsed(),
         }),
@@ -151,10 +147,6 @@ impl NodeReport {
             .boolean(reported.is_some_and(|reported| reported.is_leader));
         if let Some(reported) = reported.filter(|reported| !reported.quarantine.is_empty()) {
             json.key("quarantine").string(&reported.quarantine);
-        }
-        if let Some(reported) = reported.filter(|reported| !reported.stalls.is_empty()) {
-            json.key("stalls")
-                .tree(&reported.stalls.iter().map(describe_stall).collect());
         }
         if self.member.catching_up {
             json.key("catching_up").boolean(true);

@@ -2,6 +2,7 @@
 //! docs/reference/metrics.md, and docs/operations/monitoring.md explains how to use them. CONTRIBUTING.md explains how to
 //! add one.
 
+use std::collections::BTreeSet;
 use std::fmt::{self, Display, Write};
 use std::path::Path;
 use std::sync::Arc;
@@ -57,6 +58,7 @@ fn render_metrics(state: &ApiState) -> String {
         &[("version", VERSION), ("sqlite", sqlite_version())],
         1,
     );
+    write_problem_metric(&mut page, &state.service);
     write_process_metrics(&mut page);
     write_disk_metrics(&mut page, &state.options.store);
     write_request_metrics(&mut page, state);
@@ -79,6 +81,21 @@ fn write_open_store_metrics(page: &mut MetricsPage, service: &Service) -> Result
     let (open, open_max) = service.read_connection_counts()?;
     write_database_metrics(page, open, open_max, &status);
     write_peer_metrics(page, service)
+}
+
+fn write_problem_metric(page: &mut MetricsPage, service: &Service) {
+    let family = "quorlite_problem";
+    let help = "1 for each current problem that this node observes; member is the affected node.";
+    page.begin_family(family, MetricType::Gauge, help);
+    // A member can have several problems with one name, but a series must not be repeated.
+    let problems = service.list_problems().into_iter();
+    for [name, severity, member] in BTreeSet::from_iter(problems.map(|it| [it.name, it.severity, it.node])) {
+        page.write_sample(
+            family,
+            &[("name", &name), ("severity", &severity), ("member", &member)],
+            1,
+        );
+    }
 }
 
 fn write_memory_metrics(page: &mut MetricsPage) {
@@ -333,13 +350,6 @@ fn write_raft_metrics(page: &mut MetricsPage, status: &NodeStatus) {
     for (member, round_trip) in &status.round_trips {
         page.write_sample(name, &[("member", member)], round_trip.as_secs_f64());
     }
-    let name = "quorlite_stalled";
-    let help = "1 for each stall that this node observes; the cause is unreachable, replication, slow_fsync, disk_full, \
-         cdc_backlog or disk_budget.";
-    page.begin_family(name, Gauge, help);
-    for stall in &status.stalls {
-        page.write_sample(name, &[("member", &stall.node), ("cause", stall.cause.name())], 1);
-    }
 }
 
 fn write_health_metrics(page: &mut MetricsPage, health: &DatabaseHealth) {
@@ -351,8 +361,6 @@ fn write_health_metrics(page: &mut MetricsPage, health: &DatabaseHealth) {
         ("quorlite_database_corrupt", Gauge, "1 if this node's database failed the integrity check of the latest verification.", health.corruption.is_some().into()),
         ("quorlite_quarantined", Gauge, "1 if this node is quarantined.", health.quarantine.is_some().into()),
         ("quorlite_quarantines_total", Counter, "Total number of times that this node was quarantined because its data was corrupt or had diverged.", health.quarantines),
-        ("quorlite_divergence_alarms_total", Counter, "Total number of alarms that this node raised because it detected divergence between the databases of \
-             different nodes, or corruption in every copy.", health.alarms),
         ("quorlite_resyncs_total", Counter, "Total number of resyncs that ended a quarantine.", health.resyncs),
         ("quorlite_effect_hash_index", Gauge, "Log index of the latest rolling hash of write effects, which is used to detect divergence.", index(health.effect)),
         ("quorlite_content_hash_index", Gauge, "Log index at which this process last completed a verification of the whole database.", index(health.content)),

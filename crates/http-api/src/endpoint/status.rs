@@ -17,7 +17,6 @@ use service::node::{
     ClusterMember, Config, DatabaseHealth, INTACT, JobStatus, KnownKeys, Leadership, NodeStatus, ProgressEstimate,
     Role, StateHash, panic_counts, sqlite_version,
 };
-use service::peers::StallRecord;
 use service::{Error, Permission, Service, VERSION};
 
 use crate::endpoint::PathMatch::Prefix;
@@ -534,7 +533,6 @@ fn store_section(state: &ApiState) -> Result<Value, Error> {
         "nodes": nodes,
         "raft": raft_section(state, &status),
         "divergence": divergence_section(&status.health),
-        "stalls": status.stalls.iter().map(|stall| describe_stall(&stall.into())).collect::<Value>(),
         "clock_skew": clock_skew_section(&status),
         "idempotency_keys": idempotency_keys_section(&status.known_keys),
         "jobs": status.jobs.iter().map(describe_job).collect::<Value>(),
@@ -628,17 +626,6 @@ fn describe_member(member: &ClusterMember) -> Value {
     node
 }
 
-/// Describes a stall, for `/status` and `/nodes`.
-pub(super) fn describe_stall(stall: &StallRecord) -> Value {
-    json!({
-        "node_id": stall.node_id,
-        "cause": stall.cause,
-        "description": stall.description,
-        "hint": stall.hint,
-        "seconds": stall.seconds,
-    })
-}
-
 fn raft_section(state: &ApiState, status: &NodeStatus) -> Value {
     let config = &state.options.store;
     let voters = status.members.iter().filter(|member| member.is_active_voter());
@@ -696,8 +683,6 @@ fn divergence_section(health: &DatabaseHealth) -> Value {
         "quarantined": health.quarantine.is_some(),
         "reason": health.quarantine.as_deref().unwrap_or_default(),
         "corruption": health.corruption.as_deref().unwrap_or_default(),
-        "alarms": health.alarms,
-        "last_alarm": health.last_alarm.as_deref().unwrap_or_default(),
         "quarantines": health.quarantines,
         "last_quarantine": health.last_quarantine,
         "resyncs": health.resyncs,

@@ -117,3 +117,17 @@ async fn names_from_unauthenticated_peers_do_not_displace_dialed_names() {
     assert_eq!(dns.lock().unwrap().lookup_count, UNDIALED_LOOKUPS_MAX);
     dial(&resolver, 1).await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn failing_lookup_is_reported_and_repeated_until_it_succeeds() {
+    for (host, latency) in [(None, Duration::from_millis(1)), (Some(1), Duration::from_secs(15))] {
+        let (resolver, dns) = make_resolver(host, latency).await;
+        dial(&resolver, 1).await.unwrap();
+        pass_time(Duration::from_secs(10)).await;
+        dns.lock().unwrap().host = Some(1);
+        assert_eq!(resolver.retry_failing_lookups(|_| false), []);
+        assert_eq!(resolver.retry_failing_lookups(|_| true)[0].0, NAME);
+        pass_time(Duration::from_secs(10)).await;
+        assert_eq!(resolver.retry_failing_lookups(|_| true), []);
+    }
+}

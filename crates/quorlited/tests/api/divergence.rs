@@ -83,17 +83,12 @@ async fn corrupt_page_is_detected_and_the_node_resyncs() {
     );
     third.wait_for(read, |response| response.body.contains(&needle)).await;
     third.wait_ready().await;
+    third.wait_for_log("name=replica_repaired").await;
     for node in &cluster.nodes {
-        let alarmed = node.wait_for("/status?key=store.divergence", |response| {
-            response.json()["alarms"] != 0
-                && response.json()["last_alarm"]
-                    .as_str()
-                    .is_some_and(|text| !text.is_empty())
-        });
-        let status = alarmed.await.json();
-        assert!(status["last_alarm"].as_str().unwrap().contains("n3"), "{status}");
-        assert_eq!(status["quarantines"], 0);
-        node.wait_for_log("replicas have diverged").await;
+        let problems = node.get("/quorlite/problems").await.json();
+        let mut problems = problems["problems"].as_array().unwrap().iter();
+        assert!(problems.any(|it| it["name"] == "replica_repaired" && it["node"] == "n3"));
+        assert_eq!(node.get("/status?key=store.divergence").await.json()["quarantines"], 0);
     }
     cluster.nodes.push(third);
     assert_same_content(&cluster.nodes).await;
@@ -116,9 +111,11 @@ async fn stale_index_fails_a_statement_and_can_be_repaired_online() {
     assert_eq!(failed["results"][0]["error"], "database disk image is malformed");
 
     let status = "/status?key=store.divergence";
-    let alarmed = node.wait_for(status, |response| response.json()["alarms"] == 1).await;
-    assert_eq!(alarmed.json()["corruption"], "row 2 missing from index open_job");
-    let events = node.wait_for("/quorlite/events", |events| events.body.contains("raised an alarm"));
+    let corrupt = node
+        .wait_for(status, |response| response.json()["corruption"] != "")
+        .await;
+    assert_eq!(corrupt.json()["corruption"], "row 2 missing from index open_job");
+    let events = node.wait_for("/quorlite/events", |events| events.body.contains("database_corrupt"));
     assert_eq!(
         events.await.body.matches("row 2 missing from index open_job").count(),
         1

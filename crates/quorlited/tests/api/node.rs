@@ -347,3 +347,18 @@ async fn snapshot_endpoint_takes_a_snapshot_only_after_changes() {
     let status = server.get("/status?key=store.snapshot_store.snapshots").await;
     assert_eq!(status.json().as_array().unwrap().len(), 1);
 }
+
+#[tokio::test]
+async fn foreign_keys_warning_needs_an_explicit_flag() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
+    server
+        .post_text("/quorlite/settings", r#"{"foreign_keys": true}"#)
+        .await;
+    server.stop().await;
+    for (args, is_expected) in [(&[][..], false), (&["-fk"], false), (&["-fk=false"], true)] {
+        let server = TestServer::start(&dir, args).await;
+        assert_eq!(server.log().contains("-fk has no effect"), is_expected, "{args:?}");
+        server.stop().await;
+    }
+}

@@ -26,6 +26,7 @@ const CLIENT_SUBCOMMANDS: &[&str] = &[
     "backup download",
     "backup verify",
     "bench",
+    "doctor",
     "generate",
     "history",
     "migrate",
@@ -59,9 +60,9 @@ const INTERNAL_ERROR_CODES: &[&str] = &["load_invalid"];
 /// listed here because the test cannot read them from a sample.
 const UNSAMPLED_LABELS: &[(&str, &str)] = &[
     ("quorlite_certificate_expiry_timestamp_seconds", "port"),
+    ("quorlite_problem", "name, severity, member"),
     ("quorlite_raft_follower_lag_entries", "follower"),
     ("quorlite_raft_round_trip_seconds", "member"),
-    ("quorlite_stalled", "member, cause"),
     ("quorlite_task_panics_total", "task"),
 ];
 

@@ -214,7 +214,7 @@ async fn alerts_and_dashboard_use_only_existing_metrics() {
         assert!(page.body.contains(&format!("# TYPE {family} ")), "no metric {name}");
         count += 1;
     }
-    assert!(count > 30, "{count} metrics");
+    assert!(count > 20, "{count} metrics");
 }
 
 /// Inserts rows round-robin through all nodes until `stop` is set, counting them in `written`. Returns the time at

@@ -21,7 +21,7 @@ const CREATE_TABLE: &str = r#"["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT
 
 /// How the webhook handles the next request.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum WebhookMode {
+pub enum WebhookMode {
     Healthy,
     Failing,
     Hanging,
@@ -29,14 +29,14 @@ enum WebhookMode {
 
 /// A webhook endpoint that records the JSON documents that it accepts.
 #[derive(Clone)]
-struct TestWebhook {
+pub struct TestWebhook {
     documents: Arc<Mutex<Vec<Value>>>,
     mode: Arc<Mutex<WebhookMode>>,
-    url: String,
+    pub url: String,
 }
 
 impl TestWebhook {
-    async fn start(mode: WebhookMode) -> Self {
+    pub async fn start(mode: WebhookMode) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let sink = Self {
             documents: Arc::default(),
@@ -73,7 +73,7 @@ impl TestWebhook {
         Ok(response)
     }
 
-    fn set_mode(&self, mode: WebhookMode) {
+    pub fn set_mode(&self, mode: WebhookMode) {
         *self.mode.lock().unwrap() = mode;
     }
 

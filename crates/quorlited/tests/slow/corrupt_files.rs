@@ -149,7 +149,7 @@ async fn single_node_with_a_corrupt_index_keeps_running_and_can_be_repaired_offl
     let delete = r#"["DELETE FROM t WHERE id=50"]"#;
     let failed = server.post_text("/db/execute", delete).await;
     assert!(failed.contains("database disk image is malformed"), "{failed}");
-    server.wait_for_log("no reachable node has an intact copy").await;
+    server.wait_for_log("name=database_corrupt").await;
     server.stop().await;
 
     let (code, out, output) = run_quorlited(&["check", "--reindex", dir.to_str().unwrap()]);

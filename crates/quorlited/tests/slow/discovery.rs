@@ -1,7 +1,7 @@
 //! Tests node discovery. The same command line must work for a node's first start, for restarts and for adding nodes.
 
 mod name_server;
-mod stores;
+pub mod stores;
 
 use std::path::PathBuf;
 use std::time::Duration;

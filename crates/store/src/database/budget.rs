@@ -10,7 +10,7 @@
 //! disk watermark that would be free without them. The other half is needed by the checkpoint that copies the pinned
 //! WAL into the database, and by the writes that arrive in the meantime. For example, with 10 GB free above the
 //! watermark, a transfer may let the WAL and the log grow by 5 GB. Beyond that, the largest claim is *revoked*: its
-//! work is canceled, and the node raises an alarm. Scans that pin the WAL are revoked before all other claims, because
+//! work is canceled, and the node reports a problem. Scans that pin the WAL are revoked before all other claims, because
 //! a scan is much cheaper to repeat than a transfer.
 
 use std::collections::BTreeMap;
@@ -36,8 +36,8 @@ const BUDGET_BYTES_MIN: u64 = 1 << 20;
 /// the snapshot is released has to copy the whole accumulated WAL and fsync it in one step.
 const PINNED_WAL_BYTES_MAX: u64 = 64 << 20;
 
-/// How long the alarm lasts after a claim was revoked.
-const ALARM_DURATION: Duration = Duration::from_secs(600);
+/// How long the problem is reported after a claim was revoked.
+const PROBLEM_DURATION: Duration = Duration::from_secs(600);
 
 /// The disk budget of one node.
 pub(crate) struct DiskBudget {
@@ -183,10 +183,10 @@ impl DiskBudget {
         }
     }
 
-    /// Returns whether a claim was revoked within the last [`ALARM_DURATION`].
+    /// Returns whether a claim was revoked within the last [`PROBLEM_DURATION`].
     pub(crate) fn was_exceeded_recently(&self) -> bool {
         let exceeded_at = self.state.lock().exceeded_at;
-        exceeded_at.is_some_and(|at| at.elapsed() < ALARM_DURATION)
+        exceeded_at.is_some_and(|at| at.elapsed() < PROBLEM_DURATION)
     }
 }
 

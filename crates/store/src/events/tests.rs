@@ -35,10 +35,10 @@ fn reports_of_the_same_event_are_merged_but_repetitions_are_not() {
     };
     let merged = merge(vec![
         report("a", 1, EventKind::Election, "term 2"),
-        report("a", 10, EventKind::Alarm, "stall"),
-        report("a", 20, EventKind::Alarm, "stall"),
-        report("b", 11, EventKind::Alarm, "stall"),
-        report("b", 500, EventKind::Alarm, "stall"),
+        report("a", 10, EventKind::Problem, "stall"),
+        report("a", 20, EventKind::Problem, "stall"),
+        report("b", 11, EventKind::Problem, "stall"),
+        report("b", 500, EventKind::Problem, "stall"),
         report("c", 900, EventKind::Election, "term 2"),
     ]);
     let lines = merged.iter().map(|reported| {

@@ -60,7 +60,7 @@ impl KnownCorruption {
         *self.problem.lock() = Some(problem.clone());
         let Some(path) = &self.path else { return };
         if let Err(error) = CORRUPTION_FORMAT.write(path, &CorruptionRecord { problem }) {
-            warn!(%error, "could not write the corruption file; a restart would end the corruption alarm");
+            warn!(%error, "could not write the corruption file; after a restart, the corruption would be unknown");
         }
     }
 

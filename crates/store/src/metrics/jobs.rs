@@ -17,6 +17,10 @@ mod tests;
 /// How often a running job logs its progress.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
+/// A transfer makes progress if it has taken a step within this time, and at least this long after it began. Short attempts
+/// that keep failing therefore do not count.
+const PROGRESS_WINDOW: Duration = Duration::from_secs(5);
+
 /// The purpose of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobKind {
@@ -129,6 +133,7 @@ struct JobState {
     started_at: Instant,
     /// When the phase began, and how many bytes were already complete, e.g. in a resumed transfer.
     phase_start: (Instant, u64),
+    progressed_at: Instant,
     logged_at: Instant,
 }
 
@@ -144,6 +149,7 @@ impl Jobs {
             steps: 0,
             started_at: now,
             phase_start: (now, 0),
+            progressed_at: now,
             logged_at: now,
         }));
         self.0.lock().push(Arc::downgrade(&state));
@@ -159,6 +165,16 @@ impl Jobs {
     /// Returns the running jobs, oldest first.
     pub(crate) fn list(&self) -> Vec<JobStatus> {
         self.running().iter().map(Job::status).collect()
+    }
+
+    /// Returns whether a transfer to this node is running and makes progress.
+    pub(crate) fn is_receiving_database(&self) -> bool {
+        self.running().iter().any(|job| {
+            let state = job.0.lock();
+            state.kind == JobKind::ReceiveDatabase
+                && state.progressed_at.elapsed() < PROGRESS_WINDOW
+                && state.progressed_at - state.started_at >= PROGRESS_WINDOW
+        })
     }
 
     /// Logs the progress of each job that has not been logged for [`LOG_INTERVAL`]. Called several times per second.
@@ -194,6 +210,7 @@ impl Job {
         state.done_bytes = done_bytes;
         state.total_bytes = total_bytes;
         state.steps += 1;
+        state.progressed_at = Instant::now();
     }
 
     /// Returns the number of calls to [`Self::set_progress`]. It also advances during work that `done_bytes` does not

@@ -1,12 +1,12 @@
 //! The consistency check, which detects replicas that have diverged and resyncs them.
 //!
 //! Every few seconds, each node fetches recent state hashes from all other nodes and compares them index by index. For
-//! example, if nodes a and b report one hash at index 512 and node c reports another, all three raise an alarm. Node c
+//! example, if nodes a and b report one hash at index 512 and node c reports another, they report a problem. Node c
 //! also enters quarantine, [gives up leadership](super::leadership) if it is the leader, and downloads the leader's
 //! database.
 //!
 //! ```text
-//!  health reports ──► compare_hashes ──► alarms
+//!  health reports ──► compare_hashes ──► problems
 //!                            └─ this node diverged ──► quarantine ──► step down ──► resync
 //! ```
 //!
@@ -32,12 +32,13 @@ use tracing::warn;
 
 use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use crate::error::error_chain;
-use crate::health::{HealthReport, describe_hash_kind};
+use crate::health::{HealthReport, RELEASE, describe_hash_kind};
 use crate::member::{ClusterMember, Leadership, NodeId, Peer};
 use crate::node::consistency_check::coordinator::{Participant, PassAction, PassCoordinator};
 use crate::node::consistency_check::corruption::CorruptionMonitor;
 use crate::node::sqlite_versions::UpgradeMonitor;
 use crate::node::{Inner, Node, changes, extensions};
+use crate::problems::{Finding, ProblemKind, Reporter};
 use crate::raft::{RaftNode, control, snapshot};
 
 mod coordinator;
@@ -92,13 +93,8 @@ struct HealthMonitor {
     coordinator: PassCoordinator,
     upgrade: UpgradeMonitor,
     corruption: CorruptionMonitor,
-    /// Diverged nodes for which an alarm has already been raised.
-    reported: BTreeSet<NodeId>,
-    /// How many times each peer's process had entered quarantine, as of its last report.
-    quarantines: BTreeMap<NodeId, u64>,
-    /// The first hash mismatch that no majority could resolve in the previous check. Kept so that an ongoing tie raises
-    /// only one alarm.
-    tie: Option<HashPoint>,
+    /// Reports differences between the nodes' data and versions.
+    reporter: Reporter,
     resync_task: Option<JoinHandle<()>>,
     /// When this node last requested a verification because of suspected corruption.
     verification_requested_at: Option<Instant>,
@@ -118,9 +114,7 @@ impl HealthMonitor {
             coordinator: PassCoordinator::default(),
             upgrade: UpgradeMonitor::default(),
             corruption: CorruptionMonitor::default(),
-            reported: BTreeSet::new(),
-            quarantines: BTreeMap::new(),
-            tie: None,
+            reporter: inner.problems.add_reporter(),
             resync_task: None,
             verification_requested_at: None,
         }
@@ -146,8 +140,9 @@ impl HealthMonitor {
             .filter_map(|(id, report)| Some((*id, report.clock_offset_us?)));
         inner.state.clocks.update_offsets(me, &members, clock_offsets);
         update_write_restrictions(inner, &members, &reports);
-        self.compare_reports(inner, &members, &reports);
-        self.corruption.raise_alarm(health, &reports);
+        let mut findings = compare_reports(inner, &members, &reports);
+        findings.extend(find_version_mismatch(inner, &members, &reports));
+        self.reporter.report(findings);
         quarantine_if_too_slow(inner, &members, &reports);
         health.interrupt_if_quarantined(&inner.state);
         self.compare_sqlite_versions(inner, &members, &reports);
@@ -158,8 +153,7 @@ impl HealthMonitor {
         self.advance_verification(inner, &members, &reports).await;
     }
 
-    /// Logs a warning while the members run different SQLite versions, and requests a verification once the versions
-    /// match again.
+    /// Requests a verification once the members run the same SQLite version again.
     fn compare_sqlite_versions(
         &mut self,
         inner: &Inner,
@@ -174,101 +168,13 @@ impl HealthMonitor {
                 reports.get(&id).map(|report| report.sqlite_version.as_str())
             }
         };
-        let versions: Vec<_> = members
-            .iter()
-            .map(|member| (member.peer.name.as_str(), version_of(member.peer.id)))
-            .collect();
+        let versions: Vec<_> = members.iter().map(|member| version_of(member.peer.id)).collect();
         if self
             .upgrade
             .observe(&versions, health.last_verification(), Instant::now())
         {
             health.request_verification("all nodes are running the same SQLite version again");
         }
-    }
-
-    /// Compares the reports of all nodes, raises alarms, and quarantines this node if it has diverged.
-    fn compare_reports(
-        &mut self,
-        inner: &Arc<Inner>,
-        members: &[ClusterMember],
-        reports: &BTreeMap<NodeId, HealthReport>,
-    ) {
-        fault!(NoComparison, return);
-        let health = &inner.health;
-        let mut state_hashes: BTreeMap<_, _> = reports
-            .iter()
-            .filter(|(_, report)| report.quarantine.is_none())
-            .map(|(id, report)| (*id, report.state_hashes.clone()))
-            .collect();
-        let epoch = health.state_hashes.epoch();
-        let own_report = health.report();
-        let all = reports.iter().chain([(&inner.peer.id, &own_report)]);
-        let roots: BTreeMap<NodeId, NodeId> = all
-            .clone()
-            .filter_map(|(id, report)| Some((*id, report.root?)))
-            .collect();
-        let copies = all.filter_map(|(id, report)| Some((*id, report.source?))).collect();
-        if own_report.quarantine.is_none() {
-            state_hashes.insert(inner.peer.id, own_report.state_hashes);
-        }
-        let voters = members.iter().filter(|member| member.is_active_voter());
-        let voters: BTreeSet<NodeId> = voters.map(|member| member.peer.id).collect();
-        let result = compare_hashes(&QuorumView::new(voters, &copies).merge_groups(&roots), &state_hashes);
-        self.raise_quarantine_alarms(inner, members, reports);
-        self.raise_alarms(inner, members, &result);
-        if let Some(point) = result.tie
-            && self.tie.is_none()
-        {
-            health.raise_alarm(format_tie_alarm(members, point, &state_hashes, &copies));
-        }
-        self.tie = result.tie;
-        if result.confirmed.contains_key(&inner.peer.id) {
-            health.mark_confirmed(epoch);
-        }
-        if let Some((point, majority)) = result.minority.get(&inner.peer.id) {
-            let reason = format!(
-                "{} differs from the majority ({})",
-                format_hash_point(*point),
-                format_node_names(members, majority)
-            );
-            health.quarantine.enter(inner.databases.current().number(), &reason);
-        }
-    }
-
-    /// Raises an alarm for each peer that has entered quarantine since its last report. Comparing hashes is not enough,
-    /// because the peer may have resynced before this node could observe a mismatch.
-    fn raise_quarantine_alarms(
-        &mut self,
-        inner: &Inner,
-        members: &[ClusterMember],
-        reports: &BTreeMap<NodeId, HealthReport>,
-    ) {
-        for (node, report) in reports {
-            let (count, reason) = &report.quarantines;
-            let known = self.quarantines.insert(*node, *count);
-            let is_new = known.map_or(report.quarantine.is_some(), |known| *count > known);
-            if is_new && !self.reported.contains(node) {
-                let name = format_node_names(members, &BTreeSet::from([*node]));
-                let text = format!("node {name} entered quarantine: {reason}");
-                inner.health.raise_alarm(text);
-            }
-        }
-    }
-
-    /// Raises one alarm for each node that differs from the majority.
-    fn raise_alarms(&mut self, inner: &Inner, members: &[ClusterMember], result: &HashComparison) {
-        let health = &inner.health;
-        for (node, (point, majority)) in &result.minority {
-            if self.reported.insert(*node) {
-                health.raise_alarm(format!(
-                    "{} on node {} differs from the majority ({})",
-                    format_hash_point(*point),
-                    format_node_names(members, &BTreeSet::from([*node])),
-                    format_node_names(members, majority)
-                ));
-            }
-        }
-        self.reported.retain(|node| result.minority.contains_key(node));
     }
 
     /// Starts a resync if this node is quarantined, or is blocked on an entry that the leader has applied.
@@ -346,6 +252,87 @@ impl HealthMonitor {
     fn is_pass_due(&self, inner: &Inner) -> bool {
         self.schedule.is_due(Instant::now()) || inner.health.is_pass_queued()
     }
+}
+
+/// Compares the reports of all nodes, and quarantines this node if it has diverged. Returns the
+/// differences.
+fn compare_reports(
+    inner: &Arc<Inner>,
+    members: &[ClusterMember],
+    reports: &BTreeMap<NodeId, HealthReport>,
+) -> Vec<Finding> {
+    fault!(NoComparison, return Vec::new());
+    let health = &inner.health;
+    let mut state_hashes: BTreeMap<_, _> = reports
+        .iter()
+        .filter(|(_, report)| report.quarantine.is_none())
+        .map(|(id, report)| (*id, report.state_hashes.clone()))
+        .collect();
+    let epoch = health.state_hashes.epoch();
+    let own_report = health.report();
+    let all = reports.iter().chain([(&inner.peer.id, &own_report)]);
+    let roots: BTreeMap<NodeId, NodeId> = all
+        .clone()
+        .filter_map(|(id, report)| Some((*id, report.root?)))
+        .collect();
+    let copies = all.filter_map(|(id, report)| Some((*id, report.source?))).collect();
+    if own_report.quarantine.is_none() {
+        state_hashes.insert(inner.peer.id, own_report.state_hashes);
+    }
+    let voters = members.iter().filter(|member| member.is_active_voter());
+    let voters: BTreeSet<NodeId> = voters.map(|member| member.peer.id).collect();
+    let result = compare_hashes(&QuorumView::new(voters, &copies).merge_groups(&roots), &state_hashes);
+    let mut findings = Vec::new();
+    for (node, (point, majority)) in &result.minority {
+        let name = format_node_names(members, &BTreeSet::from([*node]));
+        let description = format!(
+            "{} on node {name} differs from the majority ({})",
+            format_hash_point(*point),
+            format_node_names(members, majority)
+        );
+        findings.push(Finding::new(ProblemKind::ReplicaDiverged, description).with_node(&name));
+    }
+    if let Some(point) = result.tie {
+        let description = describe_tie(members, point, &state_hashes, &copies);
+        findings.push(Finding::new(ProblemKind::ReplicaDiverged, description).with_subject("tie"));
+    }
+    if result.confirmed.contains_key(&inner.peer.id) {
+        health.mark_confirmed(epoch);
+    }
+    if let Some((point, majority)) = result.minority.get(&inner.peer.id) {
+        let reason = format!(
+            "{} differs from the majority ({})",
+            format_hash_point(*point),
+            format_node_names(members, majority)
+        );
+        health.quarantine.enter(inner.databases.current().number(), &reason);
+    }
+    findings
+}
+
+/// Returns a finding if this node and the members that responded run different versions of Quorlite or SQLite.
+fn find_version_mismatch(
+    inner: &Inner,
+    members: &[ClusterMember],
+    reports: &BTreeMap<NodeId, HealthReport>,
+) -> Option<Finding> {
+    let mut versions = BTreeMap::from([(
+        (RELEASE, inner.config.sqlite_version.as_str()),
+        BTreeSet::from([inner.peer.id]),
+    )]);
+    for (id, report) in reports {
+        versions
+            .entry((report.release.as_str(), report.sqlite_version.as_str()))
+            .or_default()
+            .insert(*id);
+    }
+    let groups = versions.iter().map(|((release, sqlite), nodes)| {
+        format!(
+            "v{release} with SQLite {sqlite} on {}",
+            format_node_names(members, nodes)
+        )
+    });
+    (versions.len() > 1).then(|| Finding::new(ProblemKind::VersionMismatch, Vec::from_iter(groups).join("; ")))
 }
 
 /// Asks the leader to reset the change feed if this node's quarantine has ended without a reset. After a failure, the
@@ -465,9 +452,8 @@ async fn resync(inner: Weak<Inner>) {
     }
 }
 
-/// Formats the alarm for a hash mismatch that no majority resolves. The alarm lists the groups of nodes that agree, and
-/// tells the operator how to proceed.
-fn format_tie_alarm(
+/// Describes a hash mismatch that no majority resolves, and lists the groups of nodes that agree.
+fn describe_tie(
     members: &[ClusterMember],
     point: HashPoint,
     state_hashes: &BTreeMap<NodeId, Vec<StateHash>>,
@@ -490,8 +476,7 @@ fn format_tie_alarm(
         format!("; {copy} received its database from {source}, so they count as one vote")
     });
     format!(
-        "{} differs between nodes and there is no majority: ({}){}; compare /quorlite/hash with a trusted backup, \
-         then POST /quorlite/resync on each diverged node",
+        "{} differs between nodes and there is no majority: ({}){}",
         format_hash_point(point),
         groups.join(") versus ("),
         copies.collect::<String>()

@@ -4,7 +4,7 @@
 //! is a better choice, or if a voter with a higher priority has been healthy for a minute:
 //!
 //! ```text
-//!  stalls ──► own problem ──┐
+//!  checks ──► own problem ──┐
 //!  health reports of peers ─┴─► raft::successor ───► transfer ── no progress ──► step down; the others hold an election
 //! ```
 //!
@@ -27,7 +27,7 @@ use tracing::{info, warn};
 use crate::error::Error;
 use crate::health::Fitness;
 use crate::member::{Leadership, NodeId};
-use crate::node::stalls::LocalCondition;
+use crate::node::progress::LocalCondition;
 use crate::node::{Inner, Node};
 use crate::raft::RaftStatus;
 use crate::raft::election::RELUCTANT_ELECTION_TIMEOUTS;

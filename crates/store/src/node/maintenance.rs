@@ -1,5 +1,5 @@
-//! Periodic background work: snapshots, checkpoints, promotion of new voters, scheduled statements, and monitoring for
-//! [stalls](super::stalls).
+//! Periodic background work: snapshots, checkpoints, promotion of new voters, scheduled statements, and the
+//! [checks for problems](super::problem_checks).
 //!
 //! Invariant: a snapshot only makes the applied index durable. It copies no data and never blocks writes.
 
@@ -21,8 +21,10 @@ use crate::node::consistency_check::PersistentSchedule;
 use crate::node::downtime::Downtimes;
 use crate::node::leadership::LeadershipRule;
 use crate::node::observer::EventObserver;
-use crate::node::stalls::StallMonitor;
+use crate::node::problem_checks::{Observation, ProblemChecks};
+use crate::node::progress::ProgressMonitor;
 use crate::node::{Inner, Node, changes, retention};
+use crate::problems::ProblemKind;
 use crate::raft::{RaftNode, RaftStatus};
 use crate::state::MaintenanceTimes;
 
@@ -66,15 +68,20 @@ const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 ///
 /// The loop waits only for its timer. Slow work runs in separate tasks, at most one of each kind at a time.
 pub(crate) async fn run(inner: Weak<Inner>) {
-    let Some(mut applied) = inner.upgrade().map(|inner| inner.state.applied.subscribe()) else {
-        return;
-    };
+    let Some(node) = inner.upgrade() else { return };
+    let mut applied = node.state.applied.subscribe();
+    let mut problem_checks = ProblemChecks::new(&node);
+    // If the file system hangs, so does this loop, and none of its checks can report that.
+    let disk_watchdog = node
+        .problems
+        .add_watchdog(ProblemKind::DiskUnresponsive, "measuring the free disk space");
+    drop(node);
     let mut observed = ObservedCluster::default();
     let mut event_observer = EventObserver::default();
     let mut snapshot_checked = Instant::now();
     let mut forks_trimmed = Instant::now();
     let mut downtimes = Downtimes::new(Instant::now());
-    let mut stalls = StallMonitor::new();
+    let mut progress = ProgressMonitor::new();
     let mut leadership = LeadershipRule::new();
     let [
         mut snapshots,
@@ -84,7 +91,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         mut purges,
     ] = <[TaskSlot; 5]>::default();
     loop {
-        let is_polling = observed.has_learner || stalls.is_timing_fsync();
+        let is_polling = observed.has_learner || progress.is_timing_fsync();
         // `changed` returns immediately if entries were applied since the last iteration.
         if is_polling || tokio::time::timeout(IDLE_INTERVAL_MAX, applied.changed()).await.is_ok() {
             tokio::time::sleep(BUSY_INTERVAL).await;
@@ -98,15 +105,25 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         observe_downtimes(&inner, &status, &mut downtimes);
         // Check the free disk space on every iteration. At 100 MB/s, free space can fall below the watermark and run
         // out within a second.
+        disk_watchdog.start();
         inner.disk_space.update();
         if inner.disk_space.headroom_bytes() < CHANGES_HEADROOM_BYTES && inner.changes.delete_oldest_segment() {
             inner.disk_space.update();
         }
+        disk_watchdog.clear();
         retention::review(&inner, &status);
         purges.spawn_if_idle(|| retention::catch_up_on_purges(inner.clone()));
         inner.databases.jobs.log_progress();
-        leadership.assess(&inner, &status, stalls.observe(&inner, &status, &downtimes));
+        let condition = progress.observe(&inner, &status, &downtimes);
+        leadership.assess(&inner, &status, condition);
         event_observer.observe(&inner, &status);
+        let observation = Observation {
+            status: &status,
+            downtimes: &downtimes,
+            progress: &progress,
+            condition,
+        };
+        problem_checks.run(&inner, &observation);
         if let Some(transfer) = transfers
             .is_idle()
             .then(|| leadership.decide(&inner, &status))

@@ -2,7 +2,7 @@
 //!
 //! The maintenance loop calls [`EventObserver::observe`] several times per second. The observer compares the state and the
 //! counters that the node publishes anyway with their previous values, so the code that changes them needs no knowledge of
-//! events. For example, every alarm and every cause of a stall becomes an event.
+//! events. [Problems](crate::problems) record their own events.
 
 use std::sync::atomic::Ordering;
 
@@ -11,7 +11,6 @@ use protocol::Position;
 use crate::events::{Event, EventKind, EventLog};
 use crate::member::ClusterMember;
 use crate::node::Inner;
-use crate::node::status::Stall;
 use crate::raft::RaftStatus;
 
 /// A leader that this node has observed.
@@ -31,9 +30,6 @@ pub(super) struct EventObserver {
     installed_count: u64,
     quarantine_count: u64,
     was_quarantined: bool,
-    alarm_count: u64,
-    was_apply_paused: bool,
-    stalls: Vec<Stall>,
 }
 
 impl EventObserver {
@@ -43,7 +39,6 @@ impl EventObserver {
         self.observe_leader(inner, status, events);
         self.observe_members(inner, status, events);
         self.observe_health(inner, events);
-        self.observe_stalls(inner, events);
     }
 
     fn observe_leader(&mut self, inner: &Inner, status: &RaftStatus, events: &EventLog) {
@@ -121,16 +116,10 @@ impl EventObserver {
         }
     }
 
-    /// Observes alarms, quarantines and database transfers, in the order in which one causes the next.
+    /// Observes quarantines and database transfers, in the order in which one causes the next.
     fn observe_health(&mut self, inner: &Inner, events: &EventLog) {
         let name = &inner.peer.name;
         let health = inner.health.summary(inner.environment.clock.now_us());
-        let new_count = health.alarms.saturating_sub(self.alarm_count);
-        self.alarm_count = health.alarms;
-        let alarms: Vec<&String> = health.earlier_alarms.iter().chain(&health.last_alarm).collect();
-        for alarm in &alarms[alarms.len().saturating_sub(new_count as usize)..] {
-            events.record(Event::warning(EventKind::Alarm, format!("{name} raised an alarm")).with_detail(alarm));
-        }
         // Compare the counts, because a whole quarantine can fit between two observations.
         if std::mem::replace(&mut self.quarantine_count, health.quarantines) < health.quarantines {
             self.was_quarantined = true;
@@ -145,33 +134,6 @@ impl EventObserver {
         if self.was_quarantined && health.quarantine.is_none() {
             self.was_quarantined = false;
             events.record(Event::info(EventKind::Quarantine, format!("{name} left quarantine")));
-        }
-    }
-
-    fn observe_stalls(&mut self, inner: &Inner, events: &EventLog) {
-        let name = &inner.peer.name;
-        let pause_reason = inner.state.apply_wait.reason();
-        if std::mem::replace(&mut self.was_apply_paused, pause_reason.is_some()) != pause_reason.is_some() {
-            events.record(match pause_reason {
-                Some(reason) => {
-                    Event::warning(EventKind::Alarm, format!("{name} stopped applying the log")).with_detail(reason)
-                }
-                None => Event::info(EventKind::Alarm, format!("{name} resumed applying the log")),
-            });
-        }
-        let previous = std::mem::replace(&mut self.stalls, inner.stalls.lock().clone());
-        let contains = |stalls: &[Stall], stall: &Stall| {
-            stalls
-                .iter()
-                .any(|other| other.node == stall.node && other.cause == stall.cause)
-        };
-        for Stall { node, cause, .. } in self.stalls.iter().filter(|stall| !contains(&previous, stall)) {
-            let summary = format!("{node}: {}", cause.description());
-            events.record(Event::warning(EventKind::Alarm, summary).with_detail(cause.hint()));
-        }
-        for Stall { node, cause, .. } in previous.iter().filter(|stall| !contains(&self.stalls, stall)) {
-            let summary = format!("{node}: stall has ended ({})", cause.description());
-            events.record(Event::info(EventKind::Alarm, summary));
         }
     }
 }

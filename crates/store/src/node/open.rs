@@ -37,6 +37,7 @@ use crate::node::maintenance;
 use crate::node::proposal_queue::{ProposalQueue, proposer};
 use crate::node::write_lock::WriteLock;
 use crate::node::{Inner, Node, consistency_check, extensions};
+use crate::problems::ProblemList;
 use crate::raft::{ClusterMembership, RaftNode, RaftParts, election, log_storage};
 use crate::recovery::identity::{self, NodeIdentity};
 use crate::recovery::{self, DatabaseRecovery, new_membership};
@@ -97,7 +98,7 @@ impl Node {
         .await?;
         let inner = Arc::new(Inner {
             disk_space: Arc::new(DiskSpace::new(&config)),
-            stalls: Mutex::default(),
+            problems: ProblemList::new(&config.name, state.clone()),
             is_leaving: AtomicBool::new(false),
             settings_initialized: OnceCell::new_with(applied.settings.is_some().then_some(())),
             proposal_queue: Arc::new(ProposalQueue::new()),

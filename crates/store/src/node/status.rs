@@ -89,8 +89,6 @@ pub struct NodeStatus {
     pub extensions: ExtensionStatus,
     /// Whether the cluster enforces foreign keys as of this node's applied index.
     pub enforces_foreign_keys: bool,
-    /// The stalls that this node currently observes, sorted by node name.
-    pub stalls: Vec<Stall>,
     /// The name of each member that has responded to this node, and the smoothed round-trip time to it.
     pub round_trips: Vec<(String, Duration)>,
 }
@@ -126,7 +124,6 @@ impl Node {
             },
             snapshot: cmp::max_by_key(snapshot, inner.snapshot_at_start, |at| at.index),
             purged: log.purged.map_or(0, |at| at.index),
-            stalls: inner.stalls.lock().clone(),
             round_trips: members.iter().filter_map(round_trip).collect(),
             members,
             cluster_id: raft.membership.cluster_id(),
@@ -156,80 +153,6 @@ impl Node {
             load_check: inner.load_checks.running(),
             extensions: extensions::status(inner),
             enforces_foreign_keys: inner.state.enforces_foreign_keys.load(Ordering::Relaxed),
-        }
-    }
-}
-
-/// Work that makes no progress because of a problem with one node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stall {
-    /// The name of the affected node, which may be the reporting node itself.
-    pub node: String,
-    /// The probable cause.
-    pub cause: StallCause,
-    /// The time since the stall was first reported.
-    pub duration: Duration,
-}
-
-/// The probable cause of a [`Stall`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum StallCause {
-    /// The node does not respond.
-    Unreachable,
-    /// The node responds to the leader, but receives no log entries.
-    Replication,
-    /// The node's fsyncs take seconds, or do not return.
-    SlowFsync,
-    /// The node's free disk space is below the watermark.
-    DiskFull,
-    /// The node retains more changes than the default size limit, because CDC has not delivered them.
-    CdcBacklog,
-    /// The node has recently canceled a transfer or a backup that exceeded its disk budget.
-    DiskBudget,
-}
-
-impl StallCause {
-    /// Returns the identifier that is used in metrics and JSON, e.g. `slow_fsync`.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Unreachable => "unreachable",
-            Self::Replication => "replication",
-            Self::SlowFsync => "slow_fsync",
-            Self::DiskFull => "disk_full",
-            Self::CdcBacklog => "cdc_backlog",
-            Self::DiskBudget => "disk_budget",
-        }
-    }
-
-    /// Describes the problem for an operator.
-    pub fn description(self) -> &'static str {
-        match self {
-            Self::Unreachable => "node cannot be reached",
-            Self::Replication => "replication makes no progress",
-            Self::SlowFsync => "fsync is slow",
-            Self::DiskFull => "disk nearly full",
-            Self::CdcBacklog => "undelivered CDC changes exceed the size limit",
-            Self::DiskBudget => "disk budget is too small for a transfer or backup",
-        }
-    }
-
-    /// Returns what an operator can do about the problem.
-    pub fn hint(self) -> &'static str {
-        match self {
-            Self::Unreachable => {
-                "start the node or repair the network; if the network is only slow, raise -raft-heartbeat-timeout"
-            }
-            Self::Replication => {
-                "the node responds but receives no log entries; check its log, and the MTU and packet loss of the network"
-            }
-            Self::SlowFsync => "check the node's disk; if it is this slow by design, raise -raft-heartbeat-timeout",
-            Self::DiskFull => "free some disk space; while the node is the leader, writes cannot grow the database",
-            Self::CdcBacklog => {
-                "repair the CDC endpoint, or set -changes-bytes-max to raise the limit and discard changes beyond it"
-            }
-            Self::DiskBudget => {
-                "free some disk space, raise -disk-budget if it is set, reduce the write rate, or use a faster link"
-            }
         }
     }
 }

@@ -113,6 +113,8 @@ pub struct InteractiveTransaction {
     busy_timeout_ms: Option<u32>,
     client: Option<SocketAddr>,
     lock_guard: Option<WriteLockGuard>,
+    /// The latest request, which is logged if this transaction blocks other writes.
+    last_request: Option<Arc<ActiveWrite>>,
     /// The latest fork, if it included unpublished entries when it was opened.
     head_fork: Option<ForkHandle>,
     phase: Phase,
@@ -181,6 +183,7 @@ impl Node {
                 busy_timeout_ms: None,
                 client: None,
                 lock_guard: None,
+                last_request: None,
                 head_fork: None,
                 phase: Phase::NotStarted,
             };
@@ -377,6 +380,8 @@ impl InteractiveTransaction {
                 is_read_only: self.mode == TransactionMode::Read,
                 ..node.make_active_write(statements.iter())
             };
+            self.last_request = Some(Arc::new(write.clone()));
+            self.publish_last_request();
             let work = async {
                 let executed = self.run_all(statements, kind, deadline).await;
                 self.wait_for_page_gate(timeout).await?;
@@ -535,6 +540,13 @@ impl InteractiveTransaction {
         Some(self.lock_guard.as_ref()?.begin_request(hold_max.unwrap_or_default()))
     }
 
+    /// Passes the latest request to the write lock, if this transaction holds it.
+    fn publish_last_request(&self) {
+        if let Some((guard, request)) = self.lock_guard.as_ref().zip(self.last_request.as_ref()) {
+            guard.set_last_request(request.clone());
+        }
+    }
+
     /// Acquires the write lock, or ends the transaction at `deadline`. Returns successfully without the lock if the
     /// lock is disabled or this node is no longer the leader.
     async fn acquire_write_lock(&mut self, deadline: Instant) -> Result<(), Error> {
@@ -543,6 +555,7 @@ impl InteractiveTransaction {
         if inner.config.transactions.uses_write_lock && self.node.is_leader(Leadership::Active) {
             let deadline = busy_deadline(self.busy_timeout_ms, deadline).unwrap_or(deadline);
             self.lock_guard = inner.write_lock.acquire(deadline).await;
+            self.publish_last_request();
             if self.lock_guard.is_none() {
                 self.end_with_reason(LOCK_TIMEOUT_REASON);
                 return Err(Error::TransactionBusy);

@@ -37,6 +37,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::config::TransactionLimits;
 use crate::error::Error;
+use crate::node::proposal_queue::ActiveWrite;
 
 #[cfg(test)]
 mod tests;
@@ -90,9 +91,21 @@ struct Holder {
     hold_max: Duration,
     /// When the holder will have been idle for too long, or `None` while one of its requests is running.
     idle_deadline: Option<Instant>,
+    has_blocked_others: bool,
+    last_request: Option<Arc<ActiveWrite>>,
     // Declared before `_queue_position`, so that waiting writes pass the gate before the next transaction closes it.
     _closed_gate: OwnedRwLockWriteGuard<()>,
     _queue_position: OwnedMutexGuard<()>,
+}
+
+/// The transaction that holds the lock, as it is reported to an operator.
+pub(crate) struct HolderStatus {
+    pub grant_id: u64,
+    pub held_for: Duration,
+    /// Whether another writer has had to wait for this holder.
+    pub has_blocked_others: bool,
+    /// The holder's latest request, which may have ended.
+    pub last_request: Option<Arc<ActiveWrite>>,
 }
 
 /// Releases the write lock when dropped. The lock may be revoked earlier.
@@ -140,6 +153,16 @@ impl WriteLock {
         self.queue.try_lock().is_err()
     }
 
+    /// Describes the transaction that holds the lock, if there is one.
+    pub(crate) fn holder(&self) -> Option<HolderStatus> {
+        self.state.lock().holder.as_ref().map(|holder| HolderStatus {
+            grant_id: holder.grant_id,
+            held_for: holder.since.elapsed(),
+            has_blocked_others: holder.has_blocked_others,
+            last_request: holder.last_request.clone(),
+        })
+    }
+
     /// Returns a write permit if the gate is open.
     pub(crate) fn try_acquire_permit(&self) -> Option<WritePermit> {
         self.gate.clone().try_read_owned().ok()
@@ -167,6 +190,8 @@ impl WriteLock {
             since: now,
             hold_max: self.limits.write_lock_hold_max,
             idle_deadline: Some(now + UNUSED_LOCK_TIMEOUT),
+            has_blocked_others: false,
+            last_request: None,
             _closed_gate: closed_gate,
             _queue_position: queue_position,
         });
@@ -202,7 +227,10 @@ impl WriteLock {
             // The expiry time moves when a request finishes or the holder changes. Checking again after the shortest
             // timeout is cheaper than waking all waiters for each of the holder's statements.
             let recheck_at = deadline.min(Instant::now() + UNUSED_LOCK_TIMEOUT);
-            let expires_at = self.state.lock().holder.as_ref().and_then(Holder::expires_at);
+            let expires_at = self.state.lock().holder.as_mut().and_then(|holder| {
+                holder.has_blocked_others = true;
+                holder.expires_at()
+            });
             if let Ok(value) = timeout_at(expires_at.map_or(recheck_at, |at| at.min(recheck_at)), &mut released).await {
                 return Some(value);
             }
@@ -238,6 +266,12 @@ impl WriteLockGuard {
     /// Returns whether this guard still holds the lock, i.e. the lock has not been revoked.
     pub(crate) fn is_held(&self) -> bool {
         self.lock.update_holder(self.grant_id, |_| {})
+    }
+
+    /// Sets [`HolderStatus::last_request`].
+    pub(crate) fn set_last_request(&self, request: Arc<ActiveWrite>) {
+        self.lock
+            .update_holder(self.grant_id, |holder| holder.last_request = Some(request));
     }
 
     /// Records that one of the transaction's requests has started. Raises the total time for which the transaction may

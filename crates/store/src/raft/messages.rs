@@ -239,12 +239,6 @@ pub(crate) struct StateHashesResponse {
     /// True if the node requests that all nodes verify their databases, e.g. because it has read corrupt pages.
     #[prost(bool, tag = "3")]
     pub is_suspect: bool,
-    /// Number of times that the node has entered quarantine since its process started.
-    #[prost(uint64, tag = "4")]
-    pub quarantines: u64,
-    /// The reason for the most recent quarantine, or empty if there was none.
-    #[prost(string, tag = "5")]
-    pub last_quarantine: String,
     /// The peer from which the node received its database, or 0 if the database was built locally or a verification has
     /// confirmed it.
     #[prost(fixed64, tag = "6")]
@@ -277,6 +271,9 @@ pub(crate) struct StateHashesResponse {
     /// The version of SQLite that the node runs.
     #[prost(string, tag = "22")]
     pub sqlite_version: String,
+    /// The version of Quorlite that the node runs.
+    #[prost(string, tag = "30")]
+    pub release: String,
     /// See `HealthReport::apply_time_max_ms`.
     #[prost(uint64, tag = "23")]
     pub apply_time_max_ms: u64,

@@ -7,13 +7,14 @@ use protocol::request::ReadLevel;
 use store::environment::Runner;
 use store::member::{Leadership, Role};
 use store::node::ReadRequest;
-use store::node::status::StallCause;
 use store::{Error, Node};
 use tempfile::TempDir;
 use tokio::time::Instant;
 
 use crate::conditions::wait;
-use crate::support::{Cluster, TIMEOUT, config, execute, execute_ok, open_with_runner, query, read_ids, wait_for};
+use crate::support::{
+    Cluster, TIMEOUT, config, execute, execute_ok, list_problems, open_with_runner, query, read_ids, wait_for,
+};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -94,7 +95,7 @@ async fn leader_is_kept_when_the_network_and_the_disks_suddenly_become_slow() {
         assert_eq!(rows.unwrap(), [count.to_string()]);
     }
     assert!(leader.is_leader(Leadership::Active) && leader.status().term == term);
-    assert_eq!(leader.status().stalls, []);
+    assert_eq!(leader.list_problems(), []);
     leader
         .transfer_leadership(Some(&follower.peer().name), 10 * SECOND)
         .await
@@ -153,8 +154,8 @@ async fn leader_without_quorum_stops_keeping_a_replica_fresh() {
         assert!(matches!(node.confirm_read(fresh_read).await, Err(Error::StaleRead)));
     }
     wait(10 * SECOND).await;
-    let causes: Vec<_> = leader.status().stalls.iter().map(|stall| stall.cause).collect();
-    assert_eq!(causes, [StallCause::Unreachable; 2]);
+    let expected = ["a: no_leader", "b: node_unreachable", "c: node_unreachable"];
+    assert_eq!(list_problems(&leader), expected);
 
     let successor = cluster.leader().await;
     let term = successor.status().term;

@@ -8,9 +8,10 @@ use store::Node;
 use store::apply::changes::reader::{ChangeItem, WithoutValues};
 use store::config::Config;
 use store::environment::Runner;
-use store::node::status::StallCause;
 
-use crate::support::{Cluster, TIMEOUT, config, execute_ok, installed_snapshots, open_with_runner, reopen, wait_for};
+use crate::support::{
+    Cluster, TIMEOUT, config, execute_ok, installed_snapshots, list_problems, open_with_runner, reopen, wait_for,
+};
 
 /// Returns the indexes of the row changes that `node` retains beyond the log index `after`, and the ranges of any gaps.
 fn read_retained_changes(node: &Node, after: u64) -> (Vec<u64>, Vec<(u64, u64)>) {
@@ -94,7 +95,7 @@ async fn snapshot_transfers_captured_changes_and_their_gaps() {
 }
 
 /// Forms a single-node cluster, and writes 40 changes of 1 kB. Returns the log index that precedes the changes.
-async fn write_changes(change: impl Fn(&mut Config)) -> (Cluster, u64) {
+pub async fn write_changes(change: impl Fn(&mut Config)) -> (Cluster, u64) {
     let cluster = Cluster::form_with_runner(Runner::Inline, &["a"], change).await;
     let node = cluster.leader().await;
     node.enable_change_capture(TIMEOUT).await.expect("captured");
@@ -107,7 +108,7 @@ async fn write_changes(change: impl Fn(&mut Config)) -> (Cluster, u64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn default_size_limit_keeps_undelivered_changes_and_reports_a_stall() {
+async fn default_size_limit_keeps_undelivered_changes_and_reports_a_problem() {
     let with_cdc = |config: &mut Config| {
         config.changes_bytes_max = 16_000;
         config.delivers_changes = true;
@@ -123,13 +124,12 @@ async fn default_size_limit_keeps_undelivered_changes_and_reports_a_stall() {
     tokio::time::sleep(Duration::from_secs(5)).await;
     let (indexes, gaps) = read_retained_changes(&node, created);
     assert_eq!((indexes.len(), gaps), (40, Vec::new()));
-    let causes: Vec<_> = node.status().stalls.iter().map(|stall| stall.cause).collect();
-    assert_eq!(causes, [StallCause::CdcBacklog]);
+    assert_eq!(list_problems(&node), ["a: cdc_backlog"]);
 
     node.changes().set_delivered(node.applied());
     tokio::time::sleep(Duration::from_secs(5)).await;
     assert!(read_retained_changes(&node, created).0.len() < 16);
-    assert_eq!(node.status().stalls, []);
+    assert_eq!(node.list_problems(), []);
 }
 
 #[tokio::test(start_paused = true)]
@@ -143,6 +143,6 @@ async fn size_limit_deletes_changes_without_cdc_or_if_it_is_explicit() {
         .await;
         let (indexes, gaps) = read_retained_changes(&cluster.nodes[0], created);
         assert!(indexes.len() < 16 && gaps.len() == 1, "{indexes:?} {gaps:?}");
-        assert_eq!(cluster.nodes[0].status().stalls, []);
+        assert_eq!(cluster.nodes[0].list_problems(), []);
     }
 }

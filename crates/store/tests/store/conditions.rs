@@ -40,6 +40,8 @@ pub struct Conditions {
     pub slow_appliers: BTreeMap<String, Instant>,
     /// The nodes that accept connections but cannot open or keep their own, as with a wrong egress policy.
     pub unable_to_dial: BTreeSet<String>,
+    /// How far the wall clock of each node is ahead.
+    pub clock_offsets: BTreeMap<String, Duration>,
 }
 
 impl Conditions {

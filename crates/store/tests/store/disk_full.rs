@@ -17,8 +17,8 @@ use crate::support::{Cluster, TIMEOUT, config, execute, execute_ok, open, query,
 
 /// A simulated disk that is full once the WAL exceeds 2 MB, until `has_free_space` is set.
 #[derive(Default)]
-struct SmallDisk {
-    has_free_space: AtomicBool,
+pub struct SmallDisk {
+    pub has_free_space: AtomicBool,
 }
 
 impl FileFaults for SmallDisk {
@@ -42,7 +42,7 @@ async fn form_cluster_with_small_disk(names: &[&str], small: &str) -> (Cluster, 
     (Cluster::form_with(names, install).await, disk)
 }
 
-const LARGE_INSERT: &str = "INSERT INTO t VALUES(randomblob(5000000))";
+pub const LARGE_INSERT: &str = "INSERT INTO t VALUES(randomblob(5000000))";
 
 /// Waits until `node` pauses applying entries, and returns the index of the entry that is waiting.
 async fn wait_until_apply_pauses(node: &Node) -> u64 {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use protocol::request::ReadLevel;
 use store::apply::changes::reader::{ChangeItem, WithoutValues};
 use store::config::Config;
+use store::problems::Problem;
 use store::recovery::check::{CheckSeverity, CheckedComponent};
 use store::{Error, Node};
 
@@ -73,26 +74,28 @@ async fn write_past_next_state_hash(cluster: &Cluster) -> u64 {
     last
 }
 
+/// Returns the detail of the latest event in which `node` has reported a divergence or its repair.
+fn find_divergence_event(node: &Node) -> Option<String> {
+    let mut events = node.events().list().into_iter();
+    let event = events.rfind(|event| event.is_warning && event.summary.contains("(replica_"))?;
+    Some(event.detail)
+}
+
 async fn wait_for_resync(node: &Node) {
     wait_for("resync", || (node.status().health.resyncs == 1).then_some(())).await;
     assert_eq!(node.status().health.quarantine, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn diverged_node_is_reported_by_all_nodes_and_resyncs() {
+async fn diverged_node_is_reported_and_resyncs() {
     let cluster = form_diverging_cluster().await;
     execute_ok(&elect_leader(&cluster, false).await, &[DIVERGING_INSERT]).await;
     let last = write_past_next_state_hash(&cluster).await;
     let node_c = node_named(&cluster, "c");
     wait_for_resync(&node_c).await;
     cluster.assert_converged(last).await;
-    for node in &cluster.nodes {
-        let alarm = wait_for("an alarm", || node.status().health.last_alarm).await;
-        assert!(
-            alarm.contains("node c") && alarm.contains("the majority (a, b)"),
-            "{alarm}"
-        );
-    }
+    let event = wait_for("an event", || find_divergence_event(&node_c)).await;
+    assert!(event.contains("the majority (a, b)"), "{event}");
     // The resynced node keeps replicating normally.
     let last = write_past_next_state_hash(&cluster).await;
     cluster.assert_converged(last).await;
@@ -228,7 +231,7 @@ async fn all_nodes_verify_at_the_same_index_and_agree() {
     }
     assert!(hashes.windows(2).all(|pair| pair[0] == pair[1]), "{hashes:x?}");
     assert_ne!(leader.content_hash().await.expect("hashable").hash, hashes[0]);
-    assert!(cluster.nodes.iter().all(|node| node.status().health.alarms == 0));
+    assert!(cluster.nodes.iter().all(|node| find_divergence_event(node).is_none()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -283,12 +286,9 @@ async fn diverged_leader_and_its_copy_do_not_outvote_third_node() {
     diverged.verify(TIMEOUT).await.expect("verification started");
     for node in &cluster.nodes {
         wait_for("a verification", || node.status().health.content).await;
-        let alarm = wait_for("an alarm", || {
-            let alarm = node.status().health.last_alarm;
-            alarm.filter(|alarm| alarm.contains("a received its database from c"))
-        });
-        let alarm = alarm.await;
-        assert!(alarm.contains("there is no majority"), "{alarm}");
+        let is_tie = |problem: &Problem| problem.description.contains("a received its database from c");
+        let tie = wait_for("a tie", || node.list_problems().into_iter().find(is_tie)).await;
+        assert!(tie.description.contains("there is no majority"), "{tie:?}");
     }
     for node in &cluster.nodes {
         assert_eq!(node.status().health.quarantines, 0);

@@ -1,4 +1,4 @@
-//! Tests that nodes record elections, membership changes, transfers, quarantines and stalls as events.
+//! Tests that nodes record elections, membership changes, transfers, quarantines and problems as events.
 
 use std::time::Duration;
 
@@ -56,7 +56,7 @@ async fn every_voter_knows_the_reason_for_an_election() {
         &format!("lost contact with the previous leader, {name}"),
     )
     .await;
-    wait_for_event(&b, "alarm", &format!("{name}: node cannot be reached")).await;
+    wait_for_event(&b, "problem", &format!("{name}: node is unreachable")).await;
 
     let leader = cluster.leader().await;
     cluster.stop_a_follower(&leader).await;

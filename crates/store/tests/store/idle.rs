@@ -51,7 +51,7 @@ async fn read_replicas_poll_the_voters_but_not_each_other() {
     for replica in &cluster.nodes[3..] {
         let dialed_by_replica = dialed.iter().filter(|[from, _]| *from == replica.peer().name);
         assert_eq!(dialed_by_replica.map(|[_, to]| to).collect::<Vec<_>>(), ["a", "b", "c"]);
-        assert_eq!(replica.status().stalls, []);
+        assert_eq!(replica.list_problems(), []);
     }
     // The leader still receives the reports of the replicas.
     cluster.nodes[5].request_change_capture();

@@ -8,13 +8,13 @@ use store::config::Config;
 use store::environment::Runner;
 use store::member::{Leadership, Role};
 use store::node::ReadRequest;
-use store::node::status::StallCause;
 use store::{Error, Node};
 use tokio::time::Instant;
 
 use crate::conditions::wait;
 use crate::support::{
-    Cluster, TIMEOUT, config, execute, execute_ok, open_with_runner, query, read_ids, remove_member_ok, wait_for,
+    Cluster, TIMEOUT, config, execute, execute_ok, list_problems, open_with_runner, query, read_ids, remove_member_ok,
+    wait_for,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -43,11 +43,6 @@ fn hang_disks(cluster: &Cluster, names: &[&str], duration: Duration) {
     cluster.network.conditions.lock().hung_disks = hung.collect();
 }
 
-fn stalls(node: &Node) -> Vec<(String, StallCause)> {
-    let stalls = node.status().stalls.into_iter();
-    stalls.map(|stall| (stall.node, stall.cause)).collect()
-}
-
 #[tokio::test(start_paused = true)]
 async fn leader_with_hung_disk_gives_way_even_while_openraft_waits_for_it() {
     let cluster = form_cluster(|_| {}).await;
@@ -66,10 +61,13 @@ async fn leader_with_hung_disk_gives_way_even_while_openraft_waits_for_it() {
         "the old leader cannot forward requests"
     );
     for node in [old, &new] {
-        assert_eq!(stalls(node), [("a".to_owned(), StallCause::SlowFsync)]);
+        assert_eq!(list_problems(node), ["a: slow_fsync"]);
     }
     cluster.assert_converged(index).await;
-    wait_for("the end of the stall", || stalls(&new).is_empty().then_some(())).await;
+    wait_for("the end of the problem", || {
+        new.list_problems().is_empty().then_some(())
+    })
+    .await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -79,7 +77,10 @@ async fn leader_stays_if_all_disks_hang() {
     let term = cluster.nodes[0].status().term;
     hang_disks(&cluster, &["a", "b", "c"], 60 * SECOND);
     execute_ok(leader, &["INSERT INTO t VALUES(1, 0)"]).await;
-    assert_eq!(stalls(leader).len(), 3);
+    assert_eq!(
+        list_problems(leader),
+        ["a: slow_fsync", "b: slow_fsync", "c: slow_fsync"]
+    );
     wait(30 * SECOND).await;
     assert!(leader.is_leader(Leadership::Active) && leader.status().term == term);
 }
@@ -90,8 +91,8 @@ async fn leader_that_cannot_replicate_steps_down() {
     cluster.network.conditions.lock().losing_large_frames = ["a".to_owned()].into();
     start_large_write(&cluster.nodes[0]);
     wait(11 * SECOND).await;
-    let stuck = ["b", "c"].map(|name| (name.to_owned(), StallCause::Replication));
-    assert_eq!(stalls(&cluster.nodes[0]), stuck);
+    let stuck = ["b: replication_stalled", "c: replication_stalled"];
+    assert_eq!(list_problems(&cluster.nodes[0]), stuck);
     wait(5 * SECOND).await;
     let new = cluster.leader().await;
     assert_ne!(new.peer().name, "a");
@@ -124,7 +125,7 @@ async fn leader_with_full_disk_gives_way() {
     cluster.nodes[0].transfer_leadership(Some("c"), TIMEOUT).await.unwrap();
     wait(6 * SECOND).await;
     assert_eq!(leader_name(&cluster).await, "a");
-    assert_eq!(stalls(full), [("c".to_owned(), StallCause::DiskFull)]);
+    assert_eq!(list_problems(full), ["c: disk_full"]);
     assert!(full.is_ready());
 }
 
@@ -315,7 +316,7 @@ async fn pause_of_all_nodes_does_not_count_as_downtime() {
     wait(SECOND).await;
     tokio::time::advance(60 * SECOND).await;
     wait(5 * SECOND).await;
-    assert_eq!((leader.members().len(), stalls(leader)), (3, Vec::new()));
+    assert_eq!((leader.members().len(), list_problems(leader)), (3, Vec::new()));
     wait(6 * SECOND).await;
     assert_eq!(leader.members().len(), 2);
 }

@@ -22,6 +22,7 @@ mod membership;
 mod network;
 mod pipeline;
 mod plain_sqlite;
+mod problems;
 mod proposal_queue;
 mod recovery;
 mod restarts;

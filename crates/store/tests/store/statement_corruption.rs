@@ -7,6 +7,7 @@ use std::sync::Arc;
 use protocol::request::{ReadLevel, RequestKind, SessionCounters, Statement};
 use sqlite::disk::{self, FaultAction, FileFaults};
 use store::node::transaction::TransactionMode;
+use store::problems::Problem;
 use store::{Error, Node};
 
 use crate::support::{Cluster, TIMEOUT, execute, execute_ok, open_with_runner, query, wait_for};
@@ -22,7 +23,7 @@ const MAKE_INDEX_STALE: &str = "ALTER TABLE job ADD COLUMN done INTEGER DEFAULT 
 const DELETE_JOB: &str = "DELETE FROM job WHERE id = 2";
 const SQLITE_CORRUPT_INDEX: i32 = 779;
 
-async fn form_cluster_with_stale_index(names: &[&str]) -> (Cluster, Node) {
+pub async fn form_cluster_with_stale_index(names: &[&str]) -> (Cluster, Node) {
     let cluster = Cluster::form_inline(names).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &JOB_SCHEMA).await;
@@ -35,12 +36,10 @@ async fn assert_delete_fails(leader: &Node) {
     assert_eq!(reply.outcomes[0].error().unwrap().code, SQLITE_CORRUPT_INDEX);
 }
 
-async fn wait_for_alarm(node: &Node) {
-    let alarm = wait_for("an alarm", || node.status().health.last_alarm).await;
-    assert!(
-        alarm.contains("no reachable node has an intact copy") && alarm.contains("open_job"),
-        "{alarm}"
-    );
+async fn wait_for_corruption(node: &Node) {
+    let is_corruption = |problem: &Problem| problem.name == "database_corrupt";
+    let problem = wait_for("a problem", || node.list_problems().into_iter().find(is_corruption)).await;
+    assert!(problem.description.contains("open_job"), "{problem:?}");
 }
 
 async fn wait_for_repair(node: &Node) {
@@ -57,12 +56,12 @@ async fn restart_inline(cluster: &mut Cluster, node: Node, change: impl FnOnce(&
 }
 
 #[tokio::test(start_paused = true)]
-async fn stale_index_on_every_node_raises_an_alarm_until_it_is_repaired() {
+async fn stale_index_on_every_node_is_reported_until_it_is_repaired() {
     for (names, repair) in [(&["a", "b", "c"][..], "REINDEX"), (&["a"], "DROP INDEX open_job")] {
         let (cluster, leader) = form_cluster_with_stale_index(names).await;
         assert_delete_fails(&leader).await;
         for node in &cluster.nodes {
-            wait_for_alarm(node).await;
+            wait_for_corruption(node).await;
         }
         assert_delete_fails(&leader).await;
         execute_ok(&leader, &["VACUUM"]).await;
@@ -71,8 +70,7 @@ async fn stale_index_on_every_node_raises_an_alarm_until_it_is_repaired() {
         let last = execute_ok(&leader, &[DELETE_JOB]).await.index;
         for node in &cluster.nodes {
             wait_for_repair(node).await;
-            let health = node.status().health;
-            assert_eq!((health.alarms, health.quarantines), (1, 0));
+            assert_eq!(node.status().health.quarantines, 0);
         }
         assert!(repaired_at.elapsed().as_secs() < 10);
         cluster.assert_converged(last).await;
@@ -83,12 +81,12 @@ async fn stale_index_on_every_node_raises_an_alarm_until_it_is_repaired() {
 async fn corruption_is_still_known_after_a_restart() {
     let (mut cluster, leader) = form_cluster_with_stale_index(&["a"]).await;
     assert_delete_fails(&leader).await;
-    wait_for_alarm(&leader).await;
+    wait_for_corruption(&leader).await;
     // The restart must not repeat the verification by replaying its entry.
     leader.take_snapshot(Some(0)).await.unwrap();
     let node = restart_inline(&mut cluster, leader, |_| ()).await;
     assert!(node.status().health.corruption.is_some());
-    wait_for_alarm(&node).await;
+    wait_for_corruption(&node).await;
     execute_ok(&cluster.leader().await, &["REINDEX"]).await;
     wait_for_repair(&node).await;
     assert!(!cluster.dirs[0].path().join("corruption").exists());
@@ -109,7 +107,7 @@ async fn corruption_fails_a_statement_in_a_transaction_and_in_a_dry_run() {
         .map(|outcome| outcome.error().map(|error| error.code))
         .collect();
     assert_eq!(codes, [Some(SQLITE_CORRUPT_INDEX), None]);
-    wait_for_alarm(&leader).await;
+    wait_for_corruption(&leader).await;
 
     let begun = leader.begin_transaction(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
     let mut transaction = begun.await.unwrap();
@@ -211,13 +209,13 @@ async fn request_that_stopped_the_node_twice_is_rejected() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn incomplete_verification_does_not_end_the_alarm() {
+async fn incomplete_verification_does_not_end_the_problem() {
     let cluster = Cluster::form_inline(&["a"]).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &JOB_SCHEMA).await;
     execute_ok(&leader, &[MAKE_INDEX_STALE]).await;
     assert_delete_fails(&leader).await;
-    wait_for_alarm(&leader).await;
+    wait_for_corruption(&leader).await;
     // The integrity check fails when it evaluates this column, because `status` is not JSON.
     execute_ok(&leader, &["ALTER TABLE job ADD COLUMN a TEXT AS (status ->> 'a')"]).await;
     tokio::time::sleep(std::time::Duration::from_secs(30)).await;

@@ -131,7 +131,8 @@ impl Transport for TestHost {
 
 impl Clock for TestHost {
     fn now_us(&self) -> i64 {
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
+        let offset = self.network.conditions.lock().clock_offsets.get(&self.name).copied();
+        let since = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970") + offset.unwrap_or_default();
         i64::try_from(since.as_micros()).expect("before the year 294,000")
     }
 
@@ -494,4 +495,12 @@ pub async fn reopen(config: Config, network: &Arc<TestNetwork>) -> Node {
 /// Returns the number of databases from other nodes that `node` has installed since it was opened.
 pub fn installed_snapshots(node: &Node) -> u64 {
     node.metrics().snapshots_installed.load(Ordering::Relaxed)
+}
+
+/// Returns the affected node and the name of each problem that `node` lists.
+pub fn list_problems(node: &Node) -> Vec<String> {
+    let problems = node.list_problems().into_iter();
+    let mut names = Vec::from_iter(problems.map(|problem| format!("{}: {}", problem.node, problem.name)));
+    names.sort();
+    names
 }

@@ -11,11 +11,12 @@ use store::config::Config;
 use store::environment::Runner;
 use store::metrics::jobs::{JobKind, JobPhase, JobStatus};
 use store::node::backup::BackupKind;
-use store::node::status::StallCause;
 use tempfile::TempDir;
 
 use crate::conditions::wait;
-use crate::support::{Cluster, TIMEOUT, config, execute_ok, installed_snapshots, open_with_runner, wait_for};
+use crate::support::{
+    Cluster, TIMEOUT, config, execute_ok, installed_snapshots, list_problems, open_with_runner, wait_for,
+};
 
 /// Makes a transfer of the test database, which has 16 chunks, take about half a minute.
 const CHUNK_TIME: Duration = Duration::from_secs(2);
@@ -189,19 +190,13 @@ async fn replicas_that_join_at_different_times_share_one_copy() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn transfer_that_exceeds_the_budget_raises_an_alarm_and_starts_again() {
+async fn transfer_that_exceeds_the_budget_is_reported_and_starts_again() {
     const BUDGET_BYTES: u64 = 1 << 20;
     let (cluster, leader) = form_leader(Runner::Inline, |config| config.disk_budget = BUDGET_BYTES).await;
     let (replica, _dir) = add_replica(&cluster, &leader, "r").await;
     wait_for_partial_copy(&replica).await;
-    let has_alarm = || {
-        leader
-            .status()
-            .stalls
-            .iter()
-            .any(|stall| stall.cause == StallCause::DiskBudget)
-    };
-    assert!(!has_alarm());
+    let has_problem = || list_problems(&leader).contains(&"a: disk_budget_exceeded".to_owned());
+    assert!(!has_problem());
     let mut wal = leader.status().database.into_os_string();
     wal.push("-wal");
     for _ in 0..50 {
@@ -215,7 +210,7 @@ async fn transfer_that_exceeds_the_budget_raises_an_alarm_and_starts_again() {
         let wal_bytes = std::fs::metadata(&wal).expect("a WAL").len();
         assert!(wal_bytes < 3 * BUDGET_BYTES, "{wal_bytes}");
     }
-    assert!(has_alarm());
+    assert!(has_problem());
     assert_catches_up(&cluster, &leader, &replica).await;
 }
 

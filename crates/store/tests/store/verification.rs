@@ -67,7 +67,12 @@ pub async fn wait_for_pass(cluster: &Cluster, pass_index: u64) -> u64 {
     .await;
     for node in &cluster.nodes {
         let health = node.status().health;
-        assert_eq!((health.verification.pass_index, health.alarms), (pass_index, 0));
+        assert_eq!((health.verification.pass_index, health.quarantines), (pass_index, 0));
+        assert!(
+            node.list_problems()
+                .iter()
+                .all(|problem| problem.name != "replica_diverged")
+        );
         assert_eq!(health.integrity_check.map(|check| check.hash), Some(INTACT));
         assert_eq!((health.verification.running, health.verification.error), (None, None));
     }

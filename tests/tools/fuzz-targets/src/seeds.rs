@@ -487,7 +487,6 @@ fn sample_peer_responses() -> impl Iterator<Item = PeerResponseKind> {
         applied_index: 8,
         members: vec![7, 8],
         cluster: 5,
-        stalls: Vec::new(),
         ..NodeDescription::default()
     };
     let chunk = Fragment {

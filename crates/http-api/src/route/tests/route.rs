@@ -279,6 +279,7 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("/openapi.yaml", Permission::Status),
     ("/quorlite/statements", Permission::LeaderOps),
     ("/quorlite/events", Permission::Status),
+    ("/quorlite/problems", Permission::Status),
     ("/v2/pipeline", Permission::Query),
     ("/v3/pipeline", Permission::Query),
     ("/v3/cursor", Permission::Query),

@@ -1,21 +1,17 @@
-//! Requests a verification when SQLite has reported corruption or an operator may have repaired it, and raises the
-//! alarm for a corrupt database that has no intact copy.
+//! Requests a verification when SQLite has reported corruption or an operator may have repaired it.
 //!
 //! ```text
 //!  a statement finds corruption ──► verification ─┬─ a voter is intact ──► quarantine and resync
-//!                                        ▲        └─ no copy is intact ──► alarm; the node keeps serving
+//!                                        ▲        └─ no copy is intact ──► the node keeps serving
 //!                                        └────────── REINDEX, DROP INDEX, restart ◄──┘
 //! ```
 
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use tokio::time::Instant;
 
 use super::REQUESTED_VERIFICATION_INTERVAL_MIN;
-use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
-use crate::health::{HealthReport, ReplicaHealth};
-use crate::member::NodeId;
+use crate::apply::state_hash::HashKind;
 use crate::node::Inner;
 
 /// The state of corruption handling that is carried from one consistency check to the next.
@@ -25,7 +21,6 @@ pub(super) struct CorruptionMonitor {
     reported_at: Option<Instant>,
     /// The database epoch and the schema change after which a verification was last requested.
     verified_change: Option<(u64, u64)>,
-    is_alarm_raised: bool,
 }
 
 impl CorruptionMonitor {
@@ -56,34 +51,5 @@ impl CorruptionMonitor {
         }
         self.reported_at = Some(Instant::now());
         true
-    }
-
-    /// Raises one alarm when this node's database is corrupt, and every peer that responded has finished the same
-    /// verification without passing it.
-    pub(super) fn raise_alarm(&mut self, health: &ReplicaHealth, reports: &BTreeMap<NodeId, HealthReport>) {
-        let problem = match health.corruption.problem() {
-            Some(problem) if !health.is_quarantined() => problem,
-            _ => {
-                self.is_alarm_raised = false;
-                return;
-            }
-        };
-        let last_check = health.state_hashes.last(HashKind::IntegrityCheck);
-        let Some(failed) = last_check.filter(|check| check.hash == CORRUPT && !self.is_alarm_raised) else {
-            return;
-        };
-        let is_result = |hash: &&StateHash| hash.kind != HashKind::Effect && hash.index >= failed.index;
-        let is_intact = |hash: &StateHash| (hash.kind, hash.hash) == (HashKind::IntegrityCheck, INTACT);
-        let is_final = |hash: &StateHash| matches!(hash.kind, HashKind::Content | HashKind::IntegrityCheck);
-        let has_no_intact_copy = |report: &HealthReport| {
-            let results = || report.state_hashes.iter().filter(is_result);
-            // A peer that is keeping up with the pass may still turn out to be intact at the last range.
-            let is_undecided = report.pass.finished_index >= failed.index && !results().any(is_final);
-            report.quarantine.is_some() || results().next().is_some() && !is_undecided && !results().any(is_intact)
-        };
-        if reports.values().all(has_no_intact_copy) {
-            self.is_alarm_raised = true;
-            health.raise_corruption_alarm(&problem);
-        }
     }
 }

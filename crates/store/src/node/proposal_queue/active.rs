@@ -18,6 +18,9 @@ use crate::node::proposal_queue::{Phase, ProposalQueue};
 /// Maximum length of [`ActiveWrite::sql`], in bytes.
 const SQL_BYTES_MAX: usize = 4096;
 
+/// [`ProposalQueue::copy_sql`] copies no further statement once it has copied this many bytes.
+const COPIED_BYTES_MAX: usize = 1024 * 1024;
+
 /// A write that is waiting or executing on this node, and can still be canceled.
 #[derive(Clone, Debug)]
 pub struct ActiveWrite {
@@ -52,6 +55,46 @@ struct UnregisterOnDrop<'q>(&'q ProposalQueue, u64);
 impl Drop for UnregisterOnDrop<'_> {
     fn drop(&mut self) {
         self.0.state.lock().unqueued.remove(&self.1);
+    }
+}
+
+impl ProposalQueue {
+    /// Returns the ID of the write that the apply thread is executing, and how long it has been running.
+    pub(in crate::node) fn running_write(&self) -> Option<(u64, Duration)> {
+        let state = self.state.lock();
+        let running = state.running.as_ref()?;
+        Some((running.ticket.id, running.started_at.elapsed()))
+    }
+
+    /// Returns the ID of the write that this node has proposed at the log index `index`, if its client is still waiting.
+    pub(in crate::node) fn find_write_at(&self, index: u64) -> Option<u64> {
+        let state = self.state.lock();
+        let mut requests = state.requests.iter();
+        let (ticket, _) = requests.find(|(_, request)| request.phase == Phase::Executed { index })?;
+        Some(ticket.id)
+    }
+
+    /// Returns the SQL of the first statements of the queued write `id`, or nothing if that write has ended.
+    pub(in crate::node) fn copy_sql(&self, id: u64) -> Vec<String> {
+        let state = self.state.lock();
+        let found = state.requests.iter().find(|(ticket, _)| ticket.id == id);
+        let command = found.map(|(_, request)| request.command.clone());
+        drop(state);
+        let mut texts = Vec::new();
+        let mut copied_bytes = 0;
+        for statement in command.iter().flat_map(|command| command.statements()) {
+            if copied_bytes >= COPIED_BYTES_MAX {
+                break;
+            }
+            copied_bytes += statement.sql.len();
+            texts.push(statement.sql.clone());
+        }
+        texts
+    }
+
+    /// Returns how long the [`UnqueuedWrite`] `id` has been listed, or `None` if it has ended.
+    pub(in crate::node) fn unqueued_age(&self, id: u64) -> Option<Duration> {
+        Some(self.state.lock().unqueued.get(&id)?.listed_at.elapsed())
     }
 }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use protocol::request::{ReadLevel, RequestKind, Statement};
 use store::member::Leadership;
 use store::node::ReadRequest;
+use store::problems::ProblemKind;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{POLL_INTERVAL_MS, World, make_filler_write};
@@ -113,14 +114,14 @@ impl World {
             .ok_or_else(|| "a member was removed after the pause".to_owned())
     }
 
-    /// Waits until every node is ready and the leader reports no stall, and returns the leader.
+    /// Waits until every node is ready and the leader reports no problem with a member, and returns the leader.
     async fn wait_until_settled(&self) -> (MachineId, RunningNode) {
         loop {
             let mut nodes = self.machines.iter().map(|machine| machine.running());
             let is_ready = nodes.all(|running| running.is_some_and(|running| running.node.is_ready()));
             if let Some(leader) = self
                 .leader()
-                .filter(|(_, leader)| is_ready && leader.node.status().stalls.is_empty())
+                .filter(|(_, leader)| is_ready && !has_member_problem(&leader.node))
             {
                 return leader;
             }
@@ -173,4 +174,16 @@ async fn write_once(leader: &RunningNode, statement: Statement) -> Result<u64, S
     reply
         .map(|reply| reply.index)
         .map_err(|error| format!("write failed: {error}"))
+}
+
+/// Returns whether `node` reports a member that is unreachable, or whose replication or disk makes no progress.
+fn has_member_problem(node: &store::Node) -> bool {
+    let kinds = [
+        ProblemKind::NodeUnreachable,
+        ProblemKind::ReplicationStalled,
+        ProblemKind::SlowFsync,
+        ProblemKind::DiskFull,
+    ];
+    let mut problems = node.list_problems().into_iter();
+    problems.any(|problem| kinds.iter().any(|kind| kind.name() == problem.name))
 }

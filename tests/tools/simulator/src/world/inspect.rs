@@ -1,7 +1,7 @@
 //! Checks each node's health reports against the faults that were injected.
 //!
-//! A node raises an *alarm* when a health check fails, e.g. because its hashes differ from another node's. Every alarm
-//! and quarantine must be explained by an injected fault, so a false positive fails the run. This module also tracks
+//! Every quarantine and every report of divergence or corruption must be explained by an injected fault, so a false
+//! positive fails the run. This module also tracks
 //! how corruption spreads when a corrupt leader sends its database to a follower.
 
 use std::ffi::OsString;
@@ -9,9 +9,12 @@ use std::slice;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use store::Node;
+use store::apply::state_hash::INTACT;
 use store::health::DatabaseHealth;
 use store::member::{Leadership, NodeId};
 use store::node::status::NodeStatus;
+use store::problems::{Problem, ProblemKind};
 
 use super::World;
 use crate::corruption;
@@ -22,9 +25,9 @@ use crate::plan::SimWorkload;
 /// The number of polls for which a former leader still counts as a possible sender of a follower's new database.
 const RECENT_LEADER_POLLS: u64 = 10;
 
-/// Maximum time after the last corruption was repaired during which an alarm is still legitimate. An alarm can be late
-/// because the node that raises it may have been paused or partitioned.
-const ALARM_DELAY_MAX: Duration = Duration::from_secs(10);
+/// Maximum time after the last corruption was repaired during which a report of it is still legitimate. A report can be
+/// late because its node may have been paused or partitioned.
+const REPORT_DELAY_MAX: Duration = Duration::from_secs(10);
 
 /// The state of a machine at the last poll.
 #[derive(Default)]
@@ -33,7 +36,10 @@ pub(super) struct ObservedState {
     process: String,
     /// The ID of the machine's node, and the generation of that node's database.
     generation: Option<(NodeId, OsString)>,
-    alarms: u64,
+    /// The divergence and corruption that the node was reporting.
+    data_problems: Vec<Problem>,
+    /// Whether the last divergence that the process has reported had no majority.
+    has_reported_tie: bool,
     quarantines: u64,
     resyncs: u64,
     /// The index of the last verification.
@@ -45,7 +51,7 @@ pub(super) struct ObservedState {
 }
 
 impl World {
-    /// Polls the health of all nodes, updates the corruption tracking, and fails on unexplained alarms and quarantines.
+    /// Polls the health of all nodes, updates the corruption tracking, and fails on unexplained problems and quarantines.
     pub(super) fn inspect_nodes(&self) {
         let running = self.machines.iter().filter_map(|it| Some((it, it.running()?)));
         let statuses: Vec<_> = running
@@ -140,11 +146,13 @@ impl World {
     pub(super) fn resolve_hash_tie(&self) {
         let running = self.machines.iter().filter_map(|it| Some((it, it.running()?.node)));
         let running: Vec<_> = running.collect();
-        let is_tie = |status: &NodeStatus| {
-            let alarm = status.health.last_alarm.as_ref();
-            alarm.is_some_and(|alarm| alarm.contains("differs between nodes and there is no majority"))
+        let has_tie = |(machine, _): &(&Machine, Node)| {
+            self.observed
+                .lock()
+                .get(&machine.id)
+                .is_some_and(|it| it.has_reported_tie)
         };
-        if !running.iter().any(|(_, node)| is_tie(&node.status())) {
+        if !running.iter().any(has_tie) {
             return;
         }
         // If no node has correct data, keep the leader's data and resync all other nodes.
@@ -161,41 +169,51 @@ impl World {
         }
     }
 
-    /// Returns whether an alarm is currently legitimate, because an injected fault makes the replicas differ or
-    /// recently did.
-    fn is_alarm_expected(&self) -> bool {
+    /// Returns whether a report of divergence or corruption is currently legitimate, because an injected fault makes the
+    /// replicas differ or recently did.
+    fn is_data_problem_expected(&self) -> bool {
         let corrupted_at = self.last_corruption_us.load(Ordering::Relaxed);
         let since = Duration::from_micros(self.trace.now_us() - corrupted_at);
-        self.is_all_corrupt.load(Ordering::Relaxed) || corrupted_at > 0 && since < ALARM_DELAY_MAX
+        self.is_all_corrupt.load(Ordering::Relaxed) || corrupted_at > 0 && since < REPORT_DELAY_MAX
     }
 
-    /// Returns whether `alarm` reports an index that the oracle's SQL has left stale on every node.
-    fn is_stale_index_alarm(&self, alarm: &str) -> bool {
+    /// Returns whether `problem` reports an index that the oracle's SQL has left stale on every node.
+    fn is_stale_index(&self, problem: &Problem) -> bool {
         self.plan.workload == SimWorkload::Oracle
             && self.oracle.grammar.lock().can_make_index_stale()
-            && alarm.contains("no reachable node has an intact copy")
-            && alarm.contains(" index i")
+            && problem.name == ProblemKind::DatabaseCorrupt.name()
+            && problem.description.contains(" index i")
     }
 
-    /// Fails the run unless each of the latest `count` alarms is explained by an injected fault or by the workload.
-    fn check_alarms(&self, health: &DatabaseHealth, count: u64, process: &str) {
-        if !self.plan.has_all_safeguards || self.is_alarm_expected() {
-            return;
-        }
-        let latest = health.last_alarm.iter().chain(health.earlier_alarms.iter().rev());
-        let latest: Vec<&String> = latest.take(usize::try_from(count).unwrap_or(usize::MAX)).collect();
-        if latest.len() as u64 != count {
-            self.fail(format!(
-                "{process} raised {count} alarms between two polls, more than its alarm history retains"
-            ));
-        }
-        for alarm in latest
-            .into_iter()
-            .rev()
-            .filter(|alarm| !self.is_stale_index_alarm(alarm))
-            .filter(|alarm| self.maintenance.explain_quarantine(&self.machines, alarm).is_none())
+    /// Fails the run unless each new report of divergence or corruption is explained by an injected fault or by the
+    /// workload.
+    fn check_data_problems(&self, node: &Node, health: &DatabaseHealth, observed: &mut ObservedState) {
+        // A node also reports the corruption that an earlier process has found, until it has verified the repair.
+        let has_failed_check = health.integrity_check.is_some_and(|check| check.hash != INTACT);
+        let is_divergence = |problem: &Problem| problem.name == ProblemKind::ReplicaDiverged.name();
+        let mut problems = node.list_problems();
+        problems.retain(|it| is_divergence(it) || has_failed_check && it.name == ProblemKind::DatabaseCorrupt.name());
+        let previous = std::mem::replace(&mut observed.data_problems, problems.clone());
+        for problem in problems
+            .iter()
+            .filter(|new| !previous.iter().any(|old| old.is_same(new)))
         {
-            self.fail(format!("{process} raised an unexplained alarm: {alarm}"));
+            let description = &problem.description;
+            if is_divergence(problem) {
+                observed.has_reported_tie = description.contains("there is no majority");
+            }
+            let is_explained = self.is_data_problem_expected()
+                || self.is_stale_index(problem)
+                || self
+                    .maintenance
+                    .explain_quarantine(&self.machines, description)
+                    .is_some();
+            if self.plan.has_all_safeguards && !is_explained {
+                self.fail(format!(
+                    "{} reported an unexplained problem: {description}",
+                    observed.process
+                ));
+            }
         }
     }
 
@@ -204,7 +222,8 @@ impl World {
         let mut all = self.observed.lock();
         let observed = all.entry(machine.id).or_default();
         if observed.process != process {
-            observed.alarms = 0;
+            observed.data_problems.clear();
+            observed.has_reported_tie = false;
             observed.quarantines = 0;
             observed.resyncs = 0;
             process.clone_into(&mut observed.process);
@@ -215,8 +234,9 @@ impl World {
                 status.apply_wait_reason
             ));
         }
-        self.check_alarms(health, health.alarms - observed.alarms, process);
-        observed.alarms = health.alarms;
+        if let Some(running) = machine.running() {
+            self.check_data_problems(&running.node, health, observed);
+        }
         if health.quarantines > observed.quarantines {
             let reason = &health.last_quarantine;
             self.counts.add("quarantines");
@@ -233,7 +253,7 @@ impl World {
         let resyncs = health.resyncs.saturating_sub(observed.resyncs);
         self.counts.add_amount("resyncs", resyncs);
         if resyncs > 0 && machine.clear_wal_corruption() {
-            // Record the time, because other nodes may still raise alarms about this corruption for a while.
+            // Record the time, because other nodes may still report this corruption for a while.
             self.record_corruption();
         }
         let verified = health.content.map_or(0, |mark| mark.index);

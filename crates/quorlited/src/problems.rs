@@ -1,0 +1,114 @@
+//! Reports the [problems](store::problems) of the process as a whole, such as an expiring certificate or a panic.
+
+use std::sync::Arc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use common::duration::format_duration;
+use net::{TcpTransport, tls};
+use service::Service;
+use store::Node;
+use store::problems::{Finding, ProblemKind};
+use store::supervisor::{panic_counts, restart_on_panic};
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// A certificate is reported this long before it expires.
+const CERTIFICATE_WARNING_TIME: Duration = Duration::from_secs(7 * 24 * 3600);
+
+/// A change is overdue for a backup only after this time, even if the interval is shorter than one backup takes.
+const BACKUP_OVERDUE_AGE_MIN: Duration = Duration::from_secs(20);
+
+/// The components whose state the checks read.
+pub struct ProcessChecks {
+    pub node: Node,
+    pub service: Service,
+    pub transport: TcpTransport,
+    /// The acceptors of the ports that use TLS, by port name.
+    pub tls_ports: Vec<(&'static str, tls::Acceptor)>,
+}
+
+impl ProcessChecks {
+    /// Runs the checks in the background until the process exits.
+    pub fn start(self) {
+        let checks = Arc::new(self);
+        tokio::spawn(restart_on_panic("problem checks", move || Arc::clone(&checks).run()));
+    }
+
+    async fn run(self: Arc<Self>) {
+        let problems = self.node.problems();
+        let reporter = problems.add_reporter();
+        let mut panic_count = 0;
+        loop {
+            let count = panic_counts().count;
+            if std::mem::replace(&mut panic_count, count) < count {
+                let description = format!("number of panics since the process started: {count}");
+                problems.report_incident(Finding::new(ProblemKind::Panic, description));
+            }
+            let mut findings = self.check_host_names();
+            findings.extend(self.check_backup_age());
+            if self.service.access().is_enabled() || !self.tls_ports.is_empty() {
+                let checks = Arc::clone(&self);
+                let checked = tokio::task::spawn_blocking(move || checks.check_files()).await;
+                findings.extend(checked.unwrap_or_default());
+            }
+            reporter.report(findings);
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+    }
+
+    fn check_host_names(&self) -> Vec<Finding> {
+        let members = self.node.members();
+        // A node without a leader also dials its join addresses.
+        let is_searching = self.node.leader().is_none();
+        let is_needed = |address: &str| is_searching || members.iter().any(|member| member.peer.address == address);
+        let describe = |(address, error): (String, String)| {
+            let description = format!("could not resolve {address}: {error}");
+            Finding::new(ProblemKind::NameResolutionFailing, description).with_subject(address)
+        };
+        self.transport
+            .retry_failing_lookups(is_needed)
+            .into_iter()
+            .map(describe)
+            .collect()
+    }
+
+    fn check_backup_age(&self) -> Option<Finding> {
+        let backups = self.service.auto_backup().current_state()?;
+        let age = backups.changed_since?.elapsed().ok()?;
+        if age < BACKUP_OVERDUE_AGE_MIN || !backups.is_overdue(SystemTime::now()) {
+            return None;
+        }
+        let description = format!(
+            "changes have not been backed up to {} for two intervals of {}",
+            backups.destination,
+            format_duration(backups.interval)
+        );
+        Some(Finding::new(ProblemKind::BackupOverdue, description))
+    }
+
+    /// Checks the users file and the certificates. Blocks while it reloads any that have changed.
+    fn check_files(&self) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        // The error is not included, because it may quote a password.
+        if self.service.access().reload_error().is_some() {
+            let description = "the -auth file could not be reloaded, so its last valid version remains in effect";
+            findings.push(Finding::new(ProblemKind::UsersFileInvalid, description));
+        }
+        let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+        for (port, acceptor) in &self.tls_ports {
+            let Some(expires_at_s) = acceptor.certificate_expires_at_s() else {
+                continue;
+            };
+            let description = match Duration::from_secs(expires_at_s).checked_sub(now) {
+                Some(left) if left >= CERTIFICATE_WARNING_TIME => continue,
+                Some(left) => format!(
+                    "the certificate of the {port} port expires in {} hours",
+                    left.as_secs() / 3600
+                ),
+                None => format!("the certificate of the {port} port has expired"),
+            };
+            findings.push(Finding::new(ProblemKind::CertificateExpiring, description).with_subject(*port));
+        }
+        findings
+    }
+}

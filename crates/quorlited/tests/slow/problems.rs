@@ -1,0 +1,385 @@
+//! Causes each problem that needs a whole server, and checks that it appears and then disappears after the repair.
+//! `crates/store/tests/store/problems.rs` does the same for the store's problems, in virtual time.
+//!
+//! The scenarios mostly wait, so they run concurrently.
+
+use std::path::Path;
+use std::time::Duration;
+
+use fake_bucket::{Fault, TestBucket};
+use futures_util::FutureExt;
+use futures_util::future::{LocalBoxFuture, join_all};
+use hyper::Method;
+use rcgen::{CertificateParams, KeyPair};
+use serde_json::{Value, json};
+use store::problems::ProblemKind;
+use tokio::net::{TcpListener, TcpStream, UdpSocket};
+use tokio::time::Instant;
+
+use crate::auto_backup::write_backup_config;
+use crate::changes::{TestWebhook, WebhookMode};
+use crate::discovery::stores::FakeKvStore;
+use crate::support::cluster::TestCluster;
+use crate::support::server::{Addresses, TestServer, temp_data_dir, write_users_file};
+
+/// How long a scenario waits for a problem to appear or disappear, which leaves time for a busy machine.
+const PROBLEM_TIMEOUT: Duration = Duration::from_secs(90);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Must never appear in a problem, or in the log line about a problem.
+const SECRET: &str = "hunter2";
+
+const CREATE_TABLE: &str = r#"["CREATE TABLE t(v)", "INSERT INTO t VALUES(1)"]"#;
+
+/// A write that runs until it is canceled.
+const ENDLESS_WRITE: &str =
+    r#"["INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 'hunter2' UNION ALL SELECT x FROM c) SELECT max(x) FROM c"]"#;
+
+type Scenario = fn(Expected) -> LocalBoxFuture<'static, ()>;
+
+#[rustfmt::skip]
+const SCENARIOS: &[(ProblemKind, Scenario)] = &[
+    (ProblemKind::VoterDataLost, |it| lose_two_volumes(it).boxed_local()),
+    (ProblemKind::NotJoined, |it| bootstrap_without_peer(it).boxed_local()),
+    (ProblemKind::NotJoined, |it| advertise_wrong_address(it).boxed_local()),
+    (ProblemKind::NameResolutionFailing, |it| bootstrap_without_peer(it).boxed_local()),
+    (ProblemKind::NodeRemoved, |it| remove_node(it).boxed_local()),
+    (ProblemKind::BackupFailing, |it| fail_uploads(it, r#""interval": "1s","#, Fault::Hang).boxed_local()),
+    (ProblemKind::BackupOverdue, |it| fail_uploads(it, r#""interval": "1s","#, Fault::Status(403)).boxed_local()),
+    (ProblemKind::ArchiveFailing, |it| fail_uploads(it, r#""interval": "24h", "continuous": true,"#, Fault::Hang).boxed_local()),
+    (ProblemKind::RestoreStalled, |it| hang_restore(it).boxed_local()),
+    (ProblemKind::LongWrite, |it| run_endless_write(it).boxed_local()),
+    (ProblemKind::QueuedWritesStalled, |it| queue_write_without_leader(it).boxed_local()),
+    (ProblemKind::QueuedWritesDropped, |it| queue_endless_write(it).boxed_local()),
+    (ProblemKind::CdcDeliveryFailing, |it| hang_webhook(it).boxed_local()),
+    (ProblemKind::DiscoveryFailing, |it| hang_consul(it).boxed_local()),
+    (ProblemKind::UsersFileInvalid, |it| break_users_file(it).boxed_local()),
+    (ProblemKind::CertificateExpiring, |it| expire_certificate(it).boxed_local()),
+];
+
+/// The kind of problem that a scenario causes.
+#[derive(Clone, Copy)]
+struct Expected(ProblemKind);
+
+impl Expected {
+    /// Asserts that `node` lists, exports and logs the problem, with `text` in its description. Returns the problem.
+    async fn assert_appears(self, node: &TestServer, text: &str) -> Value {
+        let name = self.0.name();
+        let has_text = |problem: &Value| problem["description"].as_str().unwrap().contains(text);
+        let is_logged = |line: &str| line.contains("WARN") && line.contains(&format!("name={name} "));
+        let is_reported = |found: &[Value]| found.iter().any(has_text) && node.log().lines().any(is_logged);
+        let problem = self
+            .wait_until(node, is_reported)
+            .await
+            .into_iter()
+            .find(has_text)
+            .unwrap();
+        let series = format!(
+            r#"quorlite_problem{{name="{name}",severity="{}""#,
+            self.0.severity().name()
+        );
+        assert!(node.get("/metrics").await.body.contains(&series), "{series}");
+        let log = node.log();
+        let logged = Vec::from_iter(log.lines().filter(|line| is_logged(line))).join("\n");
+        assert!(logged.contains(text) && !logged.contains(SECRET), "{logged}");
+        assert!(!problem.to_string().contains(SECRET), "{problem}");
+        problem
+    }
+
+    async fn assert_disappears(self, node: &TestServer) {
+        self.wait_until(node, <[Value]>::is_empty).await;
+    }
+
+    /// Waits until the listed problems of this kind satisfy `condition`, and returns them.
+    async fn wait_until(self, node: &TestServer, condition: impl Fn(&[Value]) -> bool) -> Vec<Value> {
+        let deadline = Instant::now() + PROBLEM_TIMEOUT;
+        let mut ticker = tokio::time::interval(POLL_INTERVAL);
+        loop {
+            assert!(ticker.tick().await < deadline, "{:?}: {}", self.0, node.log());
+            let Ok(response) = node.try_send(Method::GET, "/quorlite/problems", &[], "").await else {
+                continue;
+            };
+            let mut problems = response.json()["problems"].as_array().unwrap().clone();
+            problems.retain(|problem| problem["name"] == self.0.name());
+            if condition(&problems) {
+                return problems;
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_problem_appears_and_disappears_after_the_repair() {
+    join_all(SCENARIOS.iter().map(|(kind, scenario)| scenario(Expected(*kind)))).await;
+}
+
+#[tokio::test]
+async fn bootstrap_timeout_interrupts_a_lookup_that_hangs() {
+    let silent_server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let address = silent_server.local_addr().unwrap();
+    let config = json!({"name": "nodes.test", "server": address}).to_string();
+    let args = [
+        "-disco-mode=dns",
+        "-disco-config",
+        &config,
+        "-bootstrap-expect=3",
+        "-bootstrap-expect-timeout=1s",
+    ];
+    let (_temp_dir, dir) = temp_data_dir();
+    let mut node = TestServer::spawn(&dir, &Addresses::free(), &args);
+    assert_eq!(node.wait_for_exit().await.code(), Some(1));
+    // A lookup that had run to its own timeout would have provided another reason.
+    let expected = format!("within 1 s: no response from DNS name nodes.test at {address}");
+    assert!(node.log().contains(&expected), "{}", node.log());
+}
+
+/// A port that leaves its connections without a response until [`Self::forward_to`] is called.
+struct SilentPort {
+    listener: TcpListener,
+    address: String,
+}
+
+impl SilentPort {
+    async fn bind() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        Self { listener, address }
+    }
+
+    fn forward_to(self, target: String) {
+        tokio::spawn(async move {
+            while let Ok((mut near, _)) = self.listener.accept().await {
+                let Ok(mut far) = TcpStream::connect(&target).await else {
+                    return;
+                };
+                tokio::spawn(async move { tokio::io::copy_bidirectional(&mut near, &mut far).await });
+            }
+        });
+    }
+}
+
+/// Kills `node`, and returns its addresses.
+async fn kill(mut node: TestServer) -> Addresses {
+    node.send_signal("KILL");
+    node.wait_for_exit().await;
+    Addresses {
+        http: node.http.clone(),
+        raft: node.raft.clone(),
+    }
+}
+
+async fn lose_two_volumes(expected: Expected) {
+    let mut cluster = TestCluster::form().await;
+    let survivor = cluster.nodes.remove(0);
+    let addresses = join_all(cluster.nodes.drain(..).map(kill)).await;
+    let mut empty_nodes = Vec::new();
+    for (name, addresses) in ["n2", "n3"].into_iter().zip(&addresses) {
+        let (temp_dir, dir) = temp_data_dir();
+        let args = ["-node-id", name, "-join", &survivor.raft, "-join-attempts", "1000"];
+        empty_nodes.push((TestServer::spawn(&dir, addresses, &args), temp_dir));
+    }
+    let problem = expected.assert_appears(&survivor, &addresses[1].raft).await;
+    assert!(problem["remedy"].as_str().unwrap().contains("quorlited recover"));
+    let all = survivor.get("/quorlite/problems").await;
+    assert_eq!(all.json()["status"], "critical");
+    assert!(!all.body.contains("-join"), "{}", all.body);
+    kill(empty_nodes.remove(0).0).await;
+    let _restored = TestServer::spawn(&cluster.dir(1), &addresses[0], &["-node-id", "n2"]);
+    expected.assert_disappears(&survivor).await;
+}
+
+async fn bootstrap_without_peer(expected: Expected) {
+    const UNKNOWN_HOST: &str = "no.such.host.invalid:4002";
+    let addresses = [Addresses::free(), Addresses::free()];
+    let join = format!("{},{},{UNKNOWN_HOST}", addresses[0].raft, addresses[1].raft);
+    let args = [
+        "-bootstrap-expect",
+        "2",
+        "-join",
+        &join,
+        "-bootstrap-expect-timeout",
+        "10m",
+    ];
+    let dirs = [temp_data_dir(), temp_data_dir()];
+    let first = TestServer::spawn(&dirs[0].1, &addresses[0], &args);
+    let text = if expected.0 == ProblemKind::NotJoined {
+        &addresses[1].raft
+    } else {
+        UNKNOWN_HOST
+    };
+    expected.assert_appears(&first, text).await;
+    let _second = TestServer::spawn(&dirs[1].1, &addresses[1], &args);
+    expected.assert_disappears(&first).await;
+}
+
+async fn advertise_wrong_address(expected: Expected) {
+    let dirs = [temp_data_dir(), temp_data_dir()];
+    let leader = TestServer::start(&dirs[0].1, &[]).await;
+    let port = SilentPort::bind().await;
+    let args = ["-join", &leader.raft, "-raft-adv-addr", &port.address];
+    let joiner = TestServer::spawn(&dirs[1].1, &Addresses::free(), &args);
+    let problem = expected.assert_appears(&joiner, &port.address).await;
+    assert!(
+        problem["description"].as_str().unwrap().contains(&leader.raft),
+        "{problem}"
+    );
+    port.forward_to(joiner.raft.clone());
+    expected.assert_disappears(&joiner).await;
+}
+
+async fn remove_node(expected: Expected) {
+    let mut cluster = TestCluster::form().await;
+    let addresses = kill(cluster.nodes.remove(2)).await;
+    let first = &cluster.nodes[0];
+    let removed = first.send(Method::DELETE, "/remove", &[], r#"{"id":"n3"}"#).await;
+    assert_eq!(removed.status, 200, "{}", removed.body);
+    let node = TestServer::spawn(&cluster.dir(2), &addresses, &["-node-id", "n3"]);
+    expected.assert_appears(&node, "restart it with -join").await;
+    kill(node).await;
+    let node = TestServer::spawn(&cluster.dir(2), &addresses, &["-node-id", "n3", "-join", &first.raft]);
+    node.wait_ready().await;
+    expected.assert_disappears(&node).await;
+}
+
+async fn fail_uploads(expected: Expected, fields: &str, fault: Fault) {
+    let bucket = TestBucket::start().await;
+    bucket.fail_uploads(Some(fault), 0);
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_backup_config(&temp_dir, &bucket, fields);
+    let node = TestServer::start(&dir, &["-auto-backup", config.to_str().unwrap()]).await;
+    node.post_text("/db/execute", CREATE_TABLE).await;
+    expected.assert_appears(&node, &bucket.url).await;
+    bucket.fail_uploads(None, 0);
+    expected.assert_disappears(&node).await;
+}
+
+async fn hang_restore(expected: Expected) {
+    let bucket = TestBucket::start().await;
+    let port = SilentPort::bind().await;
+    let bucket_address = bucket.url.trim_start_matches("http://");
+    let (temp_dir, dir) = temp_data_dir();
+    let path = write_backup_config(&temp_dir, &bucket, r#""continue_on_failure": true, "timeout": "10m","#);
+    let config = std::fs::read_to_string(&path).unwrap();
+    std::fs::write(&path, config.replace(bucket_address, &port.address)).unwrap();
+    let node = TestServer::spawn(&dir, &Addresses::free(), &["-auto-restore", path.to_str().unwrap()]);
+    expected.assert_appears(&node, &port.address).await;
+    assert!(node.get("/quorlite/events").await.body.contains(&port.address));
+    port.forward_to(bucket_address.to_owned());
+    expected.assert_disappears(&node).await;
+}
+
+async fn run_endless_write(expected: Expected) {
+    let (_temp_dir, dir) = temp_data_dir();
+    let node = TestServer::start(&dir, &["-db-write-timeout", "10m"]).await;
+    node.post_text("/db/execute", CREATE_TABLE).await;
+    let cancel = async {
+        let problem = expected.assert_appears(&node, "has been running").await;
+        assert!(!problem.to_string().contains("INSERT"), "{problem}");
+        node.wait_for_log("INSERT INTO t WITH RECURSIVE c(x) AS (SELECT ? UNION ALL")
+            .await;
+        assert!(!node.log().contains(SECRET), "{}", node.log());
+        let id = problem["description"].as_str().unwrap().split(' ').nth(1).unwrap();
+        let canceled = node
+            .send(Method::DELETE, &format!("/quorlite/queries?id={id}"), &[], "")
+            .await;
+        assert_eq!(canceled.status, 200, "{}", canceled.body);
+    };
+    // The test client's timeout may expire before the response arrives.
+    let _ = tokio::join!(node.try_send(Method::POST, "/db/execute", &[], ENDLESS_WRITE), cancel);
+    expected.assert_disappears(&node).await;
+}
+
+async fn queue_write_without_leader(expected: Expected) {
+    let addresses = [Addresses::free(), Addresses::free()];
+    let join = format!("{},{}", addresses[0].raft, addresses[1].raft);
+    let args = [
+        "-bootstrap-expect",
+        "2",
+        "-join",
+        &join,
+        "-bootstrap-expect-timeout",
+        "10m",
+    ];
+    let dirs = [temp_data_dir(), temp_data_dir()];
+    let first = TestServer::spawn(&dirs[0].1, &addresses[0], &args);
+    first.wait_for("/nodes", |response| response.status == 200).await;
+    first.post_text("/db/execute?queue&noleader", CREATE_TABLE).await;
+    expected.assert_appears(&first, "queued writes").await;
+    let _second = TestServer::spawn(&dirs[1].1, &addresses[1], &args);
+    expected.assert_disappears(&first).await;
+}
+
+/// The problem is an incident, whose expiry is tested in `store::problems`.
+async fn queue_endless_write(expected: Expected) {
+    let (_temp_dir, dir) = temp_data_dir();
+    let node = TestServer::start(&dir, &[]).await;
+    node.post_text("/db/execute", CREATE_TABLE).await;
+    kill(node).await;
+    let node = TestServer::start(&dir, &["-db-write-timeout", "100ms"]).await;
+    node.post_text("/db/execute?queue", ENDLESS_WRITE).await;
+    expected.assert_appears(&node, "failed with the code").await;
+}
+
+async fn hang_webhook(expected: Expected) {
+    let webhook = TestWebhook::start(WebhookMode::Hanging).await;
+    let (_temp_dir, dir) = temp_data_dir();
+    let node = TestServer::start(&dir, &["-cdc-config", &format!("{}/{SECRET}", webhook.url)]).await;
+    node.post_text("/db/execute", CREATE_TABLE).await;
+    expected
+        .assert_appears(&node, webhook.url.trim_end_matches("/ingest"))
+        .await;
+    webhook.set_mode(WebhookMode::Healthy);
+    expected.assert_disappears(&node).await;
+}
+
+async fn hang_consul(expected: Expected) {
+    let consul = FakeKvStore::start().await;
+    let port = SilentPort::bind().await;
+    let config = json!({"address": format!("root:{SECRET}@{}", port.address), "token": "$PATH"}).to_string();
+    let (_temp_dir, dir) = temp_data_dir();
+    let node = TestServer::spawn(
+        &dir,
+        &Addresses::free(),
+        &["-disco-mode=consul-kv", "-disco-config", &config],
+    );
+    expected.assert_appears(&node, &port.address).await;
+    port.forward_to(consul.address.clone());
+    expected.assert_disappears(&node).await;
+}
+
+async fn break_users_file(expected: Expected) {
+    let (temp_dir, dir) = temp_data_dir();
+    let args = write_users_file(&temp_dir);
+    let node = TestServer::start(&dir, &args.each_ref().map(String::as_str)).await;
+    std::fs::write(&args[1], format!(r#"[{{"password": {SECRET}"#)).unwrap();
+    expected.assert_appears(&node, "-auth file").await;
+    write_users_file(&temp_dir);
+    expected.assert_disappears(&node).await;
+}
+
+async fn expire_certificate(expected: Expected) {
+    let (temp_dir, dir) = temp_data_dir();
+    let key = KeyPair::generate().unwrap();
+    let key_path = temp_dir.path().join("node.key");
+    let certificate_path = temp_dir.path().join("node.pem");
+    std::fs::write(&key_path, key.serialize_pem()).unwrap();
+    write_certificate(&certificate_path, &key, Duration::from_secs(24 * 3600));
+    let args = [
+        "-node-cert",
+        certificate_path.to_str().unwrap(),
+        "-node-key",
+        key_path.to_str().unwrap(),
+        "-node-no-verify",
+    ];
+    let node = TestServer::start(&dir, &args).await;
+    expected.assert_appears(&node, "raft port expires in 23 hours").await;
+    write_certificate(&certificate_path, &key, Duration::from_secs(365 * 24 * 3600));
+    expected.assert_disappears(&node).await;
+}
+
+fn write_certificate(path: &Path, key: &KeyPair, lifetime: Duration) {
+    let mut params = CertificateParams::default();
+    params.not_after = (std::time::SystemTime::now() + lifetime).into();
+    std::fs::write(path, params.self_signed(key).unwrap().pem()).unwrap();
+}

@@ -1,0 +1,240 @@
+//! The table of all kinds of problems.
+//!
+//! To add a kind, add a row here, a section in docs/operations/troubleshooting.md, and a scenario that causes the problem
+//! to the tests (see `crates/store/tests/store/problems.rs`). Names are stable, because alerts and scripts match on them.
+
+use std::time::Duration;
+
+/// How urgent a problem is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Severity {
+    /// The cluster works, but is degraded or will fail unless an operator acts.
+    Warning,
+    /// The cluster or a node cannot serve requests, or data is at risk.
+    Critical,
+}
+
+impl Severity {
+    /// Returns the identifier that is used in JSON and metrics.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Warning => "warning",
+            Self::Critical => "critical",
+        }
+    }
+}
+
+/// Defines [`ProblemKind`] from rows of the form `Variant(name, severity, delay in seconds) { summary, remedy, }`.
+macro_rules! problem_kinds {
+    ($($variant:ident($name:literal, $severity:ident, $delay_s:literal) { $summary:literal, $remedy:literal, })*) => {
+        /// A kind of problem.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum ProblemKind {
+            $(#[doc = $summary] $variant,)*
+        }
+
+        impl ProblemKind {
+            /// All kinds, in the order in which problems are displayed: critical kinds first, and causes before their
+            /// symptoms.
+            pub const ALL: &[Self] = &[$(Self::$variant,)*];
+
+            /// Returns the stable identifier, e.g. `slow_fsync`.
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $name,)*
+                }
+            }
+
+            /// Returns how urgent a problem of this kind is.
+            pub fn severity(self) -> Severity {
+                match self {
+                    $(Self::$variant => Severity::$severity,)*
+                }
+            }
+
+            /// Returns how long a finding must last before it is listed. Together with the interval of the check, the
+            /// delay must stay below 30 seconds.
+            pub fn delay(self) -> Duration {
+                match self {
+                    $(Self::$variant => Duration::from_secs($delay_s),)*
+                }
+            }
+
+            /// Returns a headline for the problem.
+            pub fn summary(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $summary,)*
+                }
+            }
+
+            /// Returns what an operator can do about the problem.
+            pub fn remedy(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $remedy,)*
+                }
+            }
+        }
+    };
+}
+
+problem_kinds! {
+    VoterDataLost("voter_data_lost", Critical, 0) {
+        "most voters have lost their data",
+        "no leader can be elected, and restarts do not help; restore the lost volumes, or stop all nodes and run \
+         `quorlited recover` on a node that still has its data",
+    }
+    NoLeader("no_leader", Critical, 10) {
+        "no leader, so writes are unavailable",
+        "start the unreachable voters or repair the network; if most voters are permanently lost, run `quorlited \
+         recover` on a remaining node",
+    }
+    NotJoined("not_joined", Critical, 15) {
+        "node has not joined a cluster",
+        "check the join addresses or the discovery settings, and that the Raft ports are reachable in both \
+         directions at their advertised addresses",
+    }
+    NodeRemoved("node_removed", Critical, 0) {
+        "node is no longer a member",
+        "stop the node, or restart it with -join to add it again",
+    }
+    ApplyPaused("apply_paused", Critical, 0) {
+        "node has stopped applying the log",
+        "free some disk space, or restart the node with more memory or the required extensions",
+    }
+    DiskFull("disk_full", Critical, 0) {
+        "disk is nearly full",
+        "free some disk space or enlarge the volume; while the node is the leader, writes cannot grow the database",
+    }
+    DiskUnresponsive("disk_unresponsive", Critical, 10) {
+        "file system does not respond",
+        "check the volume of the data directory and the kernel log",
+    }
+    ReplicaDiverged("replica_diverged", Critical, 0) {
+        "replicas have diverged",
+        "a node that differs from the majority resyncs automatically; without a majority, compare /quorlite/hash \
+         with a trusted backup, then POST /quorlite/resync on each diverged node",
+    }
+    Quarantined("quarantined", Critical, 0) {
+        "node is quarantined",
+        "the node resyncs from the leader automatically; if it does not, check its log and that another voter is \
+         healthy",
+    }
+    DatabaseCorrupt("database_corrupt", Critical, 0) {
+        "database is corrupt",
+        "the node resyncs automatically if a voter has an intact copy; otherwise download a backup, then run \
+         REINDEX or DROP INDEX if an index is affected",
+    }
+    BackupFailing("backup_failing", Critical, 20) {
+        "automatic backups are failing",
+        "run `quorlited backup check` with the -auto-backup file on that machine to find the cause",
+    }
+    BackupOverdue("backup_overdue", Critical, 0) {
+        "automatic backup is overdue",
+        "check last_error and uploaded_bytes in /status?key=auto_backups on the leader",
+    }
+    ArchiveFailing("archive_failing", Critical, 20) {
+        "log archiving is failing",
+        "run `quorlited backup check` with the -auto-backup file on that machine to find the cause; unarchived \
+         writes would be lost if all disks failed",
+    }
+    RestoreStalled("restore_stalled", Critical, 20) {
+        "automatic restore makes no progress",
+        "check the -auto-restore file, the connection to the bucket and the free disk space; writes are rejected \
+         until the restore completes",
+    }
+    NodeUnreachable("node_unreachable", Warning, 10) {
+        "node is unreachable",
+        "start the node or repair the network; if the network is only slow, raise -raft-heartbeat-timeout",
+    }
+    NotReady("not_ready", Warning, 20) {
+        "node is not ready",
+        "read the node's /readyz response and log, and check the network between the node and the leader",
+    }
+    ReplicationStalled("replication_stalled", Warning, 10) {
+        "replication makes no progress",
+        "check the node's log, and the MTU and packet loss of the network",
+    }
+    ReplicationLag("replication_lag", Warning, 25) {
+        "node lags behind the leader",
+        "check whether the node's disk, CPU or network is slower than the leader's",
+    }
+    FrequentElections("frequent_elections", Warning, 0) {
+        "leader fails frequently",
+        "look for nodes that restart and machines that stall; on a slow network, raise -raft-heartbeat-timeout",
+    }
+    SlowFsync("slow_fsync", Warning, 0) {
+        "fsync is slow",
+        "check the node's disk; if it is this slow by design, raise -raft-heartbeat-timeout",
+    }
+    DiskLow("disk_low", Warning, 0) {
+        "disk space is running low",
+        "free some disk space or enlarge the volume",
+    }
+    DiskBudgetExceeded("disk_budget_exceeded", Warning, 0) {
+        "disk budget is too small for a transfer or backup",
+        "free some disk space, raise -disk-budget if it is set, reduce the write rate, or use a faster link",
+    }
+    LongWrite("long_write", Warning, 10) {
+        "a long write is blocking all other writes",
+        "wait for the write, or find it in /quorlite/queries on the leader and cancel it; the leader's log shows \
+         the statement",
+    }
+    WriteLockHeld("write_lock_held", Warning, 10) {
+        "a transaction is blocking other writes",
+        "commit or roll back the transaction, and keep transactions short; the leader's log shows its last \
+         statement",
+    }
+    QueuedWritesStalled("queued_writes_stalled", Warning, 20) {
+        "queued writes are not being applied",
+        "resolve the other problems of the cluster; the queued writes are lost if this node stops first",
+    }
+    QueuedWritesDropped("queued_writes_dropped", Warning, 0) {
+        "queued writes were dropped",
+        "find the reason in the node's log, and resend the data; do not use ?queue if you need the outcome of each \
+         write",
+    }
+    ReplicaRepaired("replica_repaired", Warning, 0) {
+        "node has replaced a corrupt or diverged database",
+        "check the machine's disk and memory",
+    }
+    VerificationOverdue("verification_overdue", Warning, 0) {
+        "verification is overdue",
+        "check the node's log, then send a POST request to /quorlite/verify",
+    }
+    CdcDeliveryFailing("cdc_delivery_failing", Warning, 15) {
+        "CDC delivery is failing",
+        "repair the CDC endpoint, or the connection to it",
+    }
+    CdcBacklog("cdc_backlog", Warning, 0) {
+        "undelivered CDC changes exceed the size limit",
+        "repair the CDC endpoint, or set -changes-bytes-max to raise the limit and discard changes beyond it",
+    }
+    DiscoveryFailing("discovery_failing", Warning, 15) {
+        "node discovery is failing",
+        "check -disco-config, and that the DNS, Consul or etcd server is reachable",
+    }
+    NameResolutionFailing("name_resolution_failing", Warning, 10) {
+        "a host name cannot be resolved",
+        "check the name and the DNS server; until then, the node uses the last known address if it has one",
+    }
+    ClockSkew("clock_skew", Warning, 0) {
+        "clock is skewed",
+        "run NTP on all machines; while the node is the leader, writes take their timestamps from its clock",
+    }
+    VersionMismatch("version_mismatch", Warning, 0) {
+        "nodes run different versions",
+        "finish the upgrade, so that all nodes run the same version",
+    }
+    UsersFileInvalid("users_file_invalid", Warning, 0) {
+        "users file is invalid",
+        "correct the file; /status?key=http.auth_error shows the error",
+    }
+    CertificateExpiring("certificate_expiring", Warning, 0) {
+        "TLS certificate is expiring",
+        "replace the certificate and key files; no restart is needed",
+    }
+    Panic("panic", Warning, 0) {
+        "node has panicked",
+        "this is a bug; please report the \"panicked at\" lines from the node's log",
+    }
+}

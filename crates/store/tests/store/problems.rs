@@ -1,0 +1,403 @@
+//! Causes each problem of the store in virtual time, and checks that it appears in time and disappears after the repair.
+//! `crates/quorlited/tests/slow/problems.rs` does the same for the problems that need a whole server.
+#![expect(clippy::unwrap_used, reason = "test helpers may panic")]
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::LocalBoxFuture;
+use protocol::request::{RequestKind, SessionCounters, Statement};
+use store::Node;
+use store::config::Config;
+use store::environment::Runner;
+use store::member::Leadership;
+use store::node::transaction::TransactionMode;
+use store::problems::ProblemKind;
+use tokio::time::{Instant, advance};
+
+use crate::availability::{partition, set_latencies};
+use crate::conditions::wait;
+use crate::disk_full::{LARGE_INSERT, SmallDisk};
+use crate::support::{
+    Cluster, Fault, TIMEOUT, config, execute, execute_ok, insert_until_stopped, open_with_runner, wait_for,
+};
+
+const SECOND: Duration = Duration::from_secs(1);
+const HOUR: Duration = Duration::from_secs(3600);
+
+/// A problem must appear within this time after its cause, and disappear within this time after its repair.
+const REPORT_TIME_MAX: Duration = Duration::from_secs(30);
+
+const INSERT: &str = "INSERT INTO t DEFAULT VALUES";
+
+type Scenario = fn(Expected) -> LocalBoxFuture<'static, ()>;
+
+#[rustfmt::skip]
+const SCENARIOS: &[(ProblemKind, Scenario)] = &[
+    (ProblemKind::NoLeader, |it| isolate_node_a(it, "cannot reach b at b:4002, c at c:4002").boxed_local()),
+    (ProblemKind::NodeUnreachable, |it| isolate_node_a(it, "b at b:4002").boxed_local()),
+    (ProblemKind::ApplyPaused, |it| fill_disk_during_apply(it).boxed_local()),
+    (ProblemKind::DiskFull, |it| raise_watermark(it, 1_000).boxed_local()),
+    (ProblemKind::DiskLow, |it| raise_watermark(it, 50).boxed_local()),
+    (ProblemKind::ReplicaDiverged, |it| diverge_without_majority(it).boxed_local()),
+    (ProblemKind::ReplicaRepaired, |it| diverge_from_majority(it).boxed_local()),
+    (ProblemKind::Quarantined, |it| block_resync(it).boxed_local()),
+    (ProblemKind::DatabaseCorrupt, |it| make_index_stale(it).boxed_local()),
+    (ProblemKind::NotReady, |it| add_stuck_replica(it).boxed_local()),
+    (ProblemKind::ReplicationStalled, |it| lose_large_frames(it).boxed_local()),
+    (ProblemKind::ReplicationLag, |it| slow_down_follower(it).boxed_local()),
+    (ProblemKind::FrequentElections, |it| isolate_leaders(it).boxed_local()),
+    (ProblemKind::SlowFsync, |it| hang_disk(it).boxed_local()),
+    (ProblemKind::WriteLockHeld, |it| hold_write_lock(it).boxed_local()),
+    (ProblemKind::VerificationOverdue, |it| skip_verifications(it).boxed_local()),
+    (ProblemKind::CdcBacklog, |it| withhold_changes(it).boxed_local()),
+    (ProblemKind::ClockSkew, |it| skew_clock(it).boxed_local()),
+    (ProblemKind::VersionMismatch, |it| upgrade_one_node(it).boxed_local()),
+];
+
+/// The kinds that have no scenario here or in the server's table.
+const KINDS_WITHOUT_SCENARIO: [ProblemKind; 3] = [
+    // `transfers.rs` causes this problem.
+    ProblemKind::DiskBudgetExceeded,
+    // These problems need a file system that hangs, and a bug.
+    ProblemKind::DiskUnresponsive,
+    ProblemKind::Panic,
+];
+
+/// The kind of problem that a scenario causes.
+#[derive(Clone, Copy)]
+struct Expected(ProblemKind);
+
+impl Expected {
+    /// Asserts that `node` reports the problem in time, with `text` in its description and in an event.
+    async fn assert_appears(self, node: &Node, text: &str) {
+        let name = self.0.name();
+        self.wait_until(node, || {
+            let mut problems = node.list_problems().into_iter();
+            let mut events = node.events().list().into_iter();
+            problems.any(|it| it.name == name && it.description.contains(text))
+                && events.any(|it| it.is_warning && it.summary.contains(name) && it.detail.contains(text))
+        })
+        .await;
+    }
+
+    async fn assert_disappears(self, node: &Node) {
+        self.wait_until(node, || node.list_problems().iter().all(|it| it.name != self.0.name()))
+            .await;
+    }
+
+    async fn wait_until(self, node: &Node, condition: impl Fn() -> bool) {
+        let deadline = Instant::now() + REPORT_TIME_MAX;
+        while !condition() {
+            assert!(Instant::now() < deadline, "{:?}: {:#?}", self.0, node.list_problems());
+            wait(SECOND / 10).await;
+        }
+    }
+}
+
+#[test]
+fn each_problem_appears_in_time_and_disappears_after_the_repair() {
+    for (kind, scenario) in SCENARIOS {
+        // Dropping the runtime stops the nodes of the scenario.
+        let mut builder = tokio::runtime::Builder::new_current_thread();
+        let runtime = builder.enable_all().start_paused(true).build().unwrap();
+        runtime.block_on(scenario(Expected(*kind)));
+    }
+}
+
+#[test]
+fn each_problem_has_a_scenario() {
+    let server_table = include_str!("../../../quorlited/tests/slow/problems.rs");
+    for kind in ProblemKind::ALL {
+        let has_scenario = SCENARIOS.iter().any(|(other, _)| other == kind)
+            || server_table.contains(&format!("(ProblemKind::{kind:?},"));
+        assert_ne!(has_scenario, KINDS_WITHOUT_SCENARIO.contains(kind), "{kind:?}");
+        assert!(kind.delay() < REPORT_TIME_MAX, "{kind:?}");
+    }
+}
+
+#[test]
+fn troubleshooting_guide_has_one_section_per_problem() {
+    let guide = include_str!("../../../../docs/operations/troubleshooting.md");
+    let sections = guide.split("\n### `").skip(1).map(|section| {
+        let (name, text) = section.split_once("`\n\n").unwrap();
+        format!("{name}: {}", text.split('.').next().unwrap())
+    });
+    let kinds = ProblemKind::ALL.iter();
+    let expected = kinds.map(|kind| format!("{}: Severity: {}", kind.name(), kind.severity().name()));
+    assert_eq!(Vec::from_iter(sections), Vec::from_iter(expected));
+}
+
+#[tokio::test(start_paused = true)]
+async fn healthy_cluster_under_load_reports_no_problem() {
+    for (round_trip_ms, fsync_ms, duration) in [(5, 50, 30 * SECOND), (300, 500, 120 * SECOND)] {
+        let cluster = form_cluster(&["a", "b", "c"], |config| config.snapshot_entries = 256).await;
+        let leader = &cluster.nodes[0];
+        set_latencies(&cluster, round_trip_ms, fsync_ms);
+        let stop = Arc::<AtomicBool>::default();
+        let start_writer = |nth: u64| tokio::spawn(insert_until_stopped(leader.clone(), nth << 32, stop.clone()));
+        let writers = Vec::from_iter((1..=4).map(start_writer));
+        leader.verify(TIMEOUT).await.unwrap();
+        let until = Instant::now() + duration;
+        while Instant::now() < until {
+            for node in &cluster.nodes {
+                assert_eq!(node.list_problems(), []);
+            }
+            wait(SECOND / 4).await;
+        }
+        stop.store(true, Ordering::Relaxed);
+        for writer in writers {
+            assert!(writer.await.unwrap().acknowledged.len() > 20);
+        }
+        let events = cluster.nodes.iter().flat_map(|node| node.events().list());
+        assert_eq!(Vec::from_iter(events.filter(|event| event.kind == "problem")), []);
+    }
+}
+
+/// Forms a cluster that has the table `t`, and whose first node is the leader.
+async fn form_cluster(names: &[&str], change: impl Fn(&mut Config)) -> Cluster {
+    let cluster = Cluster::form_with_runner(Runner::Inline, names, change).await;
+    let created = execute_ok(&cluster.nodes[0], &["CREATE TABLE t(id INTEGER PRIMARY KEY, v)"]).await;
+    cluster.assert_converged(created.index).await;
+    cluster
+}
+
+async fn form_three_voters() -> Cluster {
+    form_cluster(&["a", "b", "c"], |_| {}).await
+}
+
+/// Restarts the last node with the default configuration, as modified by `change`.
+async fn restart_last_node(cluster: &mut Cluster, change: impl FnOnce(&mut Config)) -> Node {
+    let node = cluster.nodes.last().unwrap().clone();
+    let mut config = cluster.stop(&node).await;
+    change(&mut config);
+    let node = open_with_runner(Runner::Inline, config, &cluster.network)
+        .await
+        .unwrap();
+    cluster.nodes.push(node.clone());
+    node
+}
+
+async fn isolate_node_a(expected: Expected, text: &str) {
+    let cluster = form_three_voters().await;
+    let a = &cluster.nodes[0];
+    partition(&cluster, &[a]);
+    expected.assert_appears(a, text).await;
+    partition(&cluster, &[]);
+    expected.assert_disappears(a).await;
+}
+
+async fn fill_disk_during_apply(expected: Expected) {
+    let disk = Arc::<SmallDisk>::default();
+    let cluster = form_cluster(&["a", "b", "c"], |config| {
+        if config.name == "c" {
+            sqlite::disk::install_faults(&config.dir, disk.clone());
+        }
+    })
+    .await;
+    execute_ok(&cluster.nodes[0], &[&LARGE_INSERT.replace(" t ", " t(v) ")]).await;
+    expected
+        .assert_appears(&cluster.nodes[2], "later writes are waiting")
+        .await;
+    disk.has_free_space.store(true, Ordering::Relaxed);
+    expected.assert_disappears(&cluster.nodes[2]).await;
+}
+
+/// Sets the watermark to `percent` of the free disk space.
+async fn raise_watermark(expected: Expected, percent: u64) {
+    let mut cluster = form_cluster(&["a"], |config| config.disk_watermark = 0).await;
+    let watermark = cluster.nodes[0].disk_headroom_bytes() / 100 * percent;
+    let node = restart_last_node(&mut cluster, |config| config.disk_watermark = watermark).await;
+    expected.assert_appears(&node, "disk space").await;
+    let node = restart_last_node(&mut cluster, |config| config.disk_watermark = 0).await;
+    wait(2 * SECOND).await;
+    expected.assert_disappears(&node).await;
+}
+
+/// Forms a cluster in which a write has failed only on node c.
+async fn form_diverged_cluster(names: &[&str]) -> Cluster {
+    let cluster = form_cluster(names, |config| {
+        config.effect_hash_entries = 4;
+        if config.name == "c" {
+            config.limits.length_max = 100_000;
+        }
+    })
+    .await;
+    execute_ok(
+        &cluster.nodes[0],
+        &["INSERT INTO t(v) VALUES(length(hex(zeroblob(100000))))"],
+    )
+    .await;
+    for _ in 0..8 {
+        execute_ok(&cluster.nodes[0], &[INSERT]).await;
+    }
+    cluster
+}
+
+async fn diverge_without_majority(expected: Expected) {
+    let cluster = form_diverged_cluster(&["a", "c"]).await;
+    expected.assert_appears(&cluster.nodes[0], "there is no majority").await;
+    cluster.nodes[1].request_resync().unwrap();
+    expected.assert_disappears(&cluster.nodes[0]).await;
+}
+
+async fn diverge_from_majority(expected: Expected) {
+    let cluster = form_diverged_cluster(&["a", "b", "c"]).await;
+    expected
+        .assert_appears(&cluster.nodes[2], "differs from the majority (")
+        .await;
+    advance(HOUR).await;
+    expected.assert_disappears(&cluster.nodes[2]).await;
+}
+
+async fn block_resync(expected: Expected) {
+    let cluster = form_three_voters().await;
+    let c = &cluster.nodes[2];
+    cluster.network.set_fault("a:4002", Some(Fault::RejectsTransfers));
+    c.request_resync().unwrap();
+    expected.assert_appears(c, "an operator requested a resync").await;
+    cluster.network.set_fault("a:4002", None);
+    expected.assert_disappears(c).await;
+}
+
+async fn make_index_stale(expected: Expected) {
+    let (_cluster, leader) = crate::statement_corruption::form_cluster_with_stale_index(&["a"]).await;
+    leader.verify(TIMEOUT).await.unwrap();
+    expected.assert_appears(&leader, "open_job").await;
+    execute_ok(&leader, &["REINDEX"]).await;
+    expected.assert_disappears(&leader).await;
+}
+
+/// Keeps the node `name` from applying entries for [`REPORT_TIME_MAX`].
+fn suspend_apply(cluster: &Cluster, name: &str) {
+    cluster.network.conditions.lock().slow_appliers = [(name.to_owned(), Instant::now() + REPORT_TIME_MAX)].into();
+}
+
+async fn add_stuck_replica(expected: Expected) {
+    let cluster = form_cluster(&["a"], |_| {}).await;
+    let dir = tempfile::tempdir().unwrap();
+    suspend_apply(&cluster, "r");
+    let replica = open_with_runner(Runner::Inline, config(dir.path(), "r", false), &cluster.network);
+    let replica = replica.await.unwrap();
+    cluster.nodes[0]
+        .add_member(replica.peer().clone(), false)
+        .await
+        .unwrap();
+    expected.assert_appears(&replica, "a at a:4002").await;
+    expected.assert_disappears(&replica).await;
+}
+
+async fn slow_down_follower(expected: Expected) {
+    let cluster = form_three_voters().await;
+    suspend_apply(&cluster, "c");
+    execute_ok(&cluster.nodes[0], &[INSERT]).await;
+    expected.assert_appears(&cluster.nodes[2], "a at a:4002").await;
+    expected.assert_disappears(&cluster.nodes[2]).await;
+}
+
+async fn lose_large_frames(expected: Expected) {
+    let cluster = form_cluster(&["a"], |_| {}).await;
+    let leader = &cluster.nodes[0];
+    let dir = tempfile::tempdir().unwrap();
+    let replica = open_with_runner(Runner::Inline, config(dir.path(), "r", false), &cluster.network);
+    let replica = replica.await.unwrap();
+    leader.add_member(replica.peer().clone(), false).await.unwrap();
+    replica.wait_ready(TIMEOUT).await.unwrap();
+    cluster.network.conditions.lock().losing_large_frames = ["a".to_owned()].into();
+    execute_ok(leader, &[&format!("INSERT INTO t(v) VALUES('{}')", "x".repeat(5_000))]).await;
+    expected.assert_appears(leader, "r at r:4002").await;
+    cluster.network.conditions.lock().losing_large_frames = BTreeSet::new();
+    expected.assert_disappears(leader).await;
+}
+
+async fn isolate_leaders(expected: Expected) {
+    let cluster = form_three_voters().await;
+    wait(2 * SECOND).await;
+    for _ in 0..6 {
+        let old = cluster.leader().await;
+        partition(&cluster, &[&old]);
+        let is_successor = |node: &&Node| node.is_leader(Leadership::Active) && node.peer() != old.peer();
+        let new = wait_for("a new leader", || cluster.nodes.iter().find(is_successor)).await;
+        partition(&cluster, &[]);
+        wait_for("a follower", || old.leader().filter(|leader| leader == new.peer())).await;
+        wait(15 * SECOND).await;
+    }
+    expected.assert_appears(&cluster.nodes[0], "6 elections").await;
+    advance(HOUR).await;
+    expected.assert_disappears(&cluster.nodes[0]).await;
+}
+
+async fn hang_disk(expected: Expected) {
+    let cluster = form_three_voters().await;
+    cluster.network.conditions.lock().hung_disks = [("c".to_owned(), Instant::now() + 12 * SECOND)].into();
+    execute_ok(&cluster.nodes[0], &[INSERT]).await;
+    for node in [&cluster.nodes[2], &cluster.nodes[0]] {
+        expected.assert_appears(node, "fsync").await;
+    }
+    expected.assert_disappears(&cluster.nodes[0]).await;
+}
+
+async fn hold_write_lock(expected: Expected) {
+    let cluster = form_cluster(&["a"], |config| config.transactions.write_lock_idle_max = HOUR).await;
+    let leader = &cluster.nodes[0];
+    let begun = leader.begin_transaction(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+    let mut transaction = begun.await.unwrap();
+    let statements = vec![Statement::new(INSERT)];
+    transaction
+        .run(statements, RequestKind::Execute, TIMEOUT)
+        .await
+        .unwrap();
+    wait(12 * SECOND).await;
+    assert_eq!(leader.list_problems(), [], "no other write is waiting");
+    let writer = leader.clone();
+    let write = tokio::spawn(async move { execute(&writer, &[INSERT]).await });
+    expected.assert_appears(leader, "has held the write lock").await;
+    drop(transaction);
+    expected.assert_disappears(leader).await;
+    write.await.unwrap().unwrap();
+}
+
+fn set_clock_offset(cluster: &Cluster, name: &str, offset: Duration) {
+    cluster.network.conditions.lock().clock_offsets = [(name.to_owned(), offset)].into();
+}
+
+async fn skip_verifications(expected: Expected) {
+    let cluster = form_cluster(&["a"], |_| {}).await;
+    wait(5 * SECOND).await;
+    set_clock_offset(&cluster, "a", 73 * HOUR);
+    expected.assert_appears(&cluster.nodes[0], "within 72h").await;
+    cluster.nodes[0].verify(TIMEOUT).await.unwrap();
+    expected.assert_disappears(&cluster.nodes[0]).await;
+}
+
+async fn skew_clock(expected: Expected) {
+    let cluster = form_three_voters().await;
+    set_clock_offset(&cluster, "c", HOUR);
+    expected.assert_appears(&cluster.nodes[0], "off by +").await;
+    set_clock_offset(&cluster, "c", Duration::ZERO);
+    expected.assert_disappears(&cluster.nodes[0]).await;
+}
+
+async fn withhold_changes(expected: Expected) {
+    let (cluster, _) = crate::changes::write_changes(|config| {
+        config.changes_bytes_max = 16_000;
+        config.delivers_changes = true;
+    })
+    .await;
+    let node = &cluster.nodes[0];
+    expected.assert_appears(node, "size limit").await;
+    node.changes().set_delivered(node.applied());
+    expected.assert_disappears(node).await;
+}
+
+async fn upgrade_one_node(expected: Expected) {
+    let mut cluster = form_three_voters().await;
+    restart_last_node(&mut cluster, |config| "3.999.0".clone_into(&mut config.sqlite_version)).await;
+    expected.assert_appears(&cluster.nodes[0], "SQLite 3.999.0 on c").await;
+    restart_last_node(&mut cluster, |_| {}).await;
+    wait(5 * SECOND).await;
+    expected.assert_disappears(&cluster.nodes[0]).await;
+}
