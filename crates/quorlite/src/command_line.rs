@@ -7,7 +7,7 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::arguments::UsageError;
 use crate::shell::{self, ShellArguments};
-use crate::{admin, bench, migrate, proxy, recovery};
+use crate::{admin, bench, doctor, migrate, proxy, recovery};
 
 /// Run SQL and dot commands on a Quorlite or rqlite cluster.
 #[derive(Parser)]
@@ -28,6 +28,7 @@ pub struct CommandLine {
 pub enum Command {
     Backup(recovery::BackupArguments),
     Bench(bench::BenchOptions),
+    Doctor(doctor::DoctorArguments),
     Generate(common::cli_docs::GenerateArguments),
     History(recovery::HistoryArguments),
     Migrate(migrate::MigrateArguments),
@@ -44,6 +45,7 @@ pub fn run_subcommand(args: &[String]) -> anyhow::Result<ExitCode> {
     match CommandLine::parse().command {
         Some(Command::Backup(arguments)) => recovery::run_backup_command(&arguments),
         Some(Command::Bench(options)) => bench::main(options),
+        Some(Command::Doctor(arguments)) => Ok(doctor::main(&arguments)),
         Some(Command::Generate(arguments)) => {
             let script = arguments.run(CommandLine::command().after_long_help(shell::manual_text()))?;
             io::stdout().write_all(script.as_bytes())?;

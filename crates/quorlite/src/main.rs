@@ -8,6 +8,7 @@ mod arguments;
 mod bench;
 mod client;
 mod command_line;
+mod doctor;
 mod migrate;
 mod output;
 mod proxy;

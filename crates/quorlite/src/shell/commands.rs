@@ -47,7 +47,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".doctor", arguments: "", help: "Check the health of every node and suggest fixes", run: doctor::check_cluster_health },
     DotCommand { name: ".dump", arguments: "[FILE [TABLE,…]]", help: "Show the database as SQL, or write it, or some tables, to FILE", run: transfer::dump_database },
     DotCommand { name: ".edit", arguments: "", help: "Edit the last statement in $EDITOR", run: edit_last_statement },
-    DotCommand { name: ".events", arguments: "[COUNT]", help: "Show recent elections, membership changes, alarms, backups and other events", run: activity::show_events },
+    DotCommand { name: ".events", arguments: "[COUNT]", help: "Show recent elections, membership changes, problems, backups and other events", run: activity::show_events },
     DotCommand { name: ".exit", arguments: "", help: "Exit the shell", run: exit_shell },
     DotCommand { name: ".export", arguments: "FILE TABLE|QUERY", help: "Write rows to FILE: .csv, .tsv, .json, .jsonl or .sql", run: transfer::export_rows },
     DotCommand { name: ".expvar", arguments: "[KEY]", help: "Show the node's counters", run: show_expvar },
@@ -274,7 +274,7 @@ fn show_nodes(session: &mut Session, argument: &str) -> Result<(), ClientError> 
     if session.terminal_size().is_some() {
         let mut members = session.client.fetch_members()?;
         members.retain(|member| argument == "all" || member.voter || member.catching_up);
-        return doctor::fetch_and_print_node_table(session, members);
+        return doctor::print_node_table(session, &members);
     }
     let nodes = session.client.fetch(&OutgoingRequest::get(path))?.json()?;
     write_output(session, &format_key_value_lines(&nodes))

@@ -47,7 +47,7 @@ pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let table = table.as_str();
     require_argument(table, "the table to import into")?;
     let source = ImportFile::new(&path, Some(null).filter(|null| !null.is_empty()))?;
-    for staging_table in fetch_staging_tables(session)?
+    for staging_table in fetch_staging_tables(session, RequestTimeout::Default)?
         .iter()
         .filter(|staging_table| staging_table.split(STAGING_TABLE_INFIX).next() == Some(table))
     {
@@ -81,11 +81,11 @@ pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientEr
 
 /// Returns the names of all staging tables. Such a table may belong to a running import or may have been left behind by
 /// a shell that was killed; the two cases cannot be distinguished.
-pub fn fetch_staging_tables(session: &Session) -> Result<Vec<String>, ClientError> {
+pub fn fetch_staging_tables(session: &Session, timeout: RequestTimeout) -> Result<Vec<String>, ClientError> {
     let query = format!(
         "SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE '%{STAGING_TABLE_INFIX}%' ORDER BY name"
     );
-    let found = query_rows(&session.client, &query, RequestTimeout::Default, None)?;
+    let found = query_rows(&session.client, &query, timeout, None)?;
     Ok(found.into_iter().flatten().collect())
 }
 

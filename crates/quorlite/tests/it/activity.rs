@@ -52,3 +52,18 @@ fn events_are_listed_oldest_first() {
     assert_eq!(kinds[..3], ["kind", "startup", "election"], "{listed}");
     assert_eq!(node.execute(".events 1").lines().count(), 2);
 }
+
+#[test]
+fn doctor_exits_with_the_code_of_the_most_urgent_problem() {
+    let run_doctor = |host: &str| {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        let output = command.args(["doctor", "--json", "-H", host]).output().unwrap();
+        let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+        (output.status.code().unwrap(), report["problems"][0]["name"].clone())
+    };
+    let node = Node::start();
+    let host = node.http_address();
+    assert_eq!(run_doctor(&host), (0, serde_json::Value::Null));
+    drop(node);
+    assert_eq!(run_doctor(&host), (2, "node_unreachable".into()));
+}

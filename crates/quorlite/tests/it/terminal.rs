@@ -354,7 +354,7 @@ fn dot_commands_produce_terminal_output() {
     ] {
         terminal.enter_and_wait(line, hint);
     }
-    terminal.enter_and_wait(".nodes", "│ leader │ ready");
+    terminal.enter_and_wait(".nodes", "│ leader │ up");
     terminal.enter_and_wait(".doctor", "No problems found.");
     terminal.enter_and_wait("SELECT count(*) AS pets FROM pet;", "2 │");
     terminal.wait_for_prompt();

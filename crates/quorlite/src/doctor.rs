@@ -1,0 +1,179 @@
+//! Implements `quorlite doctor`, which prints the problems that the servers report.
+//!
+//! The connected node collects the lists of all members, so the client needs only one address. The client has no health
+//! rules of its own. It adds a problem only if there is no list to print: if the node does not respond, or if the server is
+//! rqlite.
+
+use std::io::{self, Write as _};
+use std::process::ExitCode;
+
+use serde::{Deserialize, Serialize};
+
+use crate::arguments::ConnectionArguments;
+use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, StatusCode};
+use crate::output::text::replace_control_chars;
+
+#[cfg(test)]
+mod tests;
+
+/// The exit code if the health is unknown, e.g. because the credentials are wrong. The codes are the same as for Nagios
+/// plugins.
+const EXIT_UNKNOWN: u8 = 3;
+
+/// List the current problems of all nodes, each with a remedy.
+#[derive(clap::Args)]
+#[command(after_help = "Exit codes: 0 healthy, 1 warning, 2 critical or the node does not respond, 3 any other error")]
+pub struct DoctorArguments {
+    /// Print the problems as JSON.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    connection: ConnectionArguments,
+}
+
+/// The severity of a problem, or of the most urgent problem in a report. The discriminant is the exit code.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Health {
+    #[default]
+    Healthy = 0,
+    Warning = 1,
+    Critical = 2,
+}
+
+/// A response of `/quorlite/problems`.
+#[derive(Debug, Deserialize, Serialize)]
+pub struct HealthReport {
+    pub status: Health,
+    problems: Vec<Problem>,
+}
+
+#[derive(Debug, Default, Deserialize, Serialize)]
+struct Problem {
+    name: String,
+    severity: Health,
+    node: String,
+    /// An RFC 3339 time, or `None` for a problem that the client has found.
+    since: Option<String>,
+    summary: String,
+    description: String,
+    remedy: String,
+    reported_by: Vec<String>,
+}
+
+/// Runs `quorlite doctor`.
+pub fn main(arguments: &DoctorArguments) -> ExitCode {
+    match fetch_and_print_report(arguments) {
+        Ok(health) => ExitCode::from(health as u8),
+        Err(error) => {
+            let _ = writeln!(io::stderr(), "Error: {error:#}");
+            ExitCode::from(EXIT_UNKNOWN)
+        }
+    }
+}
+
+fn fetch_and_print_report(arguments: &DoctorArguments) -> anyhow::Result<Health> {
+    let client = ApiClient::new(arguments.connection.resolve()?)?;
+    let report = match HealthReport::fetch(&client) {
+        Err(
+            error @ (ClientError::NoHostAvailable
+            | ClientError::Connect(_)
+            | ClientError::ConnectionLost(_)
+            | ClientError::Timeout(_)),
+        ) => HealthReport::from_problems(vec![Problem {
+            severity: Health::Critical,
+            ..Problem::unreachable(client.host(), error.to_string())
+        }]),
+        fetched => fetched?,
+    };
+    let text = if arguments.json {
+        serde_json::to_string_pretty(&report)?
+    } else {
+        report.format()
+    };
+    writeln!(io::stdout(), "{text}")?;
+    Ok(report.status)
+}
+
+impl HealthReport {
+    /// Fetches the problems of all members through the connected node.
+    pub fn fetch(client: &ApiClient) -> Result<Self, ClientError> {
+        let response = client.send(&OutgoingRequest::get("quorlite/problems"))?;
+        if response.status() == StatusCode::NOT_FOUND {
+            drop(response);
+            return Ok(Self::from_members(&client.fetch_members()?));
+        }
+        serde_json::from_str(&response.error_for_status()?.text()?).map_err(ClientError::Json)
+    }
+
+    /// Builds the report for an rqlite cluster, which has no list of problems.
+    fn from_members(members: &[Member]) -> Self {
+        let mut problems = Vec::new();
+        if !members.iter().any(|member| member.leader) {
+            problems.push(Problem {
+                name: "no_leader".to_owned(),
+                severity: Health::Critical,
+                node: "all nodes".to_owned(),
+                summary: "no leader, so writes are unavailable".to_owned(),
+                description: "no member is the leader".to_owned(),
+                remedy: "start the unreachable voters or repair the network".to_owned(),
+                ..Problem::default()
+            });
+        }
+        for member in members.iter().filter(|member| !member.reachable) {
+            let description = format!("could not reach {}: {}", member.addr, member.error);
+            problems.push(Problem::unreachable(member.id.clone(), description));
+        }
+        Self::from_problems(problems)
+    }
+
+    fn from_problems(problems: Vec<Problem>) -> Self {
+        let status = problems
+            .iter()
+            .map(|problem| problem.severity)
+            .max()
+            .unwrap_or_default();
+        Self { status, problems }
+    }
+
+    /// Formats the report for a person, with one paragraph per problem.
+    pub fn format(&self) -> String {
+        if self.problems.is_empty() {
+            return "No problems found.".to_owned();
+        }
+        Vec::from_iter(self.problems.iter().map(Problem::format)).join("\n\n")
+    }
+}
+
+impl Problem {
+    fn unreachable(node: String, description: String) -> Self {
+        Self {
+            name: "node_unreachable".to_owned(),
+            severity: Health::Warning,
+            node,
+            summary: "node is unreachable".to_owned(),
+            description,
+            remedy: "start the node or repair the network".to_owned(),
+            ..Self::default()
+        }
+    }
+
+    fn format(&self) -> String {
+        let severity = if self.severity == Health::Critical {
+            "CRITICAL"
+        } else {
+            "WARNING"
+        };
+        let mut lines = vec![
+            format!("{severity} {}: {} ({})", self.node, self.summary, self.name),
+            format!("  Detail: {}", self.description),
+        ];
+        if let Some(since) = &self.since {
+            let whole_seconds = since.split(['.', 'Z']).next().unwrap_or(since).replace('T', " ");
+            let reporters = self.reported_by.join(", ");
+            lines.push(format!("  Since:  {whole_seconds} UTC, reported by {reporters}"));
+        }
+        lines.push(format!("  Remedy: {}", self.remedy));
+        Vec::from_iter(lines.iter().map(|line| replace_control_chars(line))).join("\n")
+    }
+}
