@@ -118,7 +118,7 @@ function Console() {
 
 effect(() => {
   const health = currentHealth();
-  const title = health.level ? health.title.replace(/[:.].*/, "") : leader.value ? `${leader.value} is the leader` : "";
+  const title = health.level ? health.title.replace(/\.$/, "") : leader.value ? `${leader.value} is the leader` : "";
   document.title = title ? `${title} · Quorlite` : "Quorlite";
 });
 installShortcuts();

@@ -108,29 +108,32 @@ const cluster = (members: Member[], overrides: Partial<ClusterState> = {}): Clus
   localId: "n1",
   leader: "n1",
   members,
-  status: { store: { open: true } } as ClusterState["status"],
   offlineSince: null,
   isStatusDenied: false,
-  disk: null,
+  problems: [],
   lagOf: () => 0,
   catchUpSeconds: () => undefined,
   ...overrides,
 });
-const unreachable = { reachable: false };
 
-test("the health summary reports the most serious problem and its impact", () => {
+test("the health summary reports the most serious problem of the server's list", () => {
   const summary = (state: ClusterState) => [assessHealth(state).title, assessHealth(state).text].join(" ");
   const three = [member("n1"), member("n2"), member("n3")];
   assert.equal(summary(cluster(three)), "n1 is the leader, and all 3 voters are up. The cluster can tolerate one voter failure.");
   assert.equal(summary(cluster(three.slice(0, 2))), "n1 is the leader, and both voters are up. If any voter fails, writes will stop.");
-  assert.equal(summary(cluster([member("n1"), member("n2"), member("n3", unreachable)])), "n3 is unreachable. Writes are still available. If one more voter fails, writes will stop.");
-  assert.match(summary(cluster([member("n1"), member("n2", unreachable), member("n3", unreachable)], { leader: "" })), /^No leader: writes are unavailable\. 2 of 3 voters are unreachable\. Start n2 or n3 to restore the quorum \(1 needed\)\./);
   assert.match(summary(cluster(three, { offlineSince: 1, leader: "" })), /^The console cannot reach n1\./);
-  assert.match(summary(cluster([member("n1"), member("n2"), member("n3", { quarantine: "differs" })])), /^n3 is quarantined: its data is corrupt or has diverged\. n1 and n2 are still serving requests\./);
   assert.match(summary(cluster([member("n1")])), /^n1 is the only voter: there is no fault tolerance\./);
-  assert.match(summary(cluster(three, { disk: { free: 1e6, watermark: 64e6 } })), /writes are rejected/);
-  const stalls = [{ node_id: "n3", cause: "slow_fsync", description: "fsync is slow", hint: "check the disk" }];
-  assert.equal(summary(cluster([member("n1", { stalls }), ...three.slice(1)], { localId: "n2" })), "n3 is stalled: fsync is slow. Hint: check the disk.");
+  const problems: ClusterState["problems"] = [
+    { severity: "critical", node: "n1", summary: "log archiving is failing", description: "the bucket does not exist", remedy: "create it" },
+    { severity: "warning", node: "n3", summary: "fsync is slow", description: "an fsync took 2s", remedy: "check the disk" },
+  ];
+  assert.deepEqual(assessHealth(cluster(three, { problems })), {
+    level: "critical",
+    title: "n1: log archiving is failing.",
+    text: "Details: the bucket does not exist. Remedy: create it.",
+    otherProblems: [{ level: "warn", title: "n3: fsync is slow.", text: "Details: an fsync took 2s. Remedy: check the disk." }],
+  });
+  assert.match(summary(cluster(three, { problems, offlineSince: 1 })), /^The console cannot reach n1\./);
   const replica = member("r1", { voter: false });
   assert.match(summary(cluster([...three, replica], { lagOf: (candidate) => (candidate === replica ? 5000 : 0), catchUpSeconds: () => 120 })), /r1 is catching up, about 2 min left\.$/);
 });

@@ -1,4 +1,4 @@
-// The Events page: recent elections, membership changes, transfers, quarantines, alarms and backups.
+// The Events page: recent elections, membership changes, transfers, quarantines, problems and backups.
 
 import { useState } from "preact/hooks";
 import { hasPermission } from "../cluster/state";

@@ -1,10 +1,9 @@
-// Summarizes cluster health as one headline: the most serious problem, its impact and a suggested action.
+// Summarizes cluster health as one headline: the most serious problem that the nodes report, and its remedy.
 //
-// For example, with one of three voters down, the headline is "n3 is unreachable." `assessHealth` runs the checks in order of
-// priority, and the first check that finds a problem wins.
+// The console has no health rules of its own. It adds only what the nodes cannot report: that it cannot read their list.
 
-import { formatBytes, formatTime, formatCount, formatDuration, formatList } from "../format";
-import type { Job, Member, Status } from "./state";
+import { formatBytes, formatTime, formatDuration } from "../format";
+import type { Job, Member, Problem } from "./state";
 
 export interface HealthSummary {
   level: "" | "warn" | "critical";
@@ -12,24 +11,21 @@ export interface HealthSummary {
   text: string;
   /** Whether to append links to the consoles of the other nodes. */
   showOtherConsoles?: boolean;
+  /** The less serious problems, which the Cluster page lists below the headline. */
+  otherProblems?: HealthSummary[];
 }
 
-/** The inputs of the health checks. */
+/** The inputs of the summary. */
 export interface ClusterState {
   localId: string;
   leader: string;
   members: Member[];
-  status: Status | null;
   offlineSince: number | null;
   isStatusDenied: boolean;
-  /** Free space on this node's disk, and the threshold for rejecting writes, both in bytes. */
-  disk: { free: number; watermark: number } | null;
+  problems: Problem[];
   lagOf: (member: Member) => number | undefined;
   catchUpSeconds: (id: string) => number | undefined;
 }
-
-/** An entry that takes longer than this to apply is reported as stuck. */
-const STUCK_THRESHOLD_S = 5;
 
 /** A node that lags by more entries than this is reported as catching up. */
 export const LAG_THRESHOLD_ENTRIES = 1000;
@@ -55,18 +51,7 @@ export function describeJob(job: Job): string {
 }
 
 export function assessHealth(cluster: ClusterState): HealthSummary {
-  return (
-    checkConnection(cluster) ??
-    checkPermission(cluster) ??
-    checkLeader(cluster) ??
-    checkReachability(cluster) ??
-    checkQuarantine(cluster) ??
-    checkDivergence(cluster) ??
-    checkStalls(cluster) ??
-    checkStuckEntry(cluster) ??
-    checkDisk(cluster) ??
-    describeHealthy(cluster)
-  );
+  return checkConnection(cluster) ?? checkPermission(cluster) ?? describeProblems(cluster) ?? describeHealthy(cluster);
 }
 
 function checkConnection({ offlineSince, localId }: ClusterState): HealthSummary | undefined {
@@ -79,83 +64,25 @@ function checkPermission({ isStatusDenied }: ClusterState): HealthSummary | unde
   return isStatusDenied ? { level: "", title: "You cannot view the cluster status.", text: "This requires the status permission." } : undefined;
 }
 
-function checkLeader({ status, leader, members }: ClusterState): HealthSummary | undefined {
-  if (!status) return { level: "", title: "Loading…", text: "" };
-  if (!status.store.open) return { level: "warn", title: "This node is starting.", text: "Its database is not open yet." };
-  if (leader) return undefined;
-  const voters = members.filter((member) => member.voter);
-  const unreachable = voters.filter((member) => !member.reachable);
-  const quorum = Math.floor(voters.length / 2) + 1;
-  const missing = quorum - (voters.length - unreachable.length);
-  const reads = "Reads at level none still work on this node.";
-  if (missing <= 0) return { level: "critical", title: "No leader: writes are unavailable.", text: `An election is in progress, which takes about a second. ${reads}` };
-  const advice = `Start ${formatList(unreachable.map((member) => member.id), "or")} to restore the quorum${unreachable.length === 1 ? "" : ` (${missing} needed)`}.`;
-  return { level: "critical", title: "No leader: writes are unavailable.", text: `${unreachable.length} of ${voters.length} voters are unreachable. ${advice} ${reads}` };
+function describeProblems({ problems }: ClusterState): HealthSummary | undefined {
+  const [first, ...otherProblems] = problems.map(describeProblem);
+  return first && { ...first, otherProblems };
 }
 
-function checkReachability({ members }: ClusterState): HealthSummary | undefined {
-  const unreachable = members.filter((member) => !member.reachable);
-  if (unreachable.length === 0) return undefined;
-  const title = `${formatList(unreachable.map((member) => member.id))} ${unreachable.length === 1 ? "is" : "are"} unreachable.`;
-  return { level: "warn", title, text: unreachable.some((member) => member.voter) ? `Writes are still available. ${describeFaultTolerance(members)}` : "Writes are still available, and all voters are up." };
+function describeProblem({ severity, node, summary, description, remedy }: Problem): HealthSummary {
+  return { level: severity === "critical" ? "critical" : "warn", title: `${node}: ${summary}.`, text: `Details: ${description}. Remedy: ${remedy}.` };
 }
 
-/** Describes how many more voter failures the cluster can tolerate. */
+/** Describes how many voter failures the cluster can tolerate while all voters are up. */
 function describeFaultTolerance(members: Member[]): string {
-  const voters = members.filter((member) => member.voter);
-  const up = voters.filter((member) => member.reachable).length;
-  const tolerated = up - Math.floor(voters.length / 2) - 1;
-  const areAllUp = up === voters.length;
-  if (tolerated <= 0) return areAllUp ? "If any voter fails, writes will stop." : "If one more voter fails, writes will stop.";
-  return `The cluster can tolerate ${NUMBERS[tolerated] ?? tolerated} ${areAllUp ? "" : "more "}voter ${tolerated === 1 ? "failure" : "failures"}.`;
-}
-
-function checkQuarantine({ members, status, localId }: ClusterState): HealthSummary | undefined {
-  const quarantined = members.filter((member) => member.quarantine);
-  const first = quarantined[0];
-  if (!first) return undefined;
-  const others = members.filter((member) => member.voter && !member.quarantine && member.reachable).map((member) => member.id);
-  const reads = first.id === localId && status?.store.divergence?.quarantined ? " Reads are forwarded to the leader." : "";
-  return {
-    level: "warn",
-    title: `${formatList(quarantined.map((member) => member.id))} ${quarantined.length === 1 ? "is" : "are"} quarantined: ${quarantined.length === 1 ? "its" : "their"} data is corrupt or has diverged.`,
-    text: `${formatList(others)} ${others.length === 1 ? "is" : "are"} still serving requests. ${first.id} will resync automatically.${reads}`,
-  };
-}
-
-function checkDivergence({ status }: ClusterState): HealthSummary | undefined {
-  const divergence = status?.store.divergence;
-  return divergence && divergence.alarms > 0 && divergence.last_alarm
-    ? { level: "warn", title: divergence.corruption ? "The database is corrupt." : "Replica divergence was detected.", text: `${divergence.last_alarm}. Run a consistency check to see whether the replicas still differ.` }
-    : undefined;
-}
-
-function checkStalls({ status, members, localId }: ClusterState): HealthSummary | undefined {
-  // Each member reports what it observes, and only the leader observes replication. `checkDisk` covers this node's disk.
-  const stalls = [...(status?.store.stalls ?? []), ...members.flatMap((member) => member.stalls ?? [])];
-  const stall = stalls.find(({ node_id, cause }) => cause !== "disk_full" || node_id !== localId);
-  return stall && { level: "warn", title: `${stall.node_id} is stalled: ${stall.description}.`, text: `Hint: ${stall.hint}.` };
-}
-
-function checkStuckEntry({ status }: ClusterState): HealthSummary | undefined {
-  const raft = status?.store.raft;
-  const elapsedSeconds = raft?.applying_index ? parseDurationSeconds(raft.apply_duration) : 0;
-  if (!raft || elapsedSeconds < STUCK_THRESHOLD_S) return undefined;
-  const text = "This node applies later writes after the entry has finished.";
-  return { level: "warn", title: `Entry ${formatCount(raft.applying_index)} has been running for ${formatDuration(elapsedSeconds)}.`, text };
-}
-
-function checkDisk({ disk, localId }: ClusterState): HealthSummary | undefined {
-  if (!disk || disk.free >= disk.watermark * 4) return undefined;
-  const isFull = disk.free < disk.watermark;
-  const freeSpace = `${formatCount(disk.free / 1e6)} MB free. `;
-  return isFull
-    ? { level: "critical", title: `${localId}'s disk is nearly full: writes are rejected if they grow the database.`, text: `${freeSpace}Free up disk space, and writes will resume automatically.` }
-    : { level: "warn", title: `${localId}'s disk is nearly full.`, text: `${freeSpace}Writes are rejected below ${formatCount(disk.watermark / 1e6)} MB.` };
+  const tolerated = Math.floor((members.filter((member) => member.voter).length - 1) / 2);
+  if (tolerated <= 0) return "If any voter fails, writes will stop.";
+  return `The cluster can tolerate ${NUMBERS[tolerated] ?? tolerated} voter ${tolerated === 1 ? "failure" : "failures"}.`;
 }
 
 function describeHealthy(cluster: ClusterState): HealthSummary {
   const { members, leader } = cluster;
+  if (!leader) return { level: "", title: "Loading…", text: "" };
   const voters = members.filter(isVoter);
   const lagging = members.filter((member) => member.catching_up || (cluster.lagOf(member) ?? 0) > LAG_THRESHOLD_ENTRIES);
   const notes = lagging.map((member) => {

@@ -9,21 +9,18 @@ import { parseDurationSeconds, assessHealth, describeJob, type HealthSummary } f
 import { consoleUrl, NodeTable } from "./nodes";
 import { type Point, averageStages } from "./points";
 import {
-  lagOf, localId, isStatusDenied, isLeader, leader, hasPermission, members, metrics, earlierMetrics, offlineSince, points, status, catchUpSeconds,
-  type ScanProgress,
+  lagOf, localId, isStatusDenied, isLeader, leader, hasPermission, members, metrics, earlierMetrics, offlineSince, points, problems, status,
+  catchUpSeconds, type ScanProgress,
 } from "./state";
 
 export function currentHealth(): HealthSummary {
-  const latest = metrics.value;
-  const free = latest?.get("quorlite_disk_free_bytes");
   return assessHealth({
     localId: localId.value,
     leader: leader.value,
     members: members.value,
-    status: status.value,
     offlineSince: offlineSince.value,
     isStatusDenied: isStatusDenied.value,
-    disk: free === undefined ? null : { free, watermark: latest?.get("quorlite_disk_watermark_bytes") ?? 0 },
+    problems: problems.value,
     lagOf,
     catchUpSeconds,
   });
@@ -61,6 +58,11 @@ function Headline() {
           {health.text}
           {health.showOtherConsoles && <OtherConsoles />}
         </p>
+        {health.otherProblems?.map(({ level, title, text }) => (
+          <p>
+            <b class={level}>{title}</b> {text}
+          </p>
+        ))}
         {isOpen && status.value?.store.jobs?.map((job) => <p>{describeJob(job)}</p>)}
         {isSingleNode && (
           <p class="command">
@@ -69,7 +71,7 @@ function Headline() {
           </p>
         )}
       </div>
-      {isOpen && (
+      {isOpen && leader.value && (
         <div class="actions">
           {hasPermission("snapshot") && (
             <>

@@ -1,4 +1,4 @@
-// Cluster state shared by all pages. It is polled from /status, /nodes and /metrics while the tab is visible.
+// Cluster state shared by all pages. It is polled from /status, /nodes, /quorlite/problems and /metrics while the tab is visible.
 
 import { computed, signal, untracked } from "@preact/signals";
 import { type Metrics, parseMetrics } from "../api/metrics";
@@ -18,17 +18,17 @@ export interface Member {
   catching_up?: boolean;
   applied_index?: number;
   quarantine?: string;
-  stalls?: Stall[];
   time?: number;
   error?: string;
 }
 
-/** Work that makes no progress because of a problem with the node `node_id`. */
-export interface Stall {
-  node_id: string;
-  cause: string;
+/** A current problem, as reported by `/quorlite/problems`. */
+export interface Problem {
+  severity: "warning" | "critical";
+  node: string;
+  summary: string;
   description: string;
-  hint: string;
+  remedy: string;
 }
 
 /** A transfer, backup or restore. The sizes and the time left refer to its current phase. */
@@ -55,8 +55,7 @@ export interface Status {
     dir?: string;
     leader?: { node_id: string; addr: string };
     raft?: { state: string; term: number; commit_index: number; applied_index: number; purged_index: number; applying_index: number; apply_duration: string };
-    divergence?: { quarantined: boolean; reason: string; alarms: number; last_alarm: string; corruption?: string; verification?: Verification; hashing?: ScanProgress | null };
-    stalls?: Stall[];
+    divergence?: { quarantined: boolean; reason: string; corruption?: string; verification?: Verification; hashing?: ScanProgress | null };
     jobs?: Job[];
     sqlite3?: Record<string, unknown>;
   };
@@ -87,6 +86,8 @@ export interface CurrentUser {
 
 export const status = signal<Status | null>(null);
 export const members = signal<Member[]>([]);
+/** The problems of all nodes, the most serious first. */
+export const problems = signal<Problem[]>([]);
 export const metrics = signal<Metrics | null>(null);
 /** An earlier scrape, up to a minute old. */
 export const earlierMetrics = signal<Metrics | null>(null);
@@ -151,14 +152,16 @@ export function catchUpSeconds(id: string): number | undefined {
 }
 
 async function pollNodes(): Promise<void> {
-  const [response, nodeStatus] = await Promise.all([
+  const [response, nodeStatus, report] = await Promise.all([
     fetchJson<{ nodes: Member[] }>("/nodes?nonvoters&ver=2&timeout=2s").catch((error: unknown) => {
       // The store is not open yet, which /status reports as well.
       if (error instanceof HttpError && error.status === 503) return { nodes: [] };
       throw error;
     }),
     fetchJson<Status>("/status"),
+    fetchJson<{ problems: Problem[] }>("/quorlite/problems?timeout=2s"),
   ]);
+  problems.value = report.problems;
   status.value = nodeStatus;
   updateMembers(response.nodes);
 }

@@ -8,8 +8,8 @@ export const failover = {
     const page = await open(nodes[follower]);
     await page.getByRole("heading", { name: `${leaderId} is the leader, and all 3 voters are up.` }).waitFor();
     await controlNode("kill", leaderId);
-    await page.getByRole("heading", { name: `${leaderId} is unreachable.` }).waitFor();
-    await page.getByText("Writes are still available. If one more voter fails, writes will stop.").waitFor();
+    await page.getByRole("heading", { name: `${leaderId}: node is unreachable.` }).waitFor();
+    await page.getByText("Remedy: start the node or repair the network").waitFor();
     await page.getByText(/Connection refused since/).waitFor();
     assert.doesNotMatch(await page.getByRole("row").filter({ hasText: "unreachable" }).textContent(), /up to date/);
     const successor = await leader();
@@ -34,7 +34,7 @@ export const failover = {
     const name = await other.textContent();
     page.origin = nodes[name];
     await other.click();
-    await page.getByRole("heading", { name: `${leaderId} is unreachable.` }).waitFor();
+    await page.getByRole("heading", { name: `${leaderId}: node is unreachable.` }).waitFor();
     await controlNode("start", leaderId);
     page.check();
   },
@@ -46,8 +46,8 @@ export const failover = {
     await page.getByRole("heading", { name: "voters are up" }).waitFor();
     page.mayFail = true;
     for (const name of others) await controlNode("kill", name);
-    await page.getByRole("heading", { name: "No leader: writes are unavailable." }).waitFor();
-    await page.getByText(`Start ${others.join(" or ")} to restore the quorum (1 needed).`).waitFor();
+    await page.getByRole("heading", { name: `${leaderId}: no leader, so writes are unavailable.` }).waitFor();
+    for (const name of others) await page.getByText(`${name}: node is unreachable.`).waitFor();
     await page.getByRole("link", { name: "Query", exact: true }).click();
     await page.getByRole("textbox", { name: "SQL" }).click();
     await page.keyboard.insertText("SELECT 40 + 2");
