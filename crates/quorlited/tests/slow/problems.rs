@@ -264,7 +264,8 @@ async fn hang_restore(expected: Expected) {
     std::fs::write(&path, config.replace(bucket_address, &port.address)).unwrap();
     let node = TestServer::spawn(&dir, &Addresses::free(), &["-auto-restore", path.to_str().unwrap()]);
     expected.assert_appears(&node, &port.address).await;
-    assert!(node.get("/quorlite/events").await.body.contains(&port.address));
+    node.wait_for("/quorlite/events", |response| response.body.contains(&port.address))
+        .await;
     port.forward_to(bucket_address.to_owned());
     expected.assert_disappears(&node).await;
 }
