@@ -7,7 +7,7 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::arguments::{UsageError, is_url};
 use crate::shell::{self, ShellArguments};
-use crate::{admin, bench, migrate, proxy, recovery};
+use crate::{admin, bench, doctor, migrate, proxy, recovery};
 
 #[cfg(test)]
 mod tests;
@@ -31,6 +31,7 @@ pub struct CommandLine {
 pub enum Command {
     Backup(recovery::BackupArguments),
     Bench(bench::BenchOptions),
+    Doctor(doctor::DoctorArguments),
     Generate(common::cli_docs::GenerateArguments),
     History(recovery::HistoryArguments),
     Migrate(migrate::MigrateArguments),
@@ -47,6 +48,7 @@ pub fn run_subcommand(args: &[String], url: Option<&str>) -> anyhow::Result<Exit
     match CommandLine::parse_from(["quorlite".to_owned()].into_iter().chain(args)).command {
         Some(Command::Backup(arguments)) => recovery::run_backup_command(&arguments),
         Some(Command::Bench(options)) => bench::main(&options),
+        Some(Command::Doctor(arguments)) => Ok(doctor::main(&arguments)),
         Some(Command::Generate(arguments)) => {
             let script = arguments.run(CommandLine::command().after_long_help(shell::manual_text()))?;
             io::stdout().write_all(script.as_bytes())?;

@@ -1,4 +1,4 @@
-//! Collects statement statistics, running queries and recent events from all members of the cluster.
+//! Collects statement statistics, running queries, recent events and current problems from all members of the cluster.
 //!
 //! Each node knows only its own activity. A follower forwards most statements to the leader, for example, so its own
 //! statistics would hide the application's load. The node that receives a client's request therefore queries every
@@ -14,6 +14,7 @@ use store::member::Peer;
 
 use crate::caller::Caller;
 use crate::error::{Error, FailureKind};
+use crate::problems::{self, Problem, ProblemKind, ReportedProblem};
 use crate::service::Service;
 
 pub use crate::peers::{ActivityRequest, NodeActivity, QueryKind, QuerySummary};
@@ -49,6 +50,8 @@ pub struct ClusterActivity {
     pub query_count: u64,
     /// Whether a member found and canceled [`ActivityRequest::cancels_query`].
     pub has_canceled_query: bool,
+    /// The problems, most urgent first. A member that has not responded is listed as unreachable.
+    pub problems: Vec<ReportedProblem>,
     /// The members that were queried, sorted by name.
     pub members: Vec<MemberResponse>,
 }
@@ -90,34 +93,36 @@ impl Service {
         queries
     }
 
-    /// Carries out `request` on this node.
+    /// Carries out `request` on this node. Only the problems are available before the store has been opened.
     pub fn report_activity(&self, request: ActivityRequest) -> Result<NodeActivity, Error> {
-        let node = &self.backend()?.node;
+        let node = || self.0.local_node.get().ok_or_else(|| Error::from(FailureKind::NotOpen));
+        let mut activity = NodeActivity::default();
         if request.resets_statistics {
-            node.statement_statistics().reset();
+            node()?.statement_statistics().reset();
         }
-        let mut queries = if request.wants_queries {
-            self.list_queries()
-        } else {
-            Vec::new()
-        };
-        let query_count = queries.len() as u64;
-        queries.sort_by_key(QuerySummary::rank);
-        queries.truncate(REPORTED_QUERIES_MAX);
-        for QuerySummary { sql, .. } in &mut queries {
-            sql.truncate(sql.floor_char_boundary(REPORTED_SQL_BYTES_MAX));
+        if let Some(id) = request.cancels_query {
+            activity.has_canceled_query = self.cancel_query(id);
         }
-        Ok(NodeActivity {
-            queries,
-            query_count,
-            has_canceled_query: request.cancels_query.is_some_and(|id| self.cancel_query(id)),
-            statistics: request.wants_statistics.then(|| node.statement_statistics().snapshot()),
-            events: if request.wants_events {
-                node.events().list()
-            } else {
-                Vec::new()
-            },
-        })
+        if request.wants_queries {
+            let mut queries = self.list_queries();
+            activity.query_count = queries.len() as u64;
+            queries.sort_by_key(QuerySummary::rank);
+            queries.truncate(REPORTED_QUERIES_MAX);
+            for QuerySummary { sql, .. } in &mut queries {
+                sql.truncate(sql.floor_char_boundary(REPORTED_SQL_BYTES_MAX));
+            }
+            activity.queries = queries;
+        }
+        if request.wants_statistics {
+            activity.statistics = Some(node()?.statement_statistics().snapshot());
+        }
+        if request.wants_events {
+            activity.events = node()?.events().list();
+        }
+        if request.wants_problems {
+            activity.problems = self.list_problems();
+        }
+        Ok(activity)
     }
 
     /// Carries out `request` on the member named `only`, or on all members, and combines their responses. Waits for at
@@ -132,7 +137,10 @@ impl Service {
         request: ActivityRequest,
         only: Option<&str>,
     ) -> Result<ClusterActivity, Error> {
-        let me = self.backend()?.node.peer();
+        let Ok(backend) = self.backend() else {
+            return self.collect_own_activity(request);
+        };
+        let me = backend.node.peer();
         // Include this node even if it has not joined yet or was removed.
         let others = self.members().into_iter().map(|member| member.peer);
         let mut peers: Vec<Peer> = others.filter(|peer| peer.id != me.id).chain([me.clone()]).collect();
@@ -148,13 +156,23 @@ impl Service {
         let mut responses = stream::iter(requests).buffer_unordered(CONCURRENT_REQUESTS_MAX);
         let statistics = StatementStatistics::default();
         let mut reports = Vec::new();
+        let mut problems = Vec::new();
         let mut members = Vec::new();
         let mut queries = Vec::new();
         let mut query_count = 0;
         let mut has_canceled_query = false;
         while let Some((name, response)) = responses.next().await {
             let error = response.as_ref().err().cloned();
+            if request.wants_problems
+                && let Some(error) = &error
+            {
+                let now_us = backend.node.problems().now_us();
+                let problem = Problem::new(ProblemKind::NodeUnreachable, &name, now_us, error);
+                // This report comes first, because the members' own reports do not include the error.
+                problems.insert(0, (me.name.clone(), problem));
+            }
             let activity = response.unwrap_or_default();
+            problems.extend(activity.problems.into_iter().map(|problem| (name.clone(), problem)));
             statistics.merge(&activity.statistics.unwrap_or_default());
             reports.extend(activity.events.into_iter().map(|event| (name.clone(), event)));
             queries.extend(activity.queries.into_iter().map(|query| (name.clone(), query)));
@@ -173,7 +191,20 @@ impl Service {
             queries,
             query_count,
             has_canceled_query,
+            problems: problems::merge(problems),
             members,
+        })
+    }
+
+    /// Carries out `request` on this node only, which cannot contact the other members before the service is open.
+    fn collect_own_activity(&self, request: ActivityRequest) -> Result<ClusterActivity, Error> {
+        let activity = self.report_activity(request)?;
+        let name = self.local_name().to_owned();
+        Ok(ClusterActivity {
+            statistics: activity.statistics.unwrap_or_default(),
+            events: events::merge(activity.events.into_iter().map(|it| (name.clone(), it)).collect()),
+            problems: problems::merge(activity.problems.into_iter().map(|it| (name.clone(), it)).collect()),
+            members: vec![MemberResponse { name, error: None }],
         })
     }
 
