@@ -25,6 +25,7 @@ use tracing::debug;
 use crate::accounting;
 use crate::disk;
 use crate::error::{self, Error};
+use crate::ffi::connection;
 use crate::ffi::statement::{CachedConnection, CachedStatement, INTERNAL_STATEMENT_TAG, SqlError, to_sql_error};
 use crate::limits::SQLITE_LENGTH_MAX;
 use crate::open::{LengthLimitGuard, LengthLimits};
@@ -183,7 +184,10 @@ impl<'a> Engine<'a> {
         if !flags.has(StatementFlags::VIRTUAL) {
             return Ok(Ok(()));
         }
+        // FTS3 flushes with an INSERT of its own, which resets the last rowid.
+        let last_rowid = self.last_rowid();
         let result = self.try_run_internal("SAVEPOINT quorlite_flush")?;
+        connection::set_last_insert_rowid(self.connection(), last_rowid);
         if result.is_ok() {
             self.run_internal("RELEASE quorlite_flush")?;
             self.capture_column_names()?;
@@ -236,7 +240,7 @@ impl<'a> Engine<'a> {
 
     /// Returns whether SQLite has opened the connection's TEMP database.
     pub(crate) fn has_temp_database(&self) -> bool {
-        crate::ffi::connection::has_temp_database(self.connection())
+        connection::has_temp_database(self.connection())
     }
 
     /// Closes the TEMP database, which discards all TEMP tables. Must be called outside a transaction.
@@ -561,7 +565,7 @@ impl<'a> Engine<'a> {
             return Ok(());
         }
         self.run_internal_operation("check the schema", |cached_connection| {
-            if accounting::check_schema_memory(crate::ffi::connection::schema_bytes(cached_connection.connection())) {
+            if accounting::check_schema_memory(connection::schema_bytes(cached_connection.connection())) {
                 Ok(())
             } else {
                 Err(SqlError::with_code(ffi::SQLITE_NOMEM, "out of memory"))

@@ -34,6 +34,16 @@ fn creating_an_existing_virtual_table_keeps_the_counters() {
 }
 
 #[test]
+fn last_rowid_survives_the_flush_of_a_full_text_table() {
+    for module in ["fts3", "fts4", "fts5"] {
+        let mut db = Fixture::new();
+        db.execute(&format!("CREATE VIRTUAL TABLE words USING {module}(word)"));
+        assert_eq!(db.execute("INSERT INTO words VALUES('a'),('b')"), "2/2");
+        assert_eq!(db.request("SELECT last_insert_rowid() AS id"), "[id: 2]", "{module}");
+    }
+}
+
+#[test]
 fn change_counters_survive_a_restart() {
     let mut db = Fixture::new();
     db.execute("CREATE TABLE t(a)");
