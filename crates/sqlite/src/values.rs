@@ -184,13 +184,13 @@ fn bind_named<'v>(target: &mut impl Bind<'v>, value: &'v Parameter, is_bound: &m
     Ok(())
 }
 
-/// Truncates an error message so that all messages in one reply total about 16 MiB at most. The total is divided
+/// Truncates an error message so that all messages in one reply total about 1 MiB at most. The total is divided
 /// equally among the `statements` SQL strings of the request, but each message is allowed at least 128 bytes.
 ///
 /// Error messages need this separate limit because they can differ between replicas, and therefore cannot count toward
 /// the deterministic reply size limit.
 pub(crate) fn truncate_error_for_reply(error: SqlError, statements: usize) -> SqlError {
-    const MESSAGES_BYTES_MAX: usize = 16 << 20;
+    const MESSAGES_BYTES_MAX: usize = 1 << 20;
     const MESSAGE_BYTES_MIN: usize = 128;
     error.truncated((MESSAGES_BYTES_MAX / statements.max(1)).max(MESSAGE_BYTES_MIN))
 }

@@ -373,7 +373,7 @@ fn column_names_count_toward_the_reply_limit() {
 fn long_error_messages_are_truncated() {
     let mut fixture = Fixture::new();
     fixture.execute(&format!("CREATE TABLE t({} NOT NULL)", "é".repeat(50_000)));
-    for (count, bytes_max) in [(1, 16 * 1024), (4096, 4096)] {
+    for (count, bytes_max) in [(1, 16 * 1024), (256, 4096)] {
         let reply = fixture.apply(&make_write_request(
             RequestKind::Execute,
             false,
