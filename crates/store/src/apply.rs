@@ -300,11 +300,13 @@ impl Applier {
         match self.state {
             State::Idle | State::Stopped => return Ok(()),
             State::Applying | State::ExecutingAhead(_) | State::Undoing => {
+                // A failed attempt may have replaced the connection, which loses the count of its frames.
+                let may_have_written_frames =
+                    matches!(self.state, State::Undoing) || self.database.writer.is_large_transaction();
                 self.state = State::Undoing;
-                let has_written_frames = self.database.writer.is_large_transaction();
                 self.changes.rollback();
                 self.database.rollback()?;
-                if has_written_frames {
+                if may_have_written_frames {
                     self.truncate_wal()?;
                 }
             }
