@@ -18,7 +18,7 @@ use crate::response::{ApiResponse, request_failed, retry_later, without_results}
 mod tests;
 
 /// The error code for a write that had no effect, and that would probably fail again if it were retried unchanged.
-const WRITE_DISCARDED_CODE: &str = "write_discarded";
+pub const WRITE_DISCARDED_CODE: &str = "write_discarded";
 
 /// Builds the error response for a failed SQL request.
 pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {

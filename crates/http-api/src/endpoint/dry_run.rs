@@ -8,7 +8,7 @@ use protocol::request::RequestKind;
 use service::session::SessionState;
 
 use crate::endpoint::HandlerResult;
-use crate::endpoint::sql::{RawStatements, make_write_response, parse_write_request};
+use crate::endpoint::sql::{RawStatements, WriteEffect, make_write_response, parse_write_request};
 use crate::endpoint::transaction;
 use crate::failure;
 use crate::request::{ApiRequest, Params};
@@ -48,6 +48,7 @@ pub async fn handle(request: &mut ApiRequest, route_path: &str) -> HandlerResult
         Ok(reply) => Ok(make_write_response(
             request.params.style(),
             &reply,
+            WriteEffect::DryRun,
             request.caller.started_at,
             Vec::new(),
         )),

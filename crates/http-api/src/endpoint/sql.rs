@@ -11,7 +11,7 @@ use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use memory::Share;
 use protocol::error::SqlError;
-use protocol::request::{RequestKind, Statement, WriteReply};
+use protocol::request::{RESULTS_EXCEED_MEMORY, ReplyOutcome, RequestFailure, RequestKind, Statement, WriteReply};
 use protocol::rows::{ResultEnd, RowSink};
 use service::counters::{add, increment};
 use service::queue::{QueueResult, QueuedWrite};
@@ -158,7 +158,13 @@ async fn run_in_session(
         },
         (_, Ok(served)) => {
             let response = match served.response {
-                SqlResponse::Reply(reply) => make_write_response(style, &reply, began, warnings.clone()),
+                SqlResponse::Reply(reply) => {
+                    let effect = match session.state.transaction() {
+                        Some(_) => WriteEffect::InOpenTransaction,
+                        None => WriteEffect::Committed,
+                    };
+                    make_write_response(style, &reply, effect, began, warnings.clone())
+                }
                 SqlResponse::Rows(body) => ApiResponse::json(body),
             };
             with_served_by(request, response, served.served_by.as_deref())
@@ -206,14 +212,51 @@ async fn handle_mixed_request(request: &mut ApiRequest) -> HandlerResult {
     run_in_session(request, state, RequestKind::Request, sql).await
 }
 
+/// What has become of the changes of a request that was executed.
+#[derive(Clone, Copy)]
+pub enum WriteEffect {
+    /// The changes are durable.
+    Committed,
+    /// The changes belong to an interactive transaction that is still open.
+    InOpenTransaction,
+    /// The changes were rolled back, because the request was a dry run.
+    DryRun,
+}
+
+impl WriteEffect {
+    /// Corrects a `failure` that stands in for missing results, because it describes the request as committed.
+    fn describe_missing_results(self, failure: &RequestFailure) -> RequestFailure {
+        let mut failure = failure.clone();
+        let has_failed_statement = failure.sqlite_code != 0;
+        match self {
+            Self::InOpenTransaction if !has_failed_statement => {
+                failure.message = format!(
+                    "the request was executed in the transaction, which is still open and not committed, but \
+                     {RESULTS_EXCEED_MEMORY}; use a query to read the rows"
+                );
+            }
+            Self::DryRun => {
+                failure.message = format!("the dry run had no effect, and {RESULTS_EXCEED_MEMORY}; return fewer rows");
+                failure::WRITE_DISCARDED_CODE.clone_into(&mut failure.code);
+            }
+            Self::Committed | Self::InOpenTransaction => {}
+        }
+        failure
+    }
+}
+
 /// Builds the response to a write.
 pub fn make_write_response(
     style: ResponseStyle,
     reply: &WriteReply,
+    effect: WriteEffect,
     began: Instant,
     warnings: Vec<Option<String>>,
 ) -> ApiResponse {
     if let Some(failure) = &reply.error {
+        if reply.outcome() == ReplyOutcome::Summarized {
+            return response::rejected_write_response(style, &effect.describe_missing_results(failure));
+        }
         return response::rejected_write_response(style, failure);
     }
     let mut results = ResultsWriter::new(style, ElementShape::Mixed).with_warnings(warnings);
@@ -222,7 +265,8 @@ pub fn make_write_response(
         // instead of rejecting the request.
         return self::make_write_response(
             style,
-            &reply.without_results(protocol::request::RESULTS_EXCEED_MEMORY),
+            &reply.without_results(RESULTS_EXCEED_MEMORY),
+            effect,
             began,
             Vec::new(),
         );

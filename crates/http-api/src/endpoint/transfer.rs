@@ -386,8 +386,9 @@ fn make_load_response(request: &ApiRequest, form: LoadFormat, reply: &WriteReply
             ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, text)
         }
         Some(_) | None => {
-            let results =
-                sql::make_write_response(request.params.style(), reply, request.caller.started_at, Vec::new());
+            let style = request.params.style();
+            let began = request.caller.started_at;
+            let results = sql::make_write_response(style, reply, sql::WriteEffect::Committed, began, Vec::new());
             endpoint::with_served_by(request, results, leader)
         }
     }

@@ -344,6 +344,24 @@ async fn leader_discards_a_write_whose_results_do_not_fit() {
 }
 
 #[tokio::test]
+async fn uncommitted_write_whose_response_does_not_fit_is_not_reported_as_applied() {
+    let (server, _temp_dir) = start_with_limit(128, &[]).await;
+    insert_counters(&server).await;
+    // The rows fit in the `results` share, but not together with their encoding.
+    let body = json!([UPDATE_WITH_LARGE_RESULT]).to_string();
+    let response = server.post("/db/request?dry_run", &body).await.json();
+    assert_eq!(response["code"], "write_discarded");
+    assert!(response["error"].to_string().contains("dry run"), "{response}");
+
+    let begun = server.post("/db/transaction", r#"{"mode":"write"}"#).await.json();
+    let token = [("x-quorlite-transaction", begun["transaction"].as_str().unwrap())];
+    let response = server.send(Method::POST, "/db/request", &token, &body).await.json();
+    assert_eq!(response["code"], "reply_not_kept");
+    assert!(response["error"].to_string().contains("not committed"), "{response}");
+    assert_eq!(count_updates(&server).await, 0);
+}
+
+#[tokio::test]
 async fn small_replica_forwards_and_applies_writes_whose_results_do_not_fit() {
     let (leader, _leader_dir) = start_with_limit(1024, &["-node-id", "large"]).await;
     let (replica, _replica_dir) = join_with_limit(&leader, 64).await;
