@@ -119,12 +119,12 @@ impl ConnectionArguments {
         }
     }
 
-    /// Determines the node addresses. Uses the environment only if no option sets the host, port or scheme.
+    /// Determines the node addresses. Uses those in the environment only if no option sets the host, port or scheme.
     fn endpoints(&self, env_var: impl Fn(&str) -> Option<String>) -> Result<Endpoints, UsageError> {
         let hosts = self.host.as_deref().unwrap_or(HOST_DEFAULT);
         let invalid = |reason: &str| invalid_hosts_error("--host", hosts, reason);
         let mut endpoints = match (self.port, self.scheme) {
-            (None, None) if self.host.is_none() => default_endpoints(env_var)?,
+            (None, None) if self.host.is_none() => default_endpoints(&env_var)?,
             (None, None) if hosts.contains('/') => parse_endpoints("--host", hosts)?,
             _ if hosts.contains('/') => return Err(invalid("a URL cannot be combined with --scheme or --port")),
             (port, scheme) => {
@@ -139,6 +139,9 @@ impl ConnectionArguments {
                 endpoints
             }
         };
+        if self.scheme.is_none() {
+            inherit_https(&mut endpoints, hosts, &env_var);
+        }
         let alternatives = self.alternatives.as_deref().unwrap_or_default();
         endpoints
             .add_hosts(alternatives, PORT_DEFAULT)
@@ -158,6 +161,15 @@ pub fn default_endpoints(env_var: impl Fn(&str) -> Option<String>) -> Result<End
         }
     }
     Ok(Endpoints::new(Scheme::Http, HOST_DEFAULT, PORT_DEFAULT))
+}
+
+/// Selects HTTPS if `QUORLITE_URL` does, unless `addresses` name a scheme. Otherwise, choosing another node on the
+/// command line would send the credentials from the environment unencrypted.
+pub fn inherit_https(endpoints: &mut Endpoints, addresses: &str, env_var: impl Fn(&str) -> Option<String>) {
+    let default = env_var("QUORLITE_URL").and_then(|url| Endpoints::parse(&url).ok());
+    if !addresses.contains("://") && default.is_some_and(|default| default.scheme == Scheme::Https) {
+        endpoints.scheme = Scheme::Https;
+    }
 }
 
 /// Returns the path of the CA certificate for a command line that has none.

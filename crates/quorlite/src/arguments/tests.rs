@@ -129,6 +129,24 @@ fn invalid_address_error_names_the_option() {
 }
 
 #[test]
+fn choosing_another_node_keeps_https_from_the_environment() {
+    let env_var = |name: &str| (name == "QUORLITE_URL").then(|| "https://db:4001".to_owned());
+    for (line, scheme) in [
+        ("-H other", Scheme::Https),
+        ("-p 4003", Scheme::Https),
+        ("-H other/prefix", Scheme::Https),
+        ("-H http://other", Scheme::Http),
+        ("-H other -s http", Scheme::Http),
+    ] {
+        assert_eq!(
+            parse(line).unwrap().endpoints(env_var).unwrap().scheme,
+            scheme,
+            "{line}"
+        );
+    }
+}
+
+#[test]
 fn secrets_come_from_a_flag_a_file_or_the_environment() {
     let mut file = tempfile::NamedTempFile::new().unwrap();
     file.write_all(b"a:b \r\n").unwrap();

@@ -8,8 +8,8 @@ use clap::{ArgAction, Parser, ValueEnum, value_parser};
 use client::{ClientSettings, ClientTlsOptions};
 
 use crate::arguments::{
-    CredentialArguments, UsageError, ca_cert_from_environment, default_endpoints, env_var, parse_duration,
-    parse_endpoints, parse_prefix,
+    CredentialArguments, UsageError, ca_cert_from_environment, default_endpoints, env_var, inherit_https,
+    parse_duration, parse_endpoints, parse_prefix,
 };
 
 /// The type of workload.
@@ -195,7 +195,11 @@ impl BenchOptions {
     /// Combines the connection options with the environment. May prompt for a password.
     pub fn client_settings(&self) -> Result<ClientSettings, UsageError> {
         let mut endpoints = match &self.addresses {
-            Some(addresses) => parse_endpoints("--addresses", addresses)?,
+            Some(addresses) => {
+                let mut endpoints = parse_endpoints("--addresses", addresses)?;
+                inherit_https(&mut endpoints, addresses, env_var);
+                endpoints
+            }
             None => default_endpoints(env_var)?,
         };
         endpoints
