@@ -45,7 +45,16 @@ pub enum Command {
 pub fn run_subcommand(args: &[String], url: Option<&str>) -> anyhow::Result<ExitCode> {
     reject_single_dash(args)?;
     let args = convert_url_to_option(args, url)?;
-    match CommandLine::parse_from(["quorlite".to_owned()].into_iter().chain(args)).command {
+    let command_line = match CommandLine::try_parse_from(["quorlite".to_owned()].iter().chain(&args)) {
+        Ok(command_line) => command_line,
+        // clap exits with 2, which a monitoring system would take for a critical problem.
+        Err(error) if args[0] == "doctor" && error.use_stderr() => {
+            error.print()?;
+            return Ok(ExitCode::from(doctor::EXIT_UNKNOWN));
+        }
+        Err(error) => error.exit(),
+    };
+    match command_line.command {
         Some(Command::Backup(arguments)) => recovery::run_backup_command(&arguments),
         Some(Command::Bench(options)) => bench::main(&options),
         Some(Command::Doctor(arguments)) => Ok(doctor::main(&arguments)),

@@ -18,7 +18,7 @@ mod tests;
 
 /// The exit code if the health is unknown, e.g. because the credentials are wrong. The codes are the same as for Nagios
 /// plugins.
-const EXIT_UNKNOWN: u8 = 3;
+pub const EXIT_UNKNOWN: u8 = 3;
 
 /// List the current problems of all nodes, each with a remedy.
 #[derive(clap::Args)]

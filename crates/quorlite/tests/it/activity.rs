@@ -198,4 +198,6 @@ fn doctor_exits_with_the_code_of_the_most_urgent_problem() {
     assert_eq!(run_doctor(&host), (0, serde_json::Value::Null));
     drop(node);
     assert_eq!(run_doctor(&host), (2, "node_unreachable".into()));
+    let mut typo = std::process::Command::new(env!("CARGO_BIN_EXE_quorlite"));
+    assert_eq!(typo.args(["doctor", "--jsno"]).output().unwrap().status.code(), Some(3));
 }
