@@ -204,6 +204,9 @@ impl Service {
             statistics: activity.statistics.unwrap_or_default(),
             events: events::merge(activity.events.into_iter().map(|it| (name.clone(), it)).collect()),
             problems: problems::merge(activity.problems.into_iter().map(|it| (name.clone(), it)).collect()),
+            queries: activity.queries.into_iter().map(|it| (name.clone(), it)).collect(),
+            query_count: activity.query_count,
+            has_canceled_query: activity.has_canceled_query,
             members: vec![MemberResponse { name, error: None }],
         })
     }
