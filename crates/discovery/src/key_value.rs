@@ -187,7 +187,7 @@ impl Consul {
         ];
         Ok(Self {
             endpoint: Endpoint::new(&format!("{scheme}://{address}"), &tls, REQUEST_TIMEOUT)?,
-            address,
+            address: without_credentials(&address).to_owned(),
             token,
             basic_auth,
             scope: scope
@@ -346,7 +346,10 @@ impl Etcd {
             } else {
                 format!("{scheme}://{address}")
             };
-            Ok((address, Endpoint::new(&url, &tls, timeout)?))
+            Ok((
+                without_credentials(&address).to_owned(),
+                Endpoint::new(&url, &tls, timeout)?,
+            ))
         };
         Ok(Self {
             endpoints: addresses.into_iter().map(endpoint).collect::<ConfigResult<_>>()?,
@@ -377,6 +380,11 @@ impl Etcd {
         }
         post_to_etcd(endpoint, method, request, token).await
     }
+}
+
+/// Returns the part of `address` that follows any user name and password, for use in messages.
+fn without_credentials(address: &str) -> &str {
+    address.rsplit_once('@').map_or(address, |(_, rest)| rest)
 }
 
 async fn post_to_etcd(endpoint: &Endpoint, method: &str, request: &Json, token: Option<String>) -> io::Result<Json> {
@@ -440,7 +448,8 @@ impl Endpoint {
     /// Creates a client for the server at `url`. Only the scheme, host and port are used.
     fn new(url: &str, tls: &TlsSettings, timeout: Duration) -> ConfigResult<Self> {
         let parsed = Url::parse(url).ok().filter(Url::has_host);
-        let parsed = parsed.ok_or_else(|| format!("invalid server address {url}: expected host:port"))?;
+        let address = without_credentials(url);
+        let parsed = parsed.ok_or_else(|| format!("invalid server address {address}: expected host:port"))?;
         let (builder, url) = tls.configure_client(parsed)?;
         let client = builder.timeout(timeout).build();
         let client = client.map_err(|error| format!("could not configure TLS: {}", error_chain(&error)))?;

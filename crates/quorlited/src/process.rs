@@ -286,8 +286,8 @@ fn redact_argument(mut arg: String) -> String {
     }
 }
 
-/// Replaces the string values of [`SECRET_JSON_KEYS`] with a placeholder, at any nesting depth. References to
-/// environment variables, such as `$CONSUL_TOKEN`, are kept.
+/// Replaces the string values of [`SECRET_JSON_KEYS`] and the credentials in addresses with a placeholder, at any
+/// nesting depth. References to environment variables, such as `$CONSUL_TOKEN`, are kept.
 fn redact_json(config: &mut Value) {
     match config {
         Value::Object(members) => {
@@ -296,12 +296,19 @@ fn redact_json(config: &mut Value) {
                     Value::String(text) if SECRET_JSON_KEYS.contains(&name.as_str()) && !text.starts_with('$') => {
                         REDACTED_PLACEHOLDER.clone_into(text);
                     }
-                    Value::String(text) if text.contains("://") => *text = redact_argument(std::mem::take(text)),
                     member => redact_json(member),
                 }
             }
         }
         Value::Array(items) => items.iter_mut().for_each(redact_json),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+        Value::String(text) if text.contains("://") => *text = redact_argument(std::mem::take(text)),
+        Value::String(text) => {
+            if let Some((credentials, address)) = text.rsplit_once('@')
+                && credentials.contains(':')
+            {
+                *text = format!("{REDACTED_PLACEHOLDER}@{address}");
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }

@@ -20,6 +20,10 @@ fn only_secrets_are_redacted() {
             r#"{"basic_auth":{"password":"(hidden)","username":"ada"}}"#,
         ),
         (r#"{"token":"$CONSUL_TOKEN"}"#, r#"{"token":"$CONSUL_TOKEN"}"#),
+        (
+            r#"{"endpoints":["ada:s3cret@etcd:2379","https://ada:s3cret@etcd"]}"#,
+            r#"{"endpoints":["(hidden)@etcd:2379","https://(hidden)@etcd"]}"#,
+        ),
         (r#"{"token":"s3cret"#, "(hidden)"),
     ] {
         assert_eq!(redact_argument(arg.to_owned()), expected);
