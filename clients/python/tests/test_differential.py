@@ -147,6 +147,24 @@ def test_statements_and_errors(make_pair):
     pair.check("execute", "SELECT *, (SELECT count(*) FROM log) FROM t")
 
 
+def test_byte_order_marks(make_pair):
+    pair = make_pair()
+    for sql in [
+        "\ufeff",
+        "\ufeffSELECT 1 AS a\ufeff, '\ufeff'",
+        "\ufeffBEGIN",
+        "COMMIT\ufeff",
+        "\ufeffROLLBACK",
+        "\ufeffCREATE \ufeffTRIGGER noop AFTER INSERT ON t BEGIN SELECT 1; \ufeffEND;",
+    ]:
+        pair.check("execute", sql)
+    for db in pair.connections:
+        db.execute("\ufeffINSERT INTO t (u) VALUES (1)")
+        assert not db.in_transaction
+    pair.check("executescript", "\ufeffBEGIN; DELETE FROM t;\ufeffCOMMIT;\ufeff")
+    pair.check("execute", "SELECT * FROM log")
+
+
 def choose_call(rng):
     key, value = rng.randrange(6), rng.choice([*VALUES, 13, 13, 13])
     return rng.choice(

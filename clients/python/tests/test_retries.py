@@ -45,6 +45,18 @@ def test_second_commit_determines_an_unknown_outcome(connect_any, proxy, observe
     assert (db.in_transaction, list_numbers(db)) == (False, [0])
 
 
+@pytest.mark.parametrize(("begin", "commit"), [("BEGIN", "COMMIT"), ("SAVEPOINT s", "RELEASE s")])
+def test_commit_after_a_byte_order_mark_can_have_an_unknown_outcome(connect, proxy, observer, begin, commit):
+    db = connect(proxy.url, autocommit=True, retry_timeout=0)
+    db.execute(begin)
+    db.execute("INSERT INTO t VALUES (1)")
+    proxy.inject("lose", commit)
+    # Any other error would invite the application to repeat a committed transaction.
+    with pytest.raises(quorlite.OutcomeUnknownError):
+        db.execute(f"\ufeff{commit}")
+    assert list_numbers(observer) == [1]
+
+
 def test_commit_after_a_block_with_an_unknown_outcome_does_not_succeed(connect, proxy, observer):
     db = connect(proxy.url, retry_timeout=0)
     proxy.inject("lose", "COMMIT")

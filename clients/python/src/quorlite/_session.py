@@ -296,8 +296,8 @@ class Session:
             is_isolated_query = statement.kind is Kind.QUERY and (self.begins_on_query or self.begins_on_next_query)
             should_begin = needs_lock or is_isolated_query or statement.kind is Kind.SAVEPOINT
         else:
-            # `sqlite3` does not recognize DML after WITH, so it commits such a statement immediately.
-            is_dml = statement.kind is Kind.DML and not statement.starts_with_cte
+            # `sqlite3` does not recognize DML after a prefix such as WITH, so it commits the statement immediately.
+            is_dml = statement.kind is Kind.DML and not statement.has_prefix
             should_begin = self.isolation_level is not None and (is_dml or statement.is_for_update)
         if not should_begin:
             return []

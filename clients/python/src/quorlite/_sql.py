@@ -12,9 +12,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 _NAME = r"[0-9A-Za-z_$\x80-\U0010ffff]"
+# SQLite treats a byte order mark as whitespace wherever a token can start, but not inside a name.
 _TOKEN = re.compile(
     rf"""
-    (?P<comment> --[^\n]* | /\*.*?(?:\*/|\Z) )
+    (?P<ignored> --[^\n]* | /\*.*?(?:\*/|\Z) | \ufeff )
     | '[^']*'? | "[^"]*"? | `[^`]*`? | \[[^\]]*\]?
     | (?P<parameter> \?[0-9]* | [:@$](?:{_NAME}|::)+ )
     | {_NAME}+
@@ -69,7 +70,8 @@ class Statement:
     kind: Kind
     # The name of each parameter, including its prefix, or `None` for `?`.
     parameters: tuple[str | None, ...]
-    starts_with_cte: bool
+    # Whether WITH or a byte order mark precedes the verb. `sqlite3` does not recognize such a statement as DML.
+    has_prefix: bool
     is_for_update: bool
 
 
@@ -97,7 +99,7 @@ def _scan(sql: str) -> Statement:
     if len(statements) > 1:
         raise sqlite3.ProgrammingError("You can only execute one statement at a time.")
     if not statements:
-        return Statement("", Kind.EMPTY, (), starts_with_cte=False, is_for_update=False)
+        return Statement("", Kind.EMPTY, (), has_prefix=False, is_for_update=False)
     return _scan_tokens(sql, statements[0])
 
 
@@ -108,10 +110,11 @@ def _split(sql: str) -> Iterator[list[re.Match[str]]]:
     """Yields the tokens of each statement, without comments and the final semicolon."""
     tokens: list[re.Match[str]] = []
     for token in _TOKEN.finditer(sql):
-        if token.lastgroup == "comment" or (token[0] == ";" and not tokens):
+        if token.lastgroup == "ignored" or (token[0] == ";" and not tokens):
             continue
-        # A semicolon in the body of a trigger does not end the statement.
-        if token[0] == ";" and sqlite3.complete_statement(sql[tokens[0].start() : token.end()]):
+        # A semicolon in the body of a trigger does not end the statement. Pass only the tokens, because this function
+        # would read a byte order mark as part of the next keyword.
+        if token[0] == ";" and sqlite3.complete_statement(" ".join(each[0] for each in (*tokens, token))):
             yield tokens
             tokens = []
         else:
@@ -133,7 +136,7 @@ def _scan_tokens(sql: str, tokens: list[re.Match[str]]) -> Statement:
         sql="".join([*pieces, sql[start : tokens[-1].end()]]),
         kind=kind,
         parameters=_list_parameters(token[0] for token in tokens if token.lastgroup == "parameter"),
-        starts_with_cte=words[0] == "WITH",
+        has_prefix=words[0] == "WITH" or sql.startswith("\ufeff"),
         is_for_update=bool(pieces),
     )
 
