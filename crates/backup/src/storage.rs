@@ -30,6 +30,7 @@ use service::TruncatedBody;
 use store::node::backup::Revision;
 
 use crate::error::Error;
+use crate::storage::client_settings::PART_BYTES_MIN;
 use crate::storage::clock::ClockSource;
 use crate::storage::directory::Directory;
 use crate::storage::encryption::EncryptionKey;
@@ -42,6 +43,12 @@ mod tests {
     mod bucket;
     mod directory;
 }
+
+/// The slowest upload that is not reported as making no progress.
+const UPLOAD_BYTES_PER_SECOND_MIN: u64 = 200_000;
+
+/// How much of an upload can wait to be sent to a bucket: two parts in flight, and one that is being filled.
+const UNSENT_BYTES_MAX: u64 = 3 * PART_BYTES_MIN;
 
 /// A backup location and its encryption keys.
 #[derive(Debug)]
@@ -244,6 +251,17 @@ impl Destination {
             upload.body = key.encrypt(upload.body);
         }
         self.put_without_encrypting(name, upload).await
+    }
+
+    /// Returns how long a slow upload may go without a [progress report](ObjectUpload::progress) after it has accepted
+    /// `bytes` bytes. The HTTP clients do not report their progress within a request.
+    pub fn upload_pause_max(&self, bytes: u64) -> Duration {
+        match &self.storage {
+            Storage::Directory(_) => Duration::ZERO,
+            Storage::Object(_) | Storage::Google(_) => {
+                Duration::from_secs(bytes.min(UNSENT_BYTES_MAX) / UPLOAD_BYTES_PER_SECOND_MIN)
+            }
+        }
     }
 
     /// Uploads an object without encrypting it.

@@ -155,7 +155,8 @@ impl Uploader {
         let previous = service.auto_backup().current_state();
         // The service already has a backup status only if the previous uploader panicked and this uploader replaces it.
         service.auto_backup().set_initial_state(BackupStatus {
-            destination: config.destination.describe_for_status(),
+            destination: config.destination.describe(),
+            status_destination: config.destination.describe_for_status(),
             interval: config.interval,
             last: previous.as_ref().and_then(|status| status.last),
             changed_since: previous.as_ref().and_then(|status| status.changed_since),
@@ -558,7 +559,7 @@ impl Uploader {
             }
         }
         let bytes = database_bytes(&self.service);
-        let progress = |_| self.backup_watchdog.record_progress();
+        let progress = |sent| self.backup_watchdog.begin_step(destination.upload_pause_max(sent));
         destination
             .copy(name, &copy_name, metadata.clone(), bytes, &progress)
             .await?;
@@ -639,7 +640,8 @@ impl Uploader {
             body: fail_if_leadership_lost(body, move || service.leader_term(Leadership::Active) == Some(term)),
             bytes: database_bytes(&self.service),
             progress: &|sent| {
-                self.backup_watchdog.record_progress();
+                let pause_max = self.config.destination.upload_pause_max(sent);
+                self.backup_watchdog.begin_step(pause_max);
                 self.update_status(|backup| backup.uploaded_bytes = Some(sent));
                 let seconds = started.elapsed().as_secs();
                 if seconds >= log_due.load(Relaxed) {

@@ -447,8 +447,10 @@ impl BackupStatus {
 /// The current state of automatic backups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AutoBackupState {
-    /// The destination of the backups, in the notation of `/status`, e.g. `dir:/backups, file:main.sqlite`.
+    /// The destination of the backups, as a path or a URL.
     pub destination: String,
+    /// The destination in the notation of `/status`, e.g. `dir:/backups, file:main.sqlite`.
+    pub status_destination: String,
     /// Interval between checks for new changes.
     pub interval: Duration,
     /// The cluster's latest backup.
@@ -475,7 +477,8 @@ impl AutoBackupState {
 /// The status of the leader's log archive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogArchiveStatus {
-    /// The latest time to which point-in-time recovery can restore the database; `None` until a base backup exists.
+    /// The latest time to which point-in-time recovery can restore the database; `None` until a base backup exists,
+    /// and after a repair until the next base backup is complete.
     pub restorable_until: Option<SystemTime>,
     /// The ID of the timeline to which the leader archives, which names its history; `None` before the first write.
     pub timeline: Option<u64>,

@@ -22,7 +22,7 @@
 
 mod kind;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod watchdog;
 
 use std::collections::BTreeMap;
@@ -130,6 +130,8 @@ pub struct Finding {
     subject: String,
     description: String,
     age: Duration,
+    /// The age at which the finding is listed.
+    delay: Duration,
 }
 
 impl Finding {
@@ -141,6 +143,7 @@ impl Finding {
             subject: String::new(),
             description: description.into(),
             age: Duration::ZERO,
+            delay: kind.delay(),
         }
     }
 
@@ -303,7 +306,7 @@ impl ProblemList {
         let since_us = self.now_us().saturating_sub(age_us);
         Entry {
             kind: finding.kind,
-            listed_at: Instant::now() + finding.kind.delay().saturating_sub(finding.age),
+            listed_at: Instant::now() + finding.delay.saturating_sub(finding.age),
             problem: Problem {
                 subject: finding.subject,
                 ..Problem::new(finding.kind, node, since_us, &finding.description)

@@ -576,6 +576,8 @@ impl Archiver {
             first,
             time_us,
         };
+        let pause_max = self.archive.destination.upload_pause_max(bytes as u64);
+        self.watchdog.begin_step(pause_max);
         self.archive.put_segment(&object, segment).await?;
         self.watchdog.record_progress();
         state.last = last;
@@ -670,7 +672,7 @@ impl Archiver {
         let task = format!("uploading a base backup to {}", archive.describe());
         let watchdog = self.node.problems().add_watchdog(ProblemKind::ArchiveFailing, task);
         let task = tokio::spawn(async move {
-            let progress = |_| watchdog.record_progress();
+            let progress = |sent| watchdog.begin_step(archive.destination.upload_pause_max(sent));
             let upload = archive.put_base_backup(&base, abort_on_stop(stop, body), bytes, &progress);
             let sent = watchdog.watch(upload).await?;
             if let Err(error) = remove_expired_objects(&archive, &revision, retention).await {

@@ -188,9 +188,9 @@ impl GoogleBucket {
                 let full = std::mem::replace(&mut buffer, Vec::with_capacity(part_bytes));
                 self.put_part(url, sent, full.into(), "*").await?;
                 sent += part_bytes as u64;
-                (upload.progress)(sent);
             }
             buffer.extend_from_slice(&chunk);
+            (upload.progress)(sent + buffer.len() as u64);
         }
         let total = sent + buffer.len() as u64;
         match session {

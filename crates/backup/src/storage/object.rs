@@ -93,7 +93,7 @@ pub(crate) struct ObjectUpload<'p> {
     pub body: BodyStream,
     /// Approximate length of the body in bytes, which determines the part size of a multipart upload.
     pub bytes: u64,
-    /// A progress callback, which is called with the number of bytes sent so far.
+    /// A progress callback, which is called with the number of bytes that were sent or buffered so far.
     pub progress: &'p (dyn Fn(u64) + Send + Sync),
 }
 

@@ -12,7 +12,7 @@ use crate::state::NodeState;
 const KIND: ProblemKind = ProblemKind::ArchiveFailing;
 const SECOND: Duration = Duration::from_secs(1);
 
-fn make_list() -> ProblemList {
+pub(crate) fn make_list() -> ProblemList {
     ProblemList::new("a", Arc::new(NodeState::new(Arc::new(FrozenClock), Arc::default())))
 }
 
@@ -39,6 +39,27 @@ async fn attempt_is_reported_only_while_it_makes_no_progress() {
     assert!(canceled.await.is_err());
     advance(KIND.delay()).await;
     assert_eq!(list.list(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_step_extends_the_delay_until_it_ends() {
+    let list = make_list();
+    let watchdog = list.add_watchdog(KIND, "upload");
+    watchdog.start();
+    watchdog.begin_step(2 * KIND.delay());
+    advance(2 * KIND.delay() - SECOND).await;
+    assert_eq!(list.list(), []);
+    advance(SECOND).await;
+    assert_eq!(list_descriptions(&list), ["upload makes no progress"]);
+
+    watchdog.record_progress();
+    advance(KIND.delay()).await;
+    assert_eq!(list_descriptions(&list), ["upload makes no progress"]);
+
+    watchdog.begin_step(2 * KIND.delay());
+    watchdog.record_failure("403");
+    advance(KIND.delay()).await;
+    assert_eq!(list_descriptions(&list), ["upload failed: 403"]);
 }
 
 #[tokio::test(start_paused = true)]

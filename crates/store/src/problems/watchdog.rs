@@ -3,11 +3,12 @@
 //! A task wraps each attempt in [`Watchdog::watch`], and calls [`Watchdog::record_progress`] during a long attempt. Its
 //! problem is listed once the delay of the [`ProblemKind`] has passed in either of these states:
 //!
-//! * An attempt is running, and has made no progress.
+//! * An attempt is running, and has made no progress. [`Watchdog::begin_step`] can extend the delay for one step.
 //! * An attempt has failed, and none has succeeded since. Partial progress does not count, because an upload that always
 //!   fails at its last part would otherwise never be reported.
 
 use std::fmt::Display;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -26,6 +27,8 @@ pub struct Watchdog {
 struct TaskState {
     /// When the running attempt started or last made progress.
     waiting_since: Option<Instant>,
+    /// How long the current step of the running attempt may take, if that is longer than the delay.
+    step_time_max: Duration,
     /// Since when the attempts have been failing, and the latest error.
     failure: Option<(Instant, String)>,
 }
@@ -63,7 +66,10 @@ impl Watchdog {
 
     /// Starts timing an attempt.
     pub fn start(&self) {
-        self.update(|state| state.waiting_since = Some(Instant::now()));
+        self.update(|state| {
+            state.waiting_since = Some(Instant::now());
+            state.step_time_max = Duration::ZERO;
+        });
     }
 
     /// Stops timing the attempt, e.g. during local work that takes long and cannot report its progress.
@@ -81,7 +87,16 @@ impl Watchdog {
 
     /// Restarts the timer of the running attempt, if there is one.
     pub fn record_progress(&self) {
-        self.update(|state| state.waiting_since = state.waiting_since.map(|_| Instant::now()));
+        self.begin_step(Duration::ZERO);
+    }
+
+    /// Like [`Self::record_progress`], before a step that cannot report its progress, such as one large HTTP request.
+    /// The step is reported only once it has exceeded both `time_max` and the delay.
+    pub fn begin_step(&self, time_max: Duration) {
+        self.update(|state| {
+            state.waiting_since = state.waiting_since.map(|_| Instant::now());
+            state.step_time_max = time_max;
+        });
     }
 
     /// Records that an attempt has failed.
@@ -102,11 +117,14 @@ impl Watchdog {
         let mut state = self.state.lock();
         change(&mut state);
         let finding = state.stalled_since().map(|since| {
-            let description = match &state.failure {
-                Some((_, error)) => format!("{} failed: {error}", self.task),
-                None => format!("{} makes no progress", self.task),
+            let finding = match &state.failure {
+                Some((_, error)) => Finding::new(self.kind, format!("{} failed: {error}", self.task)),
+                None => Finding {
+                    delay: self.kind.delay().max(state.step_time_max),
+                    ..Finding::new(self.kind, format!("{} makes no progress", self.task))
+                },
             };
-            Finding::new(self.kind, description).with_age(since.elapsed())
+            finding.with_age(since.elapsed())
         });
         self.reporter.overwrite(finding);
     }

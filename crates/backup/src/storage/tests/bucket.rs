@@ -34,6 +34,16 @@ fn make_upload(chunks: Vec<Result<Bytes, TruncatedBody>>) -> ObjectUpload<'stati
     }
 }
 
+#[tokio::test]
+async fn pause_of_an_upload_is_limited_by_the_bytes_in_flight() {
+    let bucket = TestBucket::start().await;
+    let destination = open_destination("s3", &bucket.s3_sub_config("main.sqlite"));
+    let pause_s = |bytes| destination.upload_pause_max(bytes).as_secs();
+    assert!(pause_s(7_000_000) > 7_000_000 / 250_000);
+    assert!(pause_s(5_000_000) < 30);
+    assert_eq!(pause_s(100_000_000_000), 125);
+}
+
 /// Returns a destination that accesses `server` through the Google Cloud Storage API, with the backup name
 /// `db/main.sqlite`.
 fn open_google_destination(server: &TestBucket, timeout: Duration) -> Destination {
