@@ -10,7 +10,7 @@ use store::Node;
 use store::member::{ClusterMember, Leadership, Peer};
 use store::metrics::StoreMetrics;
 use store::node::proposal_queue::ActiveWrite;
-use store::node::status::NodeStatus;
+use store::node::status::{DiskBudgetStatus, NodeStatus};
 
 use crate::backup_storage::{BackupCatalog, BackupRequests, LogArchiveReader};
 use crate::caller::Caller;
@@ -211,6 +211,11 @@ impl Service {
     /// Returns this node's progress in finding a cluster to join.
     pub fn cluster_search(&self) -> &ClusterSearchStatus {
         &self.0.cluster_search
+    }
+
+    /// See [`Node::measure_disk_budget`], which may block.
+    pub fn measure_disk_budget(&self) -> Result<DiskBudgetStatus, Error> {
+        Ok(self.backend()?.node.measure_disk_budget())
     }
 
     /// Returns this node's full status. Does not block.

@@ -155,7 +155,7 @@ fn extensions_section(state: &ApiState) -> Value {
 fn auto_backups_section(backups: &AutoBackupState) -> Value {
     let last = backups.last;
     let mut section = json!({
-        "upload_destination": backups.destination,
+        "upload_destination": backups.status_destination,
         "upload_interval": duration::format_duration(backups.interval),
         "last_upload_time": last.map_or(writer::ZERO_TIME.to_owned(), |last| writer::format_time(last.time)),
         "last_upload_duration": duration::format_duration(last.map_or(Duration::ZERO, |last| last.duration)),
@@ -520,6 +520,7 @@ fn store_section(state: &ApiState) -> Result<Value, Error> {
     let leader = if status.ready { status.leader.as_ref() } else { None };
     let nodes: Vec<Value> = status.members.iter().map(describe_member).collect();
     let bytes = dir_bytes(&config.dir);
+    let disk_budget = state.service.measure_disk_budget()?;
     Ok(json!({
         "open": true,
         "ready": status.ready,
@@ -536,7 +537,7 @@ fn store_section(state: &ApiState) -> Result<Value, Error> {
         "clock_skew": clock_skew_section(&status),
         "idempotency_keys": idempotency_keys_section(&status.known_keys),
         "jobs": status.jobs.iter().map(describe_job).collect::<Value>(),
-        "disk_budget": {"used": status.disk_budget.used_bytes, "limit": status.disk_budget.limit_bytes},
+        "disk_budget": {"used": disk_budget.used_bytes, "limit": disk_budget.limit_bytes},
         "load_check": load_check_section(&status),
         "fsm_index": status.applied.index,
         "fsm_term": status.applied.term,

@@ -20,14 +20,16 @@ use crate::member::Leadership;
 use crate::node::consistency_check::PersistentSchedule;
 use crate::node::downtime::Downtimes;
 use crate::node::leadership::LeadershipRule;
+use crate::node::maintenance::disk::DiskWorker;
 use crate::node::observer::EventObserver;
 use crate::node::problem_checks::{Observation, ProblemChecks};
 use crate::node::progress::ProgressMonitor;
 use crate::node::{Inner, Node, changes, retention};
-use crate::problems::ProblemKind;
+use crate::problems::Reporter;
 use crate::raft::{RaftNode, RaftStatus};
 use crate::state::MaintenanceTimes;
 
+mod disk;
 #[cfg(test)]
 mod tests;
 
@@ -38,10 +40,6 @@ const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum interval of the maintenance loop on an idle node. Even an idle node must detect that the leader is gone, or
 /// that other programs are filling the disk.
 const IDLE_INTERVAL_MAX: Duration = Duration::from_millis(500);
-
-/// When free disk space is less than this many bytes above the watermark, the oldest segments of the change log (the
-/// captured row changes) are deleted so that writes can continue.
-const CHANGES_HEADROOM_BYTES: u64 = 64 * 1024 * 1024;
 
 /// When free disk space is less than this many bytes above the watermark, even short transactions are aborted if they
 /// keep an oversized WAL from restarting.
@@ -66,15 +64,13 @@ const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Runs the maintenance loop until the node stops or is dropped.
 ///
-/// The loop waits only for its timer. Slow work runs in separate tasks, at most one of each kind at a time.
+/// The loop leaves the file system, which may hang, to a [`DiskWorker`]. Other slow work runs in separate tasks, at most
+/// one of each kind at a time.
 pub(crate) async fn run(inner: Weak<Inner>) {
     let Some(node) = inner.upgrade() else { return };
     let mut applied = node.state.applied.subscribe();
     let mut problem_checks = ProblemChecks::new(&node);
-    // If the file system hangs, so does this loop, and none of its checks can report that.
-    let disk_watchdog = node
-        .problems
-        .add_watchdog(ProblemKind::DiskUnresponsive, "measuring the free disk space");
+    let mut disk_worker = DiskWorker::new(node.environment.runner, &node.problems);
     drop(node);
     let mut observed = ObservedCluster::default();
     let mut event_observer = EventObserver::default();
@@ -100,18 +96,21 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         if inner.state.stopped.borrow().is_some() || *inner.closing.borrow() {
             return;
         }
+        let trims_forks = forks_trimmed.elapsed() >= FORKS_TRIM_INTERVAL;
+        if trims_forks {
+            forks_trimmed = Instant::now();
+        }
+        let node = inner.clone();
+        let disk_work = move |reporter: &Reporter| {
+            disk::maintain(&node, reporter);
+            if trims_forks {
+                node.databases.forks().close_unused_connections();
+            }
+        };
+        disk_worker.run(disk_work).await;
         let status = inner.raft_node.status();
         observe_cluster(&inner, &status, &mut observed);
         observe_downtimes(&inner, &status, &mut downtimes);
-        // Check the free disk space on every iteration. At 100 MB/s, free space can fall below the watermark and run
-        // out within a second.
-        disk_watchdog.start();
-        inner.disk_space.update();
-        if inner.disk_space.headroom_bytes() < CHANGES_HEADROOM_BYTES && inner.changes.delete_oldest_segment() {
-            inner.disk_space.update();
-        }
-        disk_watchdog.clear();
-        retention::review(&inner, &status);
         purges.spawn_if_idle(|| retention::catch_up_on_purges(inner.clone()));
         inner.databases.jobs.log_progress();
         let condition = progress.observe(&inner, &status, &downtimes);
@@ -131,15 +130,10 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         {
             transfers.spawn_if_idle(|| transfer);
         }
-        inner.databases.readers().release_idle_snapshots();
         let can_snapshot = snapshot_checked.elapsed() >= SNAPSHOT_INTERVAL_MIN;
         if can_snapshot {
             snapshot_checked = Instant::now();
             expiries.spawn_if_idle(|| changes::delete_expired_changes(inner.clone()));
-        }
-        if forks_trimmed.elapsed() >= FORKS_TRIM_INTERVAL {
-            forks_trimmed = Instant::now();
-            inner.databases.forks().close_unused_connections();
         }
         snapshots.spawn_if_idle(|| checkpoint_and_snapshot(inner.clone(), can_snapshot));
         if inner.raft_node.has_pending_change(&inner.peer) {

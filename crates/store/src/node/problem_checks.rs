@@ -163,18 +163,6 @@ impl ProblemChecks {
         if condition.is_fsync_slow {
             add(ProblemKind::SlowFsync, SLOW_FSYNC_DESCRIPTION);
         }
-        if inner.databases.budget.was_exceeded_recently() {
-            add(
-                ProblemKind::DiskBudgetExceeded,
-                "a transfer or backup was canceled in the last 10 minutes",
-            );
-        }
-        if inner.changes.has_delivery_backlog() {
-            add(
-                ProblemKind::CdcBacklog,
-                "changes are kept beyond the size limit until CDC has delivered them",
-            );
-        }
         findings
     }
 
@@ -190,6 +178,20 @@ impl ProblemChecks {
             inner.problems.report_incident(finding);
         }
     }
+}
+
+/// Checks the disk budget and the change log. Unlike the other checks, this function blocks if the file system hangs.
+pub(super) fn check_disk_usage(inner: &Inner) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    if inner.databases.budget.was_exceeded_recently() {
+        let description = "a transfer or backup was canceled in the last 10 minutes";
+        findings.push(Finding::new(ProblemKind::DiskBudgetExceeded, description));
+    }
+    if inner.changes.has_delivery_backlog() {
+        let description = "changes are kept beyond the size limit until CDC has delivered them";
+        findings.push(Finding::new(ProblemKind::CdcBacklog, description));
+    }
+    findings
 }
 
 /// Returns a finding for a condition whose `age` the caller has measured, once that age has reached the delay of `kind`.

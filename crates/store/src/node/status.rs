@@ -81,8 +81,6 @@ pub struct NodeStatus {
     pub known_keys: KnownKeys,
     /// The transfers, backups and restores that are running on this node, oldest first.
     pub jobs: Vec<JobStatus>,
-    /// The disk space that transfers, backups and slow reads are using, and may use.
-    pub disk_budget: DiskBudgetStatus,
     /// The file validation for a load or boot that is running on this node, if any.
     pub load_check: Option<LoadCheck>,
     /// The cluster's enabled extensions and this node's available extensions.
@@ -94,6 +92,12 @@ pub struct NodeStatus {
 }
 
 impl Node {
+    /// Measures the disk space that transfers, backups and slow reads are using, and may use. Blocks if the file system
+    /// hangs, and is therefore not part of [`Self::status`].
+    pub fn measure_disk_budget(&self) -> DiskBudgetStatus {
+        self.inner.databases.budget.status()
+    }
+
     /// Returns this node's current status without blocking.
     pub fn status(&self) -> NodeStatus {
         let inner = &self.inner;
@@ -149,7 +153,6 @@ impl Node {
             clock_skews_us: inner.state.clocks.skews_us(),
             known_keys: *inner.state.known_keys.lock(),
             jobs: inner.databases.jobs.list(),
-            disk_budget: inner.databases.budget.status(),
             load_check: inner.load_checks.running(),
             extensions: extensions::status(inner),
             enforces_foreign_keys: inner.state.enforces_foreign_keys.load(Ordering::Relaxed),

@@ -104,7 +104,8 @@ fn resumed_transfers(replica: &Node) -> u64 {
 async fn wait_until_released(leader: &Node) {
     let is_released = || {
         let status = leader.status();
-        status.disk_budget.used_bytes == 0 && status.applied.index - status.purged < 30 && status.jobs.is_empty()
+        let used_bytes = leader.measure_disk_budget().used_bytes;
+        used_bytes == 0 && status.applied.index - status.purged < 30 && status.jobs.is_empty()
     };
     wait_for("a purged log", || is_released().then_some(())).await;
 }
@@ -137,7 +138,7 @@ async fn transfer_resumes_after_the_receiver_restarts() {
     // These writes make the leader spill its copy, and change the pages that the replica is missing.
     write_steadily(&leader, "UPDATE t SET v = randomblob(3000)", 3, Duration::from_secs(1)).await;
     write_steadily(&leader, SMALL_WRITE, 50, Duration::from_secs(1)).await;
-    let used_bytes = leader.status().disk_budget.used_bytes;
+    let used_bytes = leader.measure_disk_budget().used_bytes;
     assert!(
         (job.total_bytes..2 * job.total_bytes).contains(&used_bytes),
         "{used_bytes}"
@@ -177,7 +178,7 @@ async fn replicas_that_join_at_different_times_share_one_copy() {
     write_steadily(&leader, "UPDATE t SET v = randomblob(3000)", 3, Duration::from_secs(1)).await;
     let status = leader.status();
     assert_eq!(status.jobs.len(), 3);
-    let used_bytes = status.disk_budget.used_bytes;
+    let used_bytes = leader.measure_disk_budget().used_bytes;
     assert!(
         (job.total_bytes..2 * job.total_bytes).contains(&used_bytes),
         "{used_bytes}"
@@ -226,7 +227,7 @@ async fn back_up_during_writes(node: &Node, kind: BackupKind, writes: usize) -> 
                 assert_eq!(node.status().jobs.len(), 1);
                 let sql = "UPDATE t SET v = randomblob(3000)";
                 runtime.block_on(write_steadily(&node, sql, writes, Duration::ZERO));
-                let is_enforced = || Some(node.status().disk_budget).filter(|it| it.used_bytes <= it.limit_bytes);
+                let is_enforced = || Some(node.measure_disk_budget()).filter(|it| it.used_bytes <= it.limit_bytes);
                 runtime.block_on(wait_for("an enforced budget", is_enforced));
             }
             bytes.extend_from_slice(chunk.as_ref());
