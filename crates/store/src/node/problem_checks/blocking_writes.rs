@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use sql_syntax::{TRUNCATION_MARK, normalize, split_statements};
+use sql_syntax::{TRUNCATION_MARK, begins_with, is_one_of, normalize, split_statements, tokenize};
 use sqlite::SqlClass;
 use tracing::warn;
 
@@ -69,8 +69,12 @@ impl BlockingWrites {
     }
 
     fn log_queued_write(&mut self, inner: &Arc<Inner>, id: u64) {
-        if self.logged_write.replace(id) != Some(id) {
-            log_statements(inner, id, inner.proposal_queue.copy_sql(id));
+        if self.logged_write.replace(id) == Some(id) {
+            return;
+        }
+        match inner.proposal_queue.describe_load(id) {
+            Some(sql) => log_sql(id, sql),
+            None => log_statements(inner, id, inner.proposal_queue.copy_sql(id)),
         }
     }
 
@@ -123,17 +127,32 @@ fn log_statements(inner: &Inner, id: u64, texts: Vec<String>) {
     inner.environment.runner.start_low_priority(move || {
         let reader = readers.check_out(READER_TIMEOUT).ok();
         // In invalid SQL, an unescaped quote can make a part of a value look like a name, which `normalize` keeps.
-        let is_valid = |sql: &str| {
-            let class = reader.as_ref().map(|reader| reader.classify(sql));
-            !matches!(class, None | Some(SqlClass::Unprepared(_)))
+        let is_valid = |sql: &str| match reader.as_ref().map(|reader| reader.classify(sql)) {
+            // The reader does not see the schema changes of earlier statements in the same request or transaction.
+            Some(SqlClass::Unprepared(error)) => is_schema_error(&error.message) && is_parsed_before_lookups(sql),
+            Some(_) => true,
+            None => false,
         };
         let statements = texts.iter().flat_map(|text| split_statements(text));
-        warn!(
-            id,
-            sql = normalize_distinct(statements, is_valid),
-            "statement is blocking other writes"
-        );
+        log_sql(id, &normalize_distinct(statements, is_valid));
     });
+}
+
+fn log_sql(id: u64, sql: &str) {
+    warn!(id, sql, "statement is blocking other writes");
+}
+
+/// Returns whether SQLite's `message` reports a mismatch with the schema, e.g. `no such column: y` or `table t has no
+/// column named y`. Such errors have the same code as syntax errors.
+fn is_schema_error(message: &str) -> bool {
+    message.starts_with("no such ") || message.starts_with("table ") && message.contains(" has ")
+}
+
+/// Returns whether SQLite parses all of `sql` before it looks up any name, so that a schema error rules out a syntax
+/// error. In `CREATE TRIGGER`, for example, a missing table stops the parser before the body.
+fn is_parsed_before_lookups(sql: &str) -> bool {
+    let is_index = tokenize(sql).take(3).any(|token| is_one_of(token, &["INDEX"]));
+    is_index || !begins_with(sql, &["ALTER", "CREATE"])
 }
 
 fn normalize_distinct<'s>(statements: impl Iterator<Item = &'s str>, is_valid: impl Fn(&str) -> bool) -> String {

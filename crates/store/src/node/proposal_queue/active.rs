@@ -21,6 +21,9 @@ const SQL_BYTES_MAX: usize = 4096;
 /// [`ProposalQueue::copy_sql`] copies no further statement once it has copied this many bytes.
 const COPIED_BYTES_MAX: usize = 1024 * 1024;
 
+/// What is shown in place of the SQL of a load.
+const LOAD_SQL: &str = "(load)";
+
 /// A write that is waiting or executing on this node, and can still be canceled.
 #[derive(Clone, Debug)]
 pub struct ActiveWrite {
@@ -74,6 +77,13 @@ impl ProposalQueue {
         Some(ticket.id)
     }
 
+    /// Returns a placeholder for the SQL of the queued write `id` if that write is a load, whose SQL is in a file.
+    pub(in crate::node) fn describe_load(&self, id: u64) -> Option<&'static str> {
+        let state = self.state.lock();
+        let (_, request) = state.requests.iter().find(|(ticket, _)| ticket.id == id)?;
+        matches!(request.command.action, Some(CommandAction::Load(_))).then_some(LOAD_SQL)
+    }
+
     /// Returns the SQL of the first statements of the queued write `id`, or nothing if that write has ended.
     pub(in crate::node) fn copy_sql(&self, id: u64) -> Vec<String> {
         let state = self.state.lock();
@@ -105,7 +115,7 @@ impl Node {
         let queued = state.requests.iter().filter(|(_, request)| request.is_cancelable());
         let queued = queued.filter_map(|(ticket, request)| {
             let sql = match &request.command.action {
-                Some(CommandAction::Load(_)) => "(load)".to_owned(),
+                Some(CommandAction::Load(_)) => LOAD_SQL.to_owned(),
                 _ => join_sql(request.command.statements()),
             };
             (!sql.is_empty()).then(|| ActiveWrite {
