@@ -20,7 +20,7 @@ use futures_util::future::join_all;
 use service::Service;
 use service::peers::{NodeDescription, PeerError};
 use store::Node;
-use store::member::Peer;
+use store::member::{ClusterMember, Peer};
 use store::problems::{Finding, ProblemKind};
 use tokio::time::Instant;
 use tracing::info;
@@ -124,12 +124,7 @@ impl LeaderWatch {
     /// Returns `None` if no cause was found, e.g. because a quorum is reachable and an election is in progress. A voter
     /// counts as unreachable if it does not respond within the progress timeout.
     async fn diagnose(&self, phase: FormationPhase) -> Option<Diagnosis> {
-        let members = self
-            .node
-            .members()
-            .into_iter()
-            .filter(|member| member.is_active_voter());
-        let voters: Vec<Peer> = members.map(|member| member.peer).collect();
+        let voters = select_voters(self.node.members());
         // During the search, a node that was removed is about to rejoin, and the search reports the other causes.
         let described = match phase {
             FormationPhase::Searching => &[],
@@ -154,8 +149,20 @@ impl LeaderWatch {
         Some(Diagnosis { reason, kind: None })
     }
 
+    /// Looks for lost data among the committed voters, and then among `latest_voters`.
+    ///
+    /// The two differ if an empty node asked to rejoin before the leader noticed that it had lost its quorum. The leader
+    /// has then appended the removal of the node's old identity, which can never be committed.
+    async fn find_data_loss(&self, latest_voters: &[Peer]) -> Option<String> {
+        let committed_voters = select_voters(self.node.committed_members());
+        match self.describe_data_loss(&committed_voters).await {
+            None if committed_voters != latest_voters => self.describe_data_loss(latest_voters).await,
+            reason => reason,
+        }
+    }
+
     /// Returns a message if so many of `voters` have lost their data that the others are not a quorum.
-    async fn find_data_loss(&self, voters: &[Peer]) -> Option<String> {
+    async fn describe_data_loss(&self, voters: &[Peer]) -> Option<String> {
         let others = voters.iter().filter(|voter| voter.address != self.node.peer().address);
         let probes = others.map(async |voter| self.has_lost_data(voter).await.then(|| voter.to_string()));
         let lost: Vec<String> = join_all(probes).await.into_iter().flatten().collect();
@@ -181,6 +188,11 @@ impl LeaderWatch {
             Err(error) => error.foreign_cluster_id().is_some(),
         }
     }
+}
+
+fn select_voters(members: Vec<ClusterMember>) -> Vec<Peer> {
+    let voters = members.into_iter().filter(ClusterMember::is_active_voter);
+    voters.map(|member| member.peer).collect()
 }
 
 /// The result of querying a voter for its description, or `None` if the request timed out.

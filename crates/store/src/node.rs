@@ -593,6 +593,11 @@ impl Node {
         self.inner.raft_node.membership().members()
     }
 
+    /// Like [`Self::members`], but without a membership change that this node does not know to be committed.
+    pub fn committed_members(&self) -> Vec<ClusterMember> {
+        self.inner.raft_node.status().committed_membership.members()
+    }
+
     /// Checks whether a node's SQLite extensions allow it to join the cluster. `joiner` contains the settings derived
     /// from the joining node's flags.
     ///
