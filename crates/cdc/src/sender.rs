@@ -22,7 +22,7 @@ use service::changes::{ChangeItem, ChangeReader};
 use service::counters::CdcSink;
 use store::Node;
 use store::member::Leadership;
-use store::problems::{ProblemKind, Watchdog};
+use store::problems::{Finding, ProblemKind, Watchdog};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::{info, warn};
@@ -310,6 +310,7 @@ impl CdcSender {
                 );
                 cdc.num_events_tx_failed.fetch_add(1, Relaxed);
                 cdc.dropped_failed_to_send.fetch_add(1, Relaxed);
+                self.report_dropped_document(&error);
                 return DeliveryOutcome::Dropped;
             }
             if !self.wait_before_retry(backoff.next_delay(), stop).await {
@@ -317,6 +318,16 @@ impl CdcSender {
             }
             cdc.retries.fetch_add(1, Relaxed);
         }
+    }
+
+    /// Replaces the failing delivery with an incident. The loss must stay listed if the next delivery succeeds, and must
+    /// expire if there is no next delivery.
+    fn report_dropped_document(&self, error: &str) {
+        self.delivery_watchdog.clear();
+        let origin = self.config.endpoint.origin();
+        let description = format!("row changes for {origin} were dropped after the last attempt failed: {error}");
+        let finding = Finding::new(ProblemKind::CdcChangesDropped, description);
+        self.node.problems().report_incident(finding);
     }
 
     /// Sleeps before a retry. Returns false if this node loses leadership or is shutting down.

@@ -32,9 +32,8 @@ const SECRET: &str = "hunter2";
 
 const CREATE_TABLE: &str = r#"["CREATE TABLE t(v)", "INSERT INTO t VALUES(1)"]"#;
 
-/// A write that runs until it is canceled.
-const ENDLESS_WRITE: &str =
-    r#"["INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 'hunter2' UNION ALL SELECT x FROM c) SELECT max(x) FROM c"]"#;
+/// A query that runs until it is canceled.
+const ENDLESS_QUERY: &str = "WITH RECURSIVE c(x) AS (SELECT 'hunter2' UNION ALL SELECT x FROM c) SELECT max(x) FROM c";
 
 type Scenario = fn(Expected) -> LocalBoxFuture<'static, ()>;
 
@@ -47,12 +46,15 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::NodeRemoved, |it| remove_node(it).boxed_local()),
     (ProblemKind::BackupFailing, |it| fail_uploads(it, r#""interval": "1s","#, Fault::Hang).boxed_local()),
     (ProblemKind::BackupOverdue, |it| fail_uploads(it, r#""interval": "1s","#, Fault::Status(403)).boxed_local()),
+    (ProblemKind::BackupOverdue, |it| block_backup_directory(it).boxed_local()),
     (ProblemKind::ArchiveFailing, |it| fail_uploads(it, r#""interval": "24h", "continuous": true,"#, Fault::Hang).boxed_local()),
     (ProblemKind::RestoreStalled, |it| hang_restore(it).boxed_local()),
     (ProblemKind::LongWrite, |it| run_endless_write(it).boxed_local()),
+    (ProblemKind::LongWrite, |it| load_endless_script(it).boxed_local()),
     (ProblemKind::QueuedWritesStalled, |it| queue_write_without_leader(it).boxed_local()),
     (ProblemKind::QueuedWritesDropped, |it| queue_endless_write(it).boxed_local()),
     (ProblemKind::CdcDeliveryFailing, |it| hang_webhook(it).boxed_local()),
+    (ProblemKind::CdcChangesDropped, |it| drop_changes(it).boxed_local()),
     (ProblemKind::DiscoveryFailing, |it| hang_consul(it).boxed_local()),
     (ProblemKind::UsersFileInvalid, |it| break_users_file(it).boxed_local()),
     (ProblemKind::CertificateExpiring, |it| expire_certificate(it).boxed_local()),
@@ -173,6 +175,10 @@ async fn lose_two_volumes(expected: Expected) {
     let mut cluster = TestCluster::form().await;
     let survivor = cluster.nodes.remove(0);
     let addresses = join_all(cluster.nodes.drain(..).map(kill)).await;
+    // Like the join of an empty node, this request appends a removal that cannot be committed, unless the survivor has
+    // already stepped down. The diagnosis must be the same in both cases.
+    let removal = survivor.try_send(Method::DELETE, "/remove?force", &[], r#"{"id":"n3"}"#);
+    let _ = removal.await;
     let mut empty_nodes = Vec::new();
     for (name, addresses) in ["n2", "n3"].into_iter().zip(&addresses) {
         let (temp_dir, dir) = temp_data_dir();
@@ -180,6 +186,7 @@ async fn lose_two_volumes(expected: Expected) {
         empty_nodes.push((TestServer::spawn(&dir, addresses, &args), temp_dir));
     }
     let problem = expected.assert_appears(&survivor, &addresses[1].raft).await;
+    assert!(problem.to_string().contains("2 of 3 voters"), "{problem}");
     assert!(problem["remedy"].as_str().unwrap().contains("quorlited recover"));
     let all = survivor.get("/quorlite/problems").await;
     assert_eq!(all.json()["status"], "critical");
@@ -254,6 +261,27 @@ async fn fail_uploads(expected: Expected, fields: &str, fault: Fault) {
     expected.assert_disappears(&node).await;
 }
 
+async fn block_backup_directory(expected: Expected) {
+    let (temp_dir, dir) = temp_data_dir();
+    let backup_dir = temp_dir.path().join("backups");
+    let backup_path = backup_dir.join("main.sqlite");
+    std::fs::create_dir(&backup_dir).unwrap();
+    let sub = json!({"dir": backup_dir, "name": "main.sqlite"});
+    let config = json!({"version": 1, "type": "file", "interval": "1s", "sub": sub});
+    let config_path = temp_dir.path().join("backup.json");
+    std::fs::write(&config_path, config.to_string()).unwrap();
+    let node = TestServer::start(&dir, &["-auto-backup", config_path.to_str().unwrap()]).await;
+    // Replace the directory with a file. A backup that is running may create the directory again in between.
+    while std::fs::write(&backup_dir, "").is_err() {
+        std::fs::remove_dir_all(&backup_dir).ok();
+    }
+    node.post_text("/db/execute", CREATE_TABLE).await;
+    expected.assert_appears(&node, backup_path.to_str().unwrap()).await;
+    std::fs::remove_file(&backup_dir).unwrap();
+    std::fs::create_dir_all(&backup_dir).unwrap();
+    expected.assert_disappears(&node).await;
+}
+
 async fn hang_restore(expected: Expected) {
     let bucket = TestBucket::start().await;
     let port = SilentPort::bind().await;
@@ -274,10 +302,17 @@ async fn run_endless_write(expected: Expected) {
     let (_temp_dir, dir) = temp_data_dir();
     let node = TestServer::start(&dir, &["-db-write-timeout", "10m"]).await;
     node.post_text("/db/execute", CREATE_TABLE).await;
+    // No reader sees the new column, and the last statement has an unescaped quote.
+    let statements = json!([
+        "ALTER TABLE t ADD COLUMN y",
+        format!(r#"UPDATE t SET y = "{SECRET}", v = ({ENDLESS_QUERY})"#),
+        format!("UPDATE t SET y = 'it's {SECRET} too'"),
+    ]);
+    let body = statements.to_string();
     let cancel = async {
         let problem = expected.assert_appears(&node, "has been running").await;
-        assert!(!problem.to_string().contains("INSERT"), "{problem}");
-        node.wait_for_log("INSERT INTO t WITH RECURSIVE c(x) AS (SELECT ? UNION ALL")
+        assert!(!problem.to_string().contains("UPDATE"), "{problem}");
+        node.wait_for_log("UPDATE t SET y = ?, v = (WITH RECURSIVE c(x) AS (SELECT ? UNION ALL")
             .await;
         assert!(!node.log().contains(SECRET), "{}", node.log());
         let id = problem["description"].as_str().unwrap().split(' ').nth(1).unwrap();
@@ -287,8 +322,21 @@ async fn run_endless_write(expected: Expected) {
         assert_eq!(canceled.status, 200, "{}", canceled.body);
     };
     // The test client's timeout may expire before the response arrives.
-    let _ = tokio::join!(node.try_send(Method::POST, "/db/execute", &[], ENDLESS_WRITE), cancel);
+    let _ = tokio::join!(node.try_send(Method::POST, "/db/execute", &[], &body), cancel);
     expected.assert_disappears(&node).await;
+}
+
+async fn load_endless_script(expected: Expected) {
+    let (_temp_dir, dir) = temp_data_dir();
+    let node = TestServer::start(&dir, &["-db-write-timeout", "10m"]).await;
+    let script = format!("CREATE TABLE t(v); INSERT INTO t {ENDLESS_QUERY};");
+    let check = async {
+        expected.assert_appears(&node, "has been running").await;
+        node.wait_for_log(r#"sql="(load)""#).await;
+        assert!(!node.log().contains(SECRET), "{}", node.log());
+        node.send_signal("KILL");
+    };
+    let _ = tokio::join!(node.try_send(Method::POST, "/db/load", &[], &script), check);
 }
 
 async fn queue_write_without_leader(expected: Expected) {
@@ -318,7 +366,8 @@ async fn queue_endless_write(expected: Expected) {
     node.post_text("/db/execute", CREATE_TABLE).await;
     kill(node).await;
     let node = TestServer::start(&dir, &["-db-write-timeout", "100ms"]).await;
-    node.post_text("/db/execute?queue", ENDLESS_WRITE).await;
+    let body = format!(r#"["INSERT INTO t {ENDLESS_QUERY}"]"#);
+    node.post_text("/db/execute?queue", &body).await;
     expected.assert_appears(&node, "failed with the code").await;
 }
 
@@ -332,6 +381,26 @@ async fn hang_webhook(expected: Expected) {
         .await;
     webhook.set_mode(WebhookMode::Healthy);
     expected.assert_disappears(&node).await;
+}
+
+/// The problem is an incident, like `queued_writes_dropped`.
+async fn drop_changes(expected: Expected) {
+    let webhook = TestWebhook::start(WebhookMode::Failing).await;
+    let (temp_dir, dir) = temp_data_dir();
+    let config = json!({"endpoint": format!("{}/{SECRET}", webhook.url), "transmit_max_retries": 2});
+    let config_path = temp_dir.path().join("cdc.json");
+    std::fs::write(&config_path, config.to_string()).unwrap();
+    let node = TestServer::start(&dir, &["-cdc-config", config_path.to_str().unwrap()]).await;
+    node.post_text("/db/execute", CREATE_TABLE).await;
+    expected.assert_appears(&node, "status 500").await;
+    // Nothing is retried, so no delivery is failing.
+    let until = Instant::now() + ProblemKind::CdcDeliveryFailing.delay() + 2 * POLL_INTERVAL;
+    let mut ticker = tokio::time::interval(POLL_INTERVAL);
+    while ticker.tick().await < until {
+        let problems = node.get("/quorlite/problems").await.body;
+        assert!(!problems.contains("cdc_delivery_failing"), "{problems}");
+        assert!(problems.contains("cdc_changes_dropped"), "{problems}");
+    }
 }
 
 async fn hang_consul(expected: Expected) {

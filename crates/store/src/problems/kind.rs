@@ -197,13 +197,18 @@ problem_kinds! {
         "node has replaced a corrupt or diverged database",
         "check the machine's disk and memory",
     }
-    VerificationOverdue("verification_overdue", Warning, 0) {
+    VerificationOverdue("verification_overdue", Warning, 25) {
         "verification is overdue",
         "check the node's log, then send a POST request to /quorlite/verify",
     }
     CdcDeliveryFailing("cdc_delivery_failing", Warning, 15) {
         "CDC delivery is failing",
         "repair the CDC endpoint, or the connection to it",
+    }
+    CdcChangesDropped("cdc_changes_dropped", Warning, 0) {
+        "CDC changes were dropped",
+        "repair the CDC endpoint and reload its data; to retry for longer, raise or remove transmit_max_retries in \
+         -cdc-config",
     }
     CdcBacklog("cdc_backlog", Warning, 0) {
         "undelivered CDC changes exceed the size limit",

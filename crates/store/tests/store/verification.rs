@@ -97,9 +97,11 @@ async fn pass_continues_after_a_restart() {
     let index = run_half_of_a_pass(&leader).await;
     let stopped = cluster.stop(&leader).await;
     drop(leader);
-    open_node(&mut cluster, stopped).await;
+    let node = open_node(&mut cluster, stopped).await;
     let entries = wait_for_pass(&cluster, index).await;
     assert!((RANGES..RANGES + 3).contains(&entries), "{entries}");
+    let events = node.events().list().into_iter();
+    assert_eq!(Vec::from_iter(events.filter(|event| event.kind == "problem")), []);
 }
 
 #[tokio::test(start_paused = true)]
