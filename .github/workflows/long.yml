@@ -16,7 +16,7 @@ jobs:
         # The groups in tests/README.md that suit a shared runner. The others enforce limits on latency or memory, or
         # need Docker or systemd.
         group:
-          [simulator, simulator-debug, mutations, chaos, selftest, fuzz, api, clients, python, platforms, docs]
+          [simulator, simulator-debug, mutations, chaos, selftest, fuzz, sanitizers, api, clients, python, platforms, docs]
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     container:

@@ -15,6 +15,8 @@ pub(crate) mod hooks;
 pub(crate) mod linux;
 #[cfg(target_os = "macos")]
 pub(crate) mod macos;
+#[cfg(all(test, sanitizers))]
+mod planted_bugs;
 pub(crate) mod savepoints;
 pub(crate) mod scalar;
 pub(crate) mod statement;
