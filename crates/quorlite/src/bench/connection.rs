@@ -53,7 +53,8 @@ impl BenchConnection {
         let Endpoints { scheme, hosts, prefix } = &settings.endpoints;
         let transport = match scheme {
             Scheme::Http => {
-                Transport::Plaintext(Connection::new(hosts, node, settings.credentials.as_ref()).with_prefix(prefix))
+                let connection = Connection::new(hosts, node, settings.credentials.as_ref()).with_prefix(prefix);
+                Transport::Plaintext(Box::new(connection))
             }
             Scheme::Https => {
                 let timeouts = ConnectionTimeouts {
@@ -76,7 +77,7 @@ impl BenchConnection {
 
 enum Transport {
     /// Takes the least CPU time from a server on the same machine.
-    Plaintext(Connection),
+    Plaintext(Box<Connection>),
     /// The shell's HTTP client. It has one request in flight, so it uses one connection to the host at index `node`.
     Tls { pool: Box<NodePool>, node: usize },
 }
