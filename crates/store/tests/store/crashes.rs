@@ -5,12 +5,15 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
+use store::environment::Runner;
 use store::member::NodeId;
 use store::member::Role;
 use store::{Error, Node};
 
 use crate::check::find_corruption;
-use crate::support::{Cluster, TIMEOUT, TestNetwork, config, execute_ok, open, read_ids, reopen, wait_for};
+use crate::support::{
+    Cluster, TIMEOUT, TestNetwork, config, execute_ok, open, read_ids, reopen, reopen_with_runner, wait_for,
+};
 
 /// Number of Raft terms by which `old-log` (see [`SingleNode::new`]) lags behind the database. Must exceed the term
 /// increase caused by one restart.
@@ -142,16 +145,18 @@ async fn cluster_member_that_lost_its_vote_fails_to_start() {
     assert!(error.to_string().contains("lost fsynced data"), "{error}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+/// The leader remembers acknowledgments only within its term. The test runs in virtual time, so that the leader does not
+/// step down for lack of a quorum while the follower restarts.
+#[tokio::test(start_paused = true)]
 async fn follower_restored_from_older_copy_stops() {
-    let mut cluster = Cluster::form(&["a", "b", "c"]).await;
+    let mut cluster = Cluster::form_inline(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let config = cluster.stop_a_follower(&leader).await;
     for name in ["log", "db"] {
         copy_dir(&config.dir.join(name), &config.dir.join(format!("old-{name}")));
     }
-    let restarted = reopen(config.clone(), &cluster.network).await;
+    let restarted = reopen_with_runner(Runner::Inline, config.clone(), &cluster.network).await;
     // With the third node stopped, every commit requires this follower's acknowledgment.
     let third = cluster.stop_a_follower(&leader).await;
     let index = execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
@@ -161,7 +166,7 @@ async fn follower_restored_from_older_copy_stops() {
     for name in ["log", "db"] {
         restore_old_copy(&config.dir, name);
     }
-    let rewound = reopen(config, &cluster.network).await;
+    let rewound = reopen_with_runner(Runner::Inline, config, &cluster.network).await;
     let reason = tokio::time::timeout(TIMEOUT, rewound.wait_stopped()).await;
     let reason = reason.expect("it stops");
     assert!(reason.contains("restored from an older copy"), "{reason}");
@@ -169,7 +174,7 @@ async fn follower_restored_from_older_copy_stops() {
     // The follower must stop. Otherwise it could vote for the third node, which is also missing the entry, and the
     // acknowledged write would be lost.
     assert_eq!(rewound.status().role, Role::Shutdown);
-    let _third = reopen(third, &cluster.network).await;
+    let _third = reopen_with_runner(Runner::Inline, third, &cluster.network).await;
     execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await;
 }
 

@@ -491,10 +491,15 @@ impl RowSink for TextSink {
 
 /// Reopens a data directory as soon as the previous node has unlocked it.
 pub async fn reopen(config: Config, network: &Arc<TestNetwork>) -> Node {
+    reopen_with_runner(Runner::Threads, config, network).await
+}
+
+/// Like [`reopen`], but `runner` determines where the node does its blocking work.
+pub async fn reopen_with_runner(runner: Runner, config: Config, network: &Arc<TestNetwork>) -> Node {
     let deadline = tokio::time::Instant::now() + TIMEOUT;
     let mut poll = tokio::time::interval(POLL_INTERVAL);
     loop {
-        match open(config.clone(), network).await {
+        match open_with_runner(runner, config.clone(), network).await {
             Ok(node) => return node,
             Err(Error::DataDirLocked(_)) => assert!(poll.tick().await < deadline, "still locked after {TIMEOUT:?}"),
             Err(error) => panic!("reopen: {error:?}"),
