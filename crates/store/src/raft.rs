@@ -13,7 +13,7 @@
 //!
 //! All timing is handled outside openraft, by [`election`] and [`heartbeats`].
 //!
-//! See "openraft pitfalls" in ARCHITECTURE.md for the openraft behaviors that this module works around.
+//! See "openraft pitfalls" in docs/internals/consensus.md for the behaviors that this module works around.
 
 #![deny(private_interfaces, private_bounds)]
 
