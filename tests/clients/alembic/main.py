@@ -13,8 +13,8 @@ sys.path.insert(0, str(HERE.parent))
 
 from cluster_link import single_node, three  # noqa: E402
 
-GUIDE = (HERE.parents[2] / "docs/reference/schema-migrations.md").read_text()
-ENV_PY = GUIDE.split("## Alembic with sqlalchemy-libsql")[1].split("```python\n")[1].split("```")[0]
+GUIDE = (HERE.parents[2] / "docs/reference/python.md").read_text()
+ENV_PY = GUIDE.split("### Alembic with sqlalchemy-libsql")[1].split("```python\n")[1].split("```")[0]
 
 # The body of each revision's `upgrade` function.
 REVISIONS = [
