@@ -484,7 +484,7 @@ paths:
         "200":
           description: >-
             The result has the `backup`, `is_valid`, the `problem` of an invalid backup, the result for the `archive`, and
-            the duration in `seconds`. See docs/reference/http-api.md.
+            the duration in `seconds`. See docs/reference/backups.md.
           content:
             application/x-ndjson:
               schema: { $ref: "#/components/schemas/TaskLines" }
@@ -533,7 +533,7 @@ paths:
           description: >-
             The result has the `restore_point`, the changes to the `tables`, the `foreign_key_violations` that would
             remain, the `child_tables` that may need a restore too, `warnings` about statements that no longer compile,
-            missing parent keys and outdated tables, and `notes` about audit logs. See docs/reference/http-api.md.
+            missing parent keys and outdated tables, and `notes` about audit logs. See docs/reference/backups.md.
           content:
             application/x-ndjson:
               schema: { $ref: "#/components/schemas/TaskLines" }
