@@ -587,6 +587,10 @@ impl LoadedUsers {
             let names = users.empty_passwords.join(", ");
             warn!(%path, names, "some users have an empty password; anyone can log in as these users");
         }
+        if !users.duplicate_users.is_empty() {
+            let names = Vec::from_iter(users.duplicate_users.iter().map(String::as_str)).join(", ");
+            warn!(%path, names, "duplicate users in users file; only the last entry for each user or token takes effect");
+        }
         let node = match node_user {
             "" => None,
             name => find_node_credentials(&text, name)?,

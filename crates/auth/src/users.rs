@@ -14,6 +14,9 @@
 //! typo, and the file is rejected. For example, `"passwrd"` would otherwise leave the password empty, `"table"` would
 //! allow all tables, and `"expiry"` would create a token that never expires.
 //!
+//! If a username is repeated, the last entry replaces the earlier entries, and a warning is logged. Tokens are identified
+//! by their hash instead, so one user can have a password and several tokens.
+//!
 //! These rules are why the file is not read with `common::config_file`, which only warns about typos, accepts repeated
 //! fields, and treats an empty string as missing.
 //!
@@ -87,6 +90,8 @@ pub struct Users {
     pub unknown_fields: BTreeSet<String>,
     /// Users that have permissions and an empty password.
     pub empty_passwords: Vec<String>,
+    /// The usernames of entries that have replaced an earlier entry.
+    pub duplicate_users: BTreeSet<String>,
     key: Key,
 }
 
@@ -181,10 +186,15 @@ impl Users {
             unknown_permissions: Vec::new(),
             unknown_fields: BTreeSet::new(),
             empty_passwords: Vec::new(),
+            duplicate_users: BTreeSet::new(),
             key,
         };
+        let mut entry_keys = BTreeSet::new();
         for mut entry in parse_entries(text)? {
             entry.reject_mistyped_fields()?;
+            if !entry_keys.insert(entry.key()) {
+                users.duplicate_users.insert(entry.name().to_owned());
+            }
             if entry.check_password()? {
                 users.empty_passwords.push(entry.name().to_owned());
             }
@@ -482,7 +492,21 @@ struct Entry {
     others: BTreeMap<String, IgnoredAny>,
 }
 
+/// Identifies an entry. A later entry with the same key replaces it.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum EntryKey {
+    Username(String),
+    TokenHash(String),
+}
+
 impl Entry {
+    fn key(&self) -> EntryKey {
+        match &self.token_hash {
+            Some(hash) if self.name() != WILDCARD_USER => EntryKey::TokenHash(hash.to_ascii_lowercase()),
+            Some(_) | None => EntryKey::Username(self.name().to_owned()),
+        }
+    }
+
     fn name(&self) -> &str {
         self.username.as_deref().unwrap_or_default()
     }

@@ -67,6 +67,26 @@ async fn post_as_user(server: &TestServer, user: &str, target: &str, body: &str)
 }
 
 #[tokio::test]
+async fn duplicate_users_are_logged() {
+    let [first, second] = ["a", "b"].map(|digit| digit.repeat(64));
+    // `app` has a password and a token, and neither replaces the other. `copy` replaces the token of `reports`.
+    let users = serde_json::json!([
+        {"username": "*", "perms": ["status"]},
+        {"username": "ada", "password": "s3cret", "perms": ["all"]},
+        {"username": "app", "password": "hunter3", "perms": ["query"]},
+        {"username": "app", "token_hash": first, "perms": ["query"]},
+        {"username": "reports", "token_hash": second, "perms": ["query"]},
+        {"username": "copy", "token_hash": second.to_uppercase(), "perms": ["query"]},
+        {"username": "ada", "password": "s3cret", "perms": ["query"]},
+        {"username": "*", "perms": ["ready"]},
+    ]);
+    let mut fixture = AuthFixture::new();
+    let log = fixture.start("n1", &users.to_string(), &[]).await.log();
+    let warning = log.lines().find(|line| line.contains("duplicate users"));
+    assert!(warning.is_some_and(|line| line.contains(r#""*, ada, copy""#)), "{log}");
+}
+
+#[tokio::test]
 async fn joining_requires_permission() {
     let mut fixture = AuthFixture::new();
     let leader = fixture.start("n1", USERS_JSON, &[]).await;
