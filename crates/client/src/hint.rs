@@ -37,6 +37,20 @@ const HINTS: [(&str, &str); 9] = [
     ("tls handshake eof", RAFT_PORT_HINT),
 ];
 
+/// Parts of rustls's messages for a handshake that either side has rejected.
+const TLS_ERRORS: [&str; 4] = [
+    "invalid peer certificate",
+    "peer is incompatible",
+    "received corrupt message",
+    "received fatal alert",
+];
+
+/// Returns whether the error message `reason` describes a rejected TLS handshake. The server is then reachable, but its
+/// certificate or the client's TLS settings are wrong.
+pub fn is_tls_error(reason: &str) -> bool {
+    TLS_ERRORS.iter().any(|symptom| reason.contains(symptom))
+}
+
 /// Appends the likely cause, if one is known, to the error message `reason`. Use this only for a node that has not
 /// responded successfully yet, because a crash also closes connections.
 pub fn add_connection_hint(reason: &str) -> String {

@@ -14,7 +14,7 @@ mod settings;
 mod timeout;
 
 pub use crate::connection::Connection;
-pub use crate::hint::{CREDENTIALS_HINT, add_connection_hint};
+pub use crate::hint::{CREDENTIALS_HINT, add_connection_hint, is_tls_error};
 pub use crate::nodes::{MEMBERS_PATH, Member, NodePool, parse_members};
 pub use crate::retry::{
     ATTEMPT_HEADER, AttemptFailure, KEY_SINCE_HEADER, Retry, RetryPolicy, TransportError, VERSION_HEADER,

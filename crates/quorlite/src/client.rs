@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 use bytes::{Buf as _, Bytes};
 use client::{
     AdaptiveTimeout, ClientSettings, ConnectionTimeouts, MEMBERS_PATH, NodePool, Scheme, add_connection_hint,
-    is_gateway_error, parse_members,
+    is_gateway_error, is_tls_error, parse_members,
 };
 use reqwest::header::{CONTENT_TYPE, LOCATION};
 use tokio::runtime::Runtime;
@@ -152,10 +152,17 @@ impl ApiClient {
             return self.send_with_redirects(request, request.path.to_owned());
         }
         let host_count = self.nodes.hosts().len();
+        let mut last_error = ClientError::NoHostAvailable;
         for _ in 0..host_count {
             let url = self.nodes.url(&self.host(), request.path);
             match self.send_with_redirects(request, url) {
-                Err(ClientError::Connect(reason)) if host_count > 1 => self.fail_over(&reason),
+                Err(ClientError::Connect(reason)) if host_count > 1 => {
+                    self.fail_over(&reason);
+                    // This host is running, so the TLS error is the more useful explanation.
+                    if is_tls_error(&reason) {
+                        last_error = ClientError::Connect(reason);
+                    }
+                }
                 // This request may have taken effect, so do not retry it. Switch hosts anyway, so that the next request
                 // does not wait for the same node. Do not switch after a request with the short timeout, because even a
                 // healthy node can exceed that timeout.
@@ -168,7 +175,7 @@ impl ApiClient {
                 result => return result,
             }
         }
-        Err(ClientError::NoHostAvailable)
+        Err(last_error)
     }
 
     /// Like [`Self::send`], but fails unless the response has status 200.

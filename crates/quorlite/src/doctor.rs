@@ -7,6 +7,7 @@
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
+use client::is_tls_error;
 use serde::{Deserialize, Serialize};
 
 use crate::arguments::ConnectionArguments;
@@ -75,6 +76,9 @@ pub fn main(arguments: &DoctorArguments) -> ExitCode {
 fn fetch_and_print_report(arguments: &DoctorArguments) -> anyhow::Result<Health> {
     let client = ApiClient::new(arguments.connection.resolve()?)?;
     let report = match HealthReport::fetch(&client) {
+        Err(ClientError::Connect(reason) | ClientError::ConnectionLost(reason)) if is_tls_error(&reason) => {
+            anyhow::bail!("TLS handshake failed: {reason}")
+        }
         Err(
             error @ (ClientError::NoHostAvailable
             | ClientError::Connect(_)

@@ -120,6 +120,29 @@ fn verifies_the_server_and_presents_a_client_certificate() {
 }
 
 #[test]
+fn doctor_does_not_report_a_tls_error_as_an_unreachable_node() {
+    let node = Node::start();
+    let proxy = Proxy::start(&node);
+    let port = proxy.port;
+    for (line, cause) in [
+        (format!("https://localhost:{port}"), "--ca-cert"),
+        (format!("https://localhost:{port},127.0.0.1:{port}"), "--ca-cert"),
+        (format!("https://127.0.0.1:{port} -c ca.pem"), "not valid for name"),
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        command.arg("doctor").args(line.split(' ')).current_dir(node.dir.path());
+        let output = command.output().unwrap();
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert_eq!(output.status.code(), Some(3), "{line}: {printed}");
+        let error = printed.lines().last().unwrap();
+        assert!(
+            error.contains("TLS handshake failed") && error.contains(cause),
+            "{line}: {printed}"
+        );
+    }
+}
+
+#[test]
 fn never_sends_plaintext_when_tls_is_required() {
     let node = Node::start();
     let tls = Proxy::start(&node);
