@@ -172,6 +172,19 @@ pub fn inherit_https(endpoints: &mut Endpoints, addresses: &str, env_var: impl F
     }
 }
 
+/// Returns whether the environment contains credentials, and `url` names a server that `QUORLITE_URL` does not list.
+pub fn leaks_environment_credentials(url: &str, env_var: impl Fn(&str) -> Option<String>) -> bool {
+    let secrets = ["QUORLITE_USER", "QUORLITE_PASSWORD", "QUORLITE_TOKEN"];
+    if secrets.iter().all(|name| env_var(name).is_none()) {
+        return false;
+    }
+    let cluster = env_var("QUORLITE_URL").and_then(|text| Endpoints::parse(&text).ok());
+    let (Some(cluster), Ok(target)) = (cluster, Endpoints::parse(url)) else {
+        return true;
+    };
+    target.scheme != cluster.scheme || target.hosts.iter().any(|host| !cluster.hosts.contains(host))
+}
+
 /// Returns the path of the CA certificate for a command line that has none.
 pub fn ca_cert_from_environment() -> Option<PathBuf> {
     env_var("QUORLITE_CA_CERT").map(PathBuf::from)

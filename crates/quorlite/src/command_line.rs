@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 
-use crate::arguments::{UsageError, is_url};
+use crate::arguments::{UsageError, env_var, is_url, leaks_environment_credentials};
 use crate::shell::{self, ShellArguments};
 use crate::{admin, bench, doctor, migrate, proxy, recovery};
 
@@ -44,7 +44,7 @@ pub enum Command {
 /// Runs a subcommand. `args` must start with its name. `url` is the node's URL if it preceded that name.
 pub fn run_subcommand(args: &[String], url: Option<&str>) -> anyhow::Result<ExitCode> {
     reject_single_dash(args)?;
-    let args = convert_url_to_option(args, url)?;
+    let args = convert_url_to_option(args, url, env_var)?;
     let command_line = match CommandLine::try_parse_from(["quorlite".to_owned()].iter().chain(&args)) {
         Ok(command_line) => command_line,
         // clap exits with 2, which a monitoring system would take for a critical problem.
@@ -85,10 +85,14 @@ fn find_options(args: &[String]) -> Vec<clap::Arg> {
 }
 
 /// Turns the node's URL into the option `--host`, so that every subcommand accepts a URL as the shell does. The URL is
-/// either `leading_url` or one of `args`.
+/// either `leading_url` or one of `args`. `env_var` looks up an environment variable.
 ///
 /// clap cannot do this, because most subcommands already have optional positional arguments.
-fn convert_url_to_option(args: &[String], leading_url: Option<&str>) -> Result<Vec<String>, UsageError> {
+fn convert_url_to_option(
+    args: &[String],
+    leading_url: Option<&str>,
+    env_var: impl Fn(&str) -> Option<String>,
+) -> Result<Vec<String>, UsageError> {
     let options = find_options(args);
     let expects_value = |arg: &str| options.iter().any(|option| takes_next_argument(option, arg));
     let (own_args, literal_args) = args.split_at(args.iter().position(|arg| arg == "--").unwrap_or(args.len()));
@@ -101,6 +105,10 @@ fn convert_url_to_option(args: &[String], leading_url: Option<&str>) -> Result<V
             // Connecting to a URL that the user meant to search for would send the credentials to that site.
             let hint = "put the node's URL before the word history, or put -- before a URL to search for";
             return Err(UsageError(format!("ambiguous URL argument; {hint}")));
+        } else if takes_backup_name(args) && leaks_environment_credentials(arg, &env_var) {
+            // The user may have meant the location of a backup, e.g. in a bucket.
+            let hint = "put a node's URL before the subcommand, or name a backup as `quorlite backup list` prints it";
+            return Err(UsageError(format!("ambiguous URL argument; {hint}")));
         } else if url.replace(arg).is_some() {
             return Err(UsageError(
                 "more than one URL; separate several nodes with commas".to_owned(),
@@ -110,6 +118,12 @@ fn convert_url_to_option(args: &[String], leading_url: Option<&str>) -> Result<V
     converted.extend(url.map(|url| format!("--host={url}")));
     converted.extend_from_slice(literal_args);
     Ok(converted)
+}
+
+/// Returns whether the subcommand that `args` start with accepts the name of a backup.
+fn takes_backup_name(args: &[String]) -> bool {
+    let names = Vec::from_iter(args.iter().map(String::as_str).filter(|arg| !is_url(arg)));
+    matches!(names[..], ["backup", "verify", ..] | ["restore", "backup", ..])
 }
 
 /// Returns whether `arg` is the name of `option`, and the option takes the next argument as its value.

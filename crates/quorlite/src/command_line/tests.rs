@@ -4,7 +4,7 @@ use super::*;
 
 fn convert(line: &str, leading_url: Option<&str>) -> Result<String, String> {
     let args: Vec<String> = line.split(' ').map(str::to_owned).collect();
-    let converted = convert_url_to_option(&args, leading_url).map_err(|error| error.0)?;
+    let converted = convert_url_to_option(&args, leading_url, |_| None).map_err(|error| error.0)?;
     Ok(converted.join(" "))
 }
 
@@ -44,4 +44,29 @@ fn an_ambiguous_url_is_rejected() {
     assert!(convert("history https://a", None).unwrap_err().contains("ambiguous"));
     let error = convert("settings https://a", Some("https://b")).unwrap_err();
     assert!(error.contains("more than one URL"), "{error}");
+}
+
+#[test]
+fn credentials_from_the_environment_are_not_sent_to_the_url_of_a_backup() {
+    let is_accepted = |line: &str, leading_url| {
+        let args: Vec<String> = line.split(' ').map(str::to_owned).collect();
+        let env_var = |name: &str| match name {
+            "QUORLITE_URL" => Some("https://db1:4001,https://db2:4001".to_owned()),
+            "QUORLITE_TOKEN" => Some("s3cret".to_owned()),
+            _ => None,
+        };
+        convert_url_to_option(&args, leading_url, env_var).is_ok()
+    };
+    for command in ["backup verify", "restore backup"] {
+        for url in [
+            "https://bucket.example/main.sqlite.gz",
+            "https://db1:9000",
+            "http://db1:4001",
+        ] {
+            assert!(!is_accepted(&format!("{command} {url}"), None), "{command} {url}");
+        }
+        assert!(is_accepted(&format!("{command} https://db2:4001"), None));
+        assert!(is_accepted(&format!("{command} -H https://db9:4001"), None));
+        assert!(is_accepted(command, Some("https://db9:4001")));
+    }
 }
