@@ -30,18 +30,8 @@ pub enum Command {
     /// Test a backup configuration, or generate a key for encrypted backups.
     #[command(subcommand)]
     Backup(BackupCommand),
-    /// Generate a TLS certificate for each host.
-    #[command(
-        after_help = "The first run also creates a certificate authority (CA) in the directory. Certificates are also valid for
-localhost, and expire after 10 years. Run the command again to renew them or to add hosts."
-    )]
-    Cert {
-        /// Directory for the certificates and keys.
-        directory: PathBuf,
-        /// A DNS name or an IP address, or a comma-separated list of them for one machine, e.g. db1.lan,10.0.0.1.
-        #[arg(required = true)]
-        hosts: Vec<String>,
-    },
+    /// Generate a TLS certificate for each host, or all the files of a secure cluster.
+    Cert(cert::CertArguments),
     /// Check a stopped node's identity, Raft log and database for corruption and for consistency with each other.
     Check(check::CheckArguments),
     /// Write the man pages, or print a tab completion script.
@@ -111,7 +101,7 @@ impl Command {
                 file.display(),
                 backup::create_key_file(&file)?
             ),
-            Self::Cert { directory, hosts } => cert::generate_certificates(&directory, &hosts)?,
+            Self::Cert(arguments) => cert::run(&arguments)?,
             Self::Password => cert::read_and_hash_password()?,
             Self::Token => cert::generate_token_and_hash()?,
         };

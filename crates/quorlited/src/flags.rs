@@ -550,6 +550,8 @@ Usage: quorlited [flags] <data directory>
        quorlited recover --single-node <data directory>
                                                      recover from quorum loss with this node as the only member
        quorlited cert <directory> <host>...          generate TLS certificates
+       quorlited cert --cluster <directory> <host>...
+                                                     generate the certificates, users and settings of a secure cluster
        quorlited password                            read a password and print its hash for the -auth file
        quorlited token                               generate an API token and its hash for the -auth file
        quorlited generate man|bash|zsh|fish [DIR]    write the man pages, or print a tab completion script

@@ -9,11 +9,17 @@
 //!  HOST.pem   node certificate                             reissued on every run
 //!  HOST.key   node private key                             created once, so it always matches the certificate
 //! ```
+//!
+//! With `--cluster`, the command writes a directory for each host instead; see [`cluster`].
 
-use std::fs::{self, OpenOptions};
+mod cluster;
+mod files;
+mod host;
+mod settings;
+
+use std::fs;
 use std::io::{self, BufRead, IsTerminal, Write};
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, anyhow, ensure};
@@ -26,6 +32,8 @@ use rcgen::{
 use ring::rand::{SecureRandom, SystemRandom};
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 
+use self::files::{PUBLIC_MODE, SECRET_MODE, write_atomically};
+use self::host::{Host, parse_hosts};
 use crate::process::file_error;
 
 #[cfg(test)]
@@ -47,66 +55,134 @@ const LOOPBACK_NAMES: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 /// The longest common name that X.509 allows, in bytes.
 const COMMON_NAME_BYTES_MAX: usize = 64;
 
+/// The arguments of `quorlited cert`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "The first run also creates a certificate authority (CA) in the directory. Certificates are also valid for
+localhost, and expire after 10 years. Run the command again to renew them or to add hosts. It never replaces
+a key, a password or a token.
+
+With --cluster, the directory contains:
+  hosts/HOST/    the files for /etc/quorlite on that host; every run updates them, so do not edit them
+  shared/        users.json, and any other files that you add; every run copies them to all hosts' directories
+  clients/       the credentials of the users admin, app and monitor, and settings for the shell
+  cluster.json   the list of hosts; to remove a host, delete it from the list and run the command again
+  ca.pem         the CA's certificate
+  ca.key         the CA's private key, which is needed only to add hosts and to renew certificates"
+)]
+pub struct CertArguments {
+    /// Write a directory for each host, with its certificate, the users and the settings of the systemd service (see
+    /// docs/operations/production.md).
+    #[arg(long)]
+    cluster: bool,
+    /// HTTP port of a new cluster (default: 4001); Raft uses the next port.
+    #[arg(long, requires = "cluster", value_parser = clap::value_parser!(u16).range(1..65535))]
+    port: Option<u16>,
+    /// Directory for the generated files.
+    directory: PathBuf,
+    /// A DNS name or an IP address, or a comma-separated list of them for one machine, e.g. db1.lan,10.0.0.1; the nodes
+    /// of a cluster connect to the first name.
+    #[arg(required_unless_present = "cluster")]
+    hosts: Vec<String>,
+}
+
+/// Runs `quorlited cert`, and returns its output.
+pub(super) fn run(arguments: &CertArguments) -> Result<String> {
+    if arguments.cluster {
+        cluster::generate_cluster(&arguments.directory, &arguments.hosts, arguments.port)
+    } else {
+        generate_certificates(&arguments.directory, &arguments.hosts)
+    }
+}
+
 /// Generates certificates for `hosts` in `dir`, and returns a summary that lists where to copy each file.
 ///
 /// # Errors
 ///
-/// Fails if a host name is invalid, in which case no file is written, or if `dir` contains a CA from another tool.
+/// Fails if a host name is invalid, in which case no file is written, or if `dir` contains a CA from another tool or
+/// the files of a cluster.
 pub fn generate_certificates(dir: &Path, hosts: &[String]) -> Result<String> {
-    for name in hosts.iter().flat_map(|host| host.split(',')) {
-        validate_host_name(name)?;
-    }
+    let hosts = parse_hosts(hosts)?;
     ensure!(
-        hosts.iter().all(|host| host.split(',').next() != Some("ca")),
+        hosts.iter().all(|host| host.name() != "ca"),
         "the host name \"ca\" is reserved because its files would overwrite ca.pem and ca.key; list another name \
          first, e.g. ca.lan,ca"
     );
+    ensure!(
+        !dir.join(cluster::DEFINITION_FILE).exists(),
+        "{} contains the files of a cluster; use --cluster to add a host, or another directory for other certificates",
+        dir.display()
+    );
     fs::create_dir_all(dir).map_err(file_error("create", dir))?;
-    let ca_path = dir.join("ca.pem");
-    let issuer = load_or_create_ca(dir, &ca_path)?;
-    let authorities = TrustStore::read(&ca_path)?;
-    for host in hosts {
-        let names: Vec<&str> = host.split(',').collect();
-        let path = dir.join(format!("{}.pem", names[0]));
-        let key = load_or_create_key(&dir.join(format!("{}.key", names[0])))?;
-        let certificate = host_certificate_params(&names).and_then(|params| params.signed_by(&key, &issuer));
-        let certificate = certificate.map_err(file_error("sign", &path))?;
-        // The issuer is rebuilt from `ca.key` and a fixed name instead of being parsed from `ca.pem`. Verify the new
-        // certificate against `ca.pem`, to detect a CA that some other tool created.
-        let trusted = authorities.verify_for_host(certificate.der(), names[0]);
-        trusted.map_err(|error| {
-            let path = ca_path.display();
-            anyhow!("CA certificate {path} was not created by this command: {error}; choose another directory")
-        })?;
-        write_atomically(&path, &certificate.pem(), 0o644)?;
+    let authority = CertificateAuthority::load_or_create(dir)?;
+    for host in &hosts {
+        let key = load_or_create_key(&dir.join(format!("{}.key", host.name())))?;
+        let certificate = authority.issue_certificate(host, &key)?;
+        let path = dir.join(format!("{}.pem", host.name()));
+        write_atomically(&path, certificate.as_bytes(), PUBLIC_MODE)?;
     }
-    Ok(format_summary(&dir.to_string_lossy(), hosts))
+    Ok(format_summary(&dir.to_string_lossy(), &hosts))
 }
 
-/// Loads the CA in `dir`, creating its key and certificate if they do not exist.
-fn load_or_create_ca(dir: &Path, ca_path: &Path) -> Result<Issuer<'static, KeyPair>> {
-    let key = load_or_create_key(&dir.join("ca.key"))?;
-    let mut params = CertificateParams::default();
-    params.distinguished_name.push(DnType::CommonName, CA_COMMON_NAME);
-    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    set_validity_period(&mut params);
-    if !ca_path.exists() {
-        let certificate = params.self_signed(&key).map_err(file_error("sign", ca_path))?;
-        write_atomically(ca_path, &certificate.pem(), 0o644)?;
+/// The CA in the files `ca.pem` and `ca.key`.
+struct CertificateAuthority {
+    issuer: Issuer<'static, KeyPair>,
+    certificate_path: PathBuf,
+}
+
+impl CertificateAuthority {
+    /// Loads the CA in `dir`, or creates it if it has no certificate yet.
+    fn load_or_create(dir: &Path) -> Result<Self> {
+        let certificate_path = dir.join("ca.pem");
+        let key_path = dir.join("ca.key");
+        ensure!(
+            key_path.exists() || !certificate_path.exists(),
+            "could not sign certificates: {} is missing; put the CA's private key back",
+            key_path.display()
+        );
+        let key = load_or_create_key(&key_path)?;
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, CA_COMMON_NAME);
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        set_validity_period(&mut params);
+        if !certificate_path.exists() {
+            let certificate = params
+                .self_signed(&key)
+                .map_err(file_error("sign", &certificate_path))?;
+            write_atomically(&certificate_path, certificate.pem().as_bytes(), PUBLIC_MODE)?;
+        }
+        Ok(Self {
+            issuer: Issuer::new(params, key),
+            certificate_path,
+        })
     }
-    Ok(Issuer::new(params, key))
+
+    /// Returns a new certificate for `host` and its `key`, in PEM format.
+    fn issue_certificate(&self, host: &Host, key: &KeyPair) -> Result<String> {
+        let certificate = host_certificate_params(host)
+            .and_then(|params| params.signed_by(key, &self.issuer))
+            .map_err(|error| anyhow!("could not sign the certificate for {}: {error}", host.name()))?;
+        // The issuer is rebuilt from `ca.key` and a fixed name instead of being parsed from `ca.pem`. Verify the new
+        // certificate against `ca.pem`, to detect a CA that some other tool created.
+        let trusted = TrustStore::read(&self.certificate_path)?.verify_for_host(certificate.der(), host.name());
+        trusted.map_err(|error| {
+            let path = self.certificate_path.display();
+            anyhow!("CA certificate {path} was not created by this command: {error}; choose another directory")
+        })?;
+        Ok(certificate.pem())
+    }
 }
 
 /// Returns the certificate parameters for one machine. Nodes connect to each other, so the certificate allows both
 /// server and client authentication.
-fn host_certificate_params(names: &[&str]) -> Result<CertificateParams, rcgen::Error> {
-    let others = LOOPBACK_NAMES.iter().filter(|name| !names.contains(name));
-    let all: Vec<String> = names.iter().chain(others).map(|&name| name.to_owned()).collect();
+fn host_certificate_params(host: &Host) -> Result<CertificateParams, rcgen::Error> {
+    let others = LOOPBACK_NAMES.into_iter().filter(|name| !host.has_name(name));
+    let all: Vec<String> = host.names().iter().cloned().chain(others.map(str::to_owned)).collect();
     let mut params = CertificateParams::new(all)?;
     params.distinguished_name = DistinguishedName::new();
-    if names[0].len() <= COMMON_NAME_BYTES_MAX {
-        params.distinguished_name.push(DnType::CommonName, names[0]);
+    if host.name().len() <= COMMON_NAME_BYTES_MAX {
+        params.distinguished_name.push(DnType::CommonName, host.name());
     }
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
@@ -134,47 +210,28 @@ fn set_validity_period(params: &mut CertificateParams) {
 /// Loads a private key, or generates and saves one if the file does not exist.
 fn load_or_create_key(path: &Path) -> Result<KeyPair> {
     if path.exists() {
-        let text = fs::read_to_string(path).map_err(file_error("read", path))?;
-        return KeyPair::from_pem(&text).map_err(file_error("parse", path));
+        return load_key(path);
     }
-    // Use ECDSA with P-256, because it signs quickly and every full TLS handshake requires a signature.
-    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(file_error("generate", path))?;
-    write_atomically(path, &key.serialize_pem(), 0o600)?;
+    let key = generate_key()?;
+    write_atomically(path, key.serialize_pem().as_bytes(), SECRET_MODE)?;
     Ok(key)
 }
 
-/// Replaces a file atomically, because a running node may reload it at any time.
-fn write_atomically(path: &Path, text: &str, mode: u32) -> Result<()> {
-    let temp_path = path.with_added_extension("new");
-    let written = OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(mode)
-        .open(&temp_path)
-        .and_then(|mut file| {
-            file.write_all(text.as_bytes())?;
-            file.sync_all()
-        });
-    written
-        .and_then(|()| fs::rename(&temp_path, path))
-        .map_err(file_error("write", path))
+fn load_key(path: &Path) -> Result<KeyPair> {
+    let text = fs::read_to_string(path).map_err(file_error("read", path))?;
+    KeyPair::from_pem(&text).map_err(file_error("parse", path))
 }
 
-fn validate_host_name(name: &str) -> Result<()> {
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-.:_".contains(c);
-    if name.starts_with(|c: char| c.is_ascii_alphanumeric() || c == ':') && name.chars().all(is_allowed) {
-        return Ok(());
-    }
-    Err(anyhow!("{name:?} is neither a host name nor an IP address"))
+fn generate_key() -> Result<KeyPair> {
+    // Use ECDSA with P-256, because it signs quickly and every full TLS handshake requires a signature.
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(|error| anyhow!("could not generate a private key: {error}"))
 }
 
 /// Formats the final output of `quorlited cert`, which lists the generated files and where to copy each of them.
-fn format_summary(dir: &str, hosts: &[String]) -> String {
+fn format_summary(dir: &str, hosts: &[Host]) -> String {
     let dir = dir.trim_end_matches('/');
     let mut text = format!("{dir}/ca.pem   CA certificate: copy to every node and client\n");
-    for host in hosts {
-        let host = host.split(',').next().unwrap_or_default();
+    for host in hosts.iter().map(Host::name) {
         text += &format!("{dir}/{host}.pem, {dir}/{host}.key   copy to {host} only\n");
     }
     text + &format!("{dir}/ca.key   CA private key: store it securely, and do not copy it to any node")

@@ -68,7 +68,19 @@ fn renewed_certificate_has_a_new_serial_number() {
 #[test]
 fn invalid_hosts_and_foreign_ca_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
-    for host in ["../x", "a b", "", "a,", "-x", "a/b", ".", "ä"] {
+    let long_label = "a".repeat(64);
+    let paths = ["../x", "a/b", ".", "..", "a..b"];
+    let addresses = [
+        "db1:4001",
+        "[::1]",
+        "fe80::1%eth0",
+        "10.0.0.256",
+        "10.1",
+        "0.0.0.0",
+        "::",
+    ];
+    let names = ["a b", "", "a,", "-x", "x-", "ä", "a\nb", "$x", &long_label];
+    for host in [&paths[..], &addresses, &names].concat() {
         let result = generate_certificates(dir.path(), &[host.to_owned()]);
         assert!(
             result.unwrap_err().to_string().contains("neither a host name"),

@@ -1,0 +1,296 @@
+//! Tests the files that `quorlited cert --cluster` generates, and what later runs change.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use auth::users::{CredentialLookup, Users};
+use auth::{Credentials, Permission};
+use ring::hmac::{HMAC_SHA256, Key};
+use tempfile::TempDir;
+
+use super::generate_cluster;
+use crate::commands::cert::generate_certificates;
+
+struct Fixture {
+    _parent: TempDir,
+    dir: PathBuf,
+}
+
+impl Fixture {
+    fn new() -> Self {
+        let parent = tempfile::tempdir().unwrap();
+        let dir = parent.path().join("ada's cluster");
+        Self { _parent: parent, dir }
+    }
+
+    fn with_hosts(hosts: &str) -> Self {
+        let fixture = Self::new();
+        fixture.run(hosts).unwrap();
+        fixture
+    }
+
+    fn run(&self, hosts: &str) -> Result<String, String> {
+        let hosts = Vec::from_iter(hosts.split_whitespace().map(str::to_owned));
+        generate_cluster(&self.dir, &hosts, None).map_err(|error| error.to_string())
+    }
+
+    fn read(&self, path: &str) -> String {
+        fs::read_to_string(self.dir.join(path)).unwrap()
+    }
+
+    fn write(&self, path: &str, text: &str) {
+        fs::write(self.dir.join(path), text).unwrap();
+    }
+
+    /// Returns the relative path and the content of every file.
+    fn read_all(&self) -> BTreeMap<String, String> {
+        let files = list_recursively(&self.dir).into_iter().filter(|path| path.is_file());
+        let names = files.map(|path| path.strip_prefix(&self.dir).unwrap().to_str().unwrap().to_owned());
+        names.map(|name| (name.clone(), self.read(&name))).collect()
+    }
+
+    /// Asserts that a run fails with `message`, and changes no file.
+    fn assert_rejected(&self, hosts: &str, message: &str) {
+        let before = self.read_all();
+        let error = self.run(hosts).unwrap_err();
+        assert!(error.contains(message), "{error}");
+        assert_eq!(self.read_all(), before);
+    }
+
+    /// Loads the files with a shell, and returns the expansion of `variables`.
+    fn expand(&self, files: &[&str], variables: &str) -> String {
+        let script = format!("for file; do . \"./$file\"; done; printf %s \"{variables}\"");
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", &script, "sh"]).args(files).current_dir(&self.dir);
+        String::from_utf8(shell.output().unwrap().stdout).unwrap()
+    }
+}
+
+fn list_recursively(path: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(path).into_iter().flatten();
+    let below = entries.flat_map(|entry| list_recursively(&entry.unwrap().path()));
+    below.chain([path.to_owned()]).collect()
+}
+
+#[test]
+fn secrets_are_private_and_stay_off_the_hosts() {
+    let fixture = Fixture::new();
+    fs::create_dir(&fixture.dir).unwrap();
+    let summary = fixture.run("db1 db2 db3").unwrap();
+    for path in list_recursively(&fixture.dir) {
+        let expected = match &path {
+            path if path.is_dir() => 0o700,
+            path if *path == fixture.dir.join("ca.pem") => 0o644,
+            _ => 0o600,
+        };
+        let mode = fs::metadata(&path).unwrap().permissions().mode();
+        assert_eq!(mode & 0o777, expected, "{}", path.display());
+    }
+    let files = fixture.read_all();
+    let names = Vec::from_iter(files.keys().filter_map(|name| name.strip_prefix("hosts/db2/")));
+    assert_eq!(names, ["ca.pem", "cluster.conf", "node.key", "node.pem", "users.json"]);
+    assert_ne!(files["hosts/db1/node.key"], files["hosts/db2/node.key"]);
+    for secret in [
+        "ca.key",
+        "clients/admin.password",
+        "clients/app.token",
+        "clients/monitor.token",
+    ] {
+        let secret = files[secret].trim();
+        assert!(!summary.contains(secret));
+        for (name, content) in files.iter().filter(|(name, _)| name.starts_with("hosts/")) {
+            assert!(!content.contains(secret), "{name}");
+        }
+    }
+}
+
+#[test]
+fn client_settings_log_in_with_the_least_privilege() {
+    let fixture = Fixture::with_hosts("db1,10.0.0.1 10.0.0.2 fd00::3");
+    let ca_path = fs::canonicalize(fixture.dir.join("ca.pem")).unwrap();
+    assert_eq!(
+        fixture.expand(&["clients/app.env"], "$QUORLITE_URL $QUORLITE_CA_CERT"),
+        format!(
+            "https://db1:4001,https://10.0.0.2:4001,https://[fd00::3]:4001 {}",
+            ca_path.display()
+        )
+    );
+    let users = Users::parse(
+        fixture.read("hosts/db1/users.json").as_bytes(),
+        Key::new(HMAC_SHA256, &[]),
+    )
+    .unwrap();
+    let variables = "$QUORLITE_USER$QUORLITE_PASSWORD$QUORLITE_TOKEN";
+    let permissions = [
+        Permission::Query,
+        Permission::Execute,
+        Permission::Status,
+        Permission::Backup,
+    ];
+    for (file, expected) in [
+        ("clients/app.env", [true, true, false, false]),
+        ("clients/monitor.env", [false, false, true, false]),
+    ] {
+        let credentials = Credentials::token(fixture.expand(&["clients/admin.env", file], variables));
+        let CredentialLookup::Valid(grant) = users.look_up(&credentials) else {
+            panic!("{file}: invalid token")
+        };
+        assert_eq!(
+            permissions.map(|permission| grant.permissions.allows(permission)),
+            expected
+        );
+    }
+    let login = fixture.expand(&["clients/app.env", "clients/admin.env"], variables);
+    let admin = Credentials::user("admin", login.strip_prefix("admin").unwrap());
+    assert!(
+        users
+            .verify_password(&admin)
+            .unwrap()
+            .permissions
+            .allows(Permission::Backup)
+    );
+}
+
+#[test]
+fn adding_hosts_updates_all_flags_and_keeps_all_secrets() {
+    let fixture = Fixture::with_hosts("db1,10.0.0.1");
+    fixture.write("shared/backup.key", "key");
+    let before = fixture.read_all();
+    fixture.run("db2 fd00::3").unwrap();
+    let after = fixture.read_all();
+    let changed = Vec::from_iter(before.keys().filter(|name| before[*name] != after[*name]).cloned());
+    assert_eq!(
+        changed.join(" "),
+        ".checksums clients/admin.env clients/app.env clients/monitor.env cluster.json hosts/db1/cluster.conf"
+    );
+    for host in ["db1", "db2", "fd00::3"] {
+        let flags = fixture.expand(&[&format!("hosts/{host}/cluster.conf")], "$QUORLITED_CLUSTER_FLAGS");
+        assert!(
+            flags.contains("-bootstrap-expect=3 -join=db1:4002,db2:4002,[fd00::3]:4002\n"),
+            "{flags}"
+        );
+        assert_eq!(after[&format!("hosts/{host}/users.json")], before["shared/users.json"]);
+        assert_eq!(after[&format!("hosts/{host}/backup.key")], "key");
+    }
+    fixture.run("").unwrap();
+    assert_eq!(fixture.read_all(), after);
+}
+
+#[test]
+fn renewal_keeps_the_key_and_the_other_names() {
+    let fixture = Fixture::with_hosts("db1,10.0.0.1");
+    let before = fixture.read_all();
+    fixture.run("DB1,db.example.com").unwrap();
+    assert_eq!(fixture.read("hosts/db1/node.key"), before["hosts/db1/node.key"]);
+    assert_ne!(fixture.read("hosts/db1/node.pem"), before["hosts/db1/node.pem"]);
+    assert!(fixture.read("cluster.json").contains("\"db1,10.0.0.1,db.example.com\""));
+}
+
+#[test]
+fn invalid_hosts_create_nothing() {
+    let fixture = Fixture::new();
+    for (hosts, message) in [
+        ("", "has no hosts"),
+        ("db1 ../x", "neither a host name"),
+        ("db1 DB1", "listed twice"),
+        ("fd00::1 fd00:0::1", "listed twice"),
+        ("db1,10.0.0.1 10.0.0.1", "also a name of host db1"),
+        ("httpd", "could not start"),
+    ] {
+        fixture.assert_rejected(hosts, message);
+        assert!(!fixture.dir.exists(), "{hosts}");
+    }
+    fixture.run("db1,10.0.0.1,db db2,db").unwrap();
+    fixture.assert_rejected("db3 10.0.0.1", "also a name of host db1");
+}
+
+#[test]
+fn edited_output_is_not_overwritten() {
+    let fixture = Fixture::with_hosts("db1 db2");
+    let edited = fixture.read("shared/users.json").replace("\"app\"", "\"shop\"");
+    fixture.write("hosts/db2/users.json", &edited);
+    fixture.assert_rejected("db3", "hosts/db2/users.json has been edited");
+    fixture.write("shared/users.json", &edited);
+    fixture.run("db3").unwrap();
+    assert_eq!(fixture.read("hosts/db1/users.json"), edited);
+}
+
+#[test]
+fn invalid_or_missing_sources_change_nothing() {
+    let fixture = Fixture::with_hosts("db1");
+    for (path, message) in [
+        ("ca.key", "put the CA's private key back"),
+        ("ca.pem", "could not read"),
+        ("shared/users.json", "could not read"),
+        ("cluster.json", "is not empty"),
+    ] {
+        let original = fixture.read(path);
+        fs::remove_file(fixture.dir.join(path)).unwrap();
+        fixture.assert_rejected("db2", message);
+        fixture.write(path, &original);
+    }
+    let error = generate_cluster(&fixture.dir, &[], Some(4011)).unwrap_err();
+    assert!(error.to_string().contains("uses port 4001"), "{error}");
+    let error = generate_certificates(&fixture.dir, &["db2".to_owned()]).unwrap_err();
+    assert!(error.to_string().contains("use --cluster"), "{error}");
+
+    fixture.write("shared/node.key", "");
+    fixture.assert_rejected("db2", "the name is reserved");
+    fixture.write("shared/users.json", "[]");
+    fixture.assert_rejected("db2", "\"node\" is missing");
+    fixture.write("shared/users.json", "[{");
+    fixture.assert_rejected("db2", "invalid JSON");
+}
+
+#[test]
+fn updating_shared_files_needs_neither_the_ca_key_nor_the_credentials() {
+    let fixture = Fixture::with_hosts("db1");
+    fs::remove_file(fixture.dir.join("ca.key")).unwrap();
+    fs::remove_dir_all(fixture.dir.join("clients")).unwrap();
+    fixture.write("shared/quorlited.conf", "flags");
+    fixture.run("").unwrap();
+    assert_eq!(fixture.read("hosts/db1/quorlited.conf"), "flags");
+    assert!(!fixture.dir.join("ca.key").exists() && !fixture.dir.join("clients/app.token").exists());
+}
+
+#[test]
+fn repeating_an_interrupted_run_completes_it() {
+    let complete = Fixture::with_hosts("db1 db2").read_all();
+    // The order in which the first run creates these files.
+    let order = [
+        "cluster.json",
+        "ca.key",
+        "ca.pem",
+        "clients/admin.password",
+        "clients/app.token",
+        "clients/monitor.token",
+        "shared/users.json",
+        ".checksums",
+    ];
+    for count in 0..order.len() {
+        let fixture = Fixture::new();
+        let write = |path: &Path, text: &str| {
+            let path = fixture.dir.join(path);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        };
+        for name in &order[..count] {
+            write(Path::new(name), &complete[*name]);
+        }
+        write(&super::staging_path(Path::new(order[count])), "incomplete");
+        if order[count] == ".checksums" {
+            write(Path::new("hosts/.db1.new/node.key"), "incomplete");
+        }
+        fixture.run("db1 db2").unwrap();
+        let files = fixture.read_all();
+        assert!(files.keys().eq(complete.keys()), "{count}: {:?}", files.keys());
+        for name in &order[..count] {
+            assert_eq!(files[*name], complete[*name], "{count}: {name}");
+        }
+        let token_hash = auth::users::hash_token(files["clients/app.token"].trim());
+        assert!(files["hosts/db2/users.json"].contains(&token_hash), "{count}");
+    }
+}

@@ -1,0 +1,89 @@
+//! Writes the files of `quorlited cert` atomically and durably, with permissions that do not depend on the umask.
+
+use std::ffi::OsString;
+use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+use anyhow::Result;
+
+use crate::process::file_error;
+
+pub(super) const PUBLIC_MODE: u32 = 0o644;
+pub(super) const SECRET_MODE: u32 = 0o600;
+const PRIVATE_DIRECTORY_MODE: u32 = 0o700;
+
+/// Returns the content of a file, or `None` if it does not exist.
+pub(super) fn read_if_exists(path: &Path) -> Result<Option<Vec<u8>>> {
+    match fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        read => read.map(Some).map_err(file_error("read", path)),
+    }
+}
+
+/// Returns the hidden name under which `path` is prepared. The name is fixed, so the next run removes whatever an
+/// interrupted run has left there.
+pub(super) fn staging_path(path: &Path) -> PathBuf {
+    let mut name = OsString::from(".");
+    name.push(path.file_name().unwrap_or_default());
+    name.push(".new");
+    path.with_file_name(name)
+}
+
+/// Replaces a file atomically, because a running node may reload it at any time.
+pub(super) fn write_atomically(path: &Path, content: &[u8], mode: u32) -> Result<()> {
+    let staged = staging_path(path);
+    let write = || {
+        ignore_not_found(fs::remove_file(&staged))?;
+        let mut file = OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .mode(mode)
+            .open(&staged)?;
+        file.set_permissions(Permissions::from_mode(mode))?;
+        file.write_all(content)?;
+        file.sync_all()?;
+        rename_durably(&staged, path)
+    };
+    write().map_err(file_error("write", path))
+}
+
+/// Creates a directory and its parents if necessary, and makes the directory accessible only to its owner.
+pub(super) fn create_private_directory(path: &Path) -> Result<()> {
+    let create = || {
+        DirBuilder::new()
+            .recursive(true)
+            .mode(PRIVATE_DIRECTORY_MODE)
+            .create(path)?;
+        fs::set_permissions(path, Permissions::from_mode(PRIVATE_DIRECTORY_MODE))?;
+        sync_parent(path)
+    };
+    create().map_err(file_error("create", path))
+}
+
+/// Creates a private directory that appears only after `fill` has written all of its files.
+pub(super) fn create_directory_atomically(path: &Path, fill: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
+    let staged = staging_path(path);
+    ignore_not_found(fs::remove_dir_all(&staged)).map_err(file_error("remove", &staged))?;
+    create_private_directory(&staged)?;
+    fill(&staged)?;
+    rename_durably(&staged, path).map_err(file_error("create", path))
+}
+
+fn rename_durably(from: &Path, to: &Path) -> io::Result<()> {
+    fs::rename(from, to)?;
+    sync_parent(to)
+}
+
+fn sync_parent(path: &Path) -> io::Result<()> {
+    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+    File::open(parent.unwrap_or(Path::new(".")))?.sync_all()
+}
+
+fn ignore_not_found(result: io::Result<()>) -> io::Result<()> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        result => result,
+    }
+}
