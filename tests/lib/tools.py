@@ -1,9 +1,11 @@
 """Installs the external tools that tests need, from Debian or into target/tools, unless they are already on PATH."""
 
 import os
+import pathlib
 import shutil
 import subprocess
 import sys
+import tempfile
 
 from cluster import ROOT, check, output
 
@@ -24,6 +26,43 @@ def install_debian_packages(packages):
     for args in (["update"], ["install", "--yes", "--no-install-recommends", *missing]):
         done = subprocess.run(["apt-get", "-qq", *args], env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"})
         check(done.returncode == 0, f"could not install {' '.join(missing)}")
+
+
+def unpack_debian_packages(name, packages):
+    """Extracts `packages` and their missing dependencies into target/tools, and returns the directory that corresponds
+    to /usr. Unlike an installation, this starts no service.
+    """
+    usr = TOOLS / name / "usr"
+    if usr.exists():
+        return usr
+    check(shutil.which("apt-get"), f"this test needs a Debian system to download {', '.join(packages)}")
+    usr.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=usr.parent) as scratch:
+        scratch = pathlib.Path(scratch)
+        for directory in ("lists/partial", "archives/partial", "root/usr/bin", "root/usr/sbin", "root/usr/lib"):
+            (scratch / directory).mkdir(parents=True)
+        for directory in ("bin", "sbin", "lib"):
+            (scratch / "root" / directory).symlink_to(f"usr/{directory}")
+        settings = {"Dir::State::lists": scratch / "lists", "Dir::Cache": scratch, "APT::Sandbox::User": "root", "Debug::NoLocking": 1}
+        apt = ["apt-get", *(f"--option={setting}={value}" for setting, value in settings.items())]
+        output(*apt, "update")
+        output(*apt, "install", "--download-only", "--reinstall", "--no-install-recommends", "--yes", *packages)
+        for package in scratch.glob("archives/*.deb"):
+            output("bash", "-o", "pipefail", "-c", 'dpkg-deb --fsys-tarfile "$0" | tar --extract --keep-directory-symlink', package,
+                   cwd=scratch / "root")
+        (scratch / "root/usr").rename(usr)
+    return usr
+
+
+def install_conda_packages(name, packages):
+    """Installs `packages` from conda-forge into target/tools, and returns the directory of their programs."""
+    prefix = TOOLS / name / "conda"
+    record = prefix / "requested.txt"
+    if not record.exists() or record.read_text().split() != list(packages):
+        check(shutil.which("micromamba"), f"this test needs micromamba on PATH to download {', '.join(packages)}")
+        output("micromamba", "create", "--quiet", "--yes", "--prefix", prefix, "--override-channels", "--channel", "conda-forge", *packages)
+        record.write_text("\n".join(packages))
+    return prefix / "bin"
 
 
 def install_rust_target(target):
