@@ -14,9 +14,10 @@ jobs:
       fail-fast: false
       matrix:
         # The groups in tests/README.md that suit a shared runner. The others enforce limits on latency or memory, or
-        # need Docker or systemd.
+        # need systemd.
         group:
-          [simulator, simulator-debug, mutations, chaos, selftest, fuzz, sanitizers, api, clients, python, platforms, docs]
+          [simulator, simulator-debug, mutations, chaos, selftest, fuzz, sanitizers, api, clients, python, containers,
+           platforms, docs]
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     container:
@@ -25,4 +26,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/setup
+      - if: matrix.group == 'containers'
+        uses: mamba-org/setup-micromamba@v2
       - run: .ci/run --long ${{ matrix.group }}

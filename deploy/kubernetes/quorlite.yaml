@@ -1,5 +1,5 @@
 # A three-node cluster that bootstraps automatically: kubectl apply -f quorlite.yaml. See docs/operations/kubernetes.md.
-# tests/deployment/kubernetes tests this manifest by running each of its pods.
+# tests/deployment/kubernetes tests this manifest.
 
 # The service for clients. Any ready node can handle any request.
 apiVersion: v1
@@ -10,7 +10,7 @@ spec:
   ports:
     - {name: http, port: 4001}
 ---
-# The headless service for peer discovery. It includes pods that are not ready yet.
+# The headless service that a StatefulSet requires. It includes pods that are not ready yet.
 apiVersion: v1
 kind: Service
 metadata: {name: quorlite-headless}
@@ -21,6 +21,54 @@ spec:
   ports:
     - {name: http, port: 4001}
     - {name: raft, port: 4002}
+---
+# Each node advertises the address of its own Service. The cluster IP outlives the pod, so a DNS cache cannot delay the
+# node's return. These Services, and the -join list below, allow three to five nodes.
+apiVersion: v1
+kind: Service
+metadata: {name: quorlite-0}
+spec:
+  publishNotReadyAddresses: true
+  selector: {statefulset.kubernetes.io/pod-name: quorlite-0}
+  ports: [{name: http, port: 4001}, {name: raft, port: 4002}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: quorlite-1}
+spec:
+  publishNotReadyAddresses: true
+  selector: {statefulset.kubernetes.io/pod-name: quorlite-1}
+  ports: [{name: http, port: 4001}, {name: raft, port: 4002}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: quorlite-2}
+spec:
+  publishNotReadyAddresses: true
+  selector: {statefulset.kubernetes.io/pod-name: quorlite-2}
+  ports: [{name: http, port: 4001}, {name: raft, port: 4002}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: quorlite-3}
+spec:
+  publishNotReadyAddresses: true
+  selector: {statefulset.kubernetes.io/pod-name: quorlite-3}
+  ports: [{name: http, port: 4001}, {name: raft, port: 4002}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: quorlite-4}
+spec:
+  publishNotReadyAddresses: true
+  selector: {statefulset.kubernetes.io/pod-name: quorlite-4}
+  ports: [{name: http, port: 4001}, {name: raft, port: 4002}]
+---
+# Must equal the StatefulSet's replicas. The number is not part of the pod template, so that scaling restarts no pod.
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: quorlite}
+data: {voters: "3"}
 ---
 # Allow only one pod at a time to be evicted, e.g. during `kubectl drain`.
 apiVersion: policy/v1
@@ -46,25 +94,59 @@ spec:
     spec:
       # Shutdown takes -stop-delay, plus up to 10 s to finish in-flight requests.
       terminationGracePeriodSeconds: 60
-      securityContext: {runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000}
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
       topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: quorlite}
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {app: quorlite}
+      affinity:
+        # The scheduler applies no spread constraint to hosts without a zone label, so also prefer separate hosts here.
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app: quorlite}
       containers:
         - name: quorlited
           image: quorlite:0.1.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          resources:
+            requests: {cpu: 250m, memory: 512Mi}
           args:
-            - -disco-mode=dns
-            - -disco-config={"name":"quorlite-headless"}
-            - -bootstrap-expect=3
+            - "-join=quorlite-0.$(DOMAIN):4002,quorlite-1.$(DOMAIN):4002,quorlite-2.$(DOMAIN):4002,\
+              quorlite-3.$(DOMAIN):4002,quorlite-4.$(DOMAIN):4002"
+            - -bootstrap-expect=$(VOTERS)
             # Keep serving until Kubernetes has removed the pod from the service's endpoints.
             - -stop-delay=5s
           env:
             # Nodes retry DNS lookups until their peers appear, so no startup delay is needed.
             - {name: START_DELAY, value: "0"}
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: DOMAIN, value: "$(POD_NAMESPACE).svc"}
+            - {name: HTTP_ADV_ADDR, value: "$(POD_NAME).$(DOMAIN):4001"}
+            - {name: RAFT_ADV_ADDR, value: "$(POD_NAME).$(DOMAIN):4002"}
+            - {name: VOTERS, valueFrom: {configMapKeyRef: {name: quorlite, key: voters}}}
           ports:
             - {name: http, containerPort: 4001}
             - {name: raft, containerPort: 4002}
@@ -73,13 +155,17 @@ spec:
             httpGet: {path: "/readyz?synced_once", port: http}
             periodSeconds: 1
             timeoutSeconds: 2
-          # Liveness must not depend on a leader: restarting pods makes a quorum loss worse.
+          # Liveness must not depend on a leader or on the users file, because all pods would restart together.
           livenessProbe:
-            httpGet: {path: "/readyz?noleader", port: http}
+            httpGet: {path: /health, port: http}
             initialDelaySeconds: 30
             timeoutSeconds: 5
           volumeMounts:
             - {name: data, mountPath: /rqlite/file}
+            # For SQLite's temporary files.
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

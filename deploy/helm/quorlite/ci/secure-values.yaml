@@ -1,4 +1,4 @@
-# Enables all features together. Tested by tests/deployment/manifests.
+# Enables most features together. Tested by tests/deployment/manifests and tests/deployment/kubernetes.
 replicaCount: 3
 readReplicaCount: 1
 users:
@@ -13,3 +13,15 @@ env:
   - {name: KEY, value: none}
 foreignKeys: true
 extraArgs: ["-slow-query-threshold=100ms"]
+serviceAccount: {annotations: {example.com/role: backups}}
+commonLabels: {team: storage}
+podLabels: {tier: database}
+extraVolumes: [{name: scratch, emptyDir: {}}]
+extraVolumeMounts: [{name: scratch, mountPath: /scratch}]
+ingress:
+  enabled: true
+  className: nginx
+  hosts: [{host: db.example.com}]
+  tls: [{secretName: public, hosts: [db.example.com]}]
+podMonitor: {enabled: true, labels: {release: prometheus}}
+prometheusRule: {enabled: true}

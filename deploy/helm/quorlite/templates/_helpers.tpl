@@ -15,6 +15,68 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+{{- with omit .Values.commonLabels "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" }}
+{{ toYaml . }}
+{{- end }}
+{{- end -}}
+
+{{- /* The labels of a pod. Takes the root context and the component. Values cannot override the selector labels. */ -}}
+{{- define "quorlite.podLabels" -}}
+{{- $root := first . -}}
+{{- $own := set (include "quorlite.selector" $root | fromYaml) "app.kubernetes.io/component" (last .) -}}
+{{ merge $own $root.Values.podLabels $root.Values.commonLabels | toYaml }}
+{{- end -}}
+
+{{- /* Maps each role that has pods to the name of its StatefulSet and the number of pods. */ -}}
+{{- define "quorlite.roles" -}}
+voter: {name: {{ include "quorlite.name" . | quote }}, count: {{ .Values.replicaCount }}}
+{{- if .Values.readReplicaCount }}
+replica: {name: "{{ include "quorlite.name" . }}-replica", count: {{ .Values.readReplicaCount }}}
+{{- end }}
+{{- end -}}
+
+{{- define "quorlite.image" -}}
+{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- end -}}
+
+{{- define "quorlite.scheme" -}}
+{{ ternary "https" "http" (ne .Values.tls.http.secretName "") }}
+{{- end -}}
+
+{{- define "quorlite.serviceAccountName" -}}
+{{ .Values.serviceAccount.name | default (ternary (include "quorlite.name" .) "default" .Values.serviceAccount.create) }}
+{{- end -}}
+
+{{- /* The pod settings that the nodes and the scale-down hook share. */ -}}
+{{- define "quorlite.podSettings" -}}
+enableServiceLinks: false
+securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- with .Values.imagePullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{- /*
+The users file. Takes the root context and the nodes' password. The server uses only the last entry with a given name,
+so the permission that the readiness probe needs is merged into the operator's entry for "*".
+*/ -}}
+{{- define "quorlite.users" -}}
+{{- $anonymous := dict "username" "*" "perms" list -}}
+{{- $users := list (dict "username" "_system_quorlite" "password" (last .) "perms" (list "join" "join-read-replica" "remove")) -}}
+{{- $names := list -}}
+{{- range (first .).Values.users -}}
+{{- if eq .username "_system_quorlite" }}{{ fail "users: the name _system_quorlite is reserved; set nodePassword to choose its password" }}{{ end -}}
+{{- if has .username $names }}{{ fail (printf "users: %q is listed more than once; merge the entries" .username) }}{{ end -}}
+{{- $names = append $names .username -}}
+{{- if eq .username "*" }}{{ $anonymous = deepCopy . }}{{ else }}{{ $users = append $users . }}{{ end -}}
+{{- end -}}
+{{ append $users (set $anonymous "perms" (append $anonymous.perms "ready" | uniq)) | toJson }}
 {{- end -}}
 
 {{- define "quorlite.hasConfig" -}}
@@ -23,20 +85,16 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 
 {{- /* The quorlited flags that voters and read replicas share. */ -}}
 {{- define "quorlite.args" -}}
-- -disco-mode=dns
-- {{ printf "-disco-config={\"name\":\"%s-headless\"}" (include "quorlite.name" .) | squote }}
+- -join=$(PEERS)
 - -join-interval=1s
 - -join-attempts=120
 - -stop-delay=5s
-{{- if .Values.users }}
-- -auth=/config/users.json
+{{- if or .Values.users .Values.existingUsersSecret }}
+- -auth={{ ternary "/config" "/users" (empty .Values.existingUsersSecret) }}/users.json
 - -join-as=_system_quorlite
 {{- end }}
 {{- if .Values.backup }}
 - -auto-backup=/config/backup.json
-{{- end }}
-{{- if .Values.restore }}
-- -auto-restore=/config/restore.json
 {{- end }}
 {{- if .Values.tls.http.secretName }}
 - -http-cert=/tls/http/tls.crt

@@ -1,13 +1,10 @@
-{{- $name := include "quorlite.name" . -}}
-{{- $roles := dict "voter" $name -}}
-{{- if .Values.readReplicaCount }}{{ $_ := set $roles "replica" (printf "%s-replica" $name) }}{{ end -}}
-{{- range $role, $service := $roles }}
+{{- range $role, $set := include "quorlite.roles" . | fromYaml }}
 ---
 # The service for clients. Any ready node can handle any request.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $service }}
+  name: {{ $set.name }}
   labels: {{- include "quorlite.labels" $ | nindent 4 }}
   {{- with $.Values.service.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
@@ -20,11 +17,11 @@ spec:
   ports:
     - {name: http, port: {{ $.Values.service.port }}, targetPort: http}
 ---
-# The headless service for peer discovery. It includes pods that are not ready yet.
+# The headless service that a StatefulSet requires. It includes pods that are not ready yet.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $service }}-headless
+  name: {{ $set.name }}-headless
   labels: {{- include "quorlite.labels" $ | nindent 4 }}
 spec:
   clusterIP: None
@@ -35,4 +32,20 @@ spec:
   ports:
     - {name: http, port: 4001}
     - {name: raft, port: 4002}
+{{- range until (int $set.count) }}
+---
+# The address that one node advertises. Its cluster IP outlives the pod, so a DNS cache cannot delay the node's return.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $set.name }}-{{ . }}
+  labels: {{- include "quorlite.labels" $ | nindent 4 }}
+spec:
+  publishNotReadyAddresses: true
+  selector:
+    statefulset.kubernetes.io/pod-name: {{ $set.name }}-{{ . }}
+  ports:
+    - {name: http, port: 4001}
+    - {name: raft, port: 4002}
+{{- end }}
 {{- end }}
