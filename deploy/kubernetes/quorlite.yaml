@@ -70,6 +70,21 @@ kind: ConfigMap
 metadata: {name: quorlite}
 data: {voters: "3"}
 ---
+# Allow only Quorlite pods to reach the Raft port.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: quorlite}
+spec:
+  podSelector:
+    matchLabels: {app: quorlite}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: http}]
+    - ports: [{port: raft}]
+      from:
+        - podSelector:
+            matchLabels: {app: quorlite}
+---
 # Allow only one pod at a time to be evicted, e.g. during `kubectl drain`.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -8,7 +8,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ $name }}
-  labels: {{- merge dict .Values.podMonitor.labels $labels | toYaml | nindent 4 }}
+  labels: {{- merge dict (.Values.podMonitor.labels | default dict) $labels | toYaml | nindent 4 }}
 spec:
   selector:
     matchLabels: {{- include "quorlite.selector" . | nindent 6 }}
@@ -39,7 +39,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $name }}
-  labels: {{- merge dict .Values.prometheusRule.labels $labels | toYaml | nindent 4 }}
+  labels: {{- merge dict (.Values.prometheusRule.labels | default dict) $labels | toYaml | nindent 4 }}
 {{- /* files/alerts.yaml is a copy of deploy/grafana/alerts.yaml, because a chart cannot read files outside its directory. */}}
 {{- $matcher := printf "{job=%q}" $job }}
 {{- $rules := .Files.Get "files/alerts.yaml" | replace `{job="quorlite"}` $matcher | replace "(quorlite_problem)" (printf "(quorlite_problem%s)" $matcher) }}

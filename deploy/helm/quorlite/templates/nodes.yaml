@@ -45,7 +45,7 @@ spec:
         {{- with $.Values.affinity }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-        {{- if not (hasKey $.Values.affinity "podAntiAffinity") }}
+        {{- if not (hasKey ($.Values.affinity | default dict) "podAntiAffinity") }}
         # The scheduler applies no spread constraint to hosts without a zone label, so also prefer separate hosts here.
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
