@@ -66,7 +66,8 @@ def start(sandbox):
     start_container_runtime(sandbox)
     sandbox.wait_for_command("kubectl", "get", "--raw", "/readyz")
     options = ["--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0"]
-    sandbox.start_daemon("kube-scheduler", *options)
+    # If the scheduler misses the event that makes a pod schedulable, it retries only after this time, by default 5 minutes.
+    sandbox.start_daemon("kube-scheduler", *options, "--pod-max-in-unschedulable-pods-duration=5s")
     sandbox.start_daemon("kube-controller-manager", *options, "--service-account-private-key-file=accounts.key",
                          "--root-ca-file=pki/apiserver.crt", "--pvclaimbinder-sync-period=3s")
     start_kubelet(sandbox)
@@ -172,6 +173,7 @@ def start_services(sandbox):
 def create_volumes():
     """Creates the default storage class, with a fixed number of local volumes."""
     resources = [{"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "kubernetes.io/no-provisioner",
+                  "volumeBindingMode": "WaitForFirstConsumer",
                   "metadata": {"name": "local", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}}]
     any_node = {"required": {"nodeSelectorTerms": [{"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}]}}
     for number in range(VOLUMES_MAX):
