@@ -199,6 +199,19 @@ fn initialize_sqlite() -> Result<UnixVfs, String> {
     }
 }
 
+/// Initializes SQLite before the tests start. Some tests open plain SQLite connections, which would otherwise initialize
+/// SQLite with its own allocator, possibly while another test is replacing the allocator.
+// SAFETY: the loader calls each function in this section once before `main`, and this function needs no Rust runtime.
+#[cfg(all(test, target_os = "linux"))]
+#[unsafe(link_section = ".init_array")]
+#[used]
+static INITIALIZE_BEFORE_TESTS: extern "C" fn() = {
+    extern "C" fn initialize() {
+        UNIX_VFS.get_or_init(initialize_sqlite);
+    }
+    initialize
+};
+
 fn unix_vfs() -> *mut ffi::sqlite3_vfs {
     match UNIX_VFS.get() {
         Some(Ok(base)) => base.0,
