@@ -1,5 +1,5 @@
 #!/bin/sh
-# Removes the voters with the highest ordinals from the cluster, until DESIRED_VOTERS of CURRENT_VOTERS are left.
+# Removes the voters with the highest ordinals from the cluster, until DESIRED_VOTERS are left.
 
 if [ -s /tls/ca.crt ]; then
   export QUORLITE_CA_CERT=/tls/ca.crt
@@ -15,7 +15,13 @@ remove_voter() {
   return 1
 }
 
-ordinal=${CURRENT_VOTERS:-0}
+# An upgrade that failed halfway can leave more running pods than the ConfigMap records, and they rejoin when they restart.
+voters=${CURRENT_VOTERS:-0}
+while busybox nc -w 2 "$STATEFUL_SET-$voters.$POD_DOMAIN" 4001 </dev/null >/dev/null 2>&1; do
+  voters=$((voters + 1))
+done
+
+ordinal=$voters
 while [ "$ordinal" -gt "$DESIRED_VOTERS" ]; do
   ordinal=$((ordinal - 1))
   remove_voter "$STATEFUL_SET-$ordinal" && continue
@@ -24,7 +30,7 @@ could not remove $STATEFUL_SET-$ordinal from the cluster, so the scale-down was 
 1. Run "quorlite doctor" in a pod, and repair the nodes that are down. If the errors above concern the password or the
    certificate, check existingUsersSecret and tls.http in the chart's values.yaml.
 2. Repeat the Helm command.
-To keep $CURRENT_VOTERS voters instead, delete the pod of each voter that was removed above. Its new pod rejoins the cluster.
+To keep $voters voters instead, delete the pod of each voter that was removed above. Its new pod rejoins the cluster.
 END
   exit 1
 done

@@ -43,6 +43,7 @@ spec:
               {{- .Files.Get "files/scale-down.sh" | trim | nindent 14 }}
           env:
             - {name: STATEFUL_SET, value: {{ $name | quote }}}
+            - {name: POD_DOMAIN, value: {{ $name }}-headless.{{ .Release.Namespace }}.svc}
             # Helm updates the ConfigMap only after the hook has succeeded.
             - {name: CURRENT_VOTERS, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: voters, optional: true}}}
             - {name: DESIRED_VOTERS, value: {{ .Values.replicaCount | quote }}}
