@@ -15,6 +15,8 @@ metadata:
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0
+  # Shorter than Helm's default timeout, so that a pod that starts late removes no voter after the upgrade has failed.
+  activeDeadlineSeconds: 280
   template:
     metadata:
       labels: {{- include "quorlite.podLabels" (list . "scale-down") | nindent 8 }}
@@ -28,6 +30,10 @@ spec:
       {{- end }}
       automountServiceAccountToken: false
       {{- include "quorlite.podSettings" . | nindent 6 }}
+      {{- with (.Values.affinity | default dict).nodeAffinity }}
+      affinity:
+        nodeAffinity: {{- toYaml . | nindent 10 }}
+      {{- end }}
       containers:
         - name: scale-down
           image: {{ include "quorlite.image" . }}
