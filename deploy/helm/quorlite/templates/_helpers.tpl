@@ -115,6 +115,9 @@ so the permission that the readiness probe needs is merged into the operator's e
 - -fk=true
 {{- end }}
 {{- range .Values.extraArgs }}
+{{- if regexMatch "^--?http-verify-client(=(1|t|T|true|True|TRUE))?$" . }}
+{{- fail "extraArgs: -http-verify-client would restart every pod, because probes cannot present a client certificate; use users instead" }}
+{{- end }}
 - {{ . | quote }}
 {{- end }}
 {{- end -}}
