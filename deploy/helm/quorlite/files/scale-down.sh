@@ -28,7 +28,8 @@ while [ "$ordinal" -gt "$DESIRED_VOTERS" ]; do
   cat >&2 <<END
 could not remove $STATEFUL_SET-$ordinal from the cluster, so the scale-down was refused and no pod was deleted
 1. Run "quorlite doctor" in a pod, and repair the nodes that are down. If the errors above concern the password or the
-   certificate, check existingUsersSecret and tls.http in the chart's values.yaml.
+   certificate, check existingUsersSecret and tls.http in the chart's values.yaml, and change users,
+   TLS and the port in a separate upgrade. If the cluster has never formed, uninstall the release and install it again.
 2. Repeat the Helm command.
 To keep $voters voters instead, delete the pod of each voter that was removed above. Its new pod rejoins the cluster.
 END
