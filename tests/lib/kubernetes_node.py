@@ -11,6 +11,7 @@ import os
 import pathlib
 import platform
 import resource
+import shutil
 import subprocess
 
 import tools
@@ -18,7 +19,7 @@ from cluster import check, output
 from sandbox import HOST_ADDRESS, HOST_NAME, UNSUPPORTED
 
 CONDA_PACKAGES = ("kubernetes-server=1.34", "kubernetes-node=1.34", "kubernetes-client=1.34", "kubernetes-helm=4", "coredns")
-DEBIAN_PACKAGES = ("containerd", "runc", "containernetworking-plugins", "etcd-server", "nftables")
+DEBIAN_PACKAGES = ("containerd", "runc", "containernetworking-plugins", "etcd-server", "nftables", "iproute2", "openssl")
 POD_NETWORK = "10.244.0.0/22"
 PAUSE_IMAGE = "docker.io/local/pause:1"
 DNS_CACHE_S = 30
@@ -43,7 +44,7 @@ cni = {{ bin_dir = "/usr/lib/cni", conf_dir = "/etc/cni/net.d" }}
 
 def install_tools():
     """Downloads Kubernetes, Helm and a container runtime. Pass this function to `run_in_sandbox`."""
-    tools.install_debian_packages({"gcc": "gcc", "openssl": "openssl", "ip": "iproute2"})
+    check(shutil.which("gcc"), f"{UNSUPPORTED}: gcc is not installed")
     return tools.install_conda_packages("kubernetes", CONDA_PACKAGES), tools.unpack_debian_packages("kubernetes", DEBIAN_PACKAGES)
 
 

@@ -64,7 +64,8 @@ def supervise(args, install_tools):
     probe = subprocess.run([*UNSHARE, "--cgroup", "true"], capture_output=True, text=True)
     check(probe.returncode == 0, f"{UNSUPPORTED}: {probe.stderr.strip()}")
     # Exit through an exception, so that the cgroups are removed.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda *_: sys.exit("terminated"))
     with contextlib.ExitStack() as cleanup:
         cgroups = [cleanup.enter_context(temporary_cgroup(parent)) for parent in find_parent_cgroups()]
         programs, usr = install_tools()
