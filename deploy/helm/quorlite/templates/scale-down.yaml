@@ -15,6 +15,8 @@ metadata:
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0
+  # Shorter than Helm's default timeout, so that a pod that starts late removes no voter after the upgrade has failed.
+  activeDeadlineSeconds: 280
   template:
     metadata:
       labels: {{- include "quorlite.podLabels" (list . "scale-down") | nindent 8 }}
@@ -28,6 +30,10 @@ spec:
       {{- end }}
       automountServiceAccountToken: false
       {{- include "quorlite.podSettings" . | nindent 6 }}
+      {{- with (.Values.affinity | default dict).nodeAffinity }}
+      affinity:
+        nodeAffinity: {{- toYaml . | nindent 10 }}
+      {{- end }}
       containers:
         - name: scale-down
           image: {{ include "quorlite.image" . }}
@@ -43,6 +49,7 @@ spec:
               {{- .Files.Get "files/scale-down.sh" | trim | nindent 14 }}
           env:
             - {name: STATEFUL_SET, value: {{ $name | quote }}}
+            - {name: POD_DOMAIN, value: {{ $name }}-headless.{{ .Release.Namespace }}.svc}
             # Helm updates the ConfigMap only after the hook has succeeded.
             - {name: CURRENT_VOTERS, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: voters, optional: true}}}
             - {name: DESIRED_VOTERS, value: {{ .Values.replicaCount | quote }}}
