@@ -186,6 +186,9 @@ pub struct Statement {
     /// and this flag marks where the TEMP tables of the previous request are discarded.
     #[prost(bool, tag = "4")]
     pub begins_queued_request: bool,
+    /// Whether a query reports the source table of each result column. The rows of a RETURNING clause never do.
+    #[prost(bool, tag = "5")]
+    pub qualifies_columns: bool,
 }
 
 impl Statement {

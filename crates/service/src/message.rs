@@ -140,9 +140,6 @@ pub struct SqlRequest {
     /// The limit on the wait for the write lock, in milliseconds, if the session has set `PRAGMA busy_timeout`.
     #[prost(uint32, optional, tag = "21")]
     pub busy_timeout_ms: Option<u32>,
-    /// Whether column names are qualified with their table names.
-    #[prost(bool, tag = "6")]
-    pub qualify_columns: bool,
     /// Whether the statement statistics omit the reads, e.g. because the console runs them to display the schema.
     #[prost(bool, tag = "25")]
     pub skips_statistics: bool,

@@ -416,7 +416,6 @@ impl Service {
             options: QueryOptions {
                 first_only: false,
                 transaction: sql.atomic,
-                qualify_columns: sql.qualify_columns,
                 deadline: query_deadline(sql),
                 tables: caller.identity.tables().cloned(),
                 is_internal: sql.skips_statistics,

@@ -338,7 +338,7 @@ pub fn parse_write_request(request: &ApiRequest, source: &RawStatements) -> Resu
 ///
 /// Returns the response to send if the request is invalid or has no statements.
 fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequest, Box<ApiResponse>> {
-    let statements = match source {
+    let mut statements = match source {
         RawStatements::Json(bytes) => parse_json_statements(bytes).map_err(|error| invalid_body_response(&error))?,
         RawStatements::Text(bytes) if bytes.is_empty() => Vec::new(),
         // No SQL statement starts with `[`, so the client has probably sent JSON with the wrong content type.
@@ -358,6 +358,10 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
     if statements.is_empty() {
         return Err(Box::new(empty_request_response(request)));
     }
+    let qualifies_columns = request.params.has_flag("qualify_columns");
+    for statement in &mut statements {
+        statement.qualifies_columns = qualifies_columns;
+    }
     request
         .service()
         .metrics()
@@ -369,7 +373,6 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
         key,
         read: Some(parse_read_consistency(&request.params)),
         db_timeout_us: request.params.db_timeout().map_or(0, to_nonzero_micros),
-        qualify_columns: request.params.has_flag("qualify_columns"),
         skips_statistics: request.params.has_flag("skip_statistics"),
         timings: request.params.has_flag("timings"),
         ..SqlRequest::default()

@@ -2,6 +2,7 @@
 
 use http_wire::Request;
 use hyper::Method;
+use serde_json::json;
 
 use crate::support::cluster::TestCluster;
 use crate::support::server::{TestResponse, TestServer, temp_data_dir};
@@ -210,4 +211,34 @@ async fn writes_are_rejected_after_a_failed_begin_until_the_driver_has_noticed()
     // This write fails only because there is no leader.
     let later = send(&failed["baton"], serde_json::json!([write])).await;
     assert_eq!(later["results"][0]["error"]["code"], "SQLITE_BUSY", "{later}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn qualify_columns_applies_to_queries_that_run_together_with_writes() {
+    const TARGET: &str = "/db/request?qualify_columns";
+    const BODY: &str = r#"["INSERT INTO b VALUES(2) RETURNING id", "SELECT *, 1 FROM a, b"]"#;
+    let assert_qualified = |response: TestResponse| {
+        let results = &response.json()["results"];
+        assert_eq!(results[0]["columns"], json!(["id"]), "{results}");
+        assert_eq!(results[1]["columns"], json!(["a.id", "b.id", "1"]), "{results}");
+    };
+    let cluster = TestCluster::form().await;
+    let leader = &cluster.nodes[0];
+    let setup = r#"["CREATE TABLE a(id)", "CREATE TABLE b(id)", "INSERT INTO a VALUES(1)"]"#;
+    leader.post("/db/execute", setup).await;
+    for node in &cluster.nodes[..2] {
+        assert_qualified(node.post(TARGET, BODY).await);
+        assert_qualified(node.post(&format!("{TARGET}&dry_run"), BODY).await);
+        // The second node receives the stored response.
+        assert_qualified(node.send(Method::POST, TARGET, &[("idempotency-key", "k")], BODY).await);
+
+        let token = begin_transaction(node, "concurrent").await;
+        assert_qualified(post_in_transaction(node, &token, TARGET, BODY).await);
+        // After this write, the commit has to replay the query and compare its result.
+        leader.post("/db/execute", r#"["UPDATE a SET id = id"]"#).await;
+        let committed = post_in_transaction(node, &token, "/db/transaction/commit", "").await;
+        assert!(!committed.body.contains("error"), "{}", committed.body);
+    }
+    let count = leader.post("/db/query", r#"["SELECT count(*) FROM b"]"#).await;
+    assert_eq!(count.json()["results"][0]["values"], json!([[5]]));
 }

@@ -593,6 +593,16 @@ impl<'a> Execution<'a> {
         }
     }
 
+    /// Returns the total length of the names of the columns' source tables in bytes, without copying them.
+    pub fn source_tables_bytes(&self) -> usize {
+        let pointer = self.raw.pointer();
+        // SAFETY: the statement is alive, and each string is measured before the next call.
+        unsafe {
+            let table_bytes = |column| borrow_c_string(ffi::sqlite3_column_table_name(pointer, column)).len();
+            (0..ffi::sqlite3_column_count(pointer)).map(table_bytes).sum()
+        }
+    }
+
     /// Like [`Self::columns`], but also reports the table that each result column comes from.
     pub fn columns_with_tables(&mut self) -> Columns {
         let mut columns = Columns::clone(&self.raw.columns());

@@ -111,8 +111,6 @@ pub struct Reader {
 pub struct QueryOptions {
     /// If true, all statements run in one read transaction and see the same snapshot.
     pub transaction: bool,
-    /// Whether to report the source table of each result column in [`Columns::tables`].
-    pub qualify_columns: bool,
     /// The query's deadline. Once it has passed, the running statement and all later statements fail with `query
     /// timeout`.
     pub deadline: Option<Instant>,
@@ -462,7 +460,7 @@ impl Reader {
             self.run_all_but_last(first, tail, &mut bindings)?
         };
         self.measure(last, |ready, row_count| {
-            self.stream_rows(ready, row_count, &mut bindings, options, sink)
+            self.stream_rows(ready, row_count, &mut bindings, statement, sink)
         })
     }
 
@@ -533,7 +531,7 @@ impl Reader {
         ready: &mut ReadyStatement<'_, '_>,
         row_count: &mut u64,
         bindings: &mut Bindings<'_>,
-        options: &QueryOptions,
+        statement: &request::Statement,
         sink: &mut dyn RowSink,
     ) -> Result<(), StopReason> {
         let reprepare_count = ready.statement.reprepare_count();
@@ -544,7 +542,7 @@ impl Reader {
             Ok(()) => execution.step().map_err(StopReason::from),
             Err(error) => Err(StopReason::from(error)),
         };
-        stop_if_sink_closed(if options.qualify_columns {
+        stop_if_sink_closed(if statement.qualifies_columns {
             sink.columns(&execution.columns_with_tables())
         } else {
             sink.columns(&execution.columns())

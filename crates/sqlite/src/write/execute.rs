@@ -152,6 +152,8 @@ pub(crate) struct EntryExecutor<'a> {
     /// Rows affected by the last INSERT, UPDATE or DELETE in the current unit, or 0 if there was none.
     changed_rows: i64,
     pub(super) row_policy: RowPolicy,
+    /// The [`Text::qualifies_columns`] flag of the current unit.
+    pub(super) qualifies_columns: bool,
     /// The memory that the rows in `outcomes` use, in bytes.
     rows_bytes: usize,
     reply_bytes_left: u64,
@@ -343,6 +345,7 @@ impl<'a> EntryExecutor<'a> {
             } else {
                 RowPolicy::KeepIfPossible
             },
+            qualifies_columns: false,
             rows_bytes: 0,
             reply_bytes_left: limits.reply_bytes_max,
             is_exempt_from_reply_limit: false,
@@ -811,6 +814,10 @@ impl<'a> EntryExecutor<'a> {
         bindings.bind(&mut execution)?;
         self.engine.begin_statement();
         let mut rows = collects_rows.then(|| CollectedRows::new(self.row_policy, self.rows_bytes));
+        if let Some(rows) = &mut rows {
+            // As in rqlite, the columns of a RETURNING clause are never qualified.
+            rows.qualifies_columns = self.qualifies_columns && readonly;
+        }
         let mut unlimited = u64::MAX;
         let bytes_left = if self.is_exempt_from_reply_limit {
             &mut unlimited

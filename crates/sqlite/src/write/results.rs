@@ -9,6 +9,8 @@
 //! proposes the same write, and a follower with 128 MB must then apply it. The follower only hashes the rows, so that
 //! it computes the same effect hash and the same transaction digests as every other node (invariant D3).
 
+use std::sync::Arc;
+
 use memory::{Exhausted, Reservation, Share};
 use protocol::error::SQLITE_NOMEM;
 use protocol::request::{OutcomeKind, ResultSet, StatementResult, WriteReply};
@@ -48,6 +50,8 @@ pub(crate) enum RowPolicy {
 /// The columns and rows that one statement has returned so far.
 pub(crate) struct CollectedRows {
     buffer: RowBuffer,
+    /// Whether the columns include their source tables.
+    pub(super) qualifies_columns: bool,
     has_columns: bool,
     has_rows: bool,
 }
@@ -66,6 +70,7 @@ impl CollectedRows {
                 granted_bytes: UNRESERVED_ROWS_BYTES_MAX.saturating_sub(earlier_bytes),
                 memory: Reservation::new(share),
             },
+            qualifies_columns: false,
             has_columns: false,
             has_rows: false,
         }
@@ -95,7 +100,12 @@ impl CollectedRows {
         }
         // Check the length of the names before they are copied.
         subtract_from_limit(bytes_left, execution.columns_bytes(), 0)?;
-        let columns = execution.columns();
+        let columns = if self.qualifies_columns {
+            subtract_from_limit(bytes_left, execution.source_tables_bytes(), 0)?;
+            Arc::new(execution.columns_with_tables())
+        } else {
+            execution.columns()
+        };
         subtract_from_limit(bytes_left, 0, columns.names.len())?;
         self.buffer.append(|put| encode_columns(&columns, put))?;
         self.has_columns = true;

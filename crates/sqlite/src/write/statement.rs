@@ -44,6 +44,7 @@ impl<'a> EntryExecutor<'a> {
             Ok(bindings) => bindings,
             Err(error) => return Ok(Err(self.count_as_invalid(error))),
         };
+        self.qualifies_columns = text.qualifies_columns;
         let nul_terminated = OnceCell::new();
         // SQLite stops parsing at the first NUL.
         let mut rest = text.sql.split('\0').next().unwrap_or_default();

@@ -434,7 +434,6 @@ fn sample_operations() -> impl Iterator<Item = OperationMessage> {
         }),
         db_timeout_us: 9,
         busy_timeout_ms: Some(300),
-        qualify_columns: true,
         skips_statistics: false,
         timings: true,
         session: None,

@@ -307,12 +307,12 @@ fn bind_error_is_reported_after_the_columns() {
 #[test]
 fn qualify_columns_reports_source_tables() {
     let fixture = Fixture::new();
-    let options = QueryOptions {
-        qualify_columns: true,
-        ..QueryOptions::default()
-    };
     let sql = "WITH o AS (SELECT nick AS nm, id+1 AS x FROM pet AS p WHERE id=1) SELECT nm, x, 7 FROM o";
-    let lines = run_query(&mut fixture.open_reader(), &[Statement::new(sql)], &options);
+    let statement = Statement {
+        qualifies_columns: true,
+        ..Statement::new(sql)
+    };
+    let lines = run_query(&mut fixture.open_reader(), &[statement], &QueryOptions::default());
     assert_eq!(lines, ["nm,x,7: varchar(36),,: pet,,", "Momo 2 7", "."]);
 }
 
