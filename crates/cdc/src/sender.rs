@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_api::json::changes::{ChangeView, PartCounter, write_gap};
+use http_api::json::changes::{CellFormat, ChangeView, PartCounter, write_gap};
 use http_api::json::writer::{JsonWriter, Pretty};
 use memory::Exhausted;
 use reqwest::StatusCode;
@@ -119,6 +119,7 @@ impl CdcSender {
             is_filtered: true,
             includes_schema: false,
             row_ids_only: config.row_ids_only,
+            format: CellFormat::Base64Blobs,
         };
         node.changes().retain_until_delivered(config.watermark_interval);
         service.cdc().set_sink(CdcSink {

@@ -32,7 +32,7 @@ use service::{
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::json::changes::{FeedMessage, write_cell};
+use crate::json::changes::{CellFormat, FeedMessage};
 use crate::json::results::VISIBLE_INDEX_QUERY;
 use crate::json::writer::JsonWriter;
 
@@ -66,6 +66,10 @@ const KEY_COLUMNS_MAX: usize = 2000;
 /// query reruns without scanning them, because otherwise every live query would scan an entire bulk write.
 const BACKLOG_BYTES_MAX: u64 = 256 * 1024;
 
+/// The error message for a value that [`CellFormat::can_represent`] rejects.
+const INVALID_TEXT_MESSAGE: &str =
+    "a row contains text that is not valid UTF-8; add the lossy_text parameter to replace the invalid bytes";
+
 /// A query that lists the root page of each table and index, along with the name of its table.
 const ROOT_PAGES_QUERY: &str = "SELECT rootpage, tbl_name FROM sqlite_schema WHERE rootpage>0";
 
@@ -87,8 +91,8 @@ pub(crate) trait MessageSource: Send + 'static {
     fn restrict_to(&mut self, identity: &CallerIdentity) -> bool;
 }
 
-/// A node's live queries. Subscriptions share one query if they have the same statement and key columns, and if their
-/// users are allowed to read the same tables.
+/// A node's live queries. Subscriptions share one query if they have the same statement, key columns and format, and if
+/// their users are allowed to read the same tables.
 #[derive(Default)]
 pub struct LiveQueries {
     by_query_key: Arc<QueriesByKey>,
@@ -102,6 +106,7 @@ type QueriesByKey = Mutex<HashMap<Arc<QueryKey>, Weak<LiveQuery>>>;
 struct QueryKey {
     encoded_statement: Vec<u8>,
     key_columns: String,
+    format: CellFormat,
     tables: Option<Arc<[String]>>,
 }
 
@@ -197,6 +202,7 @@ impl Subscription {
         caller: &Caller,
         read: SqlRequest,
         key: &str,
+        format: CellFormat,
     ) -> Result<Self, Error> {
         let statement = match read.statements.as_slice() {
             [statement] if !has_multiple_statements(&statement.sql) => statement,
@@ -217,6 +223,7 @@ impl Subscription {
         let query_key = QueryKey {
             encoded_statement: statement.encode_to_vec(),
             key_columns: key.to_owned(),
+            format,
             tables: tables.clone(),
         };
         let live_query = {
@@ -361,6 +368,7 @@ fn start_live_query(
         },
         statement: statement.clone(),
         key: live_query.key.key_columns.clone(),
+        format: live_query.key.format,
         tables: None,
         versions: version_sender,
         current_through: current_through_sender,
@@ -378,6 +386,7 @@ struct LiveQueryRunner {
     caller: Caller,
     statement: Statement,
     key: String,
+    format: CellFormat,
     _memory: Reservation,
     reader: ChangeReader,
     /// Lowercase names of the tables that the query reads. `None` if they are unknown, in which case any change
@@ -465,7 +474,7 @@ impl LiveQueryRunner {
             self.tables = self.find_tables().await;
         }
         let statements = vec![self.statement.clone(), Statement::new(VISIBLE_INDEX_QUERY)];
-        let result = match self.query(&self.caller, statements).await {
+        let result = match self.query(&self.caller, statements, self.format).await {
             Err(None) => return false,
             Err(Some(error)) => Err(error),
             Ok(results) => Ok(results),
@@ -512,7 +521,7 @@ impl LiveQueryRunner {
         };
         let statements = vec![explained, Statement::new(ROOT_PAGES_QUERY)];
         let mut results = self
-            .query(&Caller::internal(RUN_TIMEOUT), statements)
+            .query(&Caller::internal(RUN_TIMEOUT), statements, CellFormat::Base64Blobs)
             .await
             .ok()?
             .into_iter();
@@ -558,6 +567,7 @@ impl LiveQueryRunner {
         &self,
         caller: &Caller,
         statements: Vec<Statement>,
+        format: CellFormat,
     ) -> Result<Vec<Result<ResultSet, String>>, Option<String>> {
         let sql = SqlRequest {
             statements,
@@ -570,7 +580,7 @@ impl LiveQueryRunner {
         };
         let served = self
             .service
-            .query(caller, sql, || ResultLineEncoder::new(&self.key))
+            .query(caller, sql, || ResultLineEncoder::new(&self.key, format))
             .await;
         use FailureKind::{Busy, NoLeader, NotOpen, NotReady};
         let served = served.map_err(|error| match error.kind() {
@@ -635,6 +645,9 @@ struct ResultLineEncoder {
     key: Vec<String>,
     /// Positions of the key columns.
     key_positions: Vec<usize>,
+    format: CellFormat,
+    /// Set if the current result has a value that `format` cannot represent.
+    has_invalid_text: bool,
     out: OutputBuffer,
 }
 
@@ -644,10 +657,12 @@ const FAILED_TAG: u8 = b'F';
 const END_TAG: u8 = b'E';
 
 impl ResultLineEncoder {
-    fn new(key: &str) -> Self {
+    fn new(key: &str, format: CellFormat) -> Self {
         Self {
             key: split_key_columns(key),
             key_positions: Vec::new(),
+            format,
+            has_invalid_text: false,
             out: OutputBuffer::default(),
         }
     }
@@ -677,23 +692,30 @@ impl RowSink for ResultLineEncoder {
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
+        let format = self.format;
+        self.has_invalid_text |= !cells.iter().all(|cell| format.can_represent(*cell));
         self.out.push(ROW_TAG);
         if !self.key_positions.is_empty() {
             let key_positions = self.key_positions.clone();
             self.write_array(|json| {
                 key_positions
                     .iter()
-                    .for_each(|position| write_cell(json, cells[*position]))
+                    .for_each(|position| format.write_cell(json, cells[*position]))
             });
         }
         self.out.push(b'\t');
-        self.write_array(|json| cells.iter().for_each(|cell| write_cell(json, *cell)));
+        self.write_array(|json| cells.iter().for_each(|cell| format.write_cell(json, *cell)));
         self.out.push(b'\n');
         ControlFlow::Continue(())
     }
 
     fn end(&mut self, end: ResultEnd, _: Duration) -> ControlFlow<()> {
+        let has_invalid_text = std::mem::take(&mut self.has_invalid_text);
         match end {
+            ResultEnd::Complete if has_invalid_text => {
+                self.out.push(FAILED_TAG);
+                self.out.extend_from_slice(INVALID_TEXT_MESSAGE.as_bytes());
+            }
             ResultEnd::Complete => self.out.push(END_TAG),
             ResultEnd::Failed(error) => {
                 self.out.push(FAILED_TAG);

@@ -208,6 +208,8 @@ paths:
           in: query
           description: Set to false to omit column values.
           schema: { type: boolean }
+        - $ref: "#/components/parameters/blob_array"
+        - $ref: "#/components/parameters/stored_values"
         - name: Last-Event-ID
           in: header
           description: Equivalent to `from`. Browsers send this header when they reconnect.
@@ -244,6 +246,9 @@ paths:
           in: query
           description: A comma-separated list of columns that identify a row.
           schema: { type: string }
+        - $ref: "#/components/parameters/blob_array"
+        - $ref: "#/components/parameters/stored_values"
+        - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/level"
         - $ref: "#/components/parameters/timeout"
       responses: *stream
@@ -256,6 +261,9 @@ paths:
           in: query
           description: A comma-separated list of columns that identify a row.
           schema: { type: string }
+        - $ref: "#/components/parameters/blob_array"
+        - $ref: "#/components/parameters/stored_values"
+        - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/level"
         - $ref: "#/components/parameters/timeout"
       requestBody: { $ref: "#/components/requestBodies/Statements" }

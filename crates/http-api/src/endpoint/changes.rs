@@ -25,7 +25,7 @@ use crate::ApiState;
 use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::{ApiRoute, GET, GET_POST, HandlerResult, POST, json_route, sql};
 use crate::failure;
-use crate::json::changes::{ChangeView, FeedEncoder, FeedMessage};
+use crate::json::changes::{CellFormat, ChangeView, FeedEncoder, FeedMessage};
 use crate::live::{MessageSource, Subscription};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
@@ -96,6 +96,7 @@ async fn handle_changes(request: &mut ApiRequest) -> HandlerResult {
         cluster,
         tables: tables.filter(|name| !name.is_empty()).collect(),
         row_ids_only: request.params.text("values").is_some_and(|value| value == "false"),
+        format: request.params.style().into(),
         feed: FeedEncoder::new(ChangeView::all()),
     };
     source.restrict_to(&request.caller.identity);
@@ -115,6 +116,7 @@ async fn handle_subscribe(request: &mut ApiRequest) -> HandlerResult {
         &request.caller,
         read,
         &key,
+        request.params.style().into(),
     )
     .await
     {
@@ -219,6 +221,7 @@ struct ChangeSource {
     /// The tables that the client requested, in lowercase; empty means all tables.
     tables: BTreeSet<String>,
     row_ids_only: bool,
+    format: CellFormat,
     feed: FeedEncoder,
 }
 
@@ -295,6 +298,7 @@ impl MessageSource for ChangeSource {
                     && allowed.as_ref().is_none_or(|allowed| has(allowed, table))
             }),
             row_ids_only: self.row_ids_only,
+            format: self.format,
         });
         true
     }

@@ -19,6 +19,7 @@ use protocol::request::Cell;
 use protocol::rows::CellRef;
 use service::changes::ChangeSelection;
 
+use crate::json::results::{ResponseStyle, push_stored_real};
 use crate::json::writer::{self, JsonWriter, Pretty};
 
 #[cfg(test)]
@@ -40,6 +41,65 @@ pub struct ChangeView {
     pub includes_schema: bool,
     /// If true, events identify rows only by rowid and omit the column values.
     pub row_ids_only: bool,
+    /// How column values are encoded.
+    pub format: CellFormat,
+}
+
+/// How a stream encodes column values. Unlike a query, a stream always ignores the declared type of a column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum CellFormat {
+    /// rqlite's format, in which a BLOB is a Base64 string and looks like text.
+    Base64Blobs,
+    /// `blob_array`: a BLOB is an array of bytes.
+    BlobArrays,
+    /// `stored_values`: in addition, a REAL never looks like an INTEGER or NULL, and text must be valid UTF-8.
+    Stored,
+    /// `stored_values` with `lossy_text`: invalid UTF-8 is replaced with U+FFFD.
+    StoredLossy,
+}
+
+impl From<ResponseStyle> for CellFormat {
+    fn from(style: ResponseStyle) -> Self {
+        if style.stored_values && style.lossy_text {
+            Self::StoredLossy
+        } else if style.stored_values {
+            Self::Stored
+        } else if style.blob_array {
+            Self::BlobArrays
+        } else {
+            Self::Base64Blobs
+        }
+    }
+}
+
+impl CellFormat {
+    /// Returns false if `cell` must cause an error instead of being written. This never applies to a captured change,
+    /// in which invalid UTF-8 has already been replaced.
+    pub(crate) fn can_represent(self, cell: CellRef<'_>) -> bool {
+        match cell {
+            CellRef::Text(text) if self == Self::Stored => str::from_utf8(text).is_ok(),
+            _ => true,
+        }
+    }
+
+    /// Writes a value according to its storage class.
+    pub(crate) fn write_cell(self, json: &mut JsonWriter, cell: CellRef<'_>) {
+        match (cell, self) {
+            (CellRef::Null, _) => json.null(),
+            (CellRef::Integer(value), _) => json.integer(value),
+            (CellRef::Real(value), Self::Stored | Self::StoredLossy) => json.value(|out| push_stored_real(out, value)),
+            // JSON has no infinity.
+            (CellRef::Real(value), _) if !value.is_finite() => json.null(),
+            (CellRef::Real(value), _) => json.value(|out| writer::push_float(out, value)),
+            (CellRef::Text(text), _) => json.string(text),
+            (CellRef::Blob(bytes), Self::Base64Blobs) => json.value(|out| writer::push_base64(out, &STANDARD, bytes)),
+            (CellRef::Blob(bytes), _) => {
+                json.begin_array();
+                bytes.iter().for_each(|byte| json.integer(*byte));
+                json.end_array();
+            }
+        }
+    }
 }
 
 /// A message of the change feed.
@@ -97,6 +157,7 @@ impl ChangeView {
             is_filtered: false,
             includes_schema: true,
             row_ids_only: false,
+            format: CellFormat::Base64Blobs,
         }
     }
 
@@ -152,7 +213,7 @@ impl ChangeView {
             for (name, cells) in [("before", &change.before), ("after", &change.after)] {
                 if !cells.is_empty() {
                     json.key(name);
-                    write_row(json, columns, cells);
+                    write_row(json, columns, cells, self.format);
                 }
             }
         }
@@ -173,26 +234,13 @@ fn table_name<'g>(group: &'g ChangeGroup, change: &Change) -> &'g str {
         .map_or("", |table| table.name.as_str())
 }
 
-fn write_row(json: &mut JsonWriter, columns: &[String], cells: &[Cell]) {
+fn write_row(json: &mut JsonWriter, columns: &[String], cells: &[Cell], format: CellFormat) {
     json.begin_object();
     for (name, cell) in columns.iter().zip(cells) {
         json.key(name);
-        write_cell(json, cell.into());
+        format.write_cell(json, cell.into());
     }
     json.end_object();
-}
-
-/// Writes a value according to its storage class, ignoring the column's declared type.
-pub fn write_cell(json: &mut JsonWriter, cell: CellRef<'_>) {
-    match cell {
-        CellRef::Null => json.null(),
-        CellRef::Integer(value) => json.integer(value),
-        // JSON has no infinity.
-        CellRef::Real(value) if !value.is_finite() => json.null(),
-        CellRef::Real(value) => json.value(|out| writer::push_float(out, value)),
-        CellRef::Text(text) => json.string(text),
-        CellRef::Blob(bytes) => json.value(|out| writer::push_base64(out, &STANDARD, bytes)),
-    }
 }
 
 /// Writes a gap message, which reports that the changes of log entries `from` through `to` are no longer retained.

@@ -613,7 +613,7 @@ enum CellError {
 }
 
 /// Appends a REAL in a form that cannot be mistaken for an INTEGER. Infinity is written as in SQLite's `quote()`.
-fn push_stored_real(out: &mut OutputBuffer, value: f64) {
+pub(super) fn push_stored_real(out: &mut OutputBuffer, value: f64) {
     if !value.is_finite() {
         return out.extend_from_slice(if value < 0.0 { b"-9.0e+999" } else { b"9.0e+999" });
     }

@@ -7,9 +7,10 @@ use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use super::{
     MessageRateLimiter, ResultLineEncoder, ResultSet, make_diff_message, make_full_result_message, parse_results,
 };
+use crate::json::changes::CellFormat;
 
 fn make_result(key: &str, rows: &[(i64, &str)]) -> Result<ResultSet, String> {
-    let mut lines = ResultLineEncoder::new(key);
+    let mut lines = ResultLineEncoder::new(key, CellFormat::Base64Blobs);
     let columns = Columns {
         names: vec!["id".to_owned(), "name".to_owned()],
         ..Columns::default()

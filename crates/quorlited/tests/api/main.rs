@@ -19,6 +19,7 @@ mod reads;
 mod reference;
 mod resource_exhaustion;
 mod slow_writes;
+mod stream_values;
 mod system_tables;
 mod tls;
 mod transactions;

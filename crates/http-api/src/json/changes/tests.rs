@@ -3,7 +3,7 @@
 use protocol::changes::{Change, ChangeGroup, ChangeKind, ChangedTable};
 use protocol::request::{Cell, Value};
 
-use super::{ChangeView, FeedEncoder, PartCounter};
+use super::{CellFormat, ChangeView, FeedEncoder, PartCounter};
 use crate::json::writer::{JsonWriter, Pretty};
 
 fn make_group(changes: Vec<Change>, has_more: bool) -> ChangeGroup {
@@ -62,12 +62,32 @@ fn single_row_insert_is_encoded_as_one_message() {
 }
 
 #[test]
+fn stored_format_distinguishes_every_storage_class() {
+    let mut feed = FeedEncoder::new(ChangeView {
+        format: CellFormat::Stored,
+        ..ChangeView::all()
+    });
+    for (value, expected) in [
+        (Value::Integer(1), "1"),
+        (Value::Real(1.0), "1.0"),
+        (Value::Real(f64::NEG_INFINITY), "-9.0e+999"),
+        (Value::Text(String::new()), r#""""#),
+        (Value::Blob(Vec::new().into()), "[]"),
+    ] {
+        let group = make_group(vec![make_insert(0, [None, Some(value)])], false);
+        let (json, _) = &encode_messages(&mut feed, &group)[0];
+        assert!(json.contains(&format!(r#"{{"id":null,"raw":{expected}}}"#)), "{json}");
+    }
+}
+
+#[test]
 fn an_entry_with_several_messages_has_numbered_parts() {
     let view = ChangeView {
         tables: Box::new(|table| table == "orders"),
         is_filtered: true,
         includes_schema: true,
         row_ids_only: true,
+        format: CellFormat::Base64Blobs,
     };
     let mut feed = FeedEncoder::new(view);
     let first = make_group(
@@ -115,6 +135,7 @@ fn client_without_schema_changes_is_reset_when_its_table_is_redefined() {
             is_filtered: true,
             includes_schema,
             row_ids_only: false,
+            format: CellFormat::Base64Blobs,
         });
         let change = Change {
             kind: ChangeKind::Redefined.into(),
