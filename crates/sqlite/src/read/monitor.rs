@@ -62,6 +62,8 @@ pub(crate) struct StepQuantum {
 /// yield to each other ([`scheduler::yield_if_expired`]).
 pub(crate) struct QueryMonitor {
     state: Mutex<MonitorState>,
+    /// Set during [`Self::run_uninterrupted`].
+    is_suspended: AtomicBool,
     clock: MonotonicClock,
 }
 
@@ -94,10 +96,14 @@ impl QueryMonitor {
     pub(crate) fn install(connection: &mut Connection, clock: MonotonicClock) -> Result<Arc<Self>, Error> {
         let monitor = Arc::new(Self {
             state: Mutex::default(),
+            is_suspended: AtomicBool::new(false),
             clock,
         });
         let shared = Arc::clone(&monitor);
-        let should_interrupt = move || shared.on_progress().is_some() || accounting::is_read_canceled();
+        let should_interrupt = move || {
+            !shared.is_suspended.load(Ordering::Relaxed)
+                && (shared.on_progress().is_some() || accounting::is_read_canceled())
+        };
         connection
             .progress_handler(STEPS_PER_PROGRESS_CALL, Some(should_interrupt))
             .map_err(Error::sqlite("install the progress handler"))?;
@@ -115,6 +121,17 @@ impl QueryMonitor {
     /// Clears the limits and drops their cancellation token.
     pub(crate) fn clear_limits(&self) {
         self.set_limits(QueryLimits::default());
+    }
+
+    /// Calls `run`, which executes BEGIN or COMMIT, without interrupting it.
+    ///
+    /// SQLite counts the steps of a prepared statement across all of its executions, so it occasionally calls the
+    /// progress handler even for the shortest statement. The COMMIT of a query that has timed out would then fail.
+    pub(crate) fn run_uninterrupted<T>(&self, run: impl FnOnce() -> T) -> T {
+        self.is_suspended.store(true, Ordering::Relaxed);
+        let result = run();
+        self.is_suspended.store(false, Ordering::Relaxed);
+        result
     }
 
     /// Handles a call from SQLite's progress handler. Returning `Some` interrupts the statement.

@@ -323,13 +323,15 @@ impl Reader {
     }
 
     fn run_control(&self, control: ControlStatement) -> Result<(), Error> {
-        let result = self
-            .authorizer
-            .bypass(|| self.cached_connection.run_control_statement(control));
-        result.map_err(|error| Error::Sqlite {
+        self.step_control(control).map_err(|error| Error::Sqlite {
             what: "begin or end a read transaction",
             source: rusqlite::Error::SqliteFailure(ffi::Error::new(error.code), Some(error.message)),
         })
+    }
+
+    fn step_control(&self, control: ControlStatement) -> Result<(), SqlError> {
+        let step = || self.cached_connection.run_control_statement(control);
+        self.monitor.run_uninterrupted(|| self.authorizer.bypass(step))
     }
 
     pub(crate) fn set_busy_timeout(&mut self, busy_timeout: Duration) -> Result<(), Error> {
@@ -673,8 +675,7 @@ struct ReadTransaction<'r>(&'r Reader);
 
 impl<'r> ReadTransaction<'r> {
     fn begin(reader: &'r Reader) -> Result<Self, SqlError> {
-        let begin = || reader.cached_connection.run_control_statement(ControlStatement::Begin);
-        reader.authorizer.bypass(begin).map(|()| Self(reader))
+        reader.step_control(ControlStatement::Begin).map(|()| Self(reader))
     }
 }
 
@@ -682,7 +683,8 @@ impl Drop for ReadTransaction<'_> {
     fn drop(&mut self) {
         if let Err(error) = self.0.end_transaction() {
             // Logging is enough, because the pool closes a reader that is still in a transaction instead of reusing it.
-            tracing::warn!(%error, "could not end read transaction");
+            let cause = std::error::Error::source(&error).map(tracing::field::display);
+            tracing::warn!(%error, cause, "could not end read transaction");
         }
     }
 }

@@ -316,6 +316,28 @@ fn qualify_columns_reports_source_tables() {
     assert_eq!(lines, ["nm,x,7: varchar(36),,: pet,,", "Momo 2 7", "."]);
 }
 
+/// SQLite counts the steps of the cached COMMIT across queries, so some of these queries call the progress handler
+/// during their COMMIT.
+#[test]
+fn canceled_query_always_ends_its_transaction() {
+    let fixture = Fixture::new();
+    let mut reader = fixture.open_reader();
+    let statements = [Statement::new("SELECT id FROM pet")];
+    for attempt in 0..crate::read::monitor::STEPS_PER_PROGRESS_CALL {
+        let cancel = QueryCancelToken::new();
+        let mut sink = RecordingSink {
+            lines: Vec::new(),
+            on_row: || {
+                cancel.cancel();
+                ControlFlow::Continue(())
+            },
+        };
+        let result = reader.query(&statements, &QueryOptions::default(), &mut sink, &cancel);
+        assert!(matches!(result, Err(Error::Interrupted)), "{attempt}: {result:?}");
+        assert!(reader.is_reusable(), "{attempt}");
+    }
+}
+
 #[test]
 fn cached_statement_sees_schema_change() {
     let fixture = Fixture::new();
