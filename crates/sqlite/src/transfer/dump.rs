@@ -17,8 +17,9 @@
 //!
 //! Invariants:
 //! * A dump never contains Quorlite's internal tables, or any SQLite-internal table not listed above.
-//! * Every value is restored bit for bit. SQLite's `quote()` truncates text at the first NUL, and invalid UTF-8 cannot
-//!   appear in SQL, so such text is written as `CAST(X'…' AS TEXT)`.
+//! * Every value is restored bit for bit. SQLite's `quote()` truncates text at the first NUL, so NULs are escaped.
+//!   Invalid UTF-8 cannot appear in SQL, so such text is written as `CAST(X'…' AS TEXT)`. Valid text never is, because
+//!   a UTF-16 database would read those bytes as UTF-16.
 //! * No value contains a raw line break, because SQLite's shell and Git convert CR LF to LF.
 
 use std::ops::ControlFlow;
@@ -51,7 +52,10 @@ const CHUNK_BYTES: usize = 64 * 1024;
 
 const HEX_DIGITS: &[u8; 16] = b"0123456789ABCDEF";
 
-const LINE_BREAK_ESCAPES: [(u8, &str); 2] = [(b'\r', r"\r"), (b'\n', r"\n")];
+/// The characters that never appear in a string literal, and their escape sequences.
+const CONTROL_ESCAPES: [(u8, &str); 3] = [(b'\r', r"\r"), (b'\n', r"\n"), (0, r"\0")];
+
+const BACKSLASH_ESCAPE: (u8, &str) = (b'\\', r"\b");
 
 const SELECT_TABLES: &str = "SELECT name, sql FROM sqlite_schema WHERE type='table' AND sql IS NOT NULL ORDER BY name";
 
@@ -448,18 +452,20 @@ impl DumpWriter<'_> {
 
     /// Writes an expression for `text` on a single line, e.g. `replace('a\nb','\n',char(10))`.
     fn write_text(&mut self, text: &[u8]) -> Result<(), DumpError> {
-        let line_breaks = LINE_BREAK_ESCAPES.iter().filter(|(byte, _)| text.contains(byte));
-        // Escaping is possible only if the text does not already contain an escape sequence, such as a backslash
-        // followed by `n`. Otherwise, `replace()` would turn that sequence into a line break too.
-        let is_escapable = |text: &str| line_breaks.clone().all(|(_, escape)| !text.contains(escape));
-        if text.contains(&0) || !str::from_utf8(text).is_ok_and(is_escapable) {
+        let Ok(valid) = str::from_utf8(text) else {
             self.push(b"CAST(")?;
             self.write_blob_literal(text)?;
             return self.push(b" AS TEXT)");
+        };
+        let mut escapes = Vec::from_iter(CONTROL_ESCAPES.into_iter().filter(|(byte, _)| text.contains(byte)));
+        // If the text already contains an escape sequence, such as a backslash followed by `n`, `replace()` would turn
+        // that sequence into a line break too. Escape the backslashes in that case, and restore them last.
+        if escapes.iter().any(|(_, escape)| valid.contains(escape)) {
+            escapes.push(BACKSLASH_ESCAPE);
         }
-        line_breaks.clone().try_for_each(|_| self.push(b"replace("))?;
-        self.write_string_literal(text, &LINE_BREAK_ESCAPES)?;
-        for (byte, escape) in line_breaks {
+        escapes.iter().try_for_each(|_| self.push(b"replace("))?;
+        self.write_string_literal(text, &escapes)?;
+        for (byte, escape) in escapes {
             self.push(format!(",'{escape}',char({byte}))").as_bytes())?;
         }
         Ok(())

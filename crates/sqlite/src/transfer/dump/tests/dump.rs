@@ -241,6 +241,26 @@ fn line_breaks_are_escaped() {
 }
 
 #[test]
+fn escaped_text_is_restored_in_every_encoding() {
+    let fixture = Fixture::new("CREATE TABLE t(a)");
+    // Every string of four characters that are escaped or appear in an escape sequence.
+    let alphabet = ['\0', '\n', '\r', '\\', '0', 'n', 'b', 'é'];
+    fixture.writer.execute_batch("BEGIN").unwrap();
+    for number in 0..alphabet.len().pow(4) {
+        let text = String::from_iter([0, 3, 6, 9].map(|shift| alphabet[(number >> shift) % 8]));
+        fixture.writer.execute("INSERT INTO t VALUES(?)", [text]).unwrap();
+    }
+    fixture.writer.execute_batch("COMMIT").unwrap();
+    let dump = fixture.dump(&[]);
+    for encoding in ["UTF-8", "UTF-16le", "UTF-16be"] {
+        let restored = Connection::open_in_memory().unwrap();
+        restored.pragma_update(None, "encoding", encoding).unwrap();
+        restored.execute_batch(&dump).unwrap();
+        assert_same_rows(&fixture, &restored, "SELECT * FROM t");
+    }
+}
+
+#[test]
 fn unusual_schemas_and_values_round_trip() {
     let fixture = Fixture::new(
         "CREATE TABLE \"odd \"\"name\"(\"a \"\"b\", 'c''d', e AS (1) VIRTUAL, f AS (2) STORED);
