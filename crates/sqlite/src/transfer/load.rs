@@ -80,6 +80,15 @@ const SELECT_INCONSISTENT_SCHEMA_ROW: &str = "SELECT name FROM sqlite_schema \
      OR rowid IN (SELECT max(rowid) FROM sqlite_schema GROUP BY lower(name), type='trigger' HAVING count(*)>1) \
      OR rowid>1<<62 LIMIT 1";
 
+/// Query for a statistics table that differs from SQLite's own definition, and for any trigger or index on such a table.
+/// Every DROP TABLE deletes rows from these tables, so it could fail, and so could every backup.
+const SELECT_MALFORMED_STATISTICS_ROW: &str = "SELECT name FROM sqlite_schema \
+     WHERE (lower(name) GLOB 'sqlite_stat[1-4]' OR lower(tbl_name) GLOB 'sqlite_stat[1-4]') \
+     AND replace(replace(lower(ifnull(sql, '')), ' ', ''), '\"', '') NOT IN ( \
+       'createtablesqlite_stat1(tbl,idx,stat)', 'createtablesqlite_stat2(tbl,idx,sampleno,sample)', \
+       'createtablesqlite_stat3(tbl,idx,neq,nlt,ndlt,sample)', 'createtablesqlite_stat4(tbl,idx,neq,nlt,ndlt,sample)') \
+     LIMIT 1";
+
 /// Query for an object that would hide one of the table-valued functions that the writer and snapshots depend on.
 const SELECT_RESERVED_NAME: &str = "SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') AND lower(name) IN \
      ('pragma_foreign_key_list', 'pragma_table_list', 'pragma_table_xinfo', 'sqlite_dbpage') LIMIT 1";
@@ -266,7 +275,11 @@ fn check_content(connection: &Connection) -> Result<(), Error> {
 
 /// Rejects the rows of `sqlite_schema` that pass SQLite's integrity check but would stop a replica.
 fn check_schema_rows(connection: &Connection) -> Result<(), Error> {
-    for query in [SELECT_MALFORMED_SCHEMA_ROW, SELECT_INCONSISTENT_SCHEMA_ROW] {
+    for query in [
+        SELECT_MALFORMED_SCHEMA_ROW,
+        SELECT_INCONSISTENT_SCHEMA_ROW,
+        SELECT_MALFORMED_STATISTICS_ROW,
+    ] {
         if let Some(name) = query_text(connection, query)? {
             return Err(Error::InvalidDatabase(format!(
                 "the sqlite_schema row for {name} is malformed; correct the row, or load a SQL dump of the file"

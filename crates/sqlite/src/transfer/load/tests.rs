@@ -353,6 +353,30 @@ fn inconsistent_schema_row_is_rejected() {
     fixture.load_and_switch(&file).unwrap();
 }
 
+/// Each of these files passes SQLite's integrity check, but would make DROP TABLE and backups fail.
+#[test]
+fn malformed_statistics_table_is_rejected() {
+    let mut fixture = Fixture::new();
+    for sql in [
+        "CREATE TABLE sqlite_stat1(x)",
+        "CREATE TABLE Sqlite_Stat3(x)",
+        "CREATE TABLE sqlite_stat4(idx, sample)",
+        "CREATE VIEW sqlite_stat1(tbl, idx, stat) AS SELECT 1, 2, 3",
+        "ANALYZE; INSERT INTO sqlite_schema VALUES('trigger', 'g', 'sqlite_stat1', 0,
+           'CREATE TRIGGER g BEFORE DELETE ON sqlite_stat1 BEGIN SELECT * FROM missing; END')",
+    ] {
+        let file = fixture.make_file(&format!("CREATE TABLE t(a); PRAGMA writable_schema=ON; {sql}"));
+        let reason = fixture.expect_rejection(&file);
+        assert!(reason.contains("malformed"), "{sql}: {reason}");
+    }
+    // Older versions of SQLite created `sqlite_stat2` and `sqlite_stat3`.
+    let file = fixture.make_file(
+        "CREATE TABLE t(a UNIQUE); INSERT INTO t VALUES(1); ANALYZE; PRAGMA writable_schema=ON;
+         CREATE TABLE sqlite_stat2(tbl,idx,sampleno,sample); CREATE TABLE sqlite_stat3(tbl,idx,neq,nlt,ndlt,sample)",
+    );
+    fixture.load_and_switch(&file).unwrap();
+}
+
 #[test]
 fn table_that_hides_a_table_valued_function_is_rejected() {
     let mut fixture = Fixture::new();
