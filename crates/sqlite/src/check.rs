@@ -142,7 +142,7 @@ pub fn inspect_dir(data_dir: &Path) -> Result<DirectoryReport, Error> {
 /// [`Error::CorruptFile`] if frames below the WAL floor are missing or the floor file is corrupt, and
 /// [`Error::UnrecognizedFile`] if a newer version wrote the floor file.
 pub fn inspect_wal(database: &Path) -> Result<Option<WalReport>, Error> {
-    wal::verify_floor(database)?;
+    wal::verify_floor(database, wal::FileAccess::Exclusive)?;
     let path = disk::sidecar_path(database, "-wal");
     let read_error = || Error::io(format!("read {}", path.display()));
     let bytes = match fs::metadata(&path) {

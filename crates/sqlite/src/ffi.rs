@@ -5,6 +5,7 @@
 #![allow(unsafe_code)]
 
 pub(crate) mod connection;
+pub(crate) mod database_lock;
 pub(crate) mod file;
 pub(crate) mod fork_snapshot;
 pub(crate) mod fork_vfs;

@@ -14,6 +14,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::disk;
 use crate::error::{self, Error};
+use crate::wal::index::IndexHeader;
 
 pub(crate) mod index;
 pub(crate) mod write;
@@ -43,6 +44,7 @@ const FLOOR_FILE_BYTES: usize = 40;
 ///  startup:     floor ──► same salts: the first `frames` frames must be valid
 ///                     └─► other salts: fine; SQLite restarts a WAL only after copying and syncing all of it
 ///                     └─► WAL and index both gone: fine; another program checkpointed and closed the database
+///                     └─► WAL and index both empty: fine; another program has since reopened the database
 ///                     └─► WAL missing or header invalid: corrupt; it was valid when the floor was written
 ///
 ///  db.sqlite-floor, 40 bytes:  "QRLFLOOR" | version | salts | frames | XXH3-64 of the first 32 bytes   (u64, little-endian)
@@ -70,6 +72,13 @@ pub(crate) enum LastClosedBy {
     /// Another program, such as the `sqlite3` shell. It has checkpointed and removed the WAL, and may have modified the
     /// database.
     OtherProgram,
+}
+
+/// Whether another connection may have a database open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FileAccess {
+    Exclusive,
+    Shared,
 }
 
 /// Durably records `floor` for `database`, unless a higher floor with the same salts exists. Blocks on disk I/O.
@@ -119,14 +128,14 @@ pub(crate) fn raise_floor_to_end(database: &Path) -> Result<(), Error> {
     raise_floor(database, floor)
 }
 
-/// Verifies that all WAL frames up to the floor are intact, and returns which program last closed `database`. The
-/// database must not be open.
+/// Verifies that all WAL frames up to the floor are intact, and returns which program last closed `database`. No
+/// connection may be writing to the database, or be able to delete its WAL.
 ///
 /// # Errors
 ///
 /// [`Error::CorruptFile`] if frames are missing, and [`Error::UnrecognizedFile`] if a newer version wrote the floor
 /// file.
-pub(crate) fn verify_floor(database: &Path) -> Result<LastClosedBy, Error> {
+pub(crate) fn verify_floor(database: &Path, access: FileAccess) -> Result<LastClosedBy, Error> {
     fault!(NoWalFloor, return Ok(LastClosedBy::Quorlite));
     let wal = disk::sidecar_path(database, "-wal");
     // On a clean close, SQLite removes both the WAL and the WAL index (`-shm`). If only the WAL is missing, something
@@ -139,6 +148,9 @@ pub(crate) fn verify_floor(database: &Path) -> Result<LastClosedBy, Error> {
     let Some(floor) = floor else {
         return Ok(LastClosedBy::Quorlite);
     };
+    if is_wal_recreated(database, access)? {
+        return Ok(LastClosedBy::OtherProgram);
+    }
     let read_error = || Error::io(format!("read {}", wal.display()));
     let Some(mut frames) = WalFrameReader::open(&wal).map_err(read_error())? else {
         return Err(invalid_header_error(&wal));
@@ -152,6 +164,26 @@ pub(crate) fn verify_floor(database: &Path) -> Result<LastClosedBy, Error> {
         floor.frames
     );
     Err(corrupt_file_error(&wal, frames.offset(), detail))
+}
+
+/// Returns whether SQLite has replaced the WAL of `database` with an empty one. For example, one run of the `sqlite3`
+/// shell checkpoints and deletes the WAL, and `sqlite3 -readonly` then leaves an empty WAL and an empty index behind. If
+/// the WAL has instead lost its content, the index still lists its frames.
+fn is_wal_recreated(database: &Path, access: FileAccess) -> Result<bool, Error> {
+    if !fs::metadata(disk::sidecar_path(database, "-wal")).is_ok_and(|wal| wal.len() == 0) {
+        return Ok(false);
+    }
+    // Closing the index releases this process's POSIX locks on it. The process has none, because it removes the floor
+    // before it opens an empty WAL.
+    let path = disk::sidecar_path(database, "-shm");
+    let mut bytes = [0; size_of::<IndexHeader>()];
+    let header = match File::open(&path).and_then(|mut file| file.read_exact(&mut bytes)) {
+        Ok(()) => IndexHeader::decode(&bytes),
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof) => None,
+        Err(error) => return Err(Error::io(format!("read {}", path.display()))(error)),
+    };
+    // A program that is opening the database creates the WAL before the index.
+    Ok(header.map_or(access == FileAccess::Shared, |header| header.frames() == 0))
 }
 
 /// Durably removes the floor file of a database whose WAL is gone and no longer needed. Otherwise the next startup

@@ -51,6 +51,13 @@ pub(crate) struct IndexRegion {
 pub(crate) struct IndexHeader([u32; HEADER_WORDS]);
 
 impl IndexHeader {
+    /// Decodes the start of a `-shm` file. Returns `None` if SQLite has not initialized the index (`isInit`).
+    pub(crate) fn decode(bytes: &[u8; size_of::<Self>()]) -> Option<Self> {
+        const IS_INITIALIZED_OFFSET: usize = 12;
+        let read_word = |word: usize| u32::from_ne_bytes(array::from_fn(|i| bytes[4 * word + i]));
+        (bytes[IS_INITIALIZED_OFFSET] == 1).then(|| Self(array::from_fn(read_word)))
+    }
+
     /// Returns a counter that each commit increments (`iChange`). The counter can wrap around.
     pub(crate) fn commit_count(&self) -> u32 {
         self.0[2]

@@ -40,6 +40,7 @@ use crate::disk;
 use crate::error::{self, Error};
 use crate::extensions::FillRandom;
 use crate::ffi::connection;
+use crate::ffi::database_lock::DatabaseLock;
 use crate::ffi::head::{Commit, Head, WalPosition};
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
 use crate::ffi::{functions, hooks, savepoints, vfs};
@@ -50,7 +51,7 @@ use crate::open::{self, DatabaseOptions};
 use crate::row_changes::EncodedGroup;
 use crate::statistics::normalized;
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
-use crate::wal::{self, LastClosedBy};
+use crate::wal::{self, FileAccess, LastClosedBy};
 use crate::write::authorizer::{self, ATTACH_UNSUPPORTED_MESSAGE};
 use crate::write::checkpoint::WalFile;
 use crate::write::context::{EnabledSettings, Finality, StatementFlags, WriterContext, WriterMode};
@@ -145,10 +146,7 @@ impl DatabaseWriter {
         // Count the writes made while opening as a new transaction. Small transactions skip the free disk space check,
         // so a node can start even if its disk is nearly full.
         disk::begin_transaction();
-        let last_closed = wal::verify_floor(path)?;
-        if last_closed == LastClosedBy::OtherProgram {
-            wal::remove_floor(path)?;
-        }
+        let last_closed = validate_wal(path)?;
         let anchor = open::open_writer(path, options)?;
         let state = read_or_create_system_tables(path, &anchor)?;
         if let Some(entry::ClusterSettings { extensions, .. }) = entry::ClusterSettings::decode_stored(&state.settings)
@@ -887,6 +885,17 @@ fn run_vacuum_statement(engine: Engine<'_>, sql: &str) -> Result<(), SqlError> {
         while execution.step()? == StepStatus::Row {}
     }
     Ok(())
+}
+
+/// Validates the WAL of the database at `path` while no other program can delete it, and removes an obsolete WAL floor.
+fn validate_wal(path: &Path) -> Result<LastClosedBy, Error> {
+    let lock = path.exists().then(|| DatabaseLock::acquire(path)).transpose()?;
+    let access = lock.as_ref().map_or(FileAccess::Exclusive, DatabaseLock::access);
+    let last_closed = wal::verify_floor(path, access)?;
+    if last_closed == LastClosedBy::OtherProgram {
+        wal::remove_floor(path)?;
+    }
+    Ok(last_closed)
 }
 
 /// Reads the state from the system tables, or creates them if the database is new.

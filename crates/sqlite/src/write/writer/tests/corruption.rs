@@ -300,6 +300,55 @@ fn database_closed_by_another_program_opens() {
     }
 }
 
+/// Returns the directory of a closed database that has a WAL floor, and the path of that database.
+fn create_checkpointed_database() -> (tempfile::TempDir, PathBuf) {
+    let fixture = create_populated_database();
+    fixture.writer.checkpoint().unwrap();
+    let path = fixture.path();
+    (fixture.dir, path)
+}
+
+#[test]
+fn database_opens_after_another_program_has_recreated_the_wal() {
+    for is_still_open in [false, true] {
+        let (dir, path) = create_checkpointed_database();
+        Connection::open(&path)
+            .unwrap()
+            .execute_batch("SELECT * FROM t")
+            .unwrap();
+        let reader = Connection::open_with_flags(&path, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
+        reader.execute_batch("SELECT * FROM t").unwrap();
+        let _reader = is_still_open.then_some(reader);
+        assert_eq!(std::fs::metadata(dir.path().join("db.sqlite-wal")).unwrap().len(), 0);
+        let writer = DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap();
+        assert!(writer.was_closed_by_another_program());
+        assert_eq!(writer.committed().applied.map(|at| at.index), Some(ENTRY_COUNT));
+    }
+}
+
+#[test]
+fn database_opens_while_another_program_is_recreating_the_wal() {
+    let (dir, path) = create_checkpointed_database();
+    Connection::open(&path)
+        .unwrap()
+        .execute_batch("SELECT * FROM t")
+        .unwrap();
+    // The program has locked the database and created the WAL, but not the index yet.
+    let reader = Connection::open(&path).unwrap();
+    reader.execute_batch("SELECT * FROM t").unwrap();
+    std::fs::remove_file(dir.path().join("db.sqlite-shm")).unwrap();
+    let writer = DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap();
+    assert_eq!(writer.committed().applied.map(|at| at.index), Some(ENTRY_COUNT));
+}
+
+#[test]
+fn emptied_wal_is_detected_while_the_index_lists_its_frames() {
+    let (dir, path) = create_checkpointed_database();
+    std::fs::write(dir.path().join("db.sqlite-wal"), "").unwrap();
+    let opened = DatabaseWriter::open(&path, &DatabaseOptions::default());
+    assert!(matches!(opened, Err(Error::CorruptFile { .. })));
+}
+
 #[test]
 fn emptied_or_deleted_wal_is_detected() {
     let empty = DatabaseFiles {
