@@ -5,6 +5,7 @@
 //! the `db` directory and does not look inside the databases.
 //!
 //! ```text
+//!  db.sqlite         a symbolic link to the current database, for other programs
 //!  db/current        the number of the current generation
 //!  db/7/db.sqlite    the current database, with its -wal and -shm
 //!  db/8/db.sqlite    a database being built, or an old database that still has readers
@@ -35,6 +36,7 @@ use prost::Message;
 use crate::disk::{self, FileRemover};
 use crate::error::Error;
 
+mod link;
 #[cfg(test)]
 mod tests;
 

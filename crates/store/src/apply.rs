@@ -388,6 +388,11 @@ impl Applier {
             .advance(&mut self.database.writer, || self.changes.flush())
     }
 
+    /// Returns whether readers in other processes keep the WAL from restarting. Must be called periodically.
+    pub(crate) fn check_outside_readers(&mut self) -> bool {
+        self.checkpoints.check_outside_readers(&self.database.writer)
+    }
+
     /// Records whether the disk is close to its watermark. If so, checkpoints also abort short transactions that
     /// prevent an oversized WAL from shrinking.
     pub(crate) fn set_disk_space_low(&mut self, is_low: bool) {
@@ -449,6 +454,7 @@ impl Applier {
             *database = ReplicaDatabase::open(&current.database(), database.writer.options())?;
             Ok(())
         })?;
+        current.update_link();
         // Dropping the handle deletes the previous generation's directory, unless readers are still using it.
         drop(previous);
         fault!(ForgetKey, self.database.delete_all_client_keys()?);

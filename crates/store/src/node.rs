@@ -73,7 +73,7 @@ use crate::raft::{RaftNode, control};
 use crate::recovery::identity::DirectoryLock;
 use crate::state::NodeState;
 
-pub use crate::recovery::identity::is_data_directory;
+pub use crate::recovery::identity::{is_data_directory, reject_rqlite_dir};
 
 /// A handle to a running node. Cloning it is cheap.
 ///

@@ -113,6 +113,8 @@ pub(crate) struct NodeState {
     pub opened_at_index: AtomicU64,
     /// Set when SQLite has reported corruption to a write. Cleared once a verification has been requested.
     pub has_seen_corruption: AtomicBool,
+    /// Whether readers in other processes keep the WAL from restarting.
+    pub is_wal_pinned: AtomicBool,
     /// The applied index after the last transaction that ran a schema statement, such as REINDEX, or that replaced the
     /// database.
     pub schema_changed_index: AtomicU64,
@@ -144,6 +146,7 @@ impl NodeState {
             apply_time_max_ms: AtomicU64::new(0),
             opened_at_index: AtomicU64::new(0),
             has_seen_corruption: AtomicBool::new(false),
+            is_wal_pinned: AtomicBool::new(false),
             schema_changed_index: AtomicU64::new(0),
             crash_guard,
             metrics: Arc::default(),

@@ -14,6 +14,7 @@ mod docker_entrypoint;
 mod extensions;
 mod monitoring;
 mod node;
+mod outside_readers;
 mod peer_authentication;
 mod reads;
 mod reference;

@@ -49,6 +49,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::BackupOverdue, |it| block_backup_directory(it).boxed_local()),
     (ProblemKind::ArchiveFailing, |it| fail_uploads(it, r#""interval": "24h", "continuous": true,"#, Fault::Hang).boxed_local()),
     (ProblemKind::RestoreStalled, |it| hang_restore(it).boxed_local()),
+    (ProblemKind::WalPinned, |it| pin_wal(it).boxed_local()),
     (ProblemKind::LongWrite, |it| run_endless_write(it).boxed_local()),
     (ProblemKind::LongWrite, |it| load_endless_script(it).boxed_local()),
     (ProblemKind::QueuedWritesStalled, |it| queue_write_without_leader(it).boxed_local()),
@@ -295,6 +296,19 @@ async fn hang_restore(expected: Expected) {
     node.wait_for("/quorlite/events", |response| response.body.contains(&port.address))
         .await;
     port.forward_to(bucket_address.to_owned());
+    expected.assert_disappears(&node).await;
+}
+
+async fn pin_wal(expected: Expected) {
+    let (_temp_dir, dir) = temp_data_dir();
+    let node = TestServer::start(&dir, &[]).await;
+    node.post("/db/execute", CREATE_TABLE).await;
+    let reader = rusqlite::Connection::open(dir.join("db.sqlite")).unwrap();
+    reader.execute_batch("BEGIN; SELECT * FROM t").unwrap();
+    node.post("/db/execute", r#"["INSERT INTO t VALUES(zeroblob(10000000))"]"#)
+        .await;
+    expected.assert_appears(&node, "another process").await;
+    reader.execute_batch("COMMIT").unwrap();
     expected.assert_disappears(&node).await;
 }
 

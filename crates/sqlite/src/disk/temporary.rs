@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
+use rustix::process::{Flock, FlockType, fcntl_getlk};
+
 use crate::error::Error;
 
 #[cfg(test)]
@@ -75,8 +77,11 @@ fn deletion_path(dir: &Path) -> PathBuf {
 
 fn remove_incrementally(dir: &Path) {
     let remove = || -> io::Result<()> {
-        for entry in fs::read_dir(dir)? {
-            shrink_file(&entry?.path())?;
+        let files = fs::read_dir(dir)?.map(|entry| Ok(entry?.path()));
+        let files = files.collect::<io::Result<Vec<PathBuf>>>()?;
+        // Another program may still have an old database open, and would read zeros from a truncated file.
+        if !files.iter().any(|file| is_locked_by_another_process(file)) {
+            files.iter().try_for_each(|file| shrink_file(file))?;
         }
         fs::remove_dir_all(dir)
     };
@@ -88,6 +93,16 @@ fn remove_incrementally(dir: &Path) {
         }
         Ok(()) | Err(_) => {}
     }
+}
+
+/// Returns whether another process has a POSIX lock on the file, as every SQLite connection has on a database in WAL mode.
+fn is_locked_by_another_process(path: &Path) -> bool {
+    // A file with another hard link may be the current database. Closing it would release this process's own locks.
+    if !fs::symlink_metadata(path).is_ok_and(|metadata| metadata.is_file() && metadata.nlink() == 1) {
+        return false;
+    }
+    let whole_file = Flock::from(FlockType::WriteLock);
+    File::open(path).is_ok_and(|file| matches!(fcntl_getlk(file, &whole_file), Ok(Some(_))))
 }
 
 /// Truncates a file in steps until at most [`REMOVAL_CHUNK_BYTES`] remain. Skips a file that has other hard links,

@@ -387,6 +387,16 @@ impl Head {
         }
     }
 
+    /// If another process has a read transaction open, returns the position up to which the WAL has been checkpointed.
+    pub(crate) fn find_outside_reader(&self) -> Option<WalPosition> {
+        let state = self.state.lock();
+        let shared = state.shared.as_ref()?;
+        shared.has_outside_reader().then(|| WalPosition {
+            restarts: state.restarts,
+            frames: shared.region(0).backfilled(),
+        })
+    }
+
     /// Returns the number of frames that a truncation of the WAL must keep. Until the first commit after a restart, this
     /// includes the old frames, because the file may still have the old header, e.g. if the disk was full.
     pub(crate) fn frames_to_keep(&self) -> u32 {
@@ -529,7 +539,7 @@ fn index_error(message: &str) -> Error {
 /// The `-shm` file and its write lock.
 struct SharedIndex {
     /// Keeps `file` open and `regions` mapped.
-    _anchor: Connection,
+    anchor: Connection,
     file: NonNull<ffi::sqlite3_file>,
     regions: Vec<NonNull<IndexRegion>>,
     is_locked: bool,
@@ -548,7 +558,7 @@ impl SharedIndex {
             ffi::sqlite3_file_control(anchor.handle(), c"main".as_ptr(), operation, (&raw mut file).cast());
         }
         let mut index = Self {
-            _anchor: anchor,
+            anchor,
             file: NonNull::new(file).ok_or_else(|| index_error("the database file is not open"))?,
             regions: Vec::new(),
             is_locked: false,
@@ -577,6 +587,22 @@ impl SharedIndex {
             };
             lock(file, offset, count, action | ffi::SQLITE_SHM_EXCLUSIVE)
         }
+    }
+
+    /// Returns whether another process has locked a read mark.
+    fn has_outside_reader(&self) -> bool {
+        let mut has_reader: c_int = 0;
+        // SAFETY: the handle is alive, and `has_reader` is writable.
+        let code = unsafe {
+            let operation = ffi::SQLITE_FCNTL_EXTERNAL_READER;
+            ffi::sqlite3_file_control(
+                self.anchor.handle(),
+                c"main".as_ptr(),
+                operation,
+                (&raw mut has_reader).cast(),
+            )
+        };
+        code == ffi::SQLITE_OK && has_reader != 0
     }
 
     /// Maps the regions up to `number`, extending the file if necessary, and returns region `number`.

@@ -1,6 +1,7 @@
 //! Tests switching between database generations, including recovery from a simulated crash at each step of the switch.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use common::state_file::StateFileFormat;
@@ -196,4 +197,66 @@ fn pointer_with_newer_version_is_rejected() {
     next.write(&dir.path().join("db/current"), &Pointer { generation: 1 })
         .unwrap();
     assert!(expect_open_error(dir.path()).contains("has version 2"));
+}
+
+fn assert_link_target(dir: &Path, expected: &str) {
+    assert_eq!(fs::read_link(dir.join("db.sqlite")).unwrap(), Path::new(expected));
+}
+
+#[test]
+fn link_is_repaired_after_a_crash_during_its_update() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut generations = GenerationStore::open(dir.path()).unwrap();
+    generations.current().update_link();
+    assert_link_target(dir.path(), "db/1/db.sqlite");
+    let pending = generations.begin_generation().unwrap();
+    generations.switch(pending).unwrap();
+    symlink("db/2/db.sqlite", dir.path().join(".db.sqlite.new")).unwrap();
+    drop(generations);
+    GenerationStore::open(dir.path()).unwrap().current().update_link();
+    assert_link_target(dir.path(), "db/2/db.sqlite");
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2, "only db and the link");
+}
+
+#[test]
+fn link_never_overwrites_a_foreign_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name);
+    let generations = GenerationStore::open(dir.path()).unwrap();
+    for name in [
+        "db.sqlite",
+        "db.sqlite-wal",
+        "db.sqlite.saved-1",
+        "db.sqlite.saved-2-wal",
+    ] {
+        fs::write(path(name), name).unwrap();
+    }
+    generations.current().update_link();
+    assert_link_target(dir.path(), "db/1/db.sqlite");
+    for (name, content) in [
+        ("db.sqlite.saved-1", "db.sqlite.saved-1"),
+        ("db.sqlite.saved-2-wal", "db.sqlite.saved-2-wal"),
+        ("db.sqlite.saved-3", "db.sqlite"),
+        ("db.sqlite.saved-3-wal", "db.sqlite-wal"),
+    ] {
+        assert_eq!(fs::read_to_string(path(name)).unwrap(), content);
+    }
+
+    fs::remove_file(path("db.sqlite")).unwrap();
+    symlink("elsewhere", path("db.sqlite")).unwrap();
+    generations.current().update_link();
+    assert_link_target(dir.path(), "db/1/db.sqlite");
+    assert_eq!(
+        fs::read_link(path("db.sqlite.saved-4")).unwrap(),
+        Path::new("elsewhere")
+    );
+}
+
+#[test]
+fn foreign_file_stays_in_place_if_no_link_can_be_created() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("db.sqlite"), "mine").unwrap();
+    fs::create_dir(dir.path().join(".db.sqlite.new")).unwrap();
+    GenerationStore::open(dir.path()).unwrap().current().update_link();
+    assert_eq!(fs::read_to_string(dir.path().join("db.sqlite")).unwrap(), "mine");
 }

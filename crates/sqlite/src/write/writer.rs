@@ -685,6 +685,11 @@ impl DatabaseWriter {
         self.head.position()
     }
 
+    /// If another process has a read transaction open, returns the position up to which the WAL has been checkpointed.
+    pub fn find_outside_reader(&self) -> Option<WalPosition> {
+        self.head.find_outside_reader()
+    }
+
     /// Returns the length in bytes of a WAL that has `frames` frames.
     fn wal_length(&self, frames: u32) -> u64 {
         wal::WAL_HEADER_BYTES + u64::from(frames) * (self.page_bytes + wal::FRAME_HEADER_BYTES)

@@ -119,6 +119,8 @@ pub(super) struct Checkpoints {
     opened_at: WalPosition,
     cycle: WalCycle,
     worker: Worker,
+    /// How far the WAL had been checkpointed when a reader in another process was first seen, while there is such a reader.
+    outside_reader_at: Option<WalPosition>,
     /// See [`crate::apply::Applier::set_disk_space_low`].
     pub(super) is_disk_space_low: bool,
     /// Whether the latest transaction was executed by the leader before its entries were in the log.
@@ -173,6 +175,7 @@ impl Checkpoints {
             opened_at: writer.wal_position(),
             cycle: WalCycle::default(),
             worker: Worker::Closed,
+            outside_reader_at: None,
             is_disk_space_low: false,
             is_executing_ahead: false,
         }
@@ -185,6 +188,19 @@ impl Checkpoints {
     /// Returns whether a checkpoint is waiting for the pending commits to be published.
     pub(super) fn needs_empty_pipeline(&self) -> bool {
         self.cycle.needs_empty_pipeline
+    }
+
+    /// Looks for readers in other processes, and returns whether they have pinned the WAL: they were present at every
+    /// call while the WAL grew by more than the checkpoint threshold without restarting. Unlike the node's own readers,
+    /// they cannot be canceled.
+    pub(super) fn check_outside_readers(&mut self, writer: &DatabaseWriter) -> bool {
+        let end = writer.wal_position();
+        let threshold = self.options.threshold_frames;
+        let found = (end.frames > threshold).then(|| writer.find_outside_reader()).flatten();
+        let earlier = self.outside_reader_at.filter(|at| at.restarts == end.restarts);
+        self.outside_reader_at = found.map(|found| earlier.unwrap_or(found));
+        self.outside_reader_at
+            .is_some_and(|at| end.frames.saturating_sub(at.frames) > threshold)
     }
 
     /// Advances the checkpoint as far as possible without waiting for a background backfill. Must be called between two

@@ -294,7 +294,11 @@ pub(super) async fn wait_for_transaction_pause(inner: &Arc<Inner>) {
 /// Lets the apply thread finish checkpoints between batches.
 async fn finish_checkpoints(inner: &Inner) {
     let is_disk_space_low = inner.disk_space.headroom_bytes() < WAL_HEADROOM_BYTES;
+    let state = inner.state.clone();
     let advance = move |applier: &mut Applier| {
+        state
+            .is_wal_pinned
+            .store(applier.check_outside_readers(), Ordering::Relaxed);
         applier.set_disk_space_low(is_disk_space_low);
         applier.advance_checkpoint()
     };

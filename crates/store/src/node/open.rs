@@ -74,6 +74,7 @@ impl Node {
         let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &health);
         let recovery_hints = RecoveryHints::open(&config.dir)?;
         let database = open_database(&database_recovery, &recovery_hints)?;
+        databases.current().update_link();
         let loads = resume_loads(&database, &database_recovery, &databases)?;
         let flags = FlagSettings::new(&config);
         fault!(ApplyTwice, let database = rewind_last_applied_entry(&log, database)?);

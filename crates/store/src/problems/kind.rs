@@ -166,6 +166,10 @@ problem_kinds! {
         "fsync is slow",
         "check the node's disk; if it is this slow by design, raise -raft-heartbeat-timeout",
     }
+    WalPinned("wal_pinned", Warning, 10) {
+        "an outside reader is pinning the WAL",
+        "find the process with `lsof DATA_DIR/db.sqlite`, and end its read transaction or stop it",
+    }
     DiskLow("disk_low", Warning, 0) {
         "disk space is running low",
         "free some disk space or enlarge the volume",

@@ -222,8 +222,12 @@ fn has_files(dir: &Path) -> bool {
     fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some())
 }
 
-/// Returns [`Error::InvalidDataDir`] if `dir` is an rqlite data directory.
-pub(crate) fn reject_rqlite_dir(dir: &Path) -> Result<(), Error> {
+/// Checks that `dir` is not an rqlite data directory. Call this before creating anything in `dir`.
+///
+/// # Errors
+///
+/// Returns [`Error::InvalidDataDir`] if `dir` contains rqlite's Raft log.
+pub fn reject_rqlite_dir(dir: &Path) -> Result<(), Error> {
     if dir.join("raft.db").exists() {
         let what = "is an rqlite data directory (raft.db): take a backup with rqlite (GET /db/backup), start quorlited \
              with an empty directory, and load the backup";

@@ -78,6 +78,8 @@ pub fn copy_dir(from: &Path, to: &Path) {
         let to = to.join(entry.file_name());
         if entry.path().is_dir() {
             copy_dir(&entry.path(), &to);
+        } else if let Ok(target) = fs::read_link(entry.path()) {
+            std::os::unix::fs::symlink(target, to).expect("linkable");
         } else {
             fs::copy(entry.path(), to).expect("copyable");
         }

@@ -182,6 +182,8 @@ pub fn copy_dir(from: &Path, to: &Path, relative: &Path, images: &BTreeMap<PathB
         let path = relative.join(entry.file_name());
         if entry.file_type()?.is_dir() {
             copy_dir(from, to, &path, images)?;
+        } else if entry.file_type()?.is_symlink() {
+            std::os::unix::fs::symlink(fs::read_link(entry.path())?, to.join(&path))?;
         } else if let Some(image) = images.get(&path) {
             fs::write(to.join(&path), image.current())?;
         } else if !entry.file_name().to_string_lossy().ends_with("-shm") {
