@@ -111,8 +111,6 @@ pub struct Reader {
 pub struct QueryOptions {
     /// If true, all statements run in one read transaction and see the same snapshot.
     pub transaction: bool,
-    /// Whether to report the source table of each result column in [`Columns::tables`].
-    pub qualify_columns: bool,
     /// The query's deadline. Once it has passed, the running statement and all later statements fail with `query
     /// timeout`.
     pub deadline: Option<Instant>,
@@ -325,13 +323,15 @@ impl Reader {
     }
 
     fn run_control(&self, control: ControlStatement) -> Result<(), Error> {
-        let result = self
-            .authorizer
-            .bypass(|| self.cached_connection.run_control_statement(control));
-        result.map_err(|error| Error::Sqlite {
+        self.step_control(control).map_err(|error| Error::Sqlite {
             what: "begin or end a read transaction",
             source: rusqlite::Error::SqliteFailure(ffi::Error::new(error.code), Some(error.message)),
         })
+    }
+
+    fn step_control(&self, control: ControlStatement) -> Result<(), SqlError> {
+        let step = || self.cached_connection.run_control_statement(control);
+        self.monitor.run_uninterrupted(|| self.authorizer.bypass(step))
     }
 
     pub(crate) fn set_busy_timeout(&mut self, busy_timeout: Duration) -> Result<(), Error> {
@@ -462,7 +462,7 @@ impl Reader {
             self.run_all_but_last(first, tail, &mut bindings)?
         };
         self.measure(last, |ready, row_count| {
-            self.stream_rows(ready, row_count, &mut bindings, options, sink)
+            self.stream_rows(ready, row_count, &mut bindings, statement, sink)
         })
     }
 
@@ -533,7 +533,7 @@ impl Reader {
         ready: &mut ReadyStatement<'_, '_>,
         row_count: &mut u64,
         bindings: &mut Bindings<'_>,
-        options: &QueryOptions,
+        statement: &request::Statement,
         sink: &mut dyn RowSink,
     ) -> Result<(), StopReason> {
         let reprepare_count = ready.statement.reprepare_count();
@@ -544,7 +544,7 @@ impl Reader {
             Ok(()) => execution.step().map_err(StopReason::from),
             Err(error) => Err(StopReason::from(error)),
         };
-        stop_if_sink_closed(if options.qualify_columns {
+        stop_if_sink_closed(if statement.qualifies_columns {
             sink.columns(&execution.columns_with_tables())
         } else {
             sink.columns(&execution.columns())
@@ -675,8 +675,7 @@ struct ReadTransaction<'r>(&'r Reader);
 
 impl<'r> ReadTransaction<'r> {
     fn begin(reader: &'r Reader) -> Result<Self, SqlError> {
-        let begin = || reader.cached_connection.run_control_statement(ControlStatement::Begin);
-        reader.authorizer.bypass(begin).map(|()| Self(reader))
+        reader.step_control(ControlStatement::Begin).map(|()| Self(reader))
     }
 }
 
@@ -684,7 +683,8 @@ impl Drop for ReadTransaction<'_> {
     fn drop(&mut self) {
         if let Err(error) = self.0.end_transaction() {
             // Logging is enough, because the pool closes a reader that is still in a transaction instead of reusing it.
-            tracing::warn!(%error, "could not end read transaction");
+            let cause = std::error::Error::source(&error).map(tracing::field::display);
+            tracing::warn!(%error, cause, "could not end read transaction");
         }
     }
 }
