@@ -55,7 +55,7 @@ spec:
             matchLabels: {app: quorlite}
       containers:
         - name: quorlited
-          image: quorlite:0.1.0
+          image: quorlite:0.1.0-rc.1
           args:
             - -disco-mode=dns
             - -disco-config={"name":"quorlite-headless"}
