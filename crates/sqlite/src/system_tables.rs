@@ -56,11 +56,7 @@ CREATE TABLE sqlite_quorlite_windows(
   incarnation INTEGER NOT NULL, boot INTEGER NOT NULL, used INTEGER NOT NULL, highest INTEGER NOT NULL,
   bits BLOB NOT NULL, PRIMARY KEY(incarnation, boot)
 ) WITHOUT ROWID;
-";
-/// SQL that creates the table of loads in progress. Early databases of format version 1 do not have this table, so
-/// [`create_missing`] adds it.
-const CREATE_LOADS_TABLE: &str = "
-CREATE TABLE IF NOT EXISTS sqlite_quorlite_loads(id INTEGER PRIMARY KEY, bytes INTEGER NOT NULL, used INTEGER NOT NULL);
+CREATE TABLE sqlite_quorlite_loads(id INTEGER PRIMARY KEY, bytes INTEGER NOT NULL, used INTEGER NOT NULL);
 ";
 const SELECT_DEFINITIONS: &str = "SELECT sql FROM sqlite_schema WHERE substr(name, 1, 15)='sqlite_quorlite'";
 const SELECT_STATE: &str = "SELECT format, term, idx, effect, clock_us, last_rowid, changes, total_changes, membership_term, \
@@ -183,23 +179,16 @@ pub fn create(connection: &Connection, state: &ReplicaState) -> Result<(), Error
     let row = state_row(state).map(to_value);
     with_writable_schema(connection, |connection| {
         connection
-            .execute_batch(&format!("BEGIN IMMEDIATE;{CREATE_TABLES}{CREATE_LOADS_TABLE}"))
+            .execute_batch(&format!("BEGIN IMMEDIATE;{CREATE_TABLES}"))
             .and_then(|()| connection.execute(REPLACE_STATE, rusqlite::params_from_iter(row)))
             .and_then(|_| connection.execute_batch("COMMIT"))
     })
 }
 
-/// Adds the system tables that an older database is missing. The connection must have no open transaction and no
-/// authorizer.
-pub fn create_missing(connection: &Connection) -> Result<(), Error> {
-    with_writable_schema(connection, |connection| connection.execute_batch(CREATE_LOADS_TABLE))
-}
-
 /// Returns whether a system table's definition differs from what [`create`] stored. No statement can change these
 /// definitions, so a difference means that a schema page is corrupt.
 pub(crate) fn has_corrupt_definition(connection: &CachedConnection) -> bool {
-    let created = [CREATE_TABLES, &CREATE_LOADS_TABLE.replace("IF NOT EXISTS ", "")].concat();
-    let mut missing: Vec<&str> = created.trim().split_terminator(';').map(str::trim).collect();
+    let mut missing: Vec<&str> = CREATE_TABLES.trim().split_terminator(';').map(str::trim).collect();
     let read = connection.for_each_row(SELECT_DEFINITIONS, &[], |row| {
         missing.retain(|sql| row != [CellRef::Text(sql.as_bytes())]);
     });

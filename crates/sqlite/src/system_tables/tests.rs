@@ -7,6 +7,7 @@ use protocol::Position;
 
 use super::ReplicaState;
 use crate::open::DatabaseOptions;
+use crate::transfer::staging::StoredLoad;
 use crate::write::idempotency::{StoredKey, StoredReply, StoredWindow};
 use crate::write::writer::DatabaseWriter;
 
@@ -40,6 +41,12 @@ const FIXTURE_REPLY: StoredReply = StoredReply {
     cumulative_bytes: 20,
 };
 
+const FIXTURE_LOAD: StoredLoad = StoredLoad {
+    id: 0x8000_0000_0000_0002,
+    bytes: 11,
+    last_index: 4,
+};
+
 fn fixture_key() -> StoredKey {
     StoredKey {
         index: 5,
@@ -66,7 +73,7 @@ fn version_1_database_is_readable() {
     assert_eq!(writer.find_key("another").unwrap(), None);
     assert_eq!(writer.first_reply().unwrap(), Some(FIXTURE_REPLY));
     assert_eq!(writer.find_reply(5).unwrap(), Some(vec![1, 2, 3]));
-    assert_eq!(writer.loads().unwrap(), []);
+    assert_eq!(writer.loads().unwrap(), [FIXTURE_LOAD]);
 }
 
 /// Regenerates the fixture. Do this only for a new format version, and use a new file name.
@@ -79,6 +86,7 @@ fn write_fixture(fixture: &Path) {
     writer.store_key("a key", &fixture_key()).unwrap();
     writer.store_reply(FIXTURE_REPLY, &[1, 2, 3]).unwrap();
     writer.store_window(&fixture_window()).unwrap();
+    writer.save_load(&FIXTURE_LOAD).unwrap();
     writer.commit().unwrap().unwrap();
     let done = writer.checkpoint().unwrap().unwrap();
     assert_eq!(done.log_frames, done.backfilled);

@@ -896,10 +896,7 @@ fn read_or_create_system_tables(path: &Path, connection: &Connection) -> Result<
         reason,
     };
     match system_tables::read_status(connection)? {
-        SystemTableStatus::Present(state) => {
-            system_tables::create_missing(connection)?;
-            Ok(state)
-        }
+        SystemTableStatus::Present(state) => Ok(state),
         SystemTableStatus::Empty => {
             system_tables::create(connection, &ReplicaState::default())?;
             Ok(ReplicaState::default())
