@@ -244,7 +244,7 @@ pub fn make_join_request(node: &Node, voter: bool) -> JoinRequest {
     JoinRequest {
         peer: Some(node.peer().into()),
         voter,
-        settings: Some(node.flag_settings().clone()),
+        settings: node.flag_settings().clone(),
         former: node.former_member().map(Into::into),
     }
 }
@@ -385,7 +385,7 @@ pub async fn validate_join(node: &Node, client: &PeerClient, join: &JoinRequest)
     }
     // A member may be restarted with different flags, which is how the cluster's extensions are changed.
     let is_member = node.members().iter().any(|member| member.peer == peer);
-    if !is_member && let Some(Err(error)) = join.settings.as_ref().map(|settings| node.check_joiner(settings)) {
+    if !is_member && let Err(error) = node.check_joiner(&join.settings) {
         warn!(name = %peer.name, address = %peer.address, %error, "join rejected");
         return Err(JoinOutcome::Rejected(error.to_string()));
     }

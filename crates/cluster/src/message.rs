@@ -110,10 +110,9 @@ pub struct JoinRequest {
     /// True for a voter, false for a read replica.
     #[prost(bool, tag = "2")]
     pub voter: bool,
-    /// The node's settings that affect statement results, which must match the cluster's. Nodes that run an earlier
-    /// release omit this field.
-    #[prost(message, optional, tag = "3")]
-    pub settings: Option<ClusterSettings>,
+    /// The node's settings that affect statement results, which must match the cluster's.
+    #[prost(message, required, tag = "3")]
+    pub settings: ClusterSettings,
     /// The member that last used the node's data directory. Set only if that member had a different address, e.g.
     /// because the directory was moved to another host.
     #[prost(message, optional, tag = "4")]

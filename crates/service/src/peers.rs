@@ -165,11 +165,10 @@ pub struct NodeDescription {
     /// string if it is not in quarantine.
     #[prost(string, tag = "8")]
     pub quarantine: String,
-    /// The node's applied index; 0 if the node runs an earlier release that does not report this field.
+    /// The node's applied index.
     #[prost(uint64, tag = "9")]
     pub applied_index: u64,
-    /// The incarnations (internal node IDs) of the members known to the node; empty if the node runs an earlier release
-    /// that does not report this field.
+    /// The incarnations (internal node IDs) of the members known to the node; empty until it has joined a cluster.
     #[prost(fixed64, repeated, tag = "10")]
     pub members: Vec<u64>,
     /// The node's cluster ID; 0 if it is not in a cluster.

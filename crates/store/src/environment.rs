@@ -299,10 +299,10 @@ impl ClockMonitor {
     /// through the round trip.
     ///
     /// The request was sent at `sent_us`, and the response containing `peer_us` has just arrived. Returns `None` if the
-    /// response was too slow or contains no time.
+    /// response was too slow.
     pub(crate) fn estimate_peer_offset_us(&self, sent_us: i64, peer_us: i64) -> Option<i64> {
         let round_trip_us = self.now_us().saturating_sub(sent_us);
-        let is_measurable = peer_us != 0 && (0..=ROUND_TRIP_MAX_US).contains(&round_trip_us);
+        let is_measurable = (0..=ROUND_TRIP_MAX_US).contains(&round_trip_us);
         is_measurable.then(|| peer_us.saturating_sub(sent_us + round_trip_us / 2))
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use net::BoxFuture;
-use protocol::entry::ExtensionId;
+use protocol::entry::{ClusterSettings, ExtensionId};
 use service::peers::{PeerError, Peers as _};
 use service::testing::TEST_TIMEOUT;
 use store::Node;
@@ -50,7 +50,7 @@ fn make_voter_join_request(peer: &Peer) -> JoinRequest {
     JoinRequest {
         peer: Some(peer.into()),
         voter: true,
-        settings: None,
+        settings: ClusterSettings::default(),
         former: None,
     }
 }
@@ -110,7 +110,7 @@ async fn node_with_different_settings_is_rejected() {
         ..ExtensionId::default()
     }];
     let other = JoinRequest {
-        settings: Some(settings),
+        settings,
         ..make_voter_join_request(joiner.peer())
     };
     let result = send_join(&joiner, leader.address(), &other).await;
@@ -119,10 +119,7 @@ async fn node_with_different_settings_is_rejected() {
         "{result:?}"
     );
     assert_eq!(member_names(&leader), ["n1"]);
-    // Nodes that run an earlier release do not send their settings. They are admitted, and detect a mismatch
-    // themselves.
-    let without_settings = make_voter_join_request(joiner.peer());
-    send_join(&joiner, leader.address(), &without_settings).await.unwrap();
+    join_ok(&joiner, &leader).await;
     assert_eq!(member_names(&leader), ["n1", "n2"]);
     // A member may come back with other extensions, as in a rolling restart.
     send_join(&joiner, leader.address(), &other).await.unwrap();

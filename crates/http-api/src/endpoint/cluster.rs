@@ -150,7 +150,7 @@ impl NodeReport {
         if self.member.catching_up {
             json.key("catching_up").boolean(true);
         }
-        if let Some(reported) = reported.filter(|reported| reported.applied_index > 0) {
+        if let Some(reported) = reported {
             json.key("applied_index").integer(reported.applied_index);
         }
         match &self.reported {

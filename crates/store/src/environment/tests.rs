@@ -68,9 +68,4 @@ fn clock_offset_is_not_estimated_from_a_slow_response() {
         Some(1_000_000)
     );
     assert_eq!(clocks.estimate_peer_offset_us(now - 600_000, now), None);
-    assert_eq!(
-        clocks.estimate_peer_offset_us(now, 0),
-        None,
-        "an older version does not report its time"
-    );
 }

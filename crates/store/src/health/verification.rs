@@ -188,9 +188,9 @@ struct ChainLink {
     /// The sum of [`ScanProgress::bytes`].
     #[prost(uint64, tag = "5")]
     read_bytes: u64,
-    /// The [`hash_range_start`] of the position at which the range ended. Absent in the files of earlier versions.
-    #[prost(fixed64, optional, tag = "6")]
-    next_hash: Option<u64>,
+    /// The [`hash_range_start`] of the position at which the range ended.
+    #[prost(fixed64, tag = "6")]
+    next_hash: u64,
 }
 
 fn hash_range_start(start: Option<&RangeStart>) -> u64 {
@@ -221,7 +221,7 @@ impl Pass {
         }
         let link = *self.ranges.iter().rfind(|link| link.index == entry.previous_index)?;
         let start_hash = hash_range_start(entry.start.as_ref());
-        link.next_hash.is_none_or(|hash| hash == start_hash).then_some(link)
+        (link.next_hash == start_hash).then_some(link)
     }
 }
 
@@ -368,7 +368,7 @@ impl Verifier {
             has_unchecked_table: previous.has_unchecked_table
                 || matches!(result.integrity, Some(IntegrityStatus::Unknown(_))),
             read_bytes: previous.read_bytes + job.progress.bytes(),
-            next_hash: Some(hash_range_start(result.next.as_ref())),
+            next_hash: hash_range_start(result.next.as_ref()),
         };
         let pass = state.record.pass.as_mut()?;
         pass.ranges.push(link);

@@ -322,9 +322,7 @@ pub(super) async fn fetch_health_report(link: &PeerLink) -> io::Result<StateHash
 /// Returns the peer's current memory limit for one write, in bytes.
 pub(crate) async fn fetch_write_memory_limit(link: &PeerLink) -> io::Result<usize> {
     let limit = fetch_health_report(link).await?.entry_memory_max;
-    Ok(limit
-        .and_then(|bytes| usize::try_from(bytes).ok())
-        .unwrap_or(usize::MAX))
+    Ok(usize::try_from(limit).unwrap_or(usize::MAX))
 }
 
 /// Returns whether a process other than this one responds at the address of `peer` with the identity of `peer`.
@@ -382,7 +380,7 @@ impl From<StateHashesResponse> for HealthReport {
             state_hashes: response.state_hashes.iter().filter_map(state_hash).collect(),
             quarantine: Some(response.quarantine).filter(|reason| !reason.is_empty()),
             is_suspect: response.is_suspect,
-            pass: response.pass.unwrap_or_default(),
+            pass: response.pass,
             source: Some(NodeId(response.source)).filter(|source| source.0 != 0),
             root: Some(NodeId(response.root)).filter(|root| root.0 != 0),
             clock_offset_us: None,
@@ -393,11 +391,11 @@ impl From<StateHashesResponse> for HealthReport {
             blocked_index: Some(response.blocked_index).filter(|index| *index != 0),
             delivered: response.delivered,
             wants_changes: response.wants_changes,
-            entry_memory_max: response.entry_memory_max.unwrap_or(i64::MAX),
+            entry_memory_max: response.entry_memory_max,
             apply_time_max_ms: response.apply_time_max_ms,
             opened_at_index: response.opened_at_index,
             request_crashes: response.request_crashes,
-            fitness: response.fitness.unwrap_or_default(),
+            fitness: response.fitness,
         }
     }
 }
@@ -422,7 +420,7 @@ pub(crate) fn to_state_hashes_response(report: HealthReport, clock_us: i64) -> S
         state_hashes: report.state_hashes.iter().map(message).collect(),
         quarantine: report.quarantine.unwrap_or_default(),
         is_suspect: report.is_suspect,
-        pass: Some(report.pass),
+        pass: report.pass,
         source: report.source.map_or(0, |source| source.0),
         root: report.root.map_or(0, |root| root.0),
         sqlite_version: report.sqlite_version,
@@ -433,10 +431,10 @@ pub(crate) fn to_state_hashes_response(report: HealthReport, clock_us: i64) -> S
         blocked_index: report.blocked_index.unwrap_or(0),
         delivered: report.delivered,
         wants_changes: report.wants_changes,
-        entry_memory_max: Some(report.entry_memory_max),
+        entry_memory_max: report.entry_memory_max,
         apply_time_max_ms: report.apply_time_max_ms,
         opened_at_index: report.opened_at_index,
         request_crashes: report.request_crashes,
-        fitness: Some(report.fitness),
+        fitness: report.fitness,
     }
 }

@@ -263,8 +263,8 @@ pub(crate) struct StateHashesResponse {
     #[prost(bool, tag = "12")]
     pub wants_changes: bool,
     /// See `HealthReport::entry_memory_max`.
-    #[prost(int64, optional, tag = "20")]
-    pub entry_memory_max: Option<i64>,
+    #[prost(int64, tag = "20")]
+    pub entry_memory_max: i64,
     /// See `HealthReport::request_crashes`.
     #[prost(message, repeated, tag = "21")]
     pub request_crashes: Vec<RequestCrash>,
@@ -280,10 +280,10 @@ pub(crate) struct StateHashesResponse {
     /// See `HealthReport::opened_at_index`.
     #[prost(uint64, tag = "24")]
     pub opened_at_index: u64,
-    #[prost(message, optional, tag = "25")]
-    pub fitness: Option<Fitness>,
-    #[prost(message, optional, tag = "13")]
-    pub pass: Option<PassReport>,
+    #[prost(message, required, tag = "25")]
+    pub fitness: Fitness,
+    #[prost(message, required, tag = "13")]
+    pub pass: PassReport,
     /// See `HealthReport::root`. 0 if there is none.
     #[prost(fixed64, tag = "14")]
     pub root: u64,

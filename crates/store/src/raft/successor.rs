@@ -202,7 +202,7 @@ impl RaftNode {
         candidate.progress = ApplyProgress::Behind { applied: 0 };
         let polling = async {
             while let Ok(report) = control::fetch_health_report(&link).await {
-                candidate.fitness = report.fitness.unwrap_or_default();
+                candidate.fitness = report.fitness;
                 candidate.is_reachable = true;
                 candidate.is_quarantined = !report.quarantine.is_empty();
                 candidate.is_blocked = report.blocked_index != 0;

@@ -392,7 +392,7 @@ fn sample_peer_requests() -> impl Iterator<Item = PeerRequestKind> {
         PeerRequestKind::Join(JoinRequest {
             peer: peer.clone(),
             voter: true,
-            settings: Some(sample_settings()),
+            settings: sample_settings(),
             former: peer.clone(),
         }),
         PeerRequestKind::Notify(NotifyRequest { peer, expect: 3 }),
