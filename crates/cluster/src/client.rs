@@ -39,7 +39,7 @@ use crate::counters::RpcCounters;
 use crate::error::Error;
 use crate::message::{
     BootstrapAttempt, CancelRequest, DescribeRequest, Fragment, JoinRequest, NotifyRequest, PayloadKind, PeerRequest,
-    PeerRequestKind, PeerResponse, PeerResponseKind, ReleaseRequest, ReleaseResponse, VERSION, WINDOW_FRAGMENTS,
+    PeerRequestKind, PeerResponse, PeerResponseKind, ReleaseRequest, ReleaseResponse, WINDOW_FRAGMENTS,
 };
 use crate::secret::SecretRecord;
 
@@ -552,7 +552,6 @@ async fn close_when_idle(slot: Weak<ConnectionSlot>, connection: Weak<Multiplexe
 /// encoding and then moved back.
 fn encode_forwarded_request(id: u64, forwarded: &mut ForwardedRequest) -> Bytes {
     let mut request = PeerRequest {
-        version: VERSION,
         kind: Some(PeerRequestKind::Forward(std::mem::take(forwarded))),
         id,
         credentials: None,

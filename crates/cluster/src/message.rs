@@ -32,9 +32,6 @@ use service::{Credentials, Error, Permission};
 
 use crate::secret::SecretRecord;
 
-/// The version of the RPC protocol, which this release writes into each request.
-pub const VERSION: u32 = 1;
-
 /// Flow control window: the maximum number of fragments of a response that may be sent but not yet consumed. When the
 /// window is full, the sender waits for a [`PeerRequestKind::WindowUpdate`].
 pub const WINDOW_FRAGMENTS: u32 = 8;
@@ -45,9 +42,6 @@ pub const FRAGMENT_BYTES_MAX: usize = 256 * 1024;
 /// A request to another node.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct PeerRequest {
-    /// The sender's [`VERSION`]; never 0.
-    #[prost(uint32, tag = "1")]
-    pub version: u32,
     /// The request, or `None` if this release does not recognize it.
     #[prost(oneof = "PeerRequestKind", tags = "3, 4, 5, 6, 7, 8, 10, 11, 20")]
     pub kind: Option<PeerRequestKind>,
@@ -316,7 +310,6 @@ impl PeerRequest {
     /// Encodes a request as a frame, with the sending node's credentials.
     pub fn encode_frame_with_credentials(credentials: Option<Credentials>, id: u64, kind: PeerRequestKind) -> Bytes {
         let request = Self {
-            version: VERSION,
             kind: Some(kind),
             id,
             credentials,

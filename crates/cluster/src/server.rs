@@ -126,7 +126,7 @@ impl PeerServer {
                 Some(()) = running.next() => {}
                 frame = rx.recv() => {
                     let Some(frame) = frame else { return };
-                    let Some(request) = PeerRequest::decode(frame).ok().filter(|request| request.version > 0) else {
+                    let Ok(request) = PeerRequest::decode(frame) else {
                         debug!(%from, "malformed request");
                         connection.send(0, PeerResponseKind::rejected("malformed request")).await;
                         return;

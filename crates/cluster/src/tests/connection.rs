@@ -223,11 +223,11 @@ async fn requests_to_stalled_peer_time_out() {
 }
 
 #[test]
-fn request_contains_id_and_version() {
+fn request_contains_id() {
     let request = PeerRequest::decode(PeerRequest::encode_frame(
         9,
         PeerRequestKind::Describe(DescribeRequest {}),
     ))
     .unwrap();
-    assert_eq!((request.id, request.version), (9, crate::message::VERSION));
+    assert_eq!(request.id, 9);
 }

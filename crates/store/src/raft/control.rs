@@ -65,13 +65,6 @@ async fn serve_channel(raft_node: Arc<RaftNode>, channel: Channel, mut duplex: D
             raft_node.id()
         )));
     }
-    if header.version != messages::PROTOCOL_VERSION {
-        return Err(messages::invalid_data(format_args!(
-            "peer uses protocol version {}, but this node uses version {}",
-            header.version,
-            messages::PROTOCOL_VERSION
-        )));
-    }
     if raft_node.is_own_stream(&header) {
         return Err(messages::invalid_data("this process connected to itself"));
     }

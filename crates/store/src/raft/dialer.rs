@@ -58,7 +58,6 @@ impl PeerDialer {
             io::Error::new(io::ErrorKind::HostUnreachable, text)
         })??;
         let header = StreamHeader {
-            version: messages::PROTOCOL_VERSION,
             from: self.me.0,
             to: peer.id.0,
             process_id: self.process_id,

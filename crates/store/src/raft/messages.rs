@@ -22,14 +22,9 @@ use crate::raft::codec::{self, VoteMessage};
 use crate::raft::proposal::{AppendResult, TypeConfig, Vote, log_id, position};
 use crate::state::TransferKind;
 
-/// The version of the inter-node protocol that this build implements.
-pub(crate) const PROTOCOL_VERSION: u32 = 1;
-
 /// The first frame of every stream.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct StreamHeader {
-    #[prost(uint32, tag = "1")]
-    pub version: u32,
     #[prost(fixed64, tag = "2")]
     pub from: u64,
     #[prost(fixed64, tag = "3")]

@@ -1,7 +1,7 @@
 //! Simulates a mixed-version cluster (invariant D11), in which any machine can run a hypothetical next release.
 //!
 //! The next release makes every change that the compatibility rules in `docs/internals/formats.md` allow. It supports a
-//! newer version of each protocol, and its messages and proposals carry a field that is unknown to this release. Its
+//! newer protocol version, and its messages and proposals carry a field that is unknown to this release. Its
 //! local files may have a newer version, which this release must reject with an error that names the version.
 //!
 //! ```text
@@ -28,10 +28,6 @@ use crate::machine::format_error_chain;
 use crate::process::SimProcess;
 use crate::rng::SeededRng;
 use crate::world::World;
-
-/// The protobuf encoding of version 2 in field 1 of a cluster request. Appending these bytes to a request overrides its
-/// version, because the last occurrence of a field wins.
-const NEXT_REQUEST_VERSION: [u8; 2] = [0x08, 0x02];
 
 /// Offset of the little-endian version in every [`VersionedFile`].
 const VERSION_OFFSET: usize = 8;
@@ -119,15 +115,9 @@ pub fn negotiate_version(releases: [Release; 2], channel: Channel) -> io::Result
     Ok(())
 }
 
-/// Rewrites a frame as the next release would send it. `is_request` is true for frames sent by the node that opened the
-/// stream.
-pub fn as_next_release_frame(channel: Channel, is_request: bool, frame: &[u8]) -> Bytes {
-    let version: &[u8] = if matches!(channel, Channel::Service | Channel::Admission) && is_request {
-        &NEXT_REQUEST_VERSION
-    } else {
-        &[]
-    };
-    [frame, version, &UNKNOWN_FIELD].concat().into()
+/// Rewrites a frame as the next release would send it.
+pub fn as_next_release_frame(frame: &[u8]) -> Bytes {
+    [frame, &UNKNOWN_FIELD].concat().into()
 }
 
 /// A kind of local file that has a format version. These files are never sent to other nodes.

@@ -88,7 +88,6 @@ async fn send_heartbeat(node: &Node, term: u64) -> ControlResponseKind {
             .await
     });
     let header = StreamHeader {
-        version: messages::PROTOCOL_VERSION,
         from: 99,
         to: node.peer().id.0,
         process_id: 1,

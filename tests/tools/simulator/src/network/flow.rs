@@ -195,7 +195,7 @@ impl Flow {
         let sender = &self.processes[usize::from(!is_request)];
         let frame = match sender.release() {
             Release::Current => frame,
-            Release::Next => release::as_next_release_frame(self.link.channel, is_request, &frame),
+            Release::Next => release::as_next_release_frame(&frame),
         };
         let started_at = self.idle_at.max(Instant::now());
         self.idle_at = started_at + self.network.route(from, to).transmission_time(frame.len());

@@ -8,16 +8,12 @@ use super::*;
 #[test]
 fn next_release_request_decodes_without_its_unknown_field() {
     let sent = PeerRequest::encode_frame(7, PeerRequestKind::Describe(DescribeRequest {}));
-    let received = as_next_release_frame(Channel::Service, true, &sent);
+    let received = as_next_release_frame(&sent);
+    assert_eq!(received.len(), sent.len() + UNKNOWN_FIELD.len());
     assert_eq!(
-        received.len(),
-        sent.len() + NEXT_REQUEST_VERSION.len() + UNKNOWN_FIELD.len()
+        PeerRequest::decode(received).unwrap(),
+        PeerRequest::decode(sent).unwrap()
     );
-    let expected = PeerRequest {
-        version: 2,
-        ..PeerRequest::decode(sent).unwrap()
-    };
-    assert_eq!(PeerRequest::decode(received).unwrap(), expected);
 }
 
 #[test]
