@@ -51,19 +51,23 @@ async fn start_tls_listener() -> (TestListener, TcpTransport) {
 async fn frames_arrive_whole_and_in_order_both_ways() {
     let (mut port, transport) = start_tls_listener().await;
     for channel in [Channel::Service, Channel::Bulk] {
-        let (local, remote) = port.dial_with_transport(&transport, channel).await;
+        let (mut local, mut remote) = port.dial_with_transport(&transport, channel).await;
         let frames: Vec<Bytes> = (0..100_u32)
             .map(|n| Bytes::from(vec![n as u8; (n as usize * 9_077) % 500_000]))
             .collect();
-        // Send frames in both directions concurrently.
-        let (one, other) = tokio::join!(exchange_frames(local, &frames), exchange_frames(remote, &frames));
+        // Send frames in both directions concurrently. Both ends stay open until both have finished, because closing a
+        // stream discards the frames in flight.
+        let (one, other) = tokio::join!(
+            exchange_frames(&mut local, &frames),
+            exchange_frames(&mut remote, &frames)
+        );
         assert!(one == frames && other == frames);
     }
 }
 
 /// Sends `frames` and returns the same number of received frames.
-async fn exchange_frames(duplex: Duplex, frames: &[Bytes]) -> Vec<Bytes> {
-    let Duplex { tx, mut rx, .. } = duplex;
+async fn exchange_frames(duplex: &mut Duplex, frames: &[Bytes]) -> Vec<Bytes> {
+    let Duplex { tx, rx, .. } = duplex;
     let sending = async {
         for frame in frames {
             with_timeout(tx.send(frame.clone())).await.unwrap();
@@ -173,10 +177,13 @@ async fn version_1_certificate_works_only_without_verification() {
     .await;
     let mut port = TestListener::from_listener(listener.unwrap().with_tls(Some(acceptor)), counters);
     let frames = [Bytes::from_static(b"frame")];
-    let (local, remote) = port
+    let (mut local, mut remote) = port
         .dial_with_transport(&make_transport().with_tls(Some(connector)), Channel::Control)
         .await;
-    let (one, other) = tokio::join!(exchange_frames(local, &frames), exchange_frames(remote, &frames));
+    let (one, other) = tokio::join!(
+        exchange_frames(&mut local, &frames),
+        exchange_frames(&mut remote, &frames)
+    );
     assert!(one == frames && other == frames);
 
     let authorities = TlsOptions {
