@@ -140,7 +140,7 @@ spec:
                   matchLabels: {app: quorlite}
       containers:
         - name: quorlited
-          image: quorlite:0.1.0
+          image: quorlite:0.1.0-rc.1
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -22,14 +22,9 @@ use crate::raft::codec::{self, VoteMessage};
 use crate::raft::proposal::{AppendResult, TypeConfig, Vote, log_id, position};
 use crate::state::TransferKind;
 
-/// The version of the inter-node protocol that this build implements.
-pub(crate) const PROTOCOL_VERSION: u32 = 1;
-
 /// The first frame of every stream.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct StreamHeader {
-    #[prost(uint32, tag = "1")]
-    pub version: u32,
     #[prost(fixed64, tag = "2")]
     pub from: u64,
     #[prost(fixed64, tag = "3")]
@@ -263,8 +258,8 @@ pub(crate) struct StateHashesResponse {
     #[prost(bool, tag = "12")]
     pub wants_changes: bool,
     /// See `HealthReport::entry_memory_max`.
-    #[prost(int64, optional, tag = "20")]
-    pub entry_memory_max: Option<i64>,
+    #[prost(int64, tag = "20")]
+    pub entry_memory_max: i64,
     /// See `HealthReport::request_crashes`.
     #[prost(message, repeated, tag = "21")]
     pub request_crashes: Vec<RequestCrash>,
@@ -280,10 +275,10 @@ pub(crate) struct StateHashesResponse {
     /// See `HealthReport::opened_at_index`.
     #[prost(uint64, tag = "24")]
     pub opened_at_index: u64,
-    #[prost(message, optional, tag = "25")]
-    pub fitness: Option<Fitness>,
-    #[prost(message, optional, tag = "13")]
-    pub pass: Option<PassReport>,
+    #[prost(message, required, tag = "25")]
+    pub fitness: Fitness,
+    #[prost(message, required, tag = "13")]
+    pub pass: PassReport,
     /// See `HealthReport::root`. 0 if there is none.
     #[prost(fixed64, tag = "14")]
     pub root: u64,
