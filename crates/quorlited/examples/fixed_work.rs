@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::Parser;
 use cluster::{PeerClient as Peers, RpcCounters};
 use http_api::server::{self, HttpListener};
@@ -40,8 +40,12 @@ const BULK_ROWS: u64 = 500;
 /// Number of clients in the concurrent write workload.
 const CONCURRENT_CLIENTS: u64 = 64;
 
-/// Only one in this many response bodies is searched for an error, because searching adds to the instruction count.
+/// Only one in this many response bodies is searched for an error, because searching adds to the instruction count. The
+/// number is not a multiple of 5, so that every step of a transfer is searched now and then.
 const ERROR_CHECK_INTERVAL: u64 = 16;
+
+/// The libSQL request that ends a stream.
+const CLOSE_REQUEST: &str = r#"{"type":"close"}"#;
 
 /// A transport that fails every connection, because the node has no peers.
 #[derive(Debug)]
@@ -76,48 +80,75 @@ impl Random for CountingRandom {
     }
 }
 
+/// What a client repeats.
+#[derive(Clone, Copy)]
+enum Operation {
+    /// Sends one request.
+    Request {
+        target: &'static str,
+        /// Builds the body from the operation's sequence number.
+        body: fn(u64) -> String,
+    },
+    /// Runs the benchmark's transfer in five libSQL requests, the first of which is `begin`.
+    Transfer { begin: &'static str },
+}
+
 #[derive(Clone, Copy)]
 struct Workload {
-    target: &'static str,
-    /// Builds the body of a request from the request's sequence number.
-    body: fn(u64) -> String,
+    operation: Operation,
     clients: u64,
 }
 
 fn workload_by_name(name: &str) -> Result<Workload> {
-    let read = |target| Workload {
+    let read = |target| Operation::Request {
         target,
-        body: |number| {
-            format!(
-                "[[\"SELECT v FROM bench WHERE k = ?\", {}]]",
-                number * 7919 % INITIAL_ROWS
-            )
+        body: |number| format!("[[\"SELECT v FROM bench WHERE k = ?\", {}]]", scattered_key(number)),
+    };
+    let operation = match name {
+        "write" | "writes" => Operation::Request {
+            target: "/db/execute",
+            body: |number| build_insert_body(1_000_000 + number, 1),
         },
-        clients: 1,
-    };
-    let write = |clients| Workload {
-        target: "/db/execute",
-        body: |number| build_insert_body(1_000_000 + number, 1),
-        clients,
-    };
-    Ok(match name {
-        "write" => write(1),
-        "writes" => write(CONCURRENT_CLIENTS),
-        "bulk" => Workload {
+        "bulk" => Operation::Request {
             target: "/db/execute",
             body: |number| build_insert_body(1_000_000 + number * BULK_ROWS, BULK_ROWS),
-            clients: 1,
         },
         "read-none" => read("/db/query?level=none"),
         "read-weak" => read("/db/query"),
         "read-linearizable" => read("/db/query?level=linearizable"),
-        "scan" => Workload {
+        "scan" => Operation::Request {
             target: "/db/query?level=none",
             body: |_| format!("[\"SELECT k, v, k, v, k FROM bench LIMIT {BULK_ROWS}\"]"),
-            clients: 1,
+        },
+        "libsql-read" => Operation::Request {
+            target: "/v2/pipeline",
+            body: |number| {
+                let select = build_execute_request("SELECT v FROM bench WHERE k = ?", &[scattered_key(number)]);
+                format!(r#"{{"baton":null,"requests":[{select},{CLOSE_REQUEST}]}}"#)
+            },
+        },
+        "transfer-immediate" => Operation::Transfer {
+            begin: "BEGIN IMMEDIATE",
+        },
+        "transfer-concurrent" => Operation::Transfer {
+            begin: "BEGIN CONCURRENT",
         },
         _ => bail!("unknown workload: {name}"),
-    })
+    };
+    let clients = if name == "writes" { CONCURRENT_CLIENTS } else { 1 };
+    Ok(Workload { operation, clients })
+}
+
+/// Maps consecutive numbers to keys of the initial rows that are far apart.
+fn scattered_key(number: u64) -> u64 {
+    number * 7919 % INITIAL_ROWS
+}
+
+/// Encodes a libSQL request that executes `sql` with integer parameters.
+fn build_execute_request(sql: &str, integers: &[u64]) -> String {
+    let encode = |integer: &u64| format!(r#"{{"type":"integer","value":"{integer}"}}"#);
+    let args = Vec::from_iter(integers.iter().map(encode)).join(",");
+    format!(r#"{{"type":"execute","stmt":{{"sql":"{sql}","args":[{args}],"want_rows":true}}}}"#)
 }
 
 fn build_insert_body(first: u64, rows: u64) -> String {
@@ -235,11 +266,45 @@ impl Client {
         Ok(())
     }
 
+    async fn run_operation(&mut self, operation: Operation, number: u64) -> Result<()> {
+        match operation {
+            Operation::Request { target, body } => self.send(&build_http_request(target, &body(number))).await,
+            Operation::Transfer { begin } => self.transfer(begin, number).await,
+        }
+    }
+
+    async fn transfer(&mut self, begin: &str, number: u64) -> Result<()> {
+        let from = scattered_key(2 * number);
+        let to = scattered_key(2 * number + 1);
+        let commit = build_execute_request("COMMIT", &[]);
+        let steps = [
+            build_execute_request(begin, &[]),
+            build_execute_request("SELECT balance FROM account WHERE id = ?", &[from]),
+            build_execute_request("UPDATE account SET balance = ? WHERE id = ?", &[number, from]),
+            build_execute_request("UPDATE account SET balance = balance + 1 WHERE id = ?", &[to]),
+            format!("{commit},{CLOSE_REQUEST}"),
+        ];
+        for (index, requests) in steps.iter().enumerate() {
+            let baton = if index == 0 { "null" } else { self.baton()? };
+            let body = format!(r#"{{"baton":{baton},"requests":[{requests}]}}"#);
+            self.send(&build_http_request("/v2/pipeline", &body)).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the baton of the last libSQL response as JSON.
+    fn baton(&self) -> Result<&str> {
+        let rest = self.buffer.strip_suffix(br#","base_url":null}"#);
+        let rest = rest.context("the response does not end with a base URL")?;
+        let colon = memchr::memrchr(b':', rest).context("the response has no baton")?;
+        Ok(str::from_utf8(&rest[colon + 1..])?)
+    }
+
     /// Returns whether the buffer contains a complete response: the closing brace of the JSON body and, if the response
     /// is chunked, the final chunk.
     fn has_complete_response(&self) -> bool {
         let body = self.buffer.strip_suffix(b"\r\n0\r\n\r\n").unwrap_or(&self.buffer);
-        body.ends_with(b"]}") && (!self.is_chunked || body.len() < self.buffer.len())
+        (body.ends_with(b"]}") || body.ends_with(b":null}")) && (!self.is_chunked || body.len() < self.buffer.len())
     }
 }
 
@@ -270,7 +335,27 @@ fn use_virtual_time() {
     });
 }
 
-async fn run_workload(work: Workload, requests: u64) -> Result<()> {
+/// Creates and fills the table that `operation` uses.
+async fn create_table(address: std::net::SocketAddr, operation: Operation) -> Result<()> {
+    let (create, insert) = match operation {
+        Operation::Request { .. } => (
+            r#"["CREATE TABLE bench(k INTEGER PRIMARY KEY, v TEXT)"]"#,
+            build_insert_body(0, INITIAL_ROWS),
+        ),
+        Operation::Transfer { .. } => {
+            let row = |id| format!(r#"["INSERT INTO account VALUES(?, 1000)", {id}]"#);
+            (
+                r#"["CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER)"]"#,
+                format!("[{}]", Vec::from_iter((0..INITIAL_ROWS).map(row)).join(",")),
+            )
+        }
+    };
+    let mut client = Client::connect(address).await?;
+    client.send(&build_http_request("/db/execute", create)).await?;
+    client.send(&build_http_request("/db/execute", &insert)).await
+}
+
+async fn run_workload(work: Workload, operations: u64) -> Result<()> {
     let dir = tempfile::tempdir()?;
     let node = open_single_node(dir.path()).await?;
     let service = Service::new(service_options());
@@ -282,16 +367,7 @@ async fn run_workload(work: Workload, requests: u64) -> Result<()> {
     let (_stopper, stop) = server::shutdown_channel();
     let server = tokio::spawn(listener.serve(api, stop));
 
-    let mut client = Client::connect(address).await?;
-    client
-        .send(&build_http_request(
-            "/db/execute",
-            r#"["CREATE TABLE bench(k INTEGER PRIMARY KEY, v TEXT)"]"#,
-        ))
-        .await?;
-    client
-        .send(&build_http_request("/db/execute", &build_insert_body(0, INITIAL_ROWS)))
-        .await?;
+    create_table(address, work.operation).await?;
     if work.clients > 1 {
         use_virtual_time();
     }
@@ -299,10 +375,8 @@ async fn run_workload(work: Workload, requests: u64) -> Result<()> {
         .map(|client| {
             tokio::spawn(async move {
                 let mut connection = Client::connect(address).await?;
-                for number in (client..requests).step_by(work.clients as usize) {
-                    connection
-                        .send(&build_http_request(work.target, &(work.body)(number)))
-                        .await?;
+                for number in (client..operations).step_by(work.clients as usize) {
+                    connection.run_operation(work.operation, number).await?;
                 }
                 Ok::<(), anyhow::Error>(())
             })
@@ -321,13 +395,13 @@ async fn run_workload(work: Workload, requests: u64) -> Result<()> {
 struct Arguments {
     /// Name of the workload, e.g. `write`.
     workload: String,
-    /// Number of requests to send.
-    requests: u64,
+    /// Number of requests or transfers.
+    operations: u64,
 }
 
 fn main() -> Result<()> {
-    let Arguments { workload, requests } = Arguments::parse();
+    let Arguments { workload, operations } = Arguments::parse();
     let work = workload_by_name(&workload)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(run_workload(work, requests))
+    runtime.block_on(run_workload(work, operations))
 }
