@@ -1,7 +1,8 @@
 """Formats the results of tests/performance/benchmark as Markdown tables and SVG plots, and updates the documentation.
 
 A section's results are a dictionary with its settings and a list of `cases`. Each case has a `title`, a number of
-`clients`, and `runs`, which maps a system's name to the load generator's report from each round.
+`clients`, and `runs`, which maps a system's name to the load generator's report from each round. A report
+omits a percentile for which it has no samples.
 """
 
 import json
@@ -60,25 +61,38 @@ def format_by_system(cases, format_cell):
     return format_table(["Workload", "Clients", *(LABELS[name] for name in systems)], rows)
 
 
+def median_ratio(dividends, divisors):
+    # The machine's speed drifts, so divide the runs of one round by each other before taking the median.
+    return statistics.median(dividend["per_s"] / divisor["per_s"] for dividend, divisor in zip(dividends, divisors))
+
+
 def format_rate(runs, name):
     rate = f"{median(runs[name], 'per_s'):,.0f}"
-    if name == "quorlite":
-        return rate
-    # The machine's speed drifts, so divide the runs of one round by each other before taking the median.
-    ratio = statistics.median(ours["per_s"] / theirs["per_s"] for ours, theirs in zip(runs["quorlite"], runs[name]))
-    return f"{rate} ({ratio:.2f})"
+    return rate if name == "quorlite" else f"{rate} ({median_ratio(runs['quorlite'], runs[name]):.2f})"
 
 
 def format_latency(runs, name):
     return " / ".join(format_ms(median(runs[name], field)) for field in ("p50_ms", "p99_ms"))
 
 
+def format_median_ms(runs, field):
+    runs = [run for run in runs if field in run]
+    return format_ms(median(runs, field)) if runs else "–"
+
+
 def format_tail_latency(case):
     rows = [[LABELS[name], format_rate(case["runs"], name),
-             *(format_ms(median(runs, field)) for field in ("p50_ms", "p99_ms", "p999_ms")),
-             f"{statistics.median(run['p999_ms'] / run['p50_ms'] for run in runs):.1f}"]
+             *(format_median_ms(runs, field) for field in ("p50_ms", "p99_ms", "p999_ms", "p999_unpaused_ms")),
+             f"{median(runs, 'pauses_per_s'):.1f}", format_median_ms(runs, "pause_p50_ms")]
             for name in list_systems([case]) for runs in [case["runs"][name]]]
-    return format_table(["System", "Writes/s", "p50 (ms)", "p99 (ms)", "p99.9 (ms)", "p99.9 / p50"], rows)
+    header = ["System", "Writes/s", "p50 (ms)", "p99 (ms)", "p99.9 (ms)", "p99.9 outside pauses (ms)", "Pauses/s", "Median pause (ms)"]
+    return format_table(header, rows)
+
+
+def format_builds(cases):
+    rows = [[case["title"], case["clients"], *(f"{median(case['runs'][name], 'per_s'):,.0f}" for name in ("quorlite", "optimized")),
+             f"{median_ratio(case['runs']['optimized'], case['runs']['quorlite']):.2f}"] for case in cases]
+    return format_table(["Workload", "Clients", "`cargo build --release`", "`scripts/release`", "Ratio"], rows)
 
 
 def format_section(name, section):
@@ -89,6 +103,8 @@ def format_section(name, section):
     if name == "raw":
         rows = [[label, f"{median(section['runs'], field):,.0f}"] for field, label in RAW_LABELS.items()]
         return f"{caption}:\n\n{format_table(['Operation', 'Per second'], rows)}"
+    if name == "optimized":
+        return f"{caption}, in operations per second:\n\n{format_builds(section['cases'])}"
     caption = textwrap.fill(f"{caption}. In parentheses: Quorlite's throughput divided by that system's.", 120)
     cases = section["cases"]
     if name == "latency":

@@ -65,10 +65,10 @@ class System(contextlib.ExitStack):
         """Returns the address through which other nodes reach `address`."""
         return self.serve("delay", address, self.delay_ms / 1e3) if self.delay_ms else address
 
-    def measure(self, groups, seconds):
+    def measure(self, groups, seconds, load_flags):
         """Runs groups of clients concurrently, e.g. [("read", 8), ("write", 8)]. Returns one report per group."""
         reports = run_tool(self.tool, "load", self.address(groups[0][0]), *(f"{workload}:{clients}" for workload, clients in groups),
-                           "--protocol", self.protocol, "--seconds", seconds, "--warmup", min(0.2, seconds), seconds=seconds)
+                           "--protocol", self.protocol, "--seconds", seconds, "--warmup", min(0.2, seconds), *load_flags, seconds=seconds)
         for (workload, _), report in zip(groups, reports):
             self.acknowledged_rows += report["completed"] * ROWS_PER_OPERATION.get(workload, 0)
             report["per_s"] *= ROWS_PER_OPERATION.get(workload, 1)

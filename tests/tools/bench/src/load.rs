@@ -6,9 +6,11 @@
 
 mod client;
 mod http;
+mod pauses;
 mod postgres;
 
 use std::cell::RefCell;
+use std::ops::Range;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
@@ -27,7 +29,7 @@ pub struct LoadOptions {
     /// Groups of clients that run concurrently, e.g. write:8 read:64.
     #[arg(required = true, value_name = "WORKLOAD:CLIENTS", value_parser = parse_group)]
     groups: Vec<(Workload, u16)>,
-    /// The protocol that the server speaks.
+    /// The protocol of the server.
     #[arg(long, value_enum, default_value = "http")]
     protocol: Protocol,
     /// Duration of the measurement.
@@ -36,6 +38,9 @@ pub struct LoadOptions {
     /// Seconds of load before the measurement.
     #[arg(long, default_value = "0.2", value_parser = parse_seconds)]
     warmup: Duration,
+    /// Also report pauses of the whole machine. This wakes a thread every millisecond, and requires Linux.
+    #[arg(long)]
+    detect_pauses: bool,
 }
 
 /// Parses a number of seconds, e.g. `0.25`.
@@ -53,8 +58,8 @@ fn parse_group(text: &str) -> anyhow::Result<(Workload, u16)> {
 struct GroupRecorder {
     start: Instant,
     end: Instant,
-    /// Latencies of the operations that completed between `start` and `end`, including their retries.
-    latencies: Vec<Duration>,
+    /// The operations that completed between `start` and `end`, including their retries.
+    operations: Vec<Range<Instant>>,
     /// Number of all completed operations, including those outside the measurement.
     completed: u64,
     retries: u64,
@@ -64,27 +69,45 @@ impl GroupRecorder {
     fn record(&mut self, started_at: Instant, completed_at: Instant) {
         self.completed += 1;
         // A short measurement of a slow server is extended until it contains one operation.
-        if self.latencies.is_empty() {
+        if self.operations.is_empty() {
             self.end = self.end.max(completed_at);
         }
         if (self.start..=self.end).contains(&completed_at) {
-            self.latencies.push(completed_at - started_at);
+            self.operations.push(started_at..completed_at);
         }
     }
 
-    fn report(&mut self) -> Value {
-        self.latencies.sort_unstable();
-        let count = self.latencies.len();
-        let percentile_ms = |per_mille: usize| self.latencies[count * per_mille / 1000].as_secs_f64() * 1e3;
-        json!({
-            "per_s": count as f64 / (self.end - self.start).as_secs_f64(),
-            "p50_ms": percentile_ms(500),
-            "p99_ms": percentile_ms(990),
-            "p999_ms": percentile_ms(999),
+    fn report(&self, pauses: Option<&[Range<Instant>]>) -> Value {
+        let seconds = (self.end - self.start).as_secs_f64();
+        let latencies = sort_durations(self.operations.iter());
+        let mut report = json!({
+            "per_s": latencies.len() as f64 / seconds,
+            "p50_ms": percentile_ms(&latencies, 500),
+            "p99_ms": percentile_ms(&latencies, 990),
+            "p999_ms": percentile_ms(&latencies, 999),
             "completed": self.completed,
             "retries": self.retries,
-        })
+        });
+        if let Some(pauses) = pauses {
+            let operations = self.operations.iter();
+            let unaffected = sort_durations(operations.filter(|operation| !pauses::is_affected(operation, pauses)));
+            report["p999_unpaused_ms"] = percentile_ms(&unaffected, 999).into();
+            report["pauses_per_s"] = (pauses.len() as f64 / seconds).into();
+            report["pause_p50_ms"] = percentile_ms(&sort_durations(pauses.iter()), 500).into();
+        }
+        report
     }
+}
+
+fn sort_durations<'a>(periods: impl Iterator<Item = &'a Range<Instant>>) -> Vec<Duration> {
+    let mut durations = Vec::from_iter(periods.map(|period| period.end - period.start));
+    durations.sort_unstable();
+    durations
+}
+
+/// Returns `None` if `sorted` is empty.
+fn percentile_ms(sorted: &[Duration], per_mille: usize) -> Option<f64> {
+    Some(sorted.get(sorted.len() * per_mille / 1000)?.as_secs_f64() * 1e3)
 }
 
 /// Runs the load, and returns a JSON array with one report per group of clients.
@@ -121,11 +144,14 @@ async fn run_groups(options: &LoadOptions) -> anyhow::Result<Value> {
         Rc::new(RefCell::new(GroupRecorder {
             start,
             end,
-            latencies: Vec::new(),
+            operations: Vec::new(),
             completed: u64::from(count),
             retries: 0,
         }))
     }));
+    let watcher = options
+        .detect_pauses
+        .then(|| tokio::task::spawn_blocking(move || pauses::watch(start..end)));
     let mut running = JoinSet::new();
     for (group, client) in clients {
         running.spawn_local(run_client(client, Rc::clone(&recorders[group]), end));
@@ -133,9 +159,14 @@ async fn run_groups(options: &LoadOptions) -> anyhow::Result<Value> {
     while let Some(outcome) = running.join_next().await {
         outcome??;
     }
-    Ok(Value::from_iter(
-        recorders.iter().map(|recorder| recorder.borrow_mut().report()),
-    ))
+    let pauses = match watcher {
+        Some(watcher) => Some(watcher.await??),
+        None => None,
+    };
+    let reports = recorders
+        .iter()
+        .map(|recorder| recorder.borrow().report(pauses.as_deref()));
+    Ok(Value::from_iter(reports))
 }
 
 async fn run_client(mut client: LoadClient, recorder: Rc<RefCell<GroupRecorder>>, end: Instant) -> anyhow::Result<()> {

@@ -4,6 +4,7 @@
 //! acknowledged row and that the total balance in `account` has not changed.
 
 use std::hash::{BuildHasher as _, RandomState};
+use std::mem;
 
 use anyhow::{Context as _, bail, ensure};
 use serde_json::Value;
@@ -15,10 +16,10 @@ use crate::baselines::sqlite::{BULK_ROWS, INSERTED_VALUE, READ_TABLE_ROWS};
 /// Number of rows in `account`. It is large enough that transfers rarely conflict.
 const ACCOUNTS: u64 = 100_000;
 
-/// The protocol that a server speaks.
+/// The protocol of a server.
 #[derive(Clone, Copy, clap::ValueEnum)]
 pub enum Protocol {
-    /// libSQL's HTTP protocol for transfers, and rqlite's HTTP API for everything else.
+    /// libSQL's HTTP protocol for interactive transactions, and rqlite's HTTP API for everything else.
     Http,
     /// PostgreSQL's extended query protocol, with prepared statements.
     Postgres,
@@ -35,11 +36,24 @@ pub enum Workload {
     Read,
     /// Like `read`, at the `linearizable` level. The two are the same in PostgreSQL.
     LinearizableRead,
-    /// Move one unit between two random accounts in five requests: BEGIN IMMEDIATE, a read, two updates and COMMIT.
-    /// PostgreSQL uses a plain BEGIN and locks the row that it reads.
+    /// Move one unit between two random accounts in four requests, as drivers do: BEGIN IMMEDIATE together with a read,
+    /// two updates and COMMIT. PostgreSQL uses a plain BEGIN and locks the row that it reads.
     Transfer,
     /// Like `transfer`, with BEGIN CONCURRENT. The two are the same in PostgreSQL.
     ConcurrentTransfer,
+    /// Like `transfer`, but BEGIN has a request of its own.
+    FiveRequestTransfer,
+    /// Like `concurrent-transfer`, but BEGIN has a request of its own.
+    FiveRequestConcurrentTransfer,
+    /// Move one unit between two random accounts with two updates in one atomic request.
+    AtomicTransfer,
+}
+
+/// The statement that begins an interactive transaction in Quorlite, and how it is sent.
+#[derive(Clone, Copy)]
+enum Begin {
+    WithFirstStatement(&'static str),
+    Alone(&'static str),
 }
 
 enum ServerConnection {
@@ -80,8 +94,11 @@ impl LoadClient {
             Workload::Bulk => self.insert(BULK_ROWS).await?,
             Workload::Read => self.read("/db/query?level=weak").await?,
             Workload::LinearizableRead => self.read("/db/query?level=linearizable").await?,
-            Workload::Transfer => return self.transfer("BEGIN IMMEDIATE").await,
-            Workload::ConcurrentTransfer => return self.transfer("BEGIN CONCURRENT").await,
+            Workload::Transfer => return self.transfer(Begin::WithFirstStatement("BEGIN IMMEDIATE")).await,
+            Workload::ConcurrentTransfer => return self.transfer(Begin::WithFirstStatement("BEGIN CONCURRENT")).await,
+            Workload::FiveRequestTransfer => return self.transfer(Begin::Alone("BEGIN IMMEDIATE")).await,
+            Workload::FiveRequestConcurrentTransfer => return self.transfer(Begin::Alone("BEGIN CONCURRENT")).await,
+            Workload::AtomicTransfer => self.transfer_atomically().await?,
         }
         Ok(0)
     }
@@ -133,7 +150,28 @@ impl LoadClient {
         Ok(())
     }
 
-    async fn transfer(&mut self, begin: &str) -> anyhow::Result<u64> {
+    async fn transfer_atomically(&mut self) -> anyhow::Result<()> {
+        let from = self.random_key(ACCOUNTS);
+        let to = self.random_key(ACCOUNTS);
+        match &mut self.connection {
+            ServerConnection::Http(http) => {
+                let sql = "UPDATE account SET balance = balance + ? WHERE id = ?";
+                let body = format!(r#"[["{sql}",-1,{from}],["{sql}",1,{to}]]"#);
+                let response = http.post("/db/execute?transaction", &body).await?;
+                let is_updated = response.matches(r#""rows_affected":1"#).count() == 2;
+                ensure!(is_updated, "could not transfer: {response}");
+            }
+            ServerConnection::Postgres(postgres) => {
+                // Lock the two accounts in a fixed order, so that transfers cannot deadlock.
+                let sql = "UPDATE account SET balance = balance + $1 WHERE id = $2";
+                postgres.queue_statement(sql, &["-1", &from.min(to).to_string()]);
+                postgres.execute(sql, &["1", &from.max(to).to_string()]).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn transfer(&mut self, begin: Begin) -> anyhow::Result<u64> {
         let from = self.random_key(ACCOUNTS);
         let to = self.random_key(ACCOUNTS);
         let from = from.to_string();
@@ -142,7 +180,7 @@ impl LoadClient {
         loop {
             let outcome = match &mut self.connection {
                 ServerConnection::Http(http) => transfer_in_libsql(http, begin, &from, &to).await,
-                ServerConnection::Postgres(postgres) => transfer_in_postgres(postgres, &from, &to).await,
+                ServerConnection::Postgres(postgres) => transfer_in_postgres(postgres, begin, &from, &to).await,
             };
             match outcome {
                 Err(error) if error.is::<Conflict>() => retries += 1,
@@ -162,10 +200,20 @@ impl std::fmt::Display for Conflict {
     }
 }
 
-async fn transfer_in_postgres(postgres: &mut PostgresConnection, from: &str, to: &str) -> anyhow::Result<()> {
+async fn transfer_in_postgres(
+    postgres: &mut PostgresConnection,
+    begin: Begin,
+    from: &str,
+    to: &str,
+) -> anyhow::Result<()> {
     // Lock the two accounts in a fixed order, so that transfers cannot deadlock.
     let (from, to) = (from.min(to), from.max(to));
-    postgres.execute("BEGIN", &[]).await?;
+    match begin {
+        Begin::WithFirstStatement(_) => postgres.queue_statement("BEGIN", &[]),
+        Begin::Alone(_) => {
+            postgres.execute("BEGIN", &[]).await?;
+        }
+    }
     let sql = "SELECT balance FROM account WHERE id = $1 FOR UPDATE";
     let balance: i64 = postgres.execute(sql, &[from]).await?.parse()?;
     let sql = "UPDATE account SET balance = $1 WHERE id = $2";
@@ -176,16 +224,21 @@ async fn transfer_in_postgres(postgres: &mut PostgresConnection, from: &str, to:
     Ok(())
 }
 
-async fn transfer_in_libsql(http: &mut HttpConnection, begin: &str, from: &str, to: &str) -> anyhow::Result<()> {
+async fn transfer_in_libsql(http: &mut HttpConnection, begin: Begin, from: &str, to: &str) -> anyhow::Result<()> {
     let mut stream = LibsqlStream {
         http,
         baton: Value::Null,
     };
-    stream.send(&execute_request(begin, &[])).await?;
-    let sql = "SELECT balance FROM account WHERE id = ?";
-    let response = stream.send(&execute_request(sql, &[from])).await?;
-    let balance = response["results"][0]["response"]["result"]["rows"][0][0]["value"].as_str();
-    let balance = balance.with_context(|| format!("could not find the balance in {response}"))?;
+    let select = execute_request("SELECT balance FROM account WHERE id = ?", &[from]);
+    let result = match begin {
+        Begin::WithFirstStatement(sql) => stream.send(&format!("{},{select}", execute_request(sql, &[]))).await?,
+        Begin::Alone(sql) => {
+            stream.send(&execute_request(sql, &[])).await?;
+            stream.send(&select).await?
+        }
+    };
+    let balance = result["response"]["result"]["rows"][0][0]["value"].as_str();
+    let balance = balance.with_context(|| format!("could not find the balance in {result}"))?;
     let new_balance = (balance.parse::<i64>()? - 1).to_string();
     let sql = "UPDATE account SET balance = ? WHERE id = ?";
     stream.send(&execute_request(sql, &[&new_balance, from])).await?;
@@ -213,15 +266,15 @@ struct LibsqlStream<'a> {
 }
 
 impl LibsqlStream<'_> {
-    /// Sends comma-separated requests, and returns the response if the first request succeeded.
+    /// Sends comma-separated requests, and returns the result of the last request if all of them succeeded.
     async fn send(&mut self, requests: &str) -> anyhow::Result<Value> {
-        let response = self.post_pipeline(requests).await?;
-        let result = &response["results"][0];
-        if result["type"] == "ok" {
-            return Ok(response);
-        }
-        let code = result["error"]["code"].as_str().unwrap_or_default();
-        ensure!(code.starts_with("SQLITE_BUSY"), "statement failed: {response}");
+        let mut response = self.post_pipeline(requests).await?;
+        let mut results = response["results"].as_array_mut().map(mem::take).unwrap_or_default();
+        let Some(failed) = results.iter().find(|result| result["type"] != "ok") else {
+            return results.pop().with_context(|| format!("no results in {response}"));
+        };
+        let code = failed["error"]["code"].as_str().unwrap_or_default();
+        ensure!(code.starts_with("SQLITE_BUSY"), "statement failed: {failed}");
         if !self.baton.is_null() {
             self.post_pipeline(CLOSE_REQUEST).await?;
         }

@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 /// Protocol version 3.0, followed by the connection parameters.
 const STARTUP_MESSAGE: &[u8] = b"\0\x03\0\0user\0postgres\0\0";
 
-/// A connection with at most one statement in flight.
+/// A connection with at most one round trip in flight.
 pub struct PostgresConnection {
     stream: BufReader<TcpStream>,
     /// The SQL of each prepared statement. A statement's name is its index.
@@ -39,6 +39,16 @@ impl PostgresConnection {
 
     /// Executes a statement that returns at most one value. Returns the value, or an empty string if there is none.
     pub async fn execute(&mut self, sql: &'static str, parameters: &[&str]) -> anyhow::Result<&str> {
+        self.queue_statement(sql, parameters);
+        // Sync.
+        self.queue_message(b"S", &[]);
+        self.send_and_wait().await?;
+        Ok(&self.value)
+    }
+
+    /// Adds a statement that returns no rows to the round trip of the next call to [`Self::execute`]. Outside a
+    /// transaction, the statements of one round trip are atomic.
+    pub fn queue_statement(&mut self, sql: &'static str, parameters: &[&str]) {
         let known = self.prepared.iter().position(|prepared| *prepared == sql);
         let name = known.unwrap_or(self.prepared.len());
         if known.is_none() {
@@ -55,11 +65,8 @@ impl PostgresConnection {
         }
         bind.extend_from_slice(&[0; 2]);
         self.queue_message(b"B", &bind);
-        // Execute the unnamed portal without a row limit, and then Sync.
+        // Execute the unnamed portal without a row limit.
         self.queue_message(b"E", &[0; 5]);
-        self.queue_message(b"S", &[]);
-        self.send_and_wait().await?;
-        Ok(&self.value)
     }
 
     fn queue_message(&mut self, kind: &[u8], body: &[u8]) {

@@ -39,6 +39,7 @@ fn incorrect_response_fails_the_run() {
         ("read:1", "incorrect result for key"),
         ("write:1", "could not insert"),
         ("transfer:1", "statement failed"),
+        ("atomic-transfer:1", "could not transfer"),
     ] {
         let output = run_load(&server, group);
         let stderr = String::from_utf8_lossy(&output.stderr);
