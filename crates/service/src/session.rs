@@ -340,7 +340,7 @@ impl<'r> Session<'r> {
         let mut changes = Vec::new();
         let mut is_in_transaction = self.state.transaction.is_some();
         let has_savepoints = !self.state.savepoints.is_empty();
-        let is_single = matches!(statements, [only] if sql_syntax::split_statements(&only.sql).nth(1).is_none());
+        let is_single = || matches!(statements, [only] if sql_syntax::split_statements(&only.sql).nth(1).is_none());
         let check = |(position, kind)| {
             match &kind {
                 StatementKind::Control(Control::Begin(_)) => is_in_transaction = true,
@@ -348,7 +348,7 @@ impl<'r> Session<'r> {
                     is_in_transaction = self.state.transaction.is_some();
                 }
                 StatementKind::Control(_) if !has_savepoints => {}
-                StatementKind::Control(_) if !is_single => return Err(SqlError::new(SAVEPOINT_NOT_SEPARATE_MESSAGE)),
+                StatementKind::Control(_) if !is_single() => return Err(SqlError::new(SAVEPOINT_NOT_SEPARATE_MESSAGE)),
                 StatementKind::Control(Control::Savepoint(name)) if !self.state.can_add_savepoint(name) => {
                     return Err(SqlError::new(TOO_MANY_SAVEPOINTS_MESSAGE));
                 }

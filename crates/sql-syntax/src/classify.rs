@@ -22,6 +22,9 @@ const RESERVED_KEYWORDS: &[&str] = &[
     "THEN", "TO", "TRANSACTION", "UNION", "UNIQUE", "UPDATE", "USING", "VALUES", "WHEN", "WHERE",
 ];
 
+/// Length of the longest keyword that [`classify`] recognizes at the start of a statement.
+const VERB_BYTES_MAX: usize = "SAVEPOINT".len();
+
 /// The kind of a statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StatementKind {
@@ -231,12 +234,18 @@ pub fn classify(statement: &str) -> StatementKind {
     if verb.eq_ignore_ascii_case("WITH") {
         verb = find_verb_after_ctes(&mut words).unwrap_or_default();
     }
-    match verb.to_ascii_uppercase().as_str() {
-        "SELECT" | "VALUES" | "EXPLAIN" => StatementKind::Query,
-        "INSERT" | "REPLACE" => StatementKind::Insert,
-        "UPDATE" | "DELETE" => StatementKind::UpdateOrDelete,
-        "PRAGMA" => Pragma::parse(statement).map_or(StatementKind::Other, |pragma| pragma.kind()),
-        "CREATE" if creates_temp_object(words.clone()) => StatementKind::CreateTemp,
+    let mut buffer = [0; VERB_BYTES_MAX];
+    let Some(uppercase) = buffer.get_mut(..verb.len()) else {
+        return StatementKind::Other;
+    };
+    uppercase.copy_from_slice(verb.as_bytes());
+    uppercase.make_ascii_uppercase();
+    match &*uppercase {
+        b"SELECT" | b"VALUES" | b"EXPLAIN" => StatementKind::Query,
+        b"INSERT" | b"REPLACE" => StatementKind::Insert,
+        b"UPDATE" | b"DELETE" => StatementKind::UpdateOrDelete,
+        b"PRAGMA" => Pragma::parse(statement).map_or(StatementKind::Other, |pragma| pragma.kind()),
+        b"CREATE" if creates_temp_object(words.clone()) => StatementKind::CreateTemp,
         verb => match parse_control(verb, &mut words) {
             Some(control) if words.is_at_end() => StatementKind::Control(control),
             Some(_) | None => StatementKind::Other,
@@ -275,11 +284,11 @@ fn creates_temp_object(mut words: Tokens<'_>) -> bool {
 }
 
 /// Parses the transaction control statement that starts with the uppercase keyword `verb`, if it is one.
-fn parse_control(verb: &str, words: &mut Tokens<'_>) -> Option<Control> {
+fn parse_control(verb: &[u8], words: &mut Tokens<'_>) -> Option<Control> {
     // SQLite allows a name after TRANSACTION, and ignores it.
     let skip_transaction = |words: &mut Tokens<'_>| words.accept_keyword("TRANSACTION") && words.accept_if(is_name);
     Some(match verb {
-        "BEGIN" => {
+        b"BEGIN" => {
             let mut libsql_form = words.clone();
             if libsql_form.accept_keyword("TRANSACTION") && libsql_form.clone().accept_keyword("READONLY") {
                 *words = libsql_form;
@@ -295,11 +304,11 @@ fn parse_control(verb: &str, words: &mut Tokens<'_>) -> Option<Control> {
             skip_transaction(words);
             Control::Begin(mode.map_or(BeginMode::Deferred, |(_, mode)| mode))
         }
-        "COMMIT" | "END" => {
+        b"COMMIT" | b"END" => {
             skip_transaction(words);
             Control::Commit
         }
-        "ROLLBACK" => {
+        b"ROLLBACK" => {
             skip_transaction(words);
             if !words.accept_keyword("TO") {
                 return Some(Control::Rollback);
@@ -307,8 +316,8 @@ fn parse_control(verb: &str, words: &mut Tokens<'_>) -> Option<Control> {
             words.accept_keyword("SAVEPOINT");
             Control::RollbackTo(parse_name(words.next()?)?)
         }
-        "SAVEPOINT" => Control::Savepoint(parse_name(words.next()?)?),
-        "RELEASE" => {
+        b"SAVEPOINT" => Control::Savepoint(parse_name(words.next()?)?),
+        b"RELEASE" => {
             words.accept_keyword("SAVEPOINT");
             Control::Release(parse_name(words.next()?)?)
         }

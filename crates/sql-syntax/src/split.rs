@@ -3,7 +3,7 @@
 //! A semicolon ends a statement unless it is inside a comment, a quoted token or the body of a trigger. A trigger ends
 //! with `; END ;`.
 
-use crate::token::{TokenKind, lex};
+use crate::token::{TokenKind, lex, tokenize};
 
 #[cfg(test)]
 mod tests;
@@ -55,6 +55,12 @@ pub fn split_statements(sql: &str) -> impl Iterator<Item = &str> {
     let mut tokens = lex(sql).filter(|token| !token.kind.is_blank());
     let mut start = 0;
     std::iter::from_fn(move || {
+        // Most SQL is one statement without a semicolon, whose end can be found without scanning its tokens.
+        let rest = &sql[start..];
+        if !rest.contains(';') {
+            start = sql.len();
+            return (!tokenize(rest).rest().is_empty()).then(|| rest.trim_ascii());
+        }
         let mut state = SplitState::Start;
         for token in tokens.by_ref() {
             let is_empty = state == SplitState::Start;
@@ -66,7 +72,8 @@ pub fn split_statements(sql: &str) -> impl Iterator<Item = &str> {
                 }
             }
         }
-        (state != SplitState::Start).then(|| sql[start..].trim_ascii())
+        let last = &sql[std::mem::replace(&mut start, sql.len())..];
+        (state != SplitState::Start).then(|| last.trim_ascii())
     })
 }
 

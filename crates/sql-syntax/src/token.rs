@@ -10,9 +10,6 @@ use std::collections::HashSet;
 #[cfg(test)]
 mod tests;
 
-/// The UTF-8 byte order mark, which SQLite treats as whitespace.
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
-
 /// The highest parameter number that SQLite allows (`SQLITE_MAX_VARIABLE_NUMBER`).
 const PARAMETERS_MAX: usize = 32_766;
 
@@ -61,7 +58,8 @@ pub fn scan_token(text: &[u8]) -> Option<(TokenKind, usize)> {
             let is_space = |byte: u8| byte.is_ascii_whitespace() || byte == 0x0b;
             (TokenKind::Space, end_of(1, is_space))
         }
-        _ if text.starts_with(BYTE_ORDER_MARK) => (TokenKind::Space, BYTE_ORDER_MARK.len()),
+        // SQLite treats the UTF-8 byte order mark as whitespace.
+        [0xef, 0xbb, 0xbf, ..] => (TokenKind::Space, 3),
         [b'-', b'-', ..] => (
             TokenKind::Comment { is_unterminated: false },
             end_of(2, |byte| byte != b'\n'),

@@ -9,6 +9,12 @@ fn statements_end_at_their_semicolons() {
     let script = format!("{trigger}; {explained}; SELECT 1;");
     for (text, statements, is_terminated) in [
         ("SELECT 1", vec!["SELECT 1"], false),
+        ("; SELECT 1", vec!["SELECT 1"], false),
+        (
+            "SELECT 1; /* a */ SELECT 2 ",
+            vec!["SELECT 1", "/* a */ SELECT 2"],
+            false,
+        ),
         ("SELECT 1;", vec!["SELECT 1"], true),
         (
             " ;; SELECT ';' ; ;\n SELECT 2; -- done",
