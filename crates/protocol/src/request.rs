@@ -696,7 +696,14 @@ pub struct Cell {
 
 impl<'a> From<&'a Cell> for CellRef<'a> {
     fn from(cell: &'a Cell) -> Self {
-        match &cell.value {
+        cell.value.as_ref().into()
+    }
+}
+
+/// `None` is NULL.
+impl<'a> From<Option<&'a Value>> for CellRef<'a> {
+    fn from(value: Option<&'a Value>) -> Self {
+        match value {
             None => CellRef::Null,
             Some(Value::Integer(value)) => CellRef::Integer(*value),
             Some(Value::Real(value)) => CellRef::Real(*value),

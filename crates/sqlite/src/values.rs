@@ -10,7 +10,7 @@
 //!  for a statement with two parameters: 7 → first, a → :a @a $a, b → :b @b $b
 //! ```
 
-use protocol::request::{Parameter, Value};
+use protocol::request::Parameter;
 use protocol::rows::CellRef;
 use rusqlite::ffi::SQLITE_RANGE;
 
@@ -107,7 +107,7 @@ impl<'v> Bindings<'v> {
         let mut is_bound = vec![false; if has_names { required } else { 0 }];
         for (position, value) in self.values[window.clone()].iter().enumerate() {
             if value.name.is_empty() {
-                target.bind(position + 1, parameter_as_cell(value))?;
+                target.bind(position + 1, value.value.as_ref().into())?;
                 if has_names {
                     is_bound[position] = true;
                 }
@@ -144,18 +144,6 @@ impl<'v> Bind<'v> for Execution<'v> {
     }
 }
 
-/// Returns the value of a parameter as a cell.
-pub fn parameter_as_cell(parameter: &Parameter) -> CellRef<'_> {
-    match &parameter.value {
-        None => CellRef::Null,
-        Some(Value::Integer(value)) => CellRef::Integer(*value),
-        Some(Value::Real(value)) => CellRef::Real(*value),
-        Some(Value::Text(text)) => CellRef::Text(text.as_bytes()),
-        Some(Value::InvalidText(bytes)) => CellRef::Text(bytes),
-        Some(Value::Blob(bytes)) => CellRef::Blob(bytes),
-    }
-}
-
 /// Returns the error for an unbound parameter. SQLite would silently use NULL, which would hide a mistyped name.
 fn unbound_parameter_error<'v>(target: &impl Bind<'v>, index: usize) -> SqlError {
     let name = target.parameter_name(index);
@@ -177,7 +165,7 @@ fn bind_named<'v>(target: &mut impl Bind<'v>, value: &'v Parameter, is_bound: &m
         name.push(prefix);
         name.push_str(&value.name);
         if let Some(index) = target.parameter_index(&name) {
-            target.bind(index, parameter_as_cell(value))?;
+            target.bind(index, value.value.as_ref().into())?;
             is_bound[index - 1] = true;
         }
     }
