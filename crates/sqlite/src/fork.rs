@@ -33,6 +33,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use common::sqlite_header;
 use memory::Share;
 use parking_lot::Mutex;
 use protocol::request::{RequestKind, SessionCounters, Statement, StatementDescription};
@@ -431,16 +432,6 @@ fn take_snapshot(
         head.pin_pending_pages(|| reader.for_each_row(BEGIN_READ, &[], |_| {}))
     });
     let mut pending = pending.map_err(convert_error)?;
-    let number = |sql: &str| {
-        let mut number = 0;
-        reader
-            .for_each_row(sql, &[], |row| {
-                if let [CellRef::Integer(found)] = row {
-                    number = *found as u64;
-                }
-            })
-            .map(|()| number)
-    };
     let mut applied = 0;
     let mut content_id = 0;
     reader
@@ -456,18 +447,24 @@ fn take_snapshot(
             }
         })
         .map_err(convert_error)?;
-    let page_count = number(SELECT_PAGE_COUNT).map_err(convert_error)?;
     let mut page_bytes = 0;
+    let mut declared_bytes = None;
     let mut schema_version = [0; 4];
     reader
         .for_each_row(SELECT_PAGE, &[CellRef::Integer(1)], |row| {
             if let [CellRef::Blob(page)] = row {
                 page_bytes = page.len();
+                declared_bytes = page.first_chunk().and_then(sqlite_header::declared_bytes);
                 schema_version.copy_from_slice(&page[SCHEMA_VERSION_OFFSET..][..4]);
                 pending.take_if(|pending| !changes_only_counters(pending, page));
             }
         })
         .map_err(convert_error)?;
+    // Like SQLite itself, prefer the size in the header. The PRAGMA would have to be compiled each time it runs.
+    let page_count = match declared_bytes {
+        Some(bytes) => bytes / page_bytes as u64,
+        None => query_page_count(&reader).map_err(convert_error)?,
+    };
     let last_commit = pending.as_ref().map(PendingPages::last_commit);
     let snapshot = ForkSnapshot {
         reader: Mutex::new(Some(reader)),
@@ -480,6 +477,16 @@ fn take_snapshot(
         pending,
     };
     Ok((snapshot, schema_version))
+}
+
+fn query_page_count(reader: &CachedConnection) -> Result<u64, SqlError> {
+    let mut page_count = 0;
+    reader.for_each_row(SELECT_PAGE_COUNT, &[], |row| {
+        if let [CellRef::Integer(count)] = row {
+            page_count = *count as u64;
+        }
+    })?;
+    Ok(page_count)
 }
 
 /// Returns whether the pending commits have left the first page as it is in `published`, except for its counters. In
