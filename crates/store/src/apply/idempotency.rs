@@ -107,13 +107,18 @@ struct CachedReply {
 
 impl KnownKeys {
     fn new(first: &StoredKey, last: &StoredKey) -> Self {
-        let is_complete = first.number == 1;
         Self {
-            since_index: if is_complete { 0 } else { first.index - 1 },
-            since_us: if is_complete { 0 } else { first.clock_us },
+            since_index: keys_complete_since(first),
+            since_us: if first.number == 1 { 0 } else { first.clock_us },
             count: last.number + 1 - first.number,
         }
     }
+}
+
+/// Returns the log index after which no client key has been evicted, or 0 if `first`, the oldest stored key, is the
+/// first key that was ever stored.
+fn keys_complete_since(first: &StoredKey) -> u64 {
+    if first.number == 1 { 0 } else { first.index - 1 }
 }
 
 impl IdempotencyKeys {
@@ -486,22 +491,23 @@ fn may_have_been_evicted(writer: &DatabaseWriter, key: &ClientKey) -> Result<boo
     if key.since_index == 0 && key.sent_us == 0 {
         return Ok(false);
     }
-    let (Some(first), Some(last)) = (writer.first_key()?, writer.last_key()?) else {
+    let Some(first) = writer.first_key()? else {
         return Ok(false);
     };
-    let known = KnownKeys::new(&first, &last);
-    if known.since_index == 0 {
+    let since_index = keys_complete_since(&first);
+    if since_index == 0 {
         return Ok(false);
     }
     if key.since_index > 0 {
-        return Ok(key.since_index < known.since_index);
+        return Ok(key.since_index < since_index);
     }
     // The oldest key's timestamp may be in the future if an earlier leader's clock was ahead. In that case, estimate
     // the timestamp from the key's age.
     let now = writer.state().clock_us;
-    let since_us = if known.since_us <= now {
-        known.since_us
+    let since_us = if first.clock_us <= now {
+        first.clock_us
     } else {
+        let last = writer.last_key()?.unwrap_or(first);
         now.saturating_sub(last.age_us - first.age_us)
     };
     Ok(key.sent_us < since_us.saturating_add(CLIENT_CLOCK_SKEW_MAX_US))
