@@ -429,10 +429,11 @@ impl InteractiveTransaction {
         kind: RequestKind,
         deadline: Instant,
     ) -> Result<(Vec<StatementResult>, SessionCounters), Error> {
-        // If this future is dropped, the transaction stays in the `Ended` phase that is stored here.
+        // This future is copied for every statement, so the large futures that most statements do not need are boxed.
+        // If it is dropped, the transaction stays in the `Ended` phase that is stored here.
         let mut state = match mem::replace(&mut self.phase, Phase::Ended(REQUEST_CANCELED_REASON.to_owned())) {
             Phase::Open(state) => state,
-            Phase::NotStarted => match self.open_fork(self.counters, deadline).await {
+            Phase::NotStarted => match Box::pin(self.open_fork(self.counters, deadline)).await {
                 Ok(state) => state,
                 Err(error) => {
                     self.phase = Phase::NotStarted;
@@ -472,12 +473,12 @@ impl InteractiveTransaction {
         // A deferred transaction takes the write lock after its first write has run in the fork. Other writes may have
         // committed since the fork was opened, so the transaction is then replayed on the latest content.
         if self.needs_write_lock(&state) {
-            (state, results) = self.lock_and_rebase(state, results, sent_count, deadline).await?;
+            (state, results) = Box::pin(self.lock_and_rebase(state, results, sent_count, deadline)).await?;
         }
         let counters = state.fork.counters();
         if state.has_rolled_back {
             let timeout = deadline.saturating_duration_since(Instant::now());
-            self.end_without_write(state, timeout).await?;
+            Box::pin(self.end_without_write(state, timeout)).await?;
             self.end_with_reason(ROLLED_BACK_REASON);
         } else {
             self.phase = Phase::Open(state);
