@@ -41,10 +41,11 @@ mod tests {
 }
 
 /// All route tables. The first matching route wins, so an exact route must come before any prefix route that also
-/// matches its path.
+/// matches its path. The tables with the most frequent requests come first, because the search is linear.
 static ROUTES: &[&[ApiRoute]] = &[
     transaction::ROUTES,
     sql::ROUTES,
+    libsql::ROUTES,
     libsql::ROOT_ROUTES,
     changes::ROUTES,
     console::ROUTES,
@@ -55,7 +56,6 @@ static ROUTES: &[&[ApiRoute]] = &[
     metrics::ROUTES,
     debug::ROUTES,
     activity::ROUTES,
-    libsql::ROUTES,
 ];
 
 impl ApiRoute {
