@@ -24,7 +24,7 @@ use std::sync::Arc;
 use futures_util::stream::{iter, unfold};
 use futures_util::{Stream, StreamExt};
 use hyper::StatusCode;
-use memory::OutputBuffer;
+use memory::{OutputBuffer, Share};
 use service::session::AttemptError;
 use service::{Permission, ResponseBody};
 use tokio::sync::mpsc;
@@ -81,6 +81,9 @@ pub const ROOT_ROUTES: &[ApiRoute] = &[json_route(
 /// The content type of a cursor response, which has one JSON object per line.
 const CURSOR_CONTENT_TYPE: &str = "text/plain";
 
+/// The initial size in bytes of the buffer for a pipeline response, which is enough for a small result and a baton.
+const PIPELINE_RESPONSE_CAPACITY: usize = 1024;
+
 /// Responds to a client's probe for a protocol version.
 fn version_probe_response(version: &str) -> ApiResponse {
     ApiResponse::text(
@@ -115,7 +118,8 @@ async fn handle_pipeline(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Res
     if request.uri.path().starts_with("/v3") {
         stream.use_version_3();
     }
-    let mut out = OutputBuffer::from(&b"{\"results\":["[..]);
+    let mut out = OutputBuffer::new(Share::Results, PIPELINE_RESPONSE_CAPACITY);
+    out.extend_from_slice(b"{\"results\":[");
     let ends_with_get_autocommit = requests.last() == Some(&StreamRequest::GetAutocommit);
     let close_index = requests.iter().position(|request| *request == StreamRequest::Close);
     for (index, request) in requests.into_iter().enumerate() {
@@ -136,8 +140,17 @@ async fn handle_pipeline(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Res
         stream.record_autocommit_report();
     }
     stream.finish().await?;
-    let baton = stream.baton().map_or("null".to_owned(), |baton| format!("\"{baton}\""));
-    out.extend_from_slice(format!("],\"baton\":{baton},\"base_url\":null}}").as_bytes());
+    out.extend_from_slice(b"],\"baton\":");
+    match stream.baton() {
+        // Base64 needs no escaping.
+        Some(baton) => {
+            out.push(b'"');
+            out.extend_from_slice(baton.as_bytes());
+            out.push(b'"');
+        }
+        None => out.extend_from_slice(b"null"),
+    }
+    out.extend_from_slice(b",\"base_url\":null}");
     Ok(ok_response(JSON_CONTENT_TYPE, out))
 }
 

@@ -7,6 +7,8 @@
 //!
 //! A missing field is equivalent to `null`. Unknown fields are ignored.
 
+use std::borrow::Cow;
+
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
@@ -202,8 +204,8 @@ pub enum StepCondition {
 
 #[derive(Debug, Deserialize)]
 struct RequestJson<'j> {
-    #[serde(rename = "type")]
-    kind: String,
+    #[serde(rename = "type", borrow)]
+    kind: Cow<'j, str>,
     #[serde(borrow)]
     stmt: Option<StatementJson<'j>>,
     #[serde(borrow)]
@@ -243,13 +245,17 @@ struct NamedArgumentJson<'j> {
 
 #[derive(Debug, Deserialize)]
 struct ValueJson<'j> {
-    #[serde(rename = "type")]
-    kind: String,
+    #[serde(rename = "type", borrow)]
+    kind: Cow<'j, str>,
     /// Kept as raw JSON because `serde_json` does not parse every double exactly.
     #[serde(borrow)]
     value: Option<&'j RawValue>,
     base64: Option<String>,
 }
+
+/// A JSON string that is copied only if it contains an escape sequence.
+#[derive(Debug, Deserialize)]
+struct JsonText<'j>(#[serde(borrow)] Cow<'j, str>);
 
 #[derive(Debug, Deserialize)]
 struct BatchJson<'j> {
@@ -327,7 +333,7 @@ impl RequestJson<'_> {
     fn parse_for_socket(self) -> Result<SocketRequest, HranaProtocolError> {
         let stream = self.stream_id;
         let stream = || stream.ok_or_else(|| HranaProtocolError("request requires stream_id".to_owned()));
-        Ok(match self.kind.as_str() {
+        Ok(match &*self.kind {
             "open_stream" => SocketRequest::OpenStream(stream()?),
             "close_stream" => SocketRequest::OnStream(stream()?, StreamRequest::CloseStream),
             _ => match self.parse()? {
@@ -348,7 +354,7 @@ impl RequestJson<'_> {
             stream_id: _,
         } = self;
         let missing = |field: &str| HranaProtocolError(format!("request of type {kind} requires the field {field}"));
-        Ok(match kind.as_str() {
+        Ok(match &*kind {
             "execute" => StreamRequest::Execute(stmt.ok_or_else(|| missing("stmt"))?.parse()?),
             "batch" => StreamRequest::Batch(batch.ok_or_else(|| missing("batch"))?.parse()?),
             "sequence" => StreamRequest::Sequence(parse_sql_source(sql, sql_id)?),
@@ -363,6 +369,20 @@ impl RequestJson<'_> {
             _ => return Err(HranaProtocolError(format!("unknown request type {kind:?}"))),
         })
     }
+}
+
+/// Parses each item of a list that may be missing. Collecting into a `Result` would lose the length of the list, and
+/// reallocate.
+fn parse_list<J, T>(
+    list: Option<Vec<J>>,
+    parse: impl Fn(J) -> Result<T, HranaProtocolError>,
+) -> Result<Vec<T>, HranaProtocolError> {
+    let list = list.unwrap_or_default();
+    let mut parsed = Vec::with_capacity(list.len());
+    for item in list {
+        parsed.push(parse(item)?);
+    }
+    Ok(parsed)
 }
 
 fn parse_sql_source(sql: Option<String>, sql_id: Option<i32>) -> Result<SqlSource, HranaProtocolError> {
@@ -437,14 +457,11 @@ impl ConditionJson {
 
 impl StatementJson<'_> {
     fn parse(self) -> Result<HranaStatement, HranaProtocolError> {
-        let positional = self.args.into_iter().flatten().map(ValueJson::parse);
-        let named = self.named_args.into_iter().flatten();
-        let named = named.map(|argument| Ok((argument.name, argument.value.parse()?)));
         Ok(HranaStatement {
             text: parse_sql_source(self.sql, self.sql_id)?,
             arguments: Arguments {
-                positional: positional.collect::<Result<_, _>>()?,
-                named: named.collect::<Result<_, _>>()?,
+                positional: parse_list(self.args, ValueJson::parse)?,
+                named: parse_list(self.named_args, |argument| Ok((argument.name, argument.value.parse()?)))?,
             },
         })
     }
@@ -454,10 +471,10 @@ impl ValueJson<'_> {
     fn parse(self) -> Result<Option<Value>, HranaProtocolError> {
         let literal = self.value.map_or("null", RawValue::get);
         let invalid_value = || HranaProtocolError(format!("{literal} is not a valid value of type {}", self.kind));
-        Ok(Some(match self.kind.as_str() {
+        Ok(Some(match &*self.kind {
             "null" => return Ok(None),
             "integer" => {
-                let digits: String = serde_json::from_str(literal).map_err(|_| invalid_value())?;
+                let JsonText(digits) = serde_json::from_str(literal).map_err(|_| invalid_value())?;
                 Value::Integer(digits.parse().map_err(|_| invalid_value())?)
             }
             // JavaScript serializes infinities and NaN as `null`, which is bound as SQL NULL. Every JSON number is also

@@ -8,7 +8,6 @@
 //!  cursor    {"type":"step_begin",…} {"type":"row",…} {"type":"step_end",…}
 //! ```
 
-use std::borrow::Cow;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
@@ -28,6 +27,9 @@ use crate::libsql::message::{BASE64, StepCondition};
 
 /// Maximum size of the results buffered in memory for a response.
 const RESULTS_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// The initial size in bytes of a buffer for results, which is enough for a small row.
+pub const RESULTS_CAPACITY: usize = 512;
 
 /// The error message for results that exceed [`RESULTS_BYTES_MAX`].
 const RESULTS_TOO_LARGE_MESSAGE: &str = "results exceed 64 MiB; use LIMIT and OFFSET to read fewer rows per request";
@@ -252,7 +254,7 @@ impl ResultWriter {
     /// Creates an empty writer.
     pub fn new(format: ResultFormat) -> Self {
         Self {
-            json: OutputBuffer::default(),
+            json: OutputBuffer::new(Share::Results, RESULTS_CAPACITY),
             format,
             values: ValueEncoding::Standard,
             outcomes: Vec::new(),
@@ -324,22 +326,32 @@ impl ResultWriter {
 
     /// Completes the current result after its last row.
     fn complete_result(&mut self, counters: ResultCounters) {
-        let rowid = counters.rowid.map(|rowid| rowid.to_string());
+        let (start, rowid_quote) = match self.format {
+            ResultFormat::Pipeline => ("]", "\""),
+            // Unlike in a pipeline, the rowid is a JSON number here.
+            ResultFormat::Cursor => ("{\"type\":\"step_end\"", ""),
+        };
+        let mut buffer = itoa::Buffer::new();
+        let rows = buffer.format(counters.rows);
+        self.push(start);
+        self.push(",\"affected_row_count\":");
+        self.push(rows);
+        self.push(",\"last_insert_rowid\":");
+        match counters.rowid {
+            Some(rowid) => {
+                self.push(rowid_quote);
+                self.push(itoa::Buffer::new().format(rowid));
+                self.push(rowid_quote);
+            }
+            None => self.push("null"),
+        }
         match self.format {
             ResultFormat::Pipeline => {
-                let rowid = rowid.map_or(Cow::Borrowed("null"), |rowid| format!("\"{rowid}\"").into());
-                self.push(&format!(
-                    "],\"affected_row_count\":{rows},\"last_insert_rowid\":{rowid},\"replication_index\":null,\
-                     \"rows_read\":0,\"rows_written\":{rows},\"query_duration_ms\":0.0}}",
-                    rows = counters.rows
-                ));
+                self.push(",\"replication_index\":null,\"rows_read\":0,\"rows_written\":");
+                self.push(rows);
+                self.push(",\"query_duration_ms\":0.0}");
             }
-            // Unlike in a pipeline, the rowid is a JSON number here.
-            ResultFormat::Cursor => self.push(&format!(
-                "{{\"type\":\"step_end\",\"affected_row_count\":{},\"last_insert_rowid\":{}}}\n",
-                counters.rows,
-                rowid.as_deref().unwrap_or("null")
-            )),
+            ResultFormat::Cursor => self.push("}\n"),
         }
         self.current_start = None;
         self.outcomes.push(Some(Ok(())));

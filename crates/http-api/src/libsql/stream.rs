@@ -24,7 +24,7 @@ use tokio::task::coop;
 use crate::json::writer::push_string;
 use crate::libsql::message::{self, BatchStep, HranaProtocolError, SqlSource, StepCondition, StreamRequest};
 use crate::libsql::results::{
-    GroupOutcome, HranaError, ResultFormat, ResultWriter, ValueEncoding, add_read_results, add_reply,
+    GroupOutcome, HranaError, RESULTS_CAPACITY, ResultFormat, ResultWriter, ValueEncoding, add_read_results, add_reply,
     add_request_error, evaluate_condition, write_batch_result, write_columns,
 };
 use crate::libsql::statement::ClassifiedStatement;
@@ -68,9 +68,9 @@ pub struct StreamState {
 
 /// The JSON inside a baton.
 #[derive(Serialize, Deserialize)]
-struct Baton<S> {
+struct Baton<'b, S> {
     #[serde(rename = "s")]
-    session: String,
+    session: &'b str,
     #[serde(rename = "q")]
     stored_sql: S,
 }
@@ -89,8 +89,8 @@ impl Default for StreamState {
 
 impl StreamState {
     fn from_baton(baton: &str) -> Option<Self> {
-        let Baton::<BTreeMap<i32, String>> { session, stored_sql } =
-            message::parse_message(&URL_SAFE_NO_PAD.decode(baton).ok()?).ok()?;
+        let json = URL_SAFE_NO_PAD.decode(baton).ok()?;
+        let Baton::<BTreeMap<i32, String>> { session, stored_sql } = message::parse_message(&json).ok()?;
         let session = session.parse().ok()?;
         Some(Self {
             session,
@@ -168,13 +168,17 @@ impl<'r> HranaStream<'r> {
 
     /// Returns the baton for the next request; `None` once the stream is closed.
     pub fn baton(&self) -> Option<String> {
+        if self.is_closed {
+            return None;
+        }
+        let session = self.session.state.to_string();
         let baton = Baton {
-            session: self.session.state.to_string(),
+            session: &session,
             stored_sql: self.stored_sql.by_id(),
         };
         // Serialization cannot fail. JSON requires string keys, but `serde_json` converts the integer keys of
         // `stored_sql` to strings.
-        (!self.is_closed).then(|| URL_SAFE_NO_PAD.encode(serde_json::to_vec(&baton).unwrap_or_default()))
+        Some(URL_SAFE_NO_PAD.encode(serde_json::to_vec(&baton).unwrap_or_default()))
     }
 
     /// Returns whether `steps` are certain to leave the stream's state unchanged. If so, the baton for the next request
@@ -230,7 +234,9 @@ impl<'r> HranaStream<'r> {
             return Err(rejection);
         }
         let start = out.len();
-        out.extend_from_slice(format!("{{\"type\":\"{}\"", request.name()).as_bytes());
+        out.extend_from_slice(b"{\"type\":\"");
+        out.extend_from_slice(request.name().as_bytes());
+        out.push(b'"');
         let result = self.write_response_fields(request, out).await;
         match result {
             Ok(()) => out.push(b'}'),
@@ -288,7 +294,8 @@ impl<'r> HranaStream<'r> {
                 // SAVEPOINT that begins a transaction, which rolls the transaction back. If the driver considered the
                 // transaction open, it would omit its own BEGIN, and each later write would be committed separately.
                 let is_autocommit = self.is_autocommit() || self.is_closed_next;
-                out.extend_from_slice(format!(",\"is_autocommit\":{is_autocommit}").as_bytes());
+                out.extend_from_slice(b",\"is_autocommit\":");
+                out.extend_from_slice(if is_autocommit { b"true" } else { b"false" });
             }
             StreamRequest::Close | StreamRequest::CloseStream => self.close().await,
         }
@@ -440,7 +447,11 @@ impl<'r> HranaStream<'r> {
         if let RequestEffects::Rejected(error) = &self.effects {
             return add_request_error(error.clone(), &kinds, results);
         }
-        let served = self.session.run(kind, sql, RowEncoder::default).await;
+        let encoder = || RowEncoder {
+            bytes: Vec::with_capacity(RESULTS_CAPACITY),
+            is_timed: false,
+        };
+        let served = self.session.run(kind, sql, encoder).await;
         self.record_effects(&kinds, served.as_ref().err());
         match served.map(|served| served.response) {
             Ok(SqlResponse::Reply(reply)) => run_cpu_bound(service::reply_bytes(&reply) as u64, || {
