@@ -915,7 +915,7 @@ fn make_rejection(text: &str) -> ReservationDecision {
     ReservationDecision::Reject(text.to_owned())
 }
 
-const RESERVATION_FILE_FORMAT: StateFileFormat = StateFileFormat {
+pub(crate) const RESERVATION_FILE_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QRLTPROM",
     version: 1,
 };

@@ -19,7 +19,7 @@ use tracing::warn;
 use crate::error::Error;
 
 const FILE_NAME: &str = "secret";
-const SECRET_FILE_FORMAT: StateFileFormat = StateFileFormat {
+pub(crate) const SECRET_FILE_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLSCR",
     version: 1,
 };

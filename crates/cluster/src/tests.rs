@@ -4,6 +4,7 @@ mod bootstrap;
 mod connection;
 mod distance;
 mod forward;
+mod frozen_formats;
 mod joining;
 mod split;
 

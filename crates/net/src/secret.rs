@@ -360,24 +360,28 @@ impl FrameKeys {
             Side::Dialer => transcript.listener,
             Side::Listener => transcript.dialer,
         };
-        let derive = |shared: &[u8]| {
-            let salt = Salt::new(HKDF_SHA256, &[transcript.listener, transcript.dialer].concat());
-            let extracted = salt.extract(shared);
-            let key = |sender: Side| {
-                let sender = [sender as u8];
-                let info = [&sender[..]];
-                let expanded = extracted.expand(&info, &CHACHA20_POLY1305);
-                expanded.map(|key| LessSafeKey::new(UnboundKey::from(key)))
-            };
-            Ok::<_, ring::error::Unspecified>([key(Side::Dialer)?, key(Side::Listener)?])
-        };
+        let derive = |shared: &[u8]| Self::derive(side, shared, transcript);
         let agreed = agree_ephemeral(private, &UnparsedPublicKey::new(&X25519, peer), derive);
-        let [dialer, listener] = agreed.flatten().map_err(|_| ConnectionError::SecretMismatch)?;
+        agreed.flatten().map(Some).map_err(|_| ConnectionError::SecretMismatch)
+    }
+
+    /// Derives the keys of `side` from `shared`, the result of the key agreement.
+    fn derive(side: Side, shared: &[u8], transcript: &Transcript) -> Result<Self, ring::error::Unspecified> {
+        let salt = Salt::new(HKDF_SHA256, &[transcript.listener, transcript.dialer].concat());
+        let extracted = salt.extract(shared);
+        let key = |sender: Side| {
+            let sender = [sender as u8];
+            let info = [&sender[..]];
+            let expanded = extracted.expand(&info, &CHACHA20_POLY1305);
+            expanded.map(|key| LessSafeKey::new(UnboundKey::from(key)))
+        };
+        let dialer = key(Side::Dialer)?;
+        let listener = key(Side::Listener)?;
         let (seal_key, open_key) = match side {
             Side::Dialer => (dialer, listener),
             Side::Listener => (listener, dialer),
         };
-        Ok(Some(Self { seal_key, open_key }))
+        Ok(Self { seal_key, open_key })
     }
 
     /// Wraps `duplex` to encrypt outgoing frames and decrypt incoming frames. A tampered frame closes the stream.

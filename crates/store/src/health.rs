@@ -48,7 +48,7 @@ use crate::health::verification::{PassReport, ProgressEstimate, VerificationStat
 use crate::member::NodeId;
 use crate::state::NodeState;
 
-mod corruption;
+pub(crate) mod corruption;
 pub mod verification;
 #[cfg(test)]
 mod tests {
@@ -461,14 +461,14 @@ pub(crate) fn describe_hash_kind(kind: HashKind) -> &'static str {
 }
 
 const QUARANTINE_FILE: &str = "quarantine";
-const QUARANTINE_FORMAT: StateFileFormat = StateFileFormat {
+pub(crate) const QUARANTINE_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLQTN",
     version: 1,
 };
 
 /// The contents of the `quarantine` file.
 #[derive(Clone, PartialEq, Eq, Message)]
-struct QuarantineRecord {
+pub(crate) struct QuarantineRecord {
     /// The number of the database generation that is corrupt or has diverged. Each replacement of a node's database
     /// creates a new generation.
     #[prost(uint64, tag = "1")]
@@ -637,7 +637,7 @@ fn reason_for_corrupt_file(corruption: &state_file::Error) -> String {
 }
 
 const FEED_RESET_FILE: &str = "feed-reset";
-const FEED_RESET_FORMAT: StateFileFormat = StateFileFormat {
+pub(crate) const FEED_RESET_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLFRS",
     version: 1,
 };
@@ -695,14 +695,14 @@ impl PendingFeedReset {
 }
 
 const ORIGIN_FILE: &str = "origin";
-const ORIGIN_FORMAT: StateFileFormat = StateFileFormat {
+pub(crate) const ORIGIN_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLORG",
     version: 1,
 };
 
 /// The contents of the `origin` file.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-struct OriginRecord {
+pub(crate) struct OriginRecord {
     /// The node that sent the database, or 0 for an empty placeholder that replaces a lost database.
     #[prost(fixed64, tag = "1")]
     source: u64,

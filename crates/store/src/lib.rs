@@ -30,6 +30,8 @@ mod raft;
 pub mod recovery;
 mod state;
 pub mod supervisor;
+#[cfg(test)]
+mod tests;
 
 pub use crate::database::spill::SpillFile;
 pub use crate::error::Error;

@@ -15,7 +15,7 @@
 pub mod archive;
 pub mod backup;
 mod changes;
-mod consistency_check;
+pub(crate) mod consistency_check;
 mod disk_space;
 mod downtime;
 pub mod extensions;

@@ -2,8 +2,8 @@
 //!
 //! The rules also apply to dev-dependencies: a test that needs a higher-level crate belongs in that crate. There are
 //! two exceptions. The tests of `store` and `quorlited` may use the simulator, and any test may use `launcher`,
-//! `fake-bucket`, `http-wire`, `patched-sqlite` and the external crates in `RESTRICTED_DEPENDENCIES` other than
-//! openraft.
+//! `fake-bucket`, `fixtures`, `http-wire`, `patched-sqlite` and the external crates in `RESTRICTED_DEPENDENCIES` other
+//! than openraft.
 
 use super::Finding;
 use super::tree::{File, TEST_TOOLS, Tree};
@@ -47,6 +47,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("client", &[]),
     ("quorlite", &["client", "protocol", "sql-syntax"]),
+    ("fixtures", &[]),
     ("http-wire", &[]),
     ("fake-bucket", &["http-wire"]),
     ("launcher", &["http-wire"]),
@@ -197,7 +198,8 @@ fn check_dependency(
     if let Some((_, target)) = packages.iter().find(|(package, _)| *package == name) {
         let is_simulator_test = *target == "simulator" && ["store", "quorlited"].contains(&dir);
         let is_allowed_for_tests = dependency.is_dev
-            && (is_simulator_test || ["launcher", "fake-bucket", "http-wire", "patched-sqlite"].contains(target));
+            && (is_simulator_test
+                || ["launcher", "fake-bucket", "fixtures", "http-wire", "patched-sqlite"].contains(target));
         let is_forbidden = !is_allowed_for_tests && !["common", "memory"].contains(target) && !allowed.contains(target);
         return is_forbidden.then(|| format!("crate `{dir}` must not depend on crate `{target}`"));
     }

@@ -3,7 +3,9 @@
 use bytes::Bytes;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::{ClusterSecret, FrameKeys, NodeSecrets, PendingProof, authenticate_as_dialer};
+use super::{
+    ClusterSecret, FrameKeys, NodeSecrets, PendingProof, SECRET_BYTES, Side, Transcript, authenticate_as_dialer,
+};
 use crate::frame::{ConnectionError, Hello};
 use crate::{Channel, Duplex, connection};
 
@@ -203,4 +205,58 @@ fn secret_file_requires_minimum_length() {
         format!("{:?}", ClusterSecret::read(&path).unwrap()),
         "the cluster's secret"
     );
+}
+
+#[tokio::test]
+async fn frozen_format_of_proofs_and_encrypted_frames() {
+    let transcript = Transcript {
+        channel: Channel::Admission,
+        listener: [1; SECRET_BYTES],
+        dialer: [2; SECRET_BYTES],
+    };
+    let mut encodings = Vec::new();
+    for side in [Side::Dialer, Side::Listener] {
+        let proof = transcript.compute_proof(side, &ClusterSecret::new(SECRET).unwrap());
+        encodings.push((format!("{side:?}: proof"), proof.to_vec()));
+
+        let (tx, mut sent) = tokio::sync::mpsc::channel(1);
+        let (_incoming, rx) = tokio::sync::mpsc::channel(1);
+        let keys = FrameKeys::derive(side, &[3; SECRET_BYTES], &transcript).unwrap();
+        let encrypted = keys.wrap(Duplex::new(tx, rx));
+        for number in 0..2 {
+            encrypted.tx.send(Bytes::from_static(b"payload")).await.unwrap();
+            encodings.push((format!("{side:?}: frame {number}"), sent.recv().await.unwrap().to_vec()));
+        }
+    }
+    fixtures::check_encodings("authentication", encodings);
+}
+
+/// The keys are random, so this test plays the dialer by hand to check the order and the size of the messages.
+#[tokio::test]
+async fn frozen_format_of_the_key_exchange() {
+    let channel = Channel::Control;
+    let secret = ClusterSecret::new(SECRET).unwrap();
+    let secrets = make_secrets(None, Some(SECRET));
+    let (mut near, mut far) = tokio::io::duplex(1024);
+    let listening = async move {
+        let proof = PendingProof::receive(&secrets, channel, Hello::new(channel), &mut far).await;
+        proof.unwrap().respond(&mut far).await.unwrap();
+    };
+    let dialing = async move {
+        let mut transcript = Transcript {
+            channel,
+            listener: [0; 32],
+            dialer: [2; 32],
+        };
+        near.read_exact(&mut transcript.listener).await.unwrap();
+        let proof = transcript.compute_proof(Side::Dialer, &secret);
+        near.write_all(&[transcript.dialer, [0; 32], proof].concat())
+            .await
+            .unwrap();
+        near.shutdown().await.unwrap();
+        let mut response = Vec::new();
+        near.read_to_end(&mut response).await.unwrap();
+        assert_eq!(response, transcript.compute_proof(Side::Listener, &secret));
+    };
+    tokio::join!(listening, dialing);
 }

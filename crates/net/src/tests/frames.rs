@@ -153,3 +153,30 @@ fn forged_length_does_not_cause_large_allocation() {
     assert!(decoder.next_frame().unwrap().is_none());
     assert!(decoder.read_buffer().capacity() <= 512 * 1024);
 }
+
+#[test]
+fn frozen_format_of_hellos_and_frames() {
+    let mut encodings = Vec::new();
+    for channel in 0..=u8::MAX {
+        let hello = Hello {
+            oldest: 7,
+            newest: 9,
+            channel,
+            has_secret_file: true,
+            cluster: 0x0102_0304_0506_0708,
+        };
+        if let Ok(known) = hello.channel() {
+            assert_eq!(known as u8, channel);
+            assert_eq!(Hello::decode(&hello.encode()).unwrap(), hello);
+            encodings.push((format!("{known:?}: {hello:?}"), hello.encode().to_vec()));
+        }
+    }
+    let current = Hello::new(crate::Channel::Control);
+    for version in current.oldest..=current.newest {
+        encodings.push((format!("protocol version {version} is supported"), vec![version]));
+    }
+    let header = frame::encode_header(b"payload", 100).unwrap();
+    encodings.push(("the header of a frame with `payload`".to_owned(), header.to_vec()));
+    encodings.push(("a receipt".to_owned(), frame::encode_receipt().to_vec()));
+    fixtures::check_encodings("frames", encodings);
+}

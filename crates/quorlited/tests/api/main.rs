@@ -12,6 +12,7 @@ mod cluster;
 mod divergence;
 mod docker_entrypoint;
 mod extensions;
+mod frozen_formats;
 mod monitoring;
 mod node;
 mod outside_readers;

@@ -1,7 +1,5 @@
 //! Tests the on-disk format against `fixtures/v1`. The fixture must stay readable, and the current code must produce
 //! identical bytes.
-//!
-//! `UPDATE=1` regenerates the fixture. This should only be needed for a new format version.
 
 use std::path::{Path, PathBuf};
 
@@ -45,7 +43,22 @@ fn build_example_log() -> TestLog {
 }
 
 #[test]
-fn version_1_fixture_is_readable() {
+fn frozen_format_of_the_log() {
+    let disk = build_example_log().disk;
+    if fixtures::should_write(&fixture_dir()) {
+        std::fs::create_dir_all(fixture_dir()).expect("created");
+        for (name, _) in disk.files() {
+            std::fs::write(fixture_dir().join(&name), disk.file_content(&name)).expect("written");
+        }
+    }
+    for (name, _) in disk.files() {
+        let expected = std::fs::read(fixture_dir().join(&name)).expect("the fixture has it");
+        assert!(expected == disk.file_content(&name), "{name} differs");
+    }
+    assert_fixture_is_readable();
+}
+
+fn assert_fixture_is_readable() {
     let disk = MemDisk::new();
     for entry in std::fs::read_dir(fixture_dir()).expect("could not read the fixture directory") {
         let entry = entry.expect("a file");
@@ -66,21 +79,6 @@ fn version_1_fixture_is_readable() {
     expected.push(make_record(2, 8, 1000));
     expected.extend((9..15).map(|index| make_record(2, index, 2000)));
     assert_eq!(rig.log.read(0..100, usize::MAX).expect("whole"), expected);
-}
-
-#[test]
-fn output_matches_version_1_fixture() {
-    let disk = build_example_log().disk;
-    if std::env::var_os("UPDATE").is_some() {
-        std::fs::create_dir_all(fixture_dir()).expect("created");
-        for (name, _) in disk.files() {
-            std::fs::write(fixture_dir().join(&name), disk.file_content(&name)).expect("written");
-        }
-    }
-    for (name, _) in disk.files() {
-        let expected = std::fs::read(fixture_dir().join(&name)).expect("the fixture has it");
-        assert!(expected == disk.file_content(&name), "{name} differs");
-    }
 }
 
 fn any_position() -> impl Strategy<Value = Position> {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use prost::Message as _;
 use protocol::Position;
 use protocol::rows::CellRef;
 use rusqlite::Connection;
@@ -384,4 +385,40 @@ fn content_is_hashed_even_if_integrity_check_fails() {
         corrupt.integrity
     );
     assert_ne!(intact.content_hash, corrupt.content_hash);
+}
+
+/// During an upgrade, two releases compare these hashes, and each continues at the range start that the other has found.
+#[test]
+fn frozen_format_of_hashes_and_ranges() {
+    let fixture = Fixture::new(
+        "PRAGMA user_version=7; PRAGMA application_id=8;
+         CREATE TABLE a(v); CREATE INDEX a_v ON a(v); INSERT INTO a VALUES(NULL), (-7), (1.5), ('é'), (x'00ff');
+         CREATE TABLE b(k PRIMARY KEY) WITHOUT ROWID; INSERT INTO b SELECT v FROM a WHERE v NOTNULL;
+         CREATE TABLE c(v); INSERT INTO c VALUES(1);",
+    );
+    fixture.execute_sql(
+        "UPDATE sqlite_quorlite SET term=1, idx=2, effect=3, clock_us=4, last_rowid=5, changes=6, total_changes=7;
+         INSERT INTO sqlite_quorlite_keys VALUES(1, x'02', 3, 4, 5, 6);
+         INSERT INTO sqlite_quorlite_replies VALUES(7, 8, x'09');
+         INSERT INTO sqlite_quorlite_windows VALUES(10, 11, 12, 13, x'14');
+         INSERT INTO sqlite_quorlite_loads VALUES(15, 16, 17);",
+    );
+    let to_bytes = |hash: u64| hash.to_be_bytes().to_vec();
+    let mut encodings = vec![
+        ("content".to_owned(), to_bytes(fixture.hash())),
+        (
+            "system tables".to_owned(),
+            to_bytes(fixture.verify().system_tables_hash),
+        ),
+    ];
+    let snapshot = fixture.pin_snapshot(&QueryCancelToken::new());
+    let mut start = None;
+    for number in 1.. {
+        let range = snapshot.hash_range(start.as_ref(), 1, &Arc::default()).unwrap();
+        encodings.push((format!("range {number}"), to_bytes(range.hash)));
+        let Some(next) = range.next else { break };
+        encodings.push((format!("start after range {number}"), next.encode_to_vec()));
+        start = Some(next);
+    }
+    fixtures::check_encodings("content-hashes", encodings);
 }

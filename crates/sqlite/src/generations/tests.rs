@@ -260,3 +260,8 @@ fn foreign_file_stays_in_place_if_no_link_can_be_created() {
     GenerationStore::open(dir.path()).unwrap().current().update_link();
     assert_eq!(fs::read_to_string(dir.path().join("db.sqlite")).unwrap(), "mine");
 }
+
+#[test]
+fn frozen_format_of_the_pointer() {
+    fixtures::check_message::<Pointer>("file-current");
+}

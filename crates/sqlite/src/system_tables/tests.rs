@@ -1,4 +1,4 @@
-//! Tests that system tables written by earlier versions are still readable.
+//! Tests the system tables against `fixtures/v1.sqlite`.
 
 use std::fs;
 use std::path::Path;
@@ -58,9 +58,9 @@ fn fixture_key() -> StoredKey {
 }
 
 #[test]
-fn version_1_database_is_readable() {
+fn frozen_format_of_system_tables() {
     let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/v1.sqlite");
-    if std::env::var_os("UPDATE").is_some() {
+    if fixtures::should_write(&fixture) {
         write_fixture(&fixture);
     }
     let dir = tempfile::tempdir().unwrap();
@@ -76,7 +76,6 @@ fn version_1_database_is_readable() {
     assert_eq!(writer.loads().unwrap(), [FIXTURE_LOAD]);
 }
 
-/// Regenerates the fixture. Do this only for a new format version, and use a new file name.
 fn write_fixture(fixture: &Path) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("db.sqlite");

@@ -22,14 +22,14 @@ use sqlite::{Error, ReplicaState};
 use crate::error;
 
 const HINTS_FILE_NAME: &str = "recall";
-const HINTS_FORMAT: StateFileFormat = StateFileFormat {
+pub(crate) const HINTS_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLRCL",
     version: 1,
 };
 
 /// The contents of the recovery hints file, which is named `recall`.
 #[derive(Clone, PartialEq, Eq, Message)]
-struct HintsRecord {
+pub(crate) struct HintsRecord {
     /// The last applied membership, encoded by the Raft module.
     #[prost(bytes = "bytes", tag = "1")]
     membership: Bytes,

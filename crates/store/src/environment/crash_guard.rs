@@ -63,7 +63,7 @@ const ACTIVITY_OFFSET: u64 = 32;
 
 /// The file in the data directory that counts crashes.
 const CRASH_FILE: &str = "crash";
-const CRASH_FORMAT: StateFileFormat = StateFileFormat {
+pub(crate) const CRASH_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLCRS",
     version: 1,
 };
@@ -138,7 +138,7 @@ struct ApplyingRecord {
 
 /// The contents of the `crash` file.
 #[derive(Clone, PartialEq, Eq, Message)]
-struct CrashHistory {
+pub(crate) struct CrashHistory {
     /// Index of the last entry that was being applied during a crash.
     #[prost(uint64, tag = "1")]
     index: u64,

@@ -17,14 +17,14 @@ use tracing::{info, warn};
 use crate::error::Error;
 
 const CORRUPTION_FILE: &str = "corruption";
-const CORRUPTION_FORMAT: StateFileFormat = StateFileFormat {
+pub(crate) const CORRUPTION_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLCOR",
     version: 1,
 };
 
 /// The contents of the `corruption` file.
 #[derive(Clone, PartialEq, Eq, Message)]
-struct CorruptionRecord {
+pub(crate) struct CorruptionRecord {
     #[prost(string, tag = "1")]
     problem: String,
 }

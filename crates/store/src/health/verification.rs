@@ -42,7 +42,7 @@ pub(crate) mod scan;
 mod tests;
 
 const VERIFICATION_FILE: &str = "verification";
-const VERIFICATION_FORMAT: StateFileFormat = StateFileFormat {
+pub(crate) const VERIFICATION_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLPAS",
     version: 1,
 };
@@ -131,7 +131,7 @@ pub(crate) struct PassReport {
 
 /// The contents of the `verification` file.
 #[derive(Clone, PartialEq, Eq, Message)]
-struct VerificationRecord {
+pub(crate) struct VerificationRecord {
     /// The database generation that `pass` and `last` describe.
     #[prost(uint64, tag = "1")]
     generation: u64,

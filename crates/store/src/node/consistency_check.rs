@@ -777,14 +777,14 @@ impl PersistentSchedule {
     }
 }
 
-const SCHEDULE_FORMAT: StateFileFormat = StateFileFormat {
+pub(crate) const SCHEDULE_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLVRF",
     version: 1,
 };
 
 /// The contents of a schedule file.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-struct LastRun {
+pub(crate) struct LastRun {
     /// When the last run started, or when the schedule was created, in microseconds since the Unix epoch.
     #[prost(int64, tag = "1")]
     at_us: i64,

@@ -32,7 +32,7 @@ mod tests;
 
 const IDENTITY_FILE: &str = "identity";
 const LOCK_FILE: &str = "lock";
-const IDENTITY_FORMAT: StateFileFormat = StateFileFormat {
+pub(crate) const IDENTITY_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLIDN",
     version: 1,
 };

@@ -1,4 +1,4 @@
-//! Round-trip tests for the on-disk and wire encodings, and tests that invalid input is rejected.
+//! Tests that the on-disk and wire encodings round-trip and match their fixtures, and that invalid input is rejected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,6 +9,7 @@ use openraft::raft::{AppendEntriesRequest, AppendError, ConflictHint, VoteReques
 use protocol::Position;
 use protocol::entry::{Command, CommandAction, TransactionCommit};
 use protocol::request::WriteRequest;
+use sql_syntax::Setting;
 
 use crate::raft::proposal::{MemberRecord, Membership, RaftEntry, TypeConfig, Vote, log_id};
 use crate::raft::tests::make_proposal;
@@ -60,6 +61,44 @@ fn every_entry_kind_round_trips() {
         let decoded = codec::decode_entry(at(4, entry.log_id.index), codec::encode_entry(&entry)).expect("readable");
         assert_eq!(decoded, entry);
     }
+}
+
+#[test]
+fn frozen_format_of_entry_bodies() {
+    fixtures::check_message::<codec::MembershipMessage>("membership");
+    fixtures::check_message::<codec::VoteMessage>("vote");
+    let mut bodies = BTreeMap::new();
+    for entry in make_sample_entries() {
+        let label = match entry.payload {
+            EntryPayload::Blank => "blank",
+            EntryPayload::Membership(_) => "membership",
+            EntryPayload::Normal(_) => "command",
+        };
+        bodies.insert(label, codec::encode_entry(&entry).to_vec());
+    }
+    for kind in 0..=u8::MAX {
+        let decoded = codec::decode_entry(at(4, 1), Bytes::from(vec![kind]));
+        let is_unknown = decoded.is_err_and(|error| error.to_string().contains("unknown entry kind"));
+        let has_fixture = bodies.values().any(|body| body[0] == kind);
+        assert!(is_unknown || has_fixture, "entry kind {kind} has no fixture");
+    }
+    fixtures::check_encodings("entry-bodies", bodies);
+}
+
+#[test]
+fn frozen_format_of_settings_in_entries() {
+    let bits = Setting::ALL.map(|setting| (setting.name(), setting.bit().to_le_bytes().to_vec()));
+    fixtures::check_encodings("setting-bits", bits);
+}
+
+#[test]
+fn frozen_format_of_raft_messages() {
+    fixtures::check_message::<messages::StreamHeader>("raft-stream-header");
+    fixtures::check_message::<messages::ControlRequest>("raft-control-request");
+    fixtures::check_message::<messages::ControlResponse>("raft-control-response");
+    fixtures::check_message::<messages::AppendMessage>("raft-append-request");
+    fixtures::check_message::<messages::AppendResponse>("raft-append-response");
+    fixtures::check_message::<messages::BulkFrame>("raft-bulk-frame");
 }
 
 #[test]

@@ -1,0 +1,46 @@
+//! Tests the state files and the log archive's segments against their fixtures in `tests/fixtures`.
+
+use crate::apply::recovery_hints::{HINTS_FORMAT, HintsRecord};
+use crate::environment::crash_guard::{CRASH_FORMAT, CrashHistory};
+use crate::health::corruption::{CORRUPTION_FORMAT, CorruptionRecord};
+use crate::health::verification::{VERIFICATION_FORMAT, VerificationRecord};
+use crate::health::{FEED_RESET_FORMAT, ORIGIN_FORMAT, OriginRecord, QUARANTINE_FORMAT, QuarantineRecord};
+use crate::node::archive::ArchiveSegment;
+use crate::node::consistency_check::{LastRun, SCHEDULE_FORMAT};
+use crate::recovery::identity::{IDENTITY_FORMAT, NodeIdentity};
+
+#[test]
+fn frozen_format_of_state_files() {
+    fixtures::check_message::<CorruptionRecord>("file-corruption");
+    fixtures::check_message::<CrashHistory>("file-crash");
+    fixtures::check_message::<NodeIdentity>("file-identity");
+    fixtures::check_message::<OriginRecord>("file-origin");
+    fixtures::check_message::<QuarantineRecord>("file-quarantine");
+    fixtures::check_message::<HintsRecord>("file-recall");
+    fixtures::check_message::<VerificationRecord>("file-verification");
+    fixtures::check_message::<LastRun>("file-verified");
+
+    let dir = tempfile::tempdir().unwrap();
+    let formats = [
+        ("corruption", CORRUPTION_FORMAT),
+        ("crash", CRASH_FORMAT),
+        ("feed-reset", FEED_RESET_FORMAT),
+        ("identity", IDENTITY_FORMAT),
+        ("origin", ORIGIN_FORMAT),
+        ("quarantine", QUARANTINE_FORMAT),
+        ("recall", HINTS_FORMAT),
+        ("verification", VERIFICATION_FORMAT),
+        ("verified", SCHEDULE_FORMAT),
+    ];
+    let empty_files = formats.map(|(name, format)| {
+        let path = dir.path().join(name);
+        format.write_unsynced(&path, &()).unwrap();
+        (name, std::fs::read(path).unwrap())
+    });
+    fixtures::check_encodings("state-files-of-store", empty_files);
+}
+
+#[test]
+fn frozen_format_of_archive_segments() {
+    fixtures::check_message::<ArchiveSegment>("archive-segment");
+}
