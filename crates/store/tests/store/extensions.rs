@@ -83,5 +83,6 @@ async fn single_node_enables_its_extensions_at_startup() {
     node.wait_ready(TIMEOUT).await.expect("ready");
     let rejected = execute(&node, &[INSERT_UUID]).await.expect("a reply");
     assert!(format!("{rejected:?}").contains("no such function"), "{rejected:?}");
+    cluster.network.unregister(&node.peer().address);
     node.shutdown().await;
 }

@@ -102,9 +102,9 @@ async fn leader_without_a_quorum_does_not_accept_the_join_of_a_member() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_is_not_leader_after_shutdown() {
-    let cluster = Cluster::form(&["a"]).await;
+    let mut cluster = Cluster::form(&["a"]).await;
     let node = cluster.leader().await;
-    node.shutdown().await;
+    cluster.stop(&node).await;
     assert!(!node.is_leader(Leadership::Elected));
     assert_eq!(node.leader(), None);
     assert!(query(&node, "SELECT 1", ReadLevel::Weak).await.is_err());

@@ -68,6 +68,8 @@ impl TestNetwork {
         self.nodes.lock().insert(node.peer().address.clone(), node.clone());
     }
 
+    /// Removes the node at `address`. The network and its nodes refer to each other, so AddressSanitizer reports a leak
+    /// for a node that is shut down but stays registered.
     pub fn unregister(&self, address: &str) {
         self.nodes.lock().remove(address);
     }
