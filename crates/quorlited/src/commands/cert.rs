@@ -41,6 +41,10 @@ mod tests;
 
 const CERTIFICATE_LIFETIME: Duration = Duration::from_hours(10 * 365 * 24);
 
+/// The CA effectively never expires. Clients such as OpenSSL reject every certificate of an expired CA, so a renewed
+/// certificate would otherwise be useless until `ca.pem` had been replaced on all clients.
+const CA_EXPIRY_YEAR: i32 = 9999;
+
 /// Certificates are backdated by this much, so that machines whose clocks are behind accept them immediately.
 const CLOCK_SKEW_MAX: Duration = Duration::from_hours(24);
 
@@ -59,16 +63,17 @@ const COMMON_NAME_BYTES_MAX: usize = 64;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "The first run also creates a certificate authority (CA) in the directory. Certificates are also valid for
-localhost, and expire after 10 years. Run the command again to renew them or to add hosts. It never replaces
-a key, a password or a token.
+localhost, and expire after 10 years; the CA does not expire. To add a host or to renew its certificate, run the
+command again with the host's name. The command never replaces a key, a password or a token.
 
 With --cluster, the directory contains:
   hosts/HOST/    the files for /etc/quorlite on that host; every run updates them, so do not edit them
   shared/        users.json, and any other files that you add; every run copies them to all hosts' directories
   clients/       the credentials of the users admin, app and monitor, and settings for the shell
-  cluster.json   the list of hosts; to remove a host, delete it from the list and run the command again
+  cluster.json   the hosts and their names; after you edit the list, run the command again, which reissues the
+                 certificates whose names have changed
   ca.pem         the CA's certificate
-  ca.key         the CA's private key, which is needed only to add hosts and to renew certificates"
+  ca.key         the CA's private key, which is needed only to issue certificates"
 )]
 pub struct CertArguments {
     /// Write a directory for each host, with its certificate, the users and the settings of the systemd service (see
@@ -145,7 +150,8 @@ impl CertificateAuthority {
         params.distinguished_name.push(DnType::CommonName, CA_COMMON_NAME);
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        set_validity_period(&mut params);
+        params.not_before = (SystemTime::now() - CLOCK_SKEW_MAX).into();
+        params.not_after = rcgen::date_time_ymd(CA_EXPIRY_YEAR, 1, 1);
         if !certificate_path.exists() {
             let certificate = params
                 .self_signed(&key)
@@ -190,7 +196,9 @@ fn host_certificate_params(host: &Host) -> Result<CertificateParams, rcgen::Erro
     // Use a random serial number. The default is derived from the key, which is reused on renewal, and browsers reject
     // two certificates with the same serial number.
     params.serial_number = Some(random_serial_number()?);
-    set_validity_period(&mut params);
+    let now = SystemTime::now();
+    params.not_before = (now - CLOCK_SKEW_MAX).into();
+    params.not_after = (now + CERTIFICATE_LIFETIME).into();
     Ok(params)
 }
 
@@ -199,12 +207,6 @@ fn random_serial_number() -> Result<SerialNumber, rcgen::Error> {
     let filled = SystemRandom::new().fill(&mut bytes);
     filled.map_err(|_| rcgen::Error::RingUnspecified)?;
     Ok(SerialNumber::from_slice(&bytes))
-}
-
-fn set_validity_period(params: &mut CertificateParams) {
-    let now = SystemTime::now();
-    params.not_before = (now - CLOCK_SKEW_MAX).into();
-    params.not_after = (now + CERTIFICATE_LIFETIME).into();
 }
 
 /// Loads a private key, or generates and saves one if the file does not exist.

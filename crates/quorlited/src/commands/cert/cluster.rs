@@ -17,6 +17,7 @@
 //! Invariants:
 //! * No source is replaced, except that hosts are added to `cluster.json`.
 //! * An output that the operator has edited is not replaced either, because it may contain the only copy of a secret.
+//! * A host's directory contains only outputs. Any other file is reported instead of deleted, for the same reason.
 //! * All outputs are prepared and checked before the first is written, so invalid input changes nothing.
 //! * Each file and each new host's directory appears atomically. Repeating an interrupted command completes it.
 
@@ -33,7 +34,9 @@ use super::files::{
     SECRET_MODE, create_directory_atomically, create_private_directory, read_if_exists, staging_path, write_atomically,
 };
 use super::host::{Host, parse_hosts};
-use super::settings::{CLIENT_USERS, ClientUser, ClusterDefinition, format_users_file, validate_users_file};
+use super::settings::{
+    CLIENT_USERS, ClientUser, ClusterDefinition, SecretKind, format_users_file, validate_users_file,
+};
 use super::{CertificateAuthority, generate_key, load_key};
 use crate::process::file_error;
 
@@ -46,11 +49,14 @@ const USERS_FILE: &str = "shared/users.json";
 /// Contains the SHA-256 of every output that was ever written. An output with any other content has been edited.
 const CHECKSUMS_FILE: &str = ".checksums";
 
+/// The files that differ between hosts.
+const HOST_FILES: [&str; 3] = ["cluster.conf", "node.key", "node.pem"];
+
 /// Names that a file in `shared` must not have, because it would replace a host's own file or publish the CA's key.
 const RESERVED_NAMES: [&str; 5] = ["ca.key", "ca.pem", "cluster.conf", "node.key", "node.pem"];
 
 /// Creates or updates the cluster in `dir`, and returns a summary. Issues new certificates for `hosts`, which may be new
-/// or existing hosts. `port` is the HTTP port.
+/// or existing hosts, and for hosts whose names in `cluster.json` have changed. `port` is the HTTP port.
 pub(super) fn generate_cluster(dir: &Path, hosts: &[String], port: Option<u16>) -> Result<String> {
     let named_hosts = parse_hosts(hosts)?;
     if !dir.exists() {
@@ -61,21 +67,23 @@ pub(super) fn generate_cluster(dir: &Path, hosts: &[String], port: Option<u16>) 
     let _lock = lock_directory(dir)?;
     let mut definition = read_definition(dir, port)?;
     definition.add_hosts(&named_hosts)?;
+    let headline = format_headline(dir, &definition);
     // Once a host may have received the CA and the users, missing files must not be replaced with new ones.
     if !dir.join("hosts").exists() {
         create_sources(dir, &definition)?;
     }
 
     let shared_files = read_shared_files(dir)?;
+    reject_leftover_files(dir, &definition, &shared_files)?;
     let mut outputs = vec![prepare_clients(dir, &definition)?];
     for host in &definition.hosts {
         let mut output = OutputDirectory {
-            path: dir.join("hosts").join(host.name()),
+            path: host_path(dir, host),
             files: shared_files.clone(),
         };
         output.add_file("cluster.conf", definition.format_service_settings(host));
         let is_named = named_hosts.iter().any(|named| named.is_same_host(host));
-        if is_named || !output.path.join("node.pem").exists() || !output.path.join("node.key").exists() {
+        if is_named || !has_matching_certificate(&output.path, host)? {
             add_certificate(&mut output, dir, host)?;
         }
         outputs.push(output);
@@ -85,7 +93,11 @@ pub(super) fn generate_cluster(dir: &Path, hosts: &[String], port: Option<u16>) 
     write_definition(dir, &definition)?;
     create_private_directory(&dir.join("hosts"))?;
     outputs.iter().try_for_each(OutputDirectory::write)?;
-    Ok(format_summary(dir, &definition))
+    Ok(format_summary(headline, dir, &definition))
+}
+
+fn host_path(dir: &Path, host: &Host) -> PathBuf {
+    dir.join("hosts").join(host.name())
 }
 
 /// Excludes other runs until the returned file is closed. Two runs could otherwise each create a CA.
@@ -136,11 +148,14 @@ fn create_sources(dir: &Path, definition: &ClusterDefinition) -> Result<()> {
     create_private_directory(&dir.join("clients"))?;
     let mut entries = Vec::new();
     for user in &CLIENT_USERS {
-        let secret = match read_secret(dir, user)? {
-            Some(secret) => secret,
-            None => create_secret(dir, user)?,
-        };
-        entries.push(user.build_entry(&secret)?);
+        for &kind in user.secret_kinds {
+            let path = secret_path(dir, user, kind);
+            let secret = match read_secret(&path)? {
+                Some(secret) => secret,
+                None => create_secret(&path)?,
+            };
+            entries.push(user.build_entry(kind, &secret)?);
+        }
     }
     create_private_directory(&dir.join("shared"))?;
     write_atomically(
@@ -150,12 +165,12 @@ fn create_sources(dir: &Path, definition: &ClusterDefinition) -> Result<()> {
     )
 }
 
-fn secret_path(dir: &Path, user: &ClientUser) -> PathBuf {
-    dir.join("clients").join(user.secret_file())
+fn secret_path(dir: &Path, user: &ClientUser, kind: SecretKind) -> PathBuf {
+    dir.join("clients").join(user.secret_file(kind))
 }
 
-fn read_secret(dir: &Path, user: &ClientUser) -> Result<Option<String>> {
-    let content = read_if_exists(&secret_path(dir, user))?;
+fn read_secret(path: &Path) -> Result<Option<String>> {
+    let content = read_if_exists(path)?;
     Ok(content.map(|bytes| {
         String::from_utf8_lossy(&bytes)
             .trim_end_matches(['\r', '\n'])
@@ -163,9 +178,9 @@ fn read_secret(dir: &Path, user: &ClientUser) -> Result<Option<String>> {
     }))
 }
 
-fn create_secret(dir: &Path, user: &ClientUser) -> Result<String> {
+fn create_secret(path: &Path) -> Result<String> {
     let secret = users::generate_token()?;
-    write_atomically(&secret_path(dir, user), format!("{secret}\n").as_bytes(), SECRET_MODE)?;
+    write_atomically(path, format!("{secret}\n").as_bytes(), SECRET_MODE)?;
     Ok(secret)
 }
 
@@ -190,6 +205,30 @@ fn read_shared_files(dir: &Path) -> Result<Vec<OutputFile>> {
     Ok(files)
 }
 
+/// Fails if a host's directory contains a file that no run would write, such as a file that was deleted from `shared`.
+/// The existing hosts would keep receiving that file, but a new host would not.
+fn reject_leftover_files(dir: &Path, definition: &ClusterDefinition, shared_files: &[OutputFile]) -> Result<()> {
+    let mut leftovers = BTreeSet::new();
+    let host_dirs = definition.hosts.iter().map(|host| host_path(dir, host));
+    for host_dir in host_dirs.filter(|host_dir| host_dir.exists()) {
+        for path in list_directory(&host_dir)? {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            let is_output = HOST_FILES.contains(&&*name) || shared_files.iter().any(|file| file.name == *name);
+            if !is_output && !name.starts_with('.') {
+                leftovers.insert(path.display().to_string());
+            }
+        }
+    }
+    ensure!(
+        leftovers.is_empty(),
+        "found files that are not in {}: {}; either put each file in that directory, or delete it from the listed \
+         paths and from /etc/quorlite on the hosts; then run the command again",
+        dir.join("shared").display(),
+        Vec::from_iter(leftovers).join(", ")
+    );
+    Ok(())
+}
+
 /// Prepares the clients' settings. Skips a user whose secret the operator has moved elsewhere.
 fn prepare_clients(dir: &Path, definition: &ClusterDefinition) -> Result<OutputDirectory> {
     let ca_path = fs::canonicalize(dir)
@@ -200,7 +239,7 @@ fn prepare_clients(dir: &Path, definition: &ClusterDefinition) -> Result<OutputD
         files: Vec::new(),
     };
     for user in &CLIENT_USERS {
-        if let Some(secret) = read_secret(dir, user)? {
+        if let Some(secret) = read_secret(&secret_path(dir, user, user.shell_secret_kind()))? {
             let settings = definition.format_client_settings(user, &secret, &ca_path);
             output.add_file(&format!("{}.env", user.name), settings);
         }
@@ -208,18 +247,34 @@ fn prepare_clients(dir: &Path, definition: &ClusterDefinition) -> Result<OutputD
     Ok(output)
 }
 
+/// Returns the first line of `node.pem`. It records the certificate's names, so that a later run can detect a change
+/// without parsing X.509. PEM allows text before the certificate (RFC 7468, §5.2).
+fn format_certificate_header(host: &Host) -> String {
+    format!("Issued for {}\n", host.names().join(","))
+}
+
+/// Returns whether `host_dir` contains a key, and a certificate for exactly the names of `host`.
+fn has_matching_certificate(host_dir: &Path, host: &Host) -> Result<bool> {
+    let certificate = read_if_exists(&host_dir.join("node.pem"))?.unwrap_or_default();
+    Ok(certificate.starts_with(format_certificate_header(host).as_bytes()) && host_dir.join("node.key").exists())
+}
+
 /// Adds a new certificate to a host's files, and a private key if the host has none.
 fn add_certificate(output: &mut OutputDirectory, dir: &Path, host: &Host) -> Result<()> {
     let authority = CertificateAuthority::load_or_create(dir)?;
+    let header = format_certificate_header(host);
     let key_path = output.path.join("node.key");
     if key_path.exists() {
-        output.add_file("node.pem", authority.issue_certificate(host, &load_key(&key_path)?)?);
+        output.add_file(
+            "node.pem",
+            header + &authority.issue_certificate(host, &load_key(&key_path)?)?,
+        );
         return Ok(());
     }
     let key = generate_key()?;
     // Write the key last. In the opposite order, an interruption could leave a new key next to an old certificate, and
     // the next run would keep both.
-    output.add_file("node.pem", authority.issue_certificate(host, &key)?);
+    output.add_file("node.pem", header + &authority.issue_certificate(host, &key)?);
     output.add_file("node.key", key.serialize_pem());
     Ok(())
 }
@@ -297,8 +352,27 @@ impl OutputDirectory {
     }
 }
 
-fn format_summary(dir: &Path, definition: &ClusterDefinition) -> String {
-    let mut lines = Vec::new();
+/// Returns the first line of the summary, which reveals a mistyped directory or host name. Must be called before the
+/// hosts' directories are written.
+fn format_headline(dir: &Path, definition: &ClusterDefinition) -> String {
+    let size = match definition.hosts.len() {
+        1 => "1 host".to_owned(),
+        count => format!("{count} hosts"),
+    };
+    if !dir.join("hosts").exists() {
+        return format!("created a new cluster with {size}");
+    }
+    let added = definition.hosts.iter().filter(|host| !host_path(dir, host).exists());
+    let added = Vec::from_iter(added.map(Host::name));
+    if added.is_empty() {
+        format!("updated the cluster; {size}")
+    } else {
+        format!("added {}; {size}", added.join(", "))
+    }
+}
+
+fn format_summary(headline: String, dir: &Path, definition: &ClusterDefinition) -> String {
+    let mut lines = vec![headline];
     let mut describe = |path: &str, purpose: &str| lines.push(format!("{}: {purpose}", dir.join(path).display()));
     for name in definition.hosts.iter().map(Host::name) {
         describe(&format!("hosts/{name}"), &format!("copy to /etc/quorlite on {name}"));

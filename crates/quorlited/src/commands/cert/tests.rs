@@ -66,6 +66,18 @@ fn renewed_certificate_has_a_new_serial_number() {
 }
 
 #[test]
+fn ca_outlives_renewed_certificates() {
+    let dir = tempfile::tempdir().unwrap();
+    generate_certificates(dir.path(), &split_words("db1")).unwrap();
+    let expires_in_9999 = |name: &str| {
+        let der = CertificateDer::from_pem_file(dir.path().join(name)).unwrap();
+        memchr::memmem::find(&der, b"99990101000000Z").is_some()
+    };
+    assert!(expires_in_9999("ca.pem"));
+    assert!(!expires_in_9999("db1.pem"));
+}
+
+#[test]
 fn invalid_hosts_and_foreign_ca_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let long_label = "a".repeat(64);

@@ -8,7 +8,10 @@ use std::process::Command;
 
 use auth::users::{CredentialLookup, Users};
 use auth::{Credentials, Permission};
+use net::tls::TrustStore;
 use ring::hmac::{HMAC_SHA256, Key};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
 use tempfile::TempDir;
 
 use super::generate_cluster;
@@ -97,6 +100,7 @@ fn secrets_are_private_and_stay_off_the_hosts() {
         "ca.key",
         "clients/admin.password",
         "clients/app.token",
+        "clients/app.password",
         "clients/monitor.token",
     ] {
         let secret = files[secret].trim();
@@ -131,7 +135,7 @@ fn client_settings_log_in_with_the_least_privilege() {
         Permission::Backup,
     ];
     for (file, expected) in [
-        ("clients/app.env", [true, true, false, false]),
+        ("clients/app.env", [true, true, true, false]),
         ("clients/monitor.env", [false, false, true, false]),
     ] {
         let credentials = Credentials::token(fixture.expand(&["clients/admin.env", file], variables));
@@ -143,6 +147,14 @@ fn client_settings_log_in_with_the_least_privilege() {
             expected
         );
     }
+    let app = Credentials::user("app", fixture.read("clients/app.password").trim());
+    let grant = users.verify_password(&app).unwrap();
+    assert_eq!(
+        permissions.map(|permission| grant.permissions.allows(permission)),
+        [true, true, true, false]
+    );
+    assert!(users.duplicate_users.is_empty());
+
     let login = fixture.expand(&["clients/app.env", "clients/admin.env"], variables);
     let admin = Credentials::user("admin", login.strip_prefix("admin").unwrap());
     assert!(
@@ -187,6 +199,56 @@ fn renewal_keeps_the_key_and_the_other_names() {
     assert_eq!(fixture.read("hosts/db1/node.key"), before["hosts/db1/node.key"]);
     assert_ne!(fixture.read("hosts/db1/node.pem"), before["hosts/db1/node.pem"]);
     assert!(fixture.read("cluster.json").contains("\"db1,10.0.0.1,db.example.com\""));
+}
+
+#[test]
+fn editing_the_names_reissues_only_that_certificate() {
+    let fixture = Fixture::with_hosts("db1,old db2");
+    let before = fixture.read_all();
+    let is_valid_for = |name: &str| {
+        let certificate = CertificateDer::from_pem_file(fixture.dir.join("hosts/db1/node.pem")).unwrap();
+        let trusted = TrustStore::read(&fixture.dir.join("ca.pem")).unwrap();
+        trusted.verify_for_host(&certificate, name).is_ok()
+    };
+    for (names, expected) in [("db1,old,new", [true, true, true]), ("db1", [true, false, false])] {
+        fixture.write("cluster.json", &before["cluster.json"].replace("db1,old", names));
+        fixture.run("").unwrap();
+        assert_eq!(["db1", "old", "new"].map(is_valid_for), expected, "{names}");
+    }
+    for path in ["hosts/db1/node.key", "hosts/db2/node.pem"] {
+        assert_eq!(fixture.read(path), before[path]);
+    }
+}
+
+#[test]
+fn file_deleted_from_shared_is_reported_and_kept() {
+    let fixture = Fixture::with_hosts("db1 db2");
+    fixture.write("shared/backup.key", "key");
+    fixture.run("").unwrap();
+    fs::remove_file(fixture.dir.join("shared/backup.key")).unwrap();
+    for path in ["hosts/db1/backup.key", "hosts/db2/backup.key"] {
+        fixture.assert_rejected("db3", path);
+        fs::remove_file(fixture.dir.join(path)).unwrap();
+    }
+    fixture.run("db3").unwrap();
+}
+
+#[test]
+fn summary_begins_with_the_change() {
+    let fixture = Fixture::new();
+    for (hosts, expected) in [
+        ("db1", "created a new cluster with 1 host"),
+        ("db1 db2 db3", "added db2, db3; 3 hosts"),
+        ("db2", "updated the cluster; 3 hosts"),
+    ] {
+        assert_eq!(fixture.run(hosts).unwrap().lines().next(), Some(expected));
+    }
+}
+
+#[test]
+fn service_settings_name_the_file_to_edit() {
+    let fixture = Fixture::with_hosts("db1");
+    assert!(fixture.read("hosts/db1/cluster.conf").contains("shared/quorlited.conf"));
 }
 
 #[test]
@@ -266,6 +328,7 @@ fn repeating_an_interrupted_run_completes_it() {
         "ca.pem",
         "clients/admin.password",
         "clients/app.token",
+        "clients/app.password",
         "clients/monitor.token",
         "shared/users.json",
         ".checksums",
