@@ -58,7 +58,9 @@ jobs:
           rmdir packages-*
       - run: sha256sum --check SHA256SUMS
       - name: Create a draft release
-        run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." ./*
+        run: >
+          gh release create "$GITHUB_REF_NAME" --draft --prerelease=${{ contains(github.ref_name, '-') }} --verify-tag
+          --notes "See CHANGELOG.md." ./*
         env:
           GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ github.token }}
