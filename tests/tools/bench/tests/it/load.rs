@@ -58,3 +58,22 @@ fn proxy_delays_both_directions() {
     let report = measure(&proxy, "read:2");
     assert!(report["p50_ms"].as_f64().unwrap() >= 100.0, "{report}");
 }
+
+/// To the load generator, SIGSTOP looks like a pause of the whole machine.
+#[cfg(target_os = "linux")]
+#[test]
+fn pauses_are_detected() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = BenchServer::start(&["read", dir.path().to_str().unwrap()]);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite-bench"));
+    command.args(["load", &server.address, "read:1", "--detect-pauses"]);
+    command.args(["--seconds", "2", "--warmup", "0.01"]);
+    let load = command.stdout(std::process::Stdio::piped()).spawn().unwrap();
+    let script = "while kill -STOP $0 2>&-; do sleep 0.02; kill -CONT $0 2>&-; sleep 0.02; done";
+    let mut pauser = Command::new("sh");
+    let mut pauser = pauser.args(["-c", script, &load.id().to_string()]).spawn().unwrap();
+    let output = load.wait_with_output().unwrap();
+    pauser.wait().unwrap();
+    let report = serde_json::from_slice::<Value>(&output.stdout).unwrap()[0].take();
+    assert!(report["pauses_per_s"].as_f64().unwrap() > 0.0, "{report}");
+}
