@@ -240,13 +240,15 @@ impl ForkPool {
         })
     }
 
-    /// Closes the idle connections that have not been used since the last call, but keeps one of them as a spare. Call
-    /// this every few seconds.
+    /// Closes the idle connections that have not been used since the last call, but keeps one of them as a spare. Also
+    /// closes the idle connections to a replaced database, which keep its files on disk. Call this every few seconds.
     pub fn close_unused_connections(&self) {
-        let unneeded: Vec<_> = {
+        let generation = self.readers.generation().number();
+        let unneeded = {
             let mut state = self.state.lock();
             let count = state.idle_min.saturating_sub(1);
-            let unneeded = state.idle.drain(..count).collect();
+            let mut unneeded: Vec<_> = state.idle.drain(..count).collect();
+            unneeded.extend(state.idle.extract_if(.., |idle| idle.generation.number() != generation));
             state.idle_min = state.idle.len();
             unneeded
         };

@@ -27,7 +27,7 @@ struct TestDatabase {
     writer: DatabaseWriter,
     pool: ForkPool,
     index: u64,
-    _generations: GenerationStore,
+    generations: GenerationStore,
     _dir: tempfile::TempDir,
 }
 
@@ -55,7 +55,7 @@ impl TestDatabase {
             writer,
             pool: ForkPool::new(Arc::new(readers), options, open_max, Arc::new(std::time::Instant::now)),
             index: 0,
-            _generations: generations,
+            generations,
             _dir: dir,
         }
     }
@@ -408,6 +408,19 @@ fn pool_closes_unused_connections_but_keeps_a_spare() {
     database.pool.close_unused_connections();
     assert_eq!(idle(), 1);
     disk::check_failure("close connections").unwrap();
+}
+
+#[test]
+fn pool_keeps_no_spare_connection_to_a_replaced_database() {
+    let mut database = TestDatabase::new();
+    drop(database.begin_transaction());
+    let pending = database.generations.begin_generation().unwrap();
+    drop(DatabaseWriter::open(&pending.database(), &DatabaseOptions::default()).unwrap());
+    let next = database.generations.switch(pending).unwrap();
+    database.pool.readers.switch(next);
+    assert_eq!(database.pool.state.lock().idle.len(), 1);
+    database.pool.close_unused_connections();
+    assert_eq!(database.pool.state.lock().idle.len(), 0);
 }
 
 #[test]
