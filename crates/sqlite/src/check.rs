@@ -6,12 +6,10 @@
 //!                   └─► inspect_database   the replica state and the integrity check
 //! ```
 
-use std::ffi::OsString;
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use rusqlite::{Connection, OpenFlags};
+use rusqlite::Connection;
 
 use crate::disk;
 use crate::error::{self, Error};
@@ -22,6 +20,7 @@ use crate::open;
 use crate::system_tables::{self, SystemTableStatus};
 use crate::transfer::staging::{self, StoredLoad};
 use crate::wal::{self, WalFrameReader};
+use crate::wal_validation;
 
 #[cfg(test)]
 mod tests {
@@ -142,7 +141,7 @@ pub fn inspect_dir(data_dir: &Path) -> Result<DirectoryReport, Error> {
 /// [`Error::CorruptFile`] if frames below the WAL floor are missing or the floor file is corrupt, and
 /// [`Error::UnrecognizedFile`] if a newer version wrote the floor file.
 pub fn inspect_wal(database: &Path) -> Result<Option<WalReport>, Error> {
-    wal::verify_floor(database, wal::FileAccess::Exclusive)?;
+    wal_validation::verify_floor(database, wal::FileAccess::Exclusive)?;
     let path = disk::sidecar_path(database, "-wal");
     let read_error = || Error::io(format!("read {}", path.display()));
     let bytes = match fs::metadata(&path) {
@@ -247,23 +246,7 @@ fn open_read_only(path: &Path) -> Result<Connection, Error> {
     if disk::sidecar_path(path, "-wal").exists() {
         return open::open_for_inspection(path);
     }
-    let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX | OpenFlags::SQLITE_OPEN_URI;
-    let vfs = vfs::ensure_read_only_registered(path)?;
-    Connection::open_with_flags_and_vfs(immutable_uri(path), flags, vfs.as_c_str())
-        .map_err(Error::sqlite("open a database"))
-}
-
-/// Returns the URI that opens the database at `path` as an immutable file.
-fn immutable_uri(path: &Path) -> OsString {
-    let mut name = b"file:".to_vec();
-    for byte in path.as_os_str().as_bytes() {
-        match byte {
-            b'%' | b'?' | b'#' => name.extend(format!("%{byte:02x}").bytes()),
-            byte => name.push(*byte),
-        }
-    }
-    name.extend(b"?immutable=1");
-    OsString::from_vec(name)
+    open::open_immutable(path, &vfs::ensure_read_only_registered(path)?)
 }
 
 fn find_problems(connection: &Connection, page_bytes: u64) -> Result<Vec<IntegrityProblem>, Error> {

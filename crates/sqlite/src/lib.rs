@@ -60,6 +60,7 @@ pub mod system_tables;
 pub mod transfer;
 pub mod values;
 mod wal;
+mod wal_validation;
 pub mod write;
 
 pub use crate::accounting::PageCacheBudget;

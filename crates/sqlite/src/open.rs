@@ -13,8 +13,9 @@
 //! All connections have the same SQL functions, so a read computes the same values as a write. The `limits` module
 //! explains which limits differ and why.
 
-use std::ffi::CStr;
+use std::ffi::{CStr, OsString};
 use std::fs::File;
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -154,6 +155,25 @@ pub(crate) fn open_for_inspection(path: &Path) -> Result<Connection, Error> {
         &DatabaseOptions::default(),
         &vfs::ensure_read_only_registered(path)?,
     )
+}
+
+/// Opens only the database file at `path`, for reading. SQLite takes no locks and ignores the WAL.
+pub(crate) fn open_immutable(path: &Path, vfs: &CStr) -> Result<Connection, Error> {
+    let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX | OpenFlags::SQLITE_OPEN_URI;
+    Connection::open_with_flags_and_vfs(immutable_uri(path), flags, vfs).map_err(Error::sqlite("open a database"))
+}
+
+/// Returns the URI that opens the database at `path` as an immutable file.
+fn immutable_uri(path: &Path) -> OsString {
+    let mut name = b"file:".to_vec();
+    for byte in path.as_os_str().as_bytes() {
+        match byte {
+            b'%' | b'?' | b'#' => name.extend(format!("%{byte:02x}").bytes()),
+            byte => name.push(*byte),
+        }
+    }
+    name.extend(b"?immutable=1");
+    OsString::from_vec(name)
 }
 
 fn open_exclusive(path: &Path, options: &DatabaseOptions, vfs: &CStr) -> Result<Connection, Error> {

@@ -9,12 +9,10 @@ use std::io::{self, BufReader, ErrorKind, Read};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use protocol::fault;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::disk;
 use crate::error::{self, Error};
-use crate::wal::index::IndexHeader;
 
 pub(crate) mod index;
 pub(crate) mod write;
@@ -30,38 +28,44 @@ pub(crate) const FLOOR_SUFFIX: &str = "-floor";
 
 const FLOOR_MAGIC: [u8; 8] = *b"QRLFLOOR";
 const FLOOR_VERSION: u64 = 1;
-const FLOOR_FILE_BYTES: usize = 40;
+const FLOOR_FILE_BYTES: usize = 48;
 
 /// The WAL floor: the number of WAL frames that must be intact for the database to be consistent (invariant D7).
 ///
 /// SQLite silently ignores a WAL from the first frame with a bad checksum onward. Suppose that a checkpoint has copied
 /// frames 1 to 100 into the database, and a bit then flips in frame 50. SQLite would serve the old pages in frames 1 to
 /// 49 on top of the newer database file. To detect this, a checkpoint first durably records the last frame that it may
-/// copy, in a separate file. At every startup, [`verify_floor`] checks that all frames up to that frame are valid.
+/// copy, in a separate file. At every startup, `verify_floor` checks that all frames up to that frame are valid.
+///
+/// Another program, such as the `sqlite3` shell, removes the WAL after checkpointing it, but leaves the same files behind
+/// if the WAL was already lost. The floor therefore also records an applied index that the WAL contained. Every batch
+/// changes the page that stores the applied index, and a partial checkpoint skips each page that has a later frame. The
+/// database file thus reaches the recorded index only in a checkpoint that copies the whole WAL.
 ///
 /// ```text
-///  checkpoint:  fsync WAL ──► write and fsync floor (salts, frames) ──► copy pages, fsync database
+///  checkpoint:  fsync WAL ──► write and fsync floor ──► copy pages, fsync database
 ///  startup:     floor ──► same salts: the first `frames` frames must be valid
 ///                     └─► other salts: fine; SQLite restarts a WAL only after copying and syncing all of it
-///                     └─► WAL and index both gone: fine; another program checkpointed and closed the database
-///                     └─► WAL and index both empty: fine; another program has since reopened the database
+///                     └─► WAL and index both gone or both empty: the database file must have reached the applied index
 ///                     └─► WAL missing or header invalid: corrupt; it was valid when the floor was written
 ///
-///  db.sqlite-floor, 40 bytes:  "QRLFLOOR" | version | salts | frames | XXH3-64 of the first 32 bytes   (u64, little-endian)
+///  db.sqlite-floor, 48 bytes:  "QRLFLOOR" | version | salts | frames | applied index | XXH3-64   (u64, little-endian)
 /// ```
 ///
 /// Invariants:
 ///
 /// * No frame above the floor is copied, and no frame below it is overwritten until the WAL restarts.
 /// * The floor covers only fsynced frames, so a power loss is never mistaken for corruption.
-/// * The floor file fits in one sector and is overwritten in place. The floor never decreases while the salts stay the
-///   same.
+/// * The floor file fits in one sector and is overwritten in place. The number of frames never decreases while the
+///   salts stay the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct WalFloor {
     /// The salts from the WAL header, which change whenever the WAL restarts.
     pub(crate) salts: [u8; 8],
     /// Number of frames, counted from the start of the WAL, that must be intact.
     pub(crate) frames: u32,
+    /// An applied index that was durable in the WAL, possibly in a frame after `frames`, or 0 if none is known.
+    pub(crate) applied_index: u64,
 }
 
 /// The program that last closed a database, as inferred from the WAL files.
@@ -81,9 +85,9 @@ pub(crate) enum FileAccess {
     Shared,
 }
 
-/// Durably records `floor` for `database`, unless a higher floor with the same salts exists. Blocks on disk I/O.
+/// Durably records `floor` for `database`, but keeps a higher number of frames with the same salts. Blocks on disk I/O.
 ///
-/// The caller must have fsynced the frames that the floor covers.
+/// The caller must have fsynced the frames that the floor covers, and the commit of its applied index.
 ///
 /// # Errors
 ///
@@ -96,8 +100,11 @@ pub(crate) fn raise_floor(database: &Path, floor: WalFloor) -> Result<(), Error>
         return Err(Error::Poisoned { path });
     }
     let existing = read_floor(&path)?;
-    let higher_floor = existing.filter(|existing| existing.salts == floor.salts && existing.frames > floor.frames);
-    let bytes = encode_floor(higher_floor.unwrap_or(floor));
+    let frames = match existing {
+        Some(existing) if existing.salts == floor.salts => existing.frames.max(floor.frames),
+        Some(_) | None => floor.frames,
+    };
+    let bytes = encode_floor(WalFloor { frames, ..floor });
     write_floor(&path, &bytes, existing.is_none()).map_err(|error| {
         if error::is_resource_exhausted(&error) {
             return Error::io(format!("write {}", path.display()))(error);
@@ -110,12 +117,12 @@ pub(crate) fn raise_floor(database: &Path, floor: WalFloor) -> Result<(), Error>
     })
 }
 
-/// Raises the floor of `database` to the end of its WAL, which the caller must have fsynced.
+/// Raises the floor of `database` to the end of its WAL, which contains `applied_index` and must have been fsynced.
 ///
 /// # Errors
 ///
 /// The errors of [`raise_floor`], and [`Error::CorruptFile`] if the WAL is missing or has no valid header.
-pub(crate) fn raise_floor_to_end(database: &Path) -> Result<(), Error> {
+pub(crate) fn raise_floor_to_end(database: &Path, applied_index: u64) -> Result<(), Error> {
     let wal = disk::sidecar_path(database, "-wal");
     let read_error = || Error::io(format!("read {}", wal.display()));
     let Some(mut frames) = WalFrameReader::open(&wal).map_err(read_error())? else {
@@ -124,66 +131,9 @@ pub(crate) fn raise_floor_to_end(database: &Path) -> Result<(), Error> {
     let floor = WalFloor {
         salts: frames.salts(),
         frames: frames.read_valid_frames(u32::MAX).map_err(read_error())?,
+        applied_index,
     };
     raise_floor(database, floor)
-}
-
-/// Verifies that all WAL frames up to the floor are intact, and returns which program last closed `database`. No
-/// connection may be writing to the database, or be able to delete its WAL.
-///
-/// # Errors
-///
-/// [`Error::CorruptFile`] if frames are missing, and [`Error::UnrecognizedFile`] if a newer version wrote the floor
-/// file.
-pub(crate) fn verify_floor(database: &Path, access: FileAccess) -> Result<LastClosedBy, Error> {
-    fault!(NoWalFloor, return Ok(LastClosedBy::Quorlite));
-    let wal = disk::sidecar_path(database, "-wal");
-    // On a clean close, SQLite removes both the WAL and the WAL index (`-shm`). If only the WAL is missing, something
-    // other than SQLite deleted it.
-    let is_wal_removed = database.exists() && !wal.exists() && !disk::sidecar_path(database, "-shm").exists();
-    let floor = read_floor(&disk::sidecar_path(database, FLOOR_SUFFIX))?;
-    if is_wal_removed {
-        return Ok(LastClosedBy::OtherProgram);
-    }
-    let Some(floor) = floor else {
-        return Ok(LastClosedBy::Quorlite);
-    };
-    if is_wal_recreated(database, access)? {
-        return Ok(LastClosedBy::OtherProgram);
-    }
-    let read_error = || Error::io(format!("read {}", wal.display()));
-    let Some(mut frames) = WalFrameReader::open(&wal).map_err(read_error())? else {
-        return Err(invalid_header_error(&wal));
-    };
-    if frames.salts() != floor.salts || frames.read_valid_frames(floor.frames).map_err(read_error())? == floor.frames {
-        return Ok(LastClosedBy::Quorlite);
-    }
-    let detail = format!(
-        "only {} WAL frames are valid, but a checkpoint may already have copied {} frames into the database",
-        frames.read_valid_frames(floor.frames).map_err(read_error())?,
-        floor.frames
-    );
-    Err(corrupt_file_error(&wal, frames.offset(), detail))
-}
-
-/// Returns whether SQLite has replaced the WAL of `database` with an empty one. For example, one run of the `sqlite3`
-/// shell checkpoints and deletes the WAL, and `sqlite3 -readonly` then leaves an empty WAL and an empty index behind. If
-/// the WAL has instead lost its content, the index still lists its frames.
-fn is_wal_recreated(database: &Path, access: FileAccess) -> Result<bool, Error> {
-    if !fs::metadata(disk::sidecar_path(database, "-wal")).is_ok_and(|wal| wal.len() == 0) {
-        return Ok(false);
-    }
-    // Closing the index releases this process's POSIX locks on it. The process has none, because it removes the floor
-    // before it opens an empty WAL.
-    let path = disk::sidecar_path(database, "-shm");
-    let mut bytes = [0; size_of::<IndexHeader>()];
-    let header = match File::open(&path).and_then(|mut file| file.read_exact(&mut bytes)) {
-        Ok(()) => IndexHeader::decode(&bytes),
-        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof) => None,
-        Err(error) => return Err(Error::io(format!("read {}", path.display()))(error)),
-    };
-    // A program that is opening the database creates the WAL before the index.
-    Ok(header.map_or(access == FileAccess::Shared, |header| header.frames() == 0))
 }
 
 /// Durably removes the floor file of a database whose WAL is gone and no longer needed. Otherwise the next startup
@@ -210,7 +160,7 @@ pub(crate) fn read_floor(path: &Path) -> Result<Option<WalFloor>, Error> {
     let Ok(bytes) = <[u8; FLOOR_FILE_BYTES]>::try_from(bytes) else {
         return Err(corrupt_file_error(path, 0, "invalid file length".to_owned()));
     };
-    if read_u64_le(&bytes, 32) != xxh3_64(&bytes[..32]) {
+    if read_u64_le(&bytes, 40) != xxh3_64(&bytes[..40]) {
         return Err(corrupt_file_error(path, 0, "checksum mismatch".to_owned()));
     }
     let version = read_u64_le(&bytes, 8);
@@ -229,6 +179,7 @@ pub(crate) fn read_floor(path: &Path) -> Result<Option<WalFloor>, Error> {
     Ok(Some(WalFloor {
         salts: read_u64_le(&bytes, 16).to_le_bytes(),
         frames,
+        applied_index: read_u64_le(&bytes, 32),
     }))
 }
 
@@ -238,8 +189,9 @@ fn encode_floor(floor: WalFloor) -> [u8; FLOOR_FILE_BYTES] {
     bytes[8..16].copy_from_slice(&FLOOR_VERSION.to_le_bytes());
     bytes[16..24].copy_from_slice(&floor.salts);
     bytes[24..32].copy_from_slice(&u64::from(floor.frames).to_le_bytes());
-    let checksum = xxh3_64(&bytes[..32]);
-    bytes[32..].copy_from_slice(&checksum.to_le_bytes());
+    bytes[32..40].copy_from_slice(&floor.applied_index.to_le_bytes());
+    let checksum = xxh3_64(&bytes[..40]);
+    bytes[40..].copy_from_slice(&checksum.to_le_bytes());
     bytes
 }
 
@@ -278,12 +230,12 @@ fn write_floor(path: &Path, bytes: &[u8; FLOOR_FILE_BYTES], is_new: bool) -> io:
 }
 
 /// Returns the error for a WAL that is missing or has an invalid header.
-fn invalid_header_error(wal: &Path) -> Error {
+pub(crate) fn invalid_header_error(wal: &Path) -> Error {
     let detail = "the WAL is missing or has an invalid header, but the database is inconsistent without it";
     corrupt_file_error(wal, 0, detail.to_owned())
 }
 
-fn corrupt_file_error(path: &Path, offset: u64, detail: String) -> Error {
+pub(crate) fn corrupt_file_error(path: &Path, offset: u64, detail: String) -> Error {
     Error::CorruptFile {
         path: path.to_owned(),
         offset,

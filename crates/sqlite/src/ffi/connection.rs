@@ -518,6 +518,13 @@ pub(crate) fn wal_state(connection: &Connection) -> Option<WalState> {
     unsafe { file::wal_state(database_file(connection)?) }
 }
 
+/// Sets the applied index that the checkpoints of `connection` record in the WAL floor.
+pub(crate) fn set_floor_applied_index(connection: &Connection, index: u64) {
+    let Some(file) = database_file(connection) else { return };
+    // SAFETY: the file stays open as long as the connection, which no other thread is using.
+    unsafe { file::set_floor_applied_index(file, index) }
+}
+
 /// Makes `connection` the write connection of `head`. Must be called before the connection reads the database.
 pub(crate) fn attach_head(connection: &Connection, head: &Arc<Head>) -> Result<(), Error> {
     // SAFETY: the connection is not `Sync`, so no other thread is using it, and the file stays open as long as the

@@ -1,7 +1,7 @@
 //! Keeps other programs from deleting or recreating a database's WAL while the node validates it.
 //!
 //! The last connection that closes a database checkpoints the WAL and deletes it, and the next connection creates an empty
-//! one. If the `sqlite3` shell did so between two steps of [`crate::wal::verify_floor`], an intact database would appear
+//! one. If the `sqlite3` shell did so between two steps of the validation, an intact database would appear
 //! to have lost its WAL. Opening a connection normally takes the locks that prevent this, but it also runs SQLite's
 //! recovery, which must not happen before the validation.
 //!

@@ -97,6 +97,8 @@ struct FileState {
     /// Bytes that can still be written to a temporary file before the next fsync.
     bytes_until_sync: Cell<u64>,
     maintains_floor: bool,
+    /// The applied index that a checkpoint through this file records in the WAL floor.
+    floor_applied_index: Cell<u64>,
     /// Whether writes are blocked because the WAL floor could not be recorded.
     is_write_blocked: Cell<bool>,
     /// Whether the directory has been fsynced since the file was opened.
@@ -164,6 +166,7 @@ pub(super) unsafe fn wrap_file(file: *mut sqlite3_file, opened: OpenedFile) {
         size: Cell::new(0),
         bytes_until_sync: Cell::new(TEMPORARY_FILE_FIRST_SYNC_BYTES),
         maintains_floor,
+        floor_applied_index: Cell::new(0),
         is_write_blocked: Cell::new(false),
         is_dir_synced: Cell::new(false),
         index: Cell::new(ptr::null()),
@@ -202,6 +205,20 @@ pub(super) unsafe fn attach_head(file: *mut sqlite3_file, head: Arc<Head>) -> bo
         ptr::eq((*file).pMethods, &raw const IO_METHODS)
             && state(file).index.get().is_null()
             && state(file).head.set(head).is_ok()
+    }
+}
+
+/// Sets the applied index that checkpoints through `file` record in the WAL floor.
+///
+/// # Safety
+///
+/// `file` must be the open database file of a connection that no other thread is using.
+pub(super) unsafe fn set_floor_applied_index(file: *mut sqlite3_file, index: u64) {
+    // SAFETY: guaranteed by the caller. The state is accessed only if the file belongs to this VFS.
+    unsafe {
+        if ptr::eq((*file).pMethods, &raw const IO_METHODS) {
+            state(file).floor_applied_index.set(index);
+        }
     }
 }
 
@@ -551,12 +568,15 @@ unsafe fn raise_floor_before_checkpoint(file: *mut sqlite3_file) {
 ///
 /// Same as [`raise_floor_before_checkpoint`].
 unsafe fn read_checkpoint_floor(file: *mut sqlite3_file) -> Option<WalFloor> {
-    // SAFETY: `file` is open. While `index` is set, the region is mapped. It consists only of atomics.
-    let index = unsafe { state(file).index.get().as_ref() }?;
+    // SAFETY: `file` is open.
+    let state = unsafe { state(file) };
+    // SAFETY: while `index` is set, the region is mapped. It consists only of atomics.
+    let index = unsafe { state.index.get().as_ref() }?;
     // The checkpoint's locks prevent other connections from changing these fields.
     Some(WalFloor {
         salts: index.header().salts(),
         frames: index.backfill_attempted(),
+        applied_index: state.floor_applied_index.get(),
     })
 }
 

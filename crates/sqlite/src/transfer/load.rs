@@ -397,7 +397,7 @@ pub(crate) fn adopt(
     }
     // The internal tables exist only in the WAL. Raise the WAL floor, so that startup rejects the file if any of those
     // frames are lost.
-    wal::raise_floor_to_end(path)
+    wal::raise_floor_to_end(path, state.applied.map_or(0, |at| at.index))
 }
 
 /// Installs the file at `path` as the database file of the pending generation, which must be on the same file system.

@@ -58,13 +58,16 @@ impl Checkpointer {
     /// prevented some frames from being copied, those frames are still fsynced in the WAL. Blocks on disk I/O. Returns
     /// `None` if another checkpoint is running.
     ///
+    /// `published_index` is the applied index of the last published commit. It is recorded in the WAL floor, so that a
+    /// partially checkpointed database file is never used without its WAL.
+    ///
     /// # Errors
     ///
     /// [`Error::NodeFailure`] if the disk failed, in which case the checkpoint must not be retried (invariant D5).
     /// [`Error::ResourceExhausted`] if the database file cannot grow. No data is lost in that case, because the data is
     /// still in the WAL.
-    pub fn backfill(&mut self) -> Result<Option<CheckpointProgress>, Error> {
-        let progress = self.finish()?;
+    pub fn backfill(&mut self, published_index: u64) -> Result<Option<CheckpointProgress>, Error> {
+        let progress = self.finish(published_index)?;
         // SQLite fsyncs the database file only if the checkpoint has caught up with the writer. Otherwise all pages that
         // were copied here would be fsynced later, while the writer is paused.
         if connection::wal_state(&self.connection).is_some_and(|wal| wal.backfilled() < wal.frames()) {
@@ -79,14 +82,15 @@ impl Checkpointer {
 
     /// Copies the frames that [`Self::backfill`] has not copied yet, while the writer is paused. If all frames are
     /// copied and no reader still needs them, the next transaction restarts the WAL from its beginning. Returns `None`
-    /// if another checkpoint is running.
+    /// if another checkpoint is running. For `published_index`, see [`Self::backfill`].
     ///
     /// # Errors
     ///
     /// See [`Self::backfill`].
-    pub fn finish(&mut self) -> Result<Option<CheckpointProgress>, Error> {
+    pub fn finish(&mut self, published_index: u64) -> Result<Option<CheckpointProgress>, Error> {
         disk::clear_failure();
         disk::end_transaction();
+        connection::set_floor_applied_index(&self.connection, published_index);
         let result = connection::checkpoint_passive(&self.connection);
         disk::check_failure("checkpoint")?;
         result.map_err(|code| Error::NodeFailure {

@@ -52,6 +52,7 @@ use crate::row_changes::EncodedGroup;
 use crate::statistics::normalized;
 use crate::system_tables::{self, ReplicaState, SystemTableStatus};
 use crate::wal::{self, FileAccess, LastClosedBy};
+use crate::wal_validation;
 use crate::write::authorizer::{self, ATTACH_UNSUPPORTED_MESSAGE};
 use crate::write::checkpoint::WalFile;
 use crate::write::context::{EnabledSettings, Finality, StatementFlags, WriterContext, WriterMode};
@@ -245,6 +246,11 @@ impl DatabaseWriter {
     /// Returns the `sqlite_quorlite` row as of the last published commit.
     pub fn published(&self) -> ReplicaState {
         self.published.lock().0.clone()
+    }
+
+    /// Returns the applied index as of the last published commit, or 0 if no entry has been applied.
+    pub fn published_index(&self) -> u64 {
+        self.published.lock().0.applied.map_or(0, |at| at.index)
     }
 
     /// Returns the number of WAL frames that belong to pending commits, or `None` if no commit is pending.
@@ -705,7 +711,7 @@ impl DatabaseWriter {
     /// Runs a checkpoint between two transactions.
     #[cfg(test)]
     pub(crate) fn checkpoint(&self) -> Result<Option<connection::CheckpointProgress>, Error> {
-        crate::write::checkpoint::Checkpointer::open(&self.path, &self.options)?.finish()
+        crate::write::checkpoint::Checkpointer::open(&self.path, &self.options)?.finish(self.published_index())
     }
 
     /// Makes SQLite truncate the WAL file to the size of `frames` frames whenever the WAL restarts. This is safe
@@ -896,7 +902,7 @@ fn run_vacuum_statement(engine: Engine<'_>, sql: &str) -> Result<(), SqlError> {
 fn validate_wal(path: &Path) -> Result<LastClosedBy, Error> {
     let lock = path.exists().then(|| DatabaseLock::acquire(path)).transpose()?;
     let access = lock.as_ref().map_or(FileAccess::Exclusive, DatabaseLock::access);
-    let last_closed = wal::verify_floor(path, access)?;
+    let last_closed = wal_validation::verify_floor(path, access)?;
     if last_closed == LastClosedBy::OtherProgram {
         wal::remove_floor(path)?;
     }

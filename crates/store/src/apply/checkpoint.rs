@@ -315,14 +315,15 @@ impl Checkpoints {
             return self.finish_checkpoint(writer);
         }
         let mut checkpointer = self.take_checkpointer(writer)?;
+        let published_index = writer.published_index();
         if self.options.runner == Runner::Inline {
-            let progress = checkpointer.backfill()?;
+            let progress = checkpointer.backfill(published_index)?;
             self.worker = Worker::Idle(checkpointer);
             self.record_backfill(progress, remaining);
             return self.finish_checkpoint(writer);
         }
         let spawned = thread::Builder::new().name("checkpoint".to_owned()).spawn(move || {
-            let result = checkpointer.backfill();
+            let result = checkpointer.backfill(published_index);
             (checkpointer, result)
         });
         self.worker = Worker::Backfilling {
@@ -387,7 +388,7 @@ impl Checkpoints {
             return Ok(());
         }
         let mut checkpointer = self.take_checkpointer(writer)?;
-        let progress = checkpointer.finish()?;
+        let progress = checkpointer.finish(writer.published_index())?;
         self.options.close_idle_snapshots();
         self.cycle.backfilled = progress.map_or(self.cycle.backfilled, |progress| progress.backfilled);
         let frames_max = self.options.wal_frames_max();

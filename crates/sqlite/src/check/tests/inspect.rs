@@ -213,7 +213,12 @@ fn wal_shorter_than_its_floor_is_corrupt() {
     let wal_bytes = fs::read(disk::sidecar_path(&fixture.path, "-wal")).unwrap();
     let mut salts = [0; 8];
     salts.copy_from_slice(&wal_bytes[16..24]);
-    wal::raise_floor(&fixture.path, WalFloor { salts, frames: 2 }).unwrap();
+    let floor = WalFloor {
+        salts,
+        frames: 2,
+        applied_index: 40,
+    };
+    wal::raise_floor(&fixture.path, floor).unwrap();
     assert_eq!(check::inspect_wal(&fixture.path).unwrap().unwrap().floor, 2);
     fixture.flip_bit("-wal", 32 + 4120 + 100);
     match check::inspect_wal(&fixture.path) {

@@ -8,6 +8,7 @@ use crate::wal::{FLOOR_FILE_BYTES, WalFloor, encode_floor, raise_floor, read_flo
 const LOW_FLOOR: WalFloor = WalFloor {
     salts: [1, 2, 3, 4, 5, 6, 7, 8],
     frames: 3,
+    applied_index: 9,
 };
 const HIGH_FLOOR: WalFloor = WalFloor {
     frames: 70_000,
@@ -16,6 +17,7 @@ const HIGH_FLOOR: WalFloor = WalFloor {
 const FLOOR_AFTER_RESTART: WalFloor = WalFloor {
     salts: [1, 2, 3, 5, 0, 0, 0, 0],
     frames: 1,
+    applied_index: 1 << 40,
 };
 
 struct Fixture {
@@ -51,6 +53,15 @@ fn floor_never_decreases_for_the_same_salts() {
     assert_eq!(fixture.raise_and_read_floor(LOW_FLOOR), Some(LOW_FLOOR));
     assert_eq!(fixture.raise_and_read_floor(HIGH_FLOOR), Some(HIGH_FLOOR));
     assert_eq!(fixture.raise_and_read_floor(LOW_FLOOR), Some(HIGH_FLOOR));
+    let later = WalFloor {
+        applied_index: 10,
+        ..LOW_FLOOR
+    };
+    let expected = WalFloor {
+        applied_index: 10,
+        ..HIGH_FLOOR
+    };
+    assert_eq!(fixture.raise_and_read_floor(later), Some(expected));
     assert_eq!(
         fixture.raise_and_read_floor(FLOOR_AFTER_RESTART),
         Some(FLOOR_AFTER_RESTART)
@@ -79,7 +90,7 @@ fn corrupt_floor_is_rejected() {
         assert!(error.to_string().contains("db-floor is corrupt at offset 0"), "{error}");
     }
     assert!(matches!(
-        fixture.write_bytes_and_read_floor(&encode_floor(HIGH_FLOOR)[..39]),
+        fixture.write_bytes_and_read_floor(&encode_floor(HIGH_FLOOR)[..FLOOR_FILE_BYTES - 1]),
         Err(Error::CorruptFile { .. })
     ));
 }
@@ -88,8 +99,8 @@ fn corrupt_floor_is_rejected() {
 fn floor_with_newer_version_is_rejected() {
     let mut bytes = encode_floor(HIGH_FLOOR);
     bytes[8] = 2;
-    let sum = xxhash_rust::xxh3::xxh3_64(&bytes[..32]);
-    bytes[32..].copy_from_slice(&sum.to_le_bytes());
+    let sum = xxhash_rust::xxh3::xxh3_64(&bytes[..40]);
+    bytes[40..].copy_from_slice(&sum.to_le_bytes());
     let error = Fixture::new().write_bytes_and_read_floor(&bytes).unwrap_err();
     assert!(error.to_string().contains("has version 2"), "{error}");
 }

@@ -9,6 +9,7 @@ use protocol::request::{RequestKind, Statement, WriteRequest};
 use rusqlite::{Connection, OpenFlags};
 
 use super::Fixture;
+use crate::check;
 use crate::disk::{self, FaultAction, FileFaults};
 use crate::error::Error;
 use crate::ffi::vfs;
@@ -211,7 +212,7 @@ fn failed_directory_sync_permanently_fails_checkpoints() {
     disk::install_faults(prefix.clone(), Arc::new(CheckpointFault { fail_point, pages }));
     let mut checkpointer = Checkpointer::open(&fixture.path(), &DatabaseOptions::default()).unwrap();
     for _ in 0..2 {
-        let error = checkpointer.backfill().unwrap_err();
+        let error = checkpointer.backfill(ENTRY_COUNT).unwrap_err();
         assert!(matches!(error, Error::NodeFailure { .. }), "{error}");
         assert!(
             error.to_string().contains("sync /") && error.to_string().contains("db.sqlite-wal"),
@@ -341,6 +342,68 @@ fn database_opens_while_another_program_is_recreating_the_wal() {
     assert_eq!(writer.committed().applied.map(|at| at.index), Some(ENTRY_COUNT));
 }
 
+/// The orders in which other programs read a stopped node's database.
+const OUTSIDE_READS: [&[OpenFlags]; 4] = [
+    &[OpenFlags::SQLITE_OPEN_READ_ONLY],
+    &[OpenFlags::SQLITE_OPEN_READ_WRITE],
+    &[OpenFlags::SQLITE_OPEN_READ_ONLY, OpenFlags::SQLITE_OPEN_READ_WRITE],
+    &[OpenFlags::SQLITE_OPEN_READ_WRITE, OpenFlags::SQLITE_OPEN_READ_ONLY],
+];
+
+/// Returns the directory and the path of a closed database whose last checkpoint was limited by a reader. The file
+/// contains the counter's page as of the last entry but one, and the applied index [`ENTRY_COUNT`].
+fn create_partially_checkpointed_database() -> (tempfile::TempDir, PathBuf) {
+    let mut fixture = create_populated_database();
+    fixture.execute("CREATE TABLE counter AS SELECT 0 AS value");
+    fixture.writer.checkpoint().unwrap();
+    fixture.writer.state_mut().applied = Some(Position {
+        term: 1,
+        index: ENTRY_COUNT + 1,
+    });
+    fixture.execute("UPDATE counter SET value=value+1");
+    let path = fixture.path();
+    let reader = Connection::open_with_flags(&path, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
+    reader.execute_batch("BEGIN; SELECT * FROM t").unwrap();
+    apply_entry(&mut fixture, ENTRY_COUNT + 2);
+    let progress = fixture.writer.checkpoint().unwrap().unwrap();
+    assert!(0 < progress.backfilled && progress.backfilled < progress.log_frames);
+    (fixture.dir, path)
+}
+
+fn read_outside_node(path: &Path, reads: &[OpenFlags]) {
+    for flags in reads {
+        let connection = Connection::open_with_flags(path, *flags).unwrap();
+        let value = connection.query_row("SELECT value FROM counter", [], |row| row.get::<_, i64>(0));
+        assert_eq!(value.unwrap(), 1);
+    }
+}
+
+#[test]
+fn lost_wal_is_detected_after_other_programs_have_read_the_database() {
+    for reads in OUTSIDE_READS {
+        let (_dir, path) = create_partially_checkpointed_database();
+        std::fs::remove_file(disk::sidecar_path(&path, "-wal")).unwrap();
+        read_outside_node(&path, reads);
+        // A failed start must not remove the evidence.
+        for _ in 0..2 {
+            assert_corrupt_at(check::inspect_wal(&path).map(|_| 0), 0);
+            let opened = DatabaseWriter::open(&path, &DatabaseOptions::default());
+            assert_corrupt_at(opened.map(|writer| writer.published_index()), 0);
+        }
+    }
+}
+
+#[test]
+fn partially_checkpointed_database_opens_after_other_programs_have_read_it() {
+    for reads in OUTSIDE_READS {
+        let (_dir, path) = create_partially_checkpointed_database();
+        read_outside_node(&path, reads);
+        check::inspect_wal(&path).unwrap();
+        let writer = DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap();
+        assert_eq!(writer.published_index(), ENTRY_COUNT + 2, "{reads:?}");
+    }
+}
+
 #[test]
 fn emptied_wal_is_detected_while_the_index_lists_its_frames() {
     let (dir, path) = create_checkpointed_database();
@@ -405,7 +468,7 @@ fn power_loss_while_writing_the_wal_floor_is_recoverable() {
         before.database,
         DatabaseFiles::capture(&create_populated_database()).database
     );
-    for floor in [None, Some(Vec::new()), Some(vec![0; 40]), before.floor.clone()] {
+    for floor in [None, Some(Vec::new()), Some(vec![0; 48]), before.floor.clone()] {
         let files = DatabaseFiles {
             floor,
             ..before.clone()

@@ -327,7 +327,7 @@ fn concurrent_readers_and_checkpoints_see_only_published_commits() {
             repeat(&mut || {
                 _ = may_checkpoint
                     .load(Ordering::Relaxed)
-                    .then(|| checkpointer.backfill().unwrap())
+                    .then(|| checkpointer.backfill(0).unwrap())
             });
         });
         let writing = scope.spawn(|| {

@@ -80,7 +80,7 @@ fn checkpoint_copies_no_frames_above_the_wal_floor() {
             reader.execute_batch("BEGIN; SELECT * FROM t").unwrap();
         }
         db.execute("UPDATE t SET x=randomblob(100) WHERE id%5=0");
-        checkpointer.backfill().unwrap().unwrap();
+        checkpointer.backfill(db.writer.published_index()).unwrap().unwrap();
         db.execute("DELETE FROM t WHERE id%3=0");
         db.execute("VACUUM");
         db.writer.checkpoint().unwrap().unwrap();
