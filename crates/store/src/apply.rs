@@ -353,22 +353,45 @@ impl Applier {
     ///
     /// A failed fsync is fatal and is never retried (invariant D5).
     pub fn make_durable(&mut self) -> Result<Option<Position>, Error> {
+        let durable = self.sync_applied()?;
+        if let Some(hints) = &mut self.recovery_hints {
+            hints.update(&self.database.writer.published(), hints.received_snapshot_position())?;
+        }
+        self.remove_loads_obsolete_at(durable)?;
+        Ok(durable)
+    }
+
+    /// Deletes the staging files of loads that have ended. Must be called periodically, because an idle node takes no
+    /// snapshots. Unlike [`Self::make_durable`], this does not write the recovery hints, which a full disk would reject.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::make_durable`].
+    pub(crate) fn remove_obsolete_loads(&mut self) -> Result<(), Error> {
+        if !matches!(self.state, State::Idle) || !self.loads.has_obsolete() {
+            return Ok(());
+        }
+        let durable = self.sync_applied()?;
+        self.remove_loads_obsolete_at(durable)
+    }
+
+    /// Fsyncs the effects of the applied entries, and returns the position of the last durable entry.
+    fn sync_applied(&mut self) -> Result<Option<Position>, Error> {
         // Once the database is durable, its entries are never reapplied. The load staging files and change log segments
         // that those entries wrote must therefore be fsynced first.
         self.loads.flush()?;
         self.changes.flush()?;
-        let writer = &mut self.database.writer;
-        let durable = writer.make_durable()?;
-        if let Some(hints) = &mut self.recovery_hints {
-            hints.update(&writer.published(), hints.received_snapshot_position())?;
-        }
+        self.database.writer.make_durable()
+    }
+
+    fn remove_loads_obsolete_at(&mut self, durable: Option<Position>) -> Result<(), Error> {
         // The staging file of a load is still needed if the pending commit that ends the load is discarded.
         if let Some(at) = durable
             && !self.publisher.has_pending_entry(|entry| as_load(entry).is_some())
         {
-            self.loads.remove_obsolete(writer, at.index)?;
+            self.loads.remove_obsolete(&self.database.writer, at.index)?;
         }
-        Ok(durable)
+        Ok(())
     }
 
     /// Advances the WAL checkpoint. [`Self::apply`] calls this method after each batch, the leader calls it before each

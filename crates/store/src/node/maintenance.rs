@@ -291,7 +291,7 @@ pub(super) async fn wait_for_transaction_pause(inner: &Arc<Inner>) {
     pause.wait().await;
 }
 
-/// Lets the apply thread finish checkpoints between batches.
+/// Lets the apply thread finish checkpoints and delete obsolete staging files between batches.
 async fn finish_checkpoints(inner: &Inner) {
     let is_disk_space_low = inner.disk_space.headroom_bytes() < WAL_HEADROOM_BYTES;
     let state = inner.state.clone();
@@ -300,6 +300,7 @@ async fn finish_checkpoints(inner: &Inner) {
             .is_wal_pinned
             .store(applier.check_outside_readers(), Ordering::Relaxed);
         applier.set_disk_space_low(is_disk_space_low);
+        applier.remove_obsolete_loads()?;
         applier.advance_checkpoint()
     };
     match inner.executor.run(advance).await {

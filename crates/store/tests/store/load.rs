@@ -224,12 +224,10 @@ async fn loading_invalid_file_changes_nothing() {
         short.error.expect("rejected").message,
         "invalid SQLite data: not a SQLite database"
     );
-    leader.take_snapshot(Some(0)).await.expect("a snapshot");
-    assert_eq!(
-        list_staged_files(&cluster, 0),
-        [""; 0],
-        "staged files are removed once the discard is durable"
-    );
+    wait_for("removal of the staged files", || {
+        list_staged_files(&cluster, 0).is_empty().then_some(())
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -129,6 +129,11 @@ impl Loads {
         self.storage.as_mut().map_or(Ok(()), |storage| storage.files.sync())
     }
 
+    /// Returns whether any staging file is waiting for [`Self::remove_obsolete`].
+    pub(in crate::apply) fn has_obsolete(&self) -> bool {
+        !self.obsolete.is_empty()
+    }
+
     /// Deletes obsolete staging files after the database has been made durable through `index`.
     pub(in crate::apply) fn remove_obsolete(&mut self, writer: &DatabaseWriter, index: u64) -> Result<(), Error> {
         if self.obsolete.is_empty() {
