@@ -543,3 +543,20 @@ fn failed_alter_column_leaves_the_transaction_unchanged() {
         "[0]"
     );
 }
+
+/// A release that computed other digests would reject a transaction that the previous release commits.
+#[test]
+fn frozen_format_of_result_digests() {
+    let mut database = TestDatabase::new();
+    database.apply_write("CREATE TABLE t(id INTEGER PRIMARY KEY, value NOT NULL)");
+    let mut client = database.begin_transaction();
+    let statements = [
+        "INSERT INTO t VALUES(3, -7), (4, 1.5)",
+        "INSERT INTO t VALUES(5, 'é'), (6, x'00ff') RETURNING id",
+        "SELECT id, value, NULL AS missing FROM t ORDER BY id",
+        "SELECT id FROM t WHERE id > 6",
+        "INSERT INTO t VALUES(7, NULL)",
+    ];
+    let digests = statements.map(|sql| (sql, client.try_run(sql).unwrap().digest.to_vec()));
+    fixtures::check_encodings("result-digests", digests);
+}

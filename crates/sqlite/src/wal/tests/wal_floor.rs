@@ -104,3 +104,8 @@ fn floor_with_newer_version_is_rejected() {
     let error = Fixture::new().write_bytes_and_read_floor(&bytes).unwrap_err();
     assert!(error.to_string().contains("has version 2"), "{error}");
 }
+
+#[test]
+fn frozen_format_of_the_floor() {
+    fixtures::check_encodings("wal-floor", [("floor", encode_floor(HIGH_FLOOR).to_vec())]);
+}
