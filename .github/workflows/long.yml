@@ -16,8 +16,8 @@ jobs:
         # The groups in tests/README.md that suit a shared runner. The others enforce limits on latency or memory, or
         # need systemd.
         group:
-          [simulator, simulator-debug, mutations, chaos, selftest, fuzz, sanitizers, api, clients, python, containers,
-           platforms, docs]
+          [simulator, simulator-debug, mutations, chaos, selftest, upgrade, fuzz, sanitizers, api, clients, python,
+           containers, platforms, docs]
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     container:
@@ -25,6 +25,9 @@ jobs:
       options: --privileged --cgroupns=host --init
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The upgrade group builds an earlier commit.
+          fetch-depth: 0
       - uses: ./.github/actions/setup
       - if: matrix.group == 'containers'
         uses: mamba-org/setup-micromamba@v2
