@@ -9,6 +9,7 @@
  *     fsync of a file without a durable name also makes its current name durable. POWERLOSS_STRICT=1 disables that.
  *   - A directory becomes durable together with its first durable entry.
  *   - *-shm files are SQLite's shared memory. Neither their contents nor their names are kept.
+ *   - Symbolic links are not kept either. A node recreates its link `db.sqlite` at startup.
  *
  * The real files always have the latest contents, because the page cache survives the SIGKILL that simulates the
  * power loss. The unsynced data is therefore the difference between the two copies, and disk.py may keep any part
@@ -385,8 +386,8 @@ static void flush_names(const char *path, int dir) {
                 mark_all_dirty(inode = adopt(stat.st_ino));
             pthread_mutex_unlock(&lock);
             link_name(inode, name);
-        } else {
-            shadow_abort("neither file nor directory below the root");
+        } else if (!S_ISLNK(stat.st_mode)) {
+            shadow_abort("unsupported file type below the root");
         }
     }
     closedir(live);
