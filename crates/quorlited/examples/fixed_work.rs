@@ -1,15 +1,16 @@
 //! A deterministic workload whose CPU instructions are counted by `tests/performance/instructions`.
 //!
 //! Runs a complete node, from the socket to SQLite and back, on a single thread. Log entries are flushed and applied
-//! inline, so that thread scheduling does not affect the count. All workloads share the same minimal client.
+//! inline, and timers run in virtual time, so that neither thread scheduling nor the machine's speed affects the count.
+//! All workloads share the same minimal client.
 //!
 //! ```text
 //!  prepared requests ──► loopback socket ──► hyper ──► route ──► consensus ──► log ──► SQLite ──► checked responses
 //! ```
 
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -44,6 +45,9 @@ const CONCURRENT_CLIENTS: u64 = 64;
 /// number is not a multiple of 5, so that every step of a transfer is searched now and then.
 const ERROR_CHECK_INTERVAL: u64 = 16;
 
+/// The step in which virtual time advances.
+const TICK: Duration = Duration::from_millis(1);
+
 /// The libSQL request that ends a stream.
 const CLOSE_REQUEST: &str = r#"{"type":"close"}"#;
 
@@ -57,17 +61,35 @@ impl Dial for NoPeers {
     }
 }
 
-/// A deterministic clock that advances by one microsecond each time it is read, and that adds no simulated delay to log
-/// flushes.
-struct CountingClock(AtomicU64);
+/// When virtual time advances during a workload.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pace {
+    /// Whenever the runtime is idle, so that concurrent writes form a batch while the log is being flushed.
+    WhileIdle,
+    /// Only when the log is flushed, so that timers add almost nothing to the count of a single client.
+    PerFlush,
+}
+
+/// A deterministic clock that advances by one microsecond each time it is read.
+struct CountingClock {
+    read_count: AtomicU64,
+    pace: Pace,
+}
 
 impl Clock for CountingClock {
     fn now_us(&self) -> i64 {
-        1_700_000_000_000_000 + self.0.fetch_add(1, Ordering::Relaxed) as i64
+        1_700_000_000_000_000 + self.read_count.fetch_add(1, Ordering::Relaxed) as i64
     }
 
     fn simulated_flush_delay(&self, _: u64) -> Duration {
-        Duration::ZERO
+        match self.pace {
+            Pace::WhileIdle => TICK,
+            Pace::PerFlush => {
+                // openraft processes a flush only if the clock has advanced since the previous flush.
+                tokio::spawn(tokio::time::advance(TICK));
+                Duration::ZERO
+            }
+        }
     }
 }
 
@@ -168,11 +190,14 @@ fn store_config(dir: &std::path::Path) -> Config {
     }
 }
 
-async fn open_single_node(dir: &std::path::Path) -> Result<Node> {
+async fn open_single_node(dir: &std::path::Path, pace: Pace) -> Result<Node> {
     let environment = Environment {
         transport: Arc::new(NoPeers),
         disk: open_log_disk(dir)?,
-        clock: Arc::new(CountingClock(AtomicU64::new(0))),
+        clock: Arc::new(CountingClock {
+            read_count: AtomicU64::new(0),
+            pace,
+        }),
         random: Arc::new(CountingRandom(AtomicU64::new(1))),
         runner: Runner::Inline,
         machine: HostMachine::default(),
@@ -321,18 +346,22 @@ fn build_http_request(target: &str, body: &str) -> Vec<u8> {
     .into_bytes()
 }
 
-/// Makes Tokio's clock advance only while the runtime is idle, one millisecond at a time.
-///
-/// The leader closes a write batch after a few milliseconds, and callgrind slows the node down by orders of magnitude.
-/// In real time, the number of batches would therefore depend on the machine's speed and load.
-fn use_virtual_time() {
-    tokio::time::pause();
-    // A paused clock jumps to the next timer. Without this timer, that could be the timeout of a request.
+/// Makes Tokio's paused clock advance by one [`TICK`] whenever the runtime is idle. Otherwise the clock would jump to the
+/// next timer, which could be the timeout of a request.
+fn spawn_ticker() {
     tokio::spawn(async {
         loop {
-            tokio::time::sleep(Duration::from_millis(1)).await;
+            tokio::time::sleep(TICK).await;
         }
     });
+}
+
+/// Keeps virtual time from advancing while the runtime is idle, until the returned sender is dropped.
+fn inhibit_auto_advance() -> mpsc::Sender<()> {
+    let (sender, receiver) = mpsc::channel();
+    // Tokio does not advance a paused clock while a blocking task is running.
+    tokio::task::spawn_blocking(move || receiver.recv());
+    sender
 }
 
 /// Creates and fills the table that `operation` uses.
@@ -356,8 +385,14 @@ async fn create_table(address: std::net::SocketAddr, operation: Operation) -> Re
 }
 
 async fn run_workload(work: Workload, operations: u64) -> Result<()> {
+    spawn_ticker();
+    let pace = if work.clients > 1 {
+        Pace::WhileIdle
+    } else {
+        Pace::PerFlush
+    };
     let dir = tempfile::tempdir()?;
-    let node = open_single_node(dir.path()).await?;
+    let node = open_single_node(dir.path(), pace).await?;
     let service = Service::new(service_options());
     let peers = Peers::new(NoPeers, Arc::new(RpcCounters::new(Arc::default())));
     service.open(node.clone(), Arc::new(peers), 1);
@@ -368,9 +403,7 @@ async fn run_workload(work: Workload, operations: u64) -> Result<()> {
     let server = tokio::spawn(listener.serve(api, stop));
 
     create_table(address, work.operation).await?;
-    if work.clients > 1 {
-        use_virtual_time();
-    }
+    let inhibitor = (pace == Pace::PerFlush).then(inhibit_auto_advance);
     let tasks: Vec<_> = (0..work.clients)
         .map(|client| {
             tokio::spawn(async move {
@@ -385,6 +418,7 @@ async fn run_workload(work: Workload, operations: u64) -> Result<()> {
     for task in tasks {
         task.await??;
     }
+    drop(inhibitor);
     server.abort();
     node.shutdown().await;
     Ok(())
@@ -402,6 +436,11 @@ struct Arguments {
 fn main() -> Result<()> {
     let Arguments { workload, operations } = Arguments::parse();
     let work = workload_by_name(&workload)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    // Callgrind slows the node down by orders of magnitude. In real time, the number of write batches and maintenance
+    // passes per request would therefore depend on the machine's speed and load.
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .start_paused(true)
+        .build()?;
     runtime.block_on(run_workload(work, operations))
 }
