@@ -12,6 +12,7 @@
 //!                         a dump of selected tables replaces only the rows of those tables
 //!     sqlite_stat1:       ANALYZE "sqlite_master", then its rows
 //!  indexes, triggers and views, in creation order; only for the requested tables and views
+//!  a check that the database uses UTF-8; only if some text is not valid UTF-8
 //!  COMMIT;
 //! ```
 //!
@@ -19,7 +20,8 @@
 //! * A dump never contains Quorlite's internal tables, or any SQLite-internal table not listed above.
 //! * Every value is restored bit for bit. SQLite's `quote()` truncates text at the first NUL, so NULs are escaped.
 //!   Invalid UTF-8 cannot appear in SQL, so such text is written as `CAST(X'…' AS TEXT)`. Valid text never is, because
-//!   a UTF-16 database would read those bytes as UTF-16.
+//!   a UTF-16 database would read those bytes as UTF-16. For the same reason, a dump that contains such a cast fails in
+//!   a UTF-16 database.
 //! * No value contains a raw line break, because SQLite's shell and Git convert CR LF to LF.
 
 use std::ops::ControlFlow;
@@ -56,6 +58,14 @@ const HEX_DIGITS: &[u8; 16] = b"0123456789ABCDEF";
 const CONTROL_ESCAPES: [(u8, &str); 3] = [(b'\r', r"\r"), (b'\n', r"\n"), (0, r"\0")];
 
 const BACKSLASH_ESCAPE: (u8, &str) = (b'\\', r"\b");
+
+/// Statements that fail in a UTF-16 database, where `'a'` takes two bytes. SQLite has no `RAISE` outside of triggers,
+/// so the name of the constraint serves as the error message.
+const REQUIRE_UTF8_DATABASE: &str = "CREATE TEMP TABLE quorlite_encoding(a CONSTRAINT \
+    \"the dump contains text that is not valid UTF-8, which a UTF-16 database cannot store\" \
+    CHECK(length(CAST(a AS BLOB))=1));\n\
+    INSERT INTO temp.quorlite_encoding VALUES('a');\n\
+    DROP TABLE temp.quorlite_encoding;\n";
 
 const SELECT_TABLES: &str = "SELECT name, sql FROM sqlite_schema WHERE type='table' AND sql IS NOT NULL ORDER BY name";
 
@@ -155,6 +165,7 @@ impl Dump {
             snapshot_guard: &self.snapshot_guard,
             progress: &self.progress,
             sink,
+            has_invalid_utf8: false,
         };
         accounting::run_scan("dumping the database", || {
             self.write_all(&mut writer).map_err(|failure| match failure {
@@ -199,6 +210,9 @@ impl Dump {
         })?;
         if is_schema_writable {
             writer.push(b"PRAGMA writable_schema=OFF;\n")?;
+        }
+        if writer.has_invalid_utf8 {
+            writer.push(REQUIRE_UTF8_DATABASE.as_bytes())?;
         }
         writer.push(b"COMMIT;\n")?;
         writer.flush()
@@ -373,6 +387,7 @@ struct DumpWriter<'s> {
     snapshot_guard: &'s SnapshotGuard,
     progress: &'s DumpProgress,
     sink: &'s mut dyn FnMut(&[u8]) -> ControlFlow<()>,
+    has_invalid_utf8: bool,
 }
 
 impl DumpWriter<'_> {
@@ -453,6 +468,7 @@ impl DumpWriter<'_> {
     /// Writes an expression for `text` on a single line, e.g. `replace('a\nb','\n',char(10))`.
     fn write_text(&mut self, text: &[u8]) -> Result<(), DumpError> {
         let Ok(valid) = str::from_utf8(text) else {
+            self.has_invalid_utf8 = true;
             self.push(b"CAST(")?;
             self.write_blob_literal(text)?;
             return self.push(b" AS TEXT)");

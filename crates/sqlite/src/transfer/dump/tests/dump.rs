@@ -261,6 +261,20 @@ fn escaped_text_is_restored_in_every_encoding() {
 }
 
 #[test]
+fn invalid_utf8_is_restored_only_in_a_utf8_database() {
+    let fixture = Fixture::new("CREATE TABLE t(a); INSERT INTO t VALUES(CAST(x'61ff6263' AS TEXT))");
+    assert_same_rows(&fixture, &fixture.dump_and_restore(), "SELECT hex(a), typeof(a) FROM t");
+    let dump = fixture.dump(&[]);
+    for encoding in ["UTF-16le", "UTF-16be"] {
+        let restored = Connection::open_in_memory().unwrap();
+        restored.pragma_update(None, "encoding", encoding).unwrap();
+        let error = restored.execute_batch(&dump).unwrap_err().to_string();
+        assert!(error.contains("a UTF-16 database cannot store"), "{encoding}: {error}");
+        assert!(!restored.is_autocommit(), "{encoding}: the dump was committed");
+    }
+}
+
+#[test]
 fn unusual_schemas_and_values_round_trip() {
     let fixture = Fixture::new(
         "CREATE TABLE \"odd \"\"name\"(\"a \"\"b\", 'c''d', e AS (1) VIRTUAL, f AS (2) STORED);
