@@ -1,6 +1,5 @@
 //! Scripts that are piped into the shell or run with `.read`.
 
-use std::fmt::Write as _;
 use std::process::Command;
 
 use crate::node::{Node, run_with_stdin};
@@ -293,21 +292,4 @@ fn script_piped_to_rqlite_stops_after_a_statement_that_the_shell_rejects() {
         assert!(code == 1 && stdout.contains("ERR! "), "{script}{stdout}");
         assert_eq!(query_user_ids(&node), "1 2", "{script}");
     }
-}
-
-/// An interactive transaction is limited to 64 MiB, but the transaction in a piped dump must load even if it is larger.
-#[test]
-fn a_piped_dump_of_100_mb_is_loaded() {
-    let node = Node::start();
-    let mut dump = String::from("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(\n  id, body\n);\n");
-    let body = "x".repeat(100_000);
-    for id in 0..1_000 {
-        writeln!(dump, "INSERT INTO t VALUES({id},'{body}');").unwrap();
-    }
-    let (code, _, stderr) = run_script(node.shell_command(&[]), dump + "COMMIT;\n");
-    assert_eq!(code, 0, "{stderr}");
-    assert_eq!(
-        node.execute("SELECT sum(length(body)) AS bytes FROM t"),
-        "bytes\n100000000\n"
-    );
 }

@@ -1,8 +1,9 @@
-//! Tests of the `quorlite` binary that take several seconds each, because they wait for failovers and restarts.
-//! `cargo test` omits them. `.ci/run` runs them with `--test slow`.
+//! Tests of the `quorlite` binary that take several seconds each, because they move a lot of data, or wait for
+//! failovers and restarts. `cargo test` omits them. `.ci/run` runs them with `--test slow`.
 
 #![allow(clippy::unwrap_used, reason = "tests should panic at the point of failure")]
 
+mod large_scripts;
 #[allow(dead_code, reason = "each test program uses only some of the helpers")]
 #[path = "../support/node.rs"]
 mod node;
