@@ -74,6 +74,7 @@ def wait_until_archived(cluster):
     index = cluster.wait_converged()
 
     def is_archived():
+        # A new leader has no archive status until it has read the archive.
         archive = cluster.leader().status("auto_backups.archive")
-        return archive["recoverable_until"] and int(archive["last_index"]) >= index
+        return archive.get("recoverable_until") and int(archive["last_index"]) >= index
     wait_for(is_archived, f"the archive to reach entry {index}", TIMEOUT_S)
