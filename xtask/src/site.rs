@@ -68,14 +68,15 @@ pub fn build(root: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Copies the top-level pages, the licenses and the tracked files in [`SOURCE_DIRS`].
+/// Copies the top-level pages, the licenses, the READMEs of the tests and the tracked files in [`SOURCE_DIRS`].
 fn copy_pages(root: &Path, to: &Path) -> Result<()> {
     let listed = Command::new("git").args(["ls-files", "-z"]).current_dir(root).output();
     let listed = String::from_utf8(listed.context("could not start git ls-files")?.stdout)
         .context("could not decode the output of git ls-files")?;
     let is_wanted = |name: &&str| {
         let is_at_root = !name.contains('/') && (name.ends_with(".md") || name.starts_with("LICENSE"));
-        is_at_root || SOURCE_DIRS.iter().any(|dir| name.starts_with(dir))
+        let is_test_readme = name.starts_with("tests/") && name.ends_with("/README.md");
+        is_at_root || is_test_readme || SOURCE_DIRS.iter().any(|dir| name.starts_with(dir))
     };
     for name in listed.split('\0').filter(is_wanted) {
         let from = root.join(name);
