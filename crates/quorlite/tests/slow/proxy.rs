@@ -383,7 +383,8 @@ fn start_gateway(port: u16) -> u16 {
         let mut node = request.start(&format!("127.0.0.1:{port}")).ok()?;
         node.read_to_end(&mut response).ok()?;
         if String::from_utf8_lossy(&request.body).contains("lost") {
-            response = Response::new(503, "upstream connect error").encode();
+            let error = Response::new(503, "upstream connect error");
+            response = error.with_header("Connection", "close").encode();
         }
         client.write_all(&response).ok()
     };
