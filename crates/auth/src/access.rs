@@ -22,11 +22,12 @@ use std::fmt;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::task::{Context, Poll};
 use std::time::{Duration, SystemTime};
 
+use parking_lot::{Mutex, RwLock};
 use ring::digest::{Digest, SHA256, digest};
 use ring::hmac::{HMAC_SHA256, Key};
 use ring::rand::SystemRandom;
@@ -517,14 +518,14 @@ impl UsersFile {
     }
 
     fn login_lock(&self, client: Option<IpAddr>) -> LoginLock {
-        let mut login_locks = self.login_locks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut login_locks = self.login_locks.lock();
         // Drop the locks that are no longer in use, so that the map does not grow without bound.
         login_locks.retain(|_, lock| Arc::strong_count(lock) > 1);
         Arc::clone(login_locks.entry(client).or_default())
     }
 
     fn with_loaded<T>(&self, f: impl FnOnce(&LoadedUsers) -> T) -> T {
-        f(&self.loaded.read().unwrap_or_else(PoisonError::into_inner))
+        f(&self.loaded.read())
     }
 
     /// Returns the users, reloading the file if it was last read at least [`RELOAD_INTERVAL`] ago.
@@ -549,7 +550,7 @@ impl UsersFile {
         }
         let read = text.map_err(|cause| unreadable_file_error(&self.path, cause));
         let read = read.and_then(|text| LoadedUsers::parse(&self.path, text, &self.node_user, &self.key));
-        let mut loaded = self.loaded.write().unwrap_or_else(PoisonError::into_inner);
+        let mut loaded = self.loaded.write();
         match read {
             Ok(mut read) => {
                 info!(path = %self.path.display(), "reloaded users file");

@@ -10,10 +10,10 @@ use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
 use chrono::{SecondsFormat, Utc};
+use parking_lot::Mutex;
 use serde::Serialize;
 use tracing::warn;
 
@@ -75,7 +75,7 @@ impl AuditLog {
     /// Logs a failed login, subject to rate limiting. `user` is the username that the client sent, or `None` if the
     /// users file has no such user.
     pub fn log_failed_login(&self, user: Option<&str>, client: Option<SocketAddr>) {
-        let mut failures = self.failures.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut failures = self.failures.lock();
         let second = now_s();
         if failures.second != second {
             failures.second = second;

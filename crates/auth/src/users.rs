@@ -26,13 +26,14 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::fmt::Write;
 use std::hint::black_box;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher, PasswordVerifier};
 use chrono::{NaiveDate, Utc};
+use parking_lot::Mutex;
 use ring::digest::{SHA256, digest};
 use ring::hmac::{self, Key, Tag};
 use ring::rand::{SecureRandom, SystemRandom};
@@ -244,7 +245,7 @@ impl Users {
         };
         let found = self.look_up(credentials);
         let is_guess = matches!(found, CredentialLookup::Unverified) && !self.was_rejected(credentials, Some(client));
-        let mut throttled_until = user.throttled_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut throttled_until = user.throttled_until.lock();
         if is_guess {
             let now = Instant::now();
             throttled_until.retain(|_, until| *until > now);
@@ -284,7 +285,7 @@ impl Users {
     /// a forwarded request.
     pub(crate) fn record_rejection(&self, credentials: &Credentials, client: Option<IpAddr>) {
         let source = self.rejection_source(credentials, client);
-        let mut rejected = self.rejected_passwords.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut rejected = self.rejected_passwords.lock();
         if rejected.len() == REJECTION_SOURCES_MAX && !rejected.contains_key(&source) {
             rejected.clear();
         }
@@ -298,7 +299,7 @@ impl Users {
     /// Returns whether [`Self::record_rejection`] was recently called with the same arguments.
     pub(crate) fn was_rejected(&self, credentials: &Credentials, client: Option<IpAddr>) -> bool {
         let source = self.rejection_source(credentials, client);
-        let rejected = self.rejected_passwords.lock().unwrap_or_else(PoisonError::into_inner);
+        let rejected = self.rejected_passwords.lock();
         let mut passwords = rejected.get(&source).into_iter().flatten();
         passwords.any(|tag| self.matches_hmac(tag, &credentials.password))
     }

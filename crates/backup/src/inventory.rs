@@ -7,9 +7,10 @@
 //! ```
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use store::history::{Histories, History, Lineage, Point, Relation, StoredPoint};
 use store::node::backup::Revision;
 
@@ -253,7 +254,7 @@ impl InventoryReader {
         let cached = backups
             .iter()
             .filter(|(object, _)| Some(object.modified_us) != newest_us);
-        *self.cache.lock().unwrap_or_else(PoisonError::into_inner) = cached.cloned().collect();
+        *self.cache.lock() = cached.cloned().collect();
         Ok(backups)
     }
 
@@ -282,12 +283,7 @@ impl InventoryReader {
 
     /// Returns `None` if the backup has been deleted since it was listed.
     async fn read_cached(&self, object: ListedObject) -> Result<Option<(ListedObject, BackupMetadata)>, Error> {
-        let cached = self
-            .cache
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(&object)
-            .cloned();
+        let cached = self.cache.lock().get(&object).cloned();
         let metadata = match cached {
             Some(metadata) => Some(metadata),
             None => self

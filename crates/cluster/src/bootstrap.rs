@@ -26,9 +26,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use common::state_file::StateFileFormat;
+use parking_lot::{Mutex, MutexGuard};
 use service::peers::{NodeDescription, PeerRecord};
 use store::Node;
 use store::member::{NodeId, Peer};
@@ -126,7 +126,7 @@ impl Bootstrap {
 
     /// Records whether the node at `address` has reported that it belongs to a cluster.
     pub(crate) fn record_probe(&self, address: &str, description: &NodeDescription) {
-        let mut addresses = self.member_addresses.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut addresses = self.member_addresses.lock();
         if description.initialized || description.leader.is_some() {
             addresses.insert(address.to_owned())
         } else {
@@ -136,7 +136,7 @@ impl Bootstrap {
 
     /// Returns the address of another node that belongs to a cluster, if this node has found one.
     pub(crate) fn existing_member(&self) -> Option<String> {
-        let addresses = self.member_addresses.lock().unwrap_or_else(PoisonError::into_inner);
+        let addresses = self.member_addresses.lock();
         addresses.first().cloned()
     }
 
@@ -412,11 +412,11 @@ impl Bootstrap {
     }
 
     pub(crate) fn lock_reservation(&self) -> MutexGuard<'_, BootstrapReservation> {
-        self.reservation.lock().unwrap_or_else(PoisonError::into_inner)
+        self.reservation.lock()
     }
 
     pub(crate) fn lock_coordinator(&self) -> MutexGuard<'_, Coordinator> {
-        self.coordinator.lock().unwrap_or_else(PoisonError::into_inner)
+        self.coordinator.lock()
     }
 }
 

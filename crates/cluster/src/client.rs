@@ -15,13 +15,14 @@
 use std::collections::HashMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::stream;
 use memory::{Exhausted, Reservation, Share};
 use net::{BoxFuture, Channel, DeliveryProgress, Dial, Duplex, FRAME_BYTES_MAX, increment_counter};
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use service::BodyStream;
 use service::RouteError;
@@ -399,9 +400,8 @@ impl PeerClient {
         Ok((ConnectionOrigin::New, new))
     }
 
-    /// Locks the connection pool. Poisoning is ignored because no code panics while holding this lock.
     fn lock_connections(&self) -> MutexGuard<'_, HashMap<String, Arc<ConnectionSlot>>> {
-        self.0.connections.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.connections.lock()
     }
 
     async fn send_forwarded(
@@ -893,9 +893,8 @@ enum DispatchResult {
 }
 
 impl PendingRequests {
-    /// Locks the requests. Poisoning is ignored because no code panics while holding this lock.
     fn lock(&self) -> MutexGuard<'_, Option<HashMap<u64, Waiter>>> {
-        self.requests.lock().unwrap_or_else(PoisonError::into_inner)
+        self.requests.lock()
     }
 
     /// Delivers a frame to the request that is waiting for it.

@@ -12,13 +12,14 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use memory::Share;
 use net::{BoxFuture, Channel, Duplex, increment_counter};
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use service::RouteError;
 use service::message::{ForwardedRequest, OperationMessage};
@@ -369,9 +370,8 @@ impl Connection {
         self.tx.send(PeerResponse::encode_frame(id, response)).await.ok();
     }
 
-    /// Locks the stream table. Poisoning is ignored because no code panics while holding this lock.
     fn lock_streams(&self) -> MutexGuard<'_, HashMap<u64, Arc<StreamControl>>> {
-        self.streams.lock().unwrap_or_else(PoisonError::into_inner)
+        self.streams.lock()
     }
 
     fn register_stream(&self, id: u64) -> Arc<StreamControl> {

@@ -9,11 +9,12 @@ mod joining;
 mod split;
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use net::{BoxFuture, Channel, Dial, Duplex, NodeSecrets, PeerListener, TcpTransport};
+use parking_lot::Mutex;
 use protocol::request::{Statement, WriteReply};
 use protocol::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowEncoder, RowSink, replay};
 use service::testing::{TEST_TIMEOUT, open_node, test_options};
@@ -63,7 +64,7 @@ impl Dial for LossyTransport {
     fn dial(&self, address: &str, channel: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
         let dialing = self.tcp.dial(address, channel);
         let drop_next_response = Arc::clone(&self.drop_next_response);
-        let delay = *self.dial_delay.lock().unwrap();
+        let delay = *self.dial_delay.lock();
         Box::pin(async move {
             if !delay.is_zero() {
                 simulate_latency(delay).await;

@@ -22,13 +22,14 @@ use std::convert::Infallible;
 use std::io::{self, IoSlice};
 use std::net::IpAddr;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_util::task::AtomicWaker;
 use memory::{Reservation, Share};
+use parking_lot::{Mutex, MutexGuard};
 use service::client_network;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, interval};
@@ -210,7 +211,7 @@ impl ConnectionLimiter {
     }
 
     fn lock(&self) -> MutexGuard<'_, OccupiedSlots> {
-        self.occupied.lock().unwrap_or_else(PoisonError::into_inner)
+        self.occupied.lock()
     }
 }
 
@@ -349,7 +350,7 @@ impl ConnectionState {
     }
 
     fn lock_head_memory(&self) -> MutexGuard<'_, Reservation> {
-        self.head_memory.lock().unwrap_or_else(PoisonError::into_inner)
+        self.head_memory.lock()
     }
 
     /// Starts the write deadline when a write blocks, and clears the deadline when a write completes.

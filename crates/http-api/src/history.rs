@@ -2,11 +2,12 @@
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use memory::ProcessMemory;
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::{Value, json};
 use service::node::{BUCKET_BOUNDS_US, NodeStatus, Role};
@@ -50,7 +51,7 @@ impl MetricsHistory {
         let Ok(sample) = MetricsSample::collect(service) else {
             return;
         };
-        let mut samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut samples = self.0.lock();
         if samples.len() == SAMPLES_MAX {
             samples.pop_front();
         }
@@ -59,7 +60,7 @@ impl MetricsHistory {
 
     /// Returns the body of a `/quorlite/history` response.
     pub fn to_json(&self) -> Value {
-        let samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let samples = self.0.lock();
         json!({"step_s": SAMPLE_INTERVAL.as_secs(), "bounds_us": BUCKET_BOUNDS_US, "samples": *samples})
     }
 

@@ -31,10 +31,11 @@ pub mod route;
 pub mod server;
 mod stream_limits;
 
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
+use parking_lot::Mutex;
 use service::Service;
 use service::node::Config;
 use tokio::sync::watch;
@@ -147,11 +148,11 @@ impl ApiState {
 
     /// Records that a backup was served at `time`.
     pub fn record_backup(&self, time: SystemTime) {
-        *self.last_backup.lock().unwrap_or_else(PoisonError::into_inner) = Some(time);
+        *self.last_backup.lock() = Some(time);
     }
 
     /// Returns the time when a backup was last served.
     pub fn last_backup_time(&self) -> Option<SystemTime> {
-        *self.last_backup.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.last_backup.lock()
     }
 }

@@ -13,12 +13,13 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::ControlFlow;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use memory::{Exhausted, OutputBuffer, Reservation, Share};
+use parking_lot::Mutex;
 use prost::Message;
 use protocol::changes::Change;
 use protocol::request::Statement;
@@ -118,7 +119,7 @@ struct MessageRateLimiter(Mutex<Option<Instant>>);
 impl MessageRateLimiter {
     /// Records that a query sent `count` messages at `now`. Returns the earliest time when that query may run again.
     fn charge(&self, count: usize, now: Instant) -> Instant {
-        let mut until = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut until = self.0.lock();
         let from = until.map_or(now, |until| until.max(now));
         *until.insert(from + RATE_LIMIT_TIME_PER_MESSAGE * u32::try_from(count).unwrap_or(u32::MAX))
     }
@@ -135,7 +136,7 @@ struct LiveQuery {
 
 impl Drop for LiveQuery {
     fn drop(&mut self) {
-        let mut queries = self.registry.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queries = self.registry.lock();
         // A new subscription may already have replaced this query.
         if queries.get(&self.key).is_some_and(|query| query.strong_count() == 0) {
             queries.remove(&self.key);
@@ -227,7 +228,7 @@ impl Subscription {
             tables: tables.clone(),
         };
         let live_query = {
-            let mut live_queries = queries.by_query_key.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut live_queries = queries.by_query_key.lock();
             match live_queries.get(&query_key).and_then(Weak::upgrade) {
                 Some(live_query) => live_query,
                 None => {

@@ -1,12 +1,13 @@
 //! Test fixture: a real node behind the API, and a client that sends real HTTP requests to its listener.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::{HeaderMap, Method, Request};
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use service::node::Config;
 use service::testing::{self, SingleNode, TEST_TIMEOUT};
 use service::{AccessControl, Service};
@@ -174,12 +175,12 @@ impl TestServer {
 
     /// Starts a graceful shutdown of the listener.
     pub fn stop(&self) {
-        self.shutdown.lock().unwrap().take().unwrap().stop();
+        self.shutdown.lock().take().unwrap().stop();
     }
 
     /// Waits until the listener has stopped.
     pub async fn wait_until_stopped(&self) {
-        let task = self.task.lock().unwrap().take().unwrap();
+        let task = self.task.lock().take().unwrap();
         task.await.unwrap();
     }
 
@@ -231,8 +232,8 @@ impl TestServer {
         let address = listener.local_addr().unwrap();
         let (shutdown, stop) = shutdown_channel();
         let task = tokio::spawn(listener.serve(Arc::clone(&self.api), stop));
-        *self.task.lock().unwrap() = Some(task);
-        *self.shutdown.lock().unwrap() = Some(shutdown);
+        *self.task.lock() = Some(task);
+        *self.shutdown.lock() = Some(shutdown);
         *self.address.get_or_init(|| address)
     }
 }

@@ -23,11 +23,12 @@ use std::fmt;
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -453,7 +454,7 @@ impl ListenerState {
     /// Rate-limits rejection warnings. Returns true unless the previous warning was identical and recent.
     fn should_warn(&self, error: &ConnectionError) -> bool {
         let text = error.to_string();
-        let mut last_rejection = self.last_rejection.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last_rejection = self.last_rejection.lock();
         let is_repeat = |(at, last): &(Instant, String)| *last == text && at.elapsed() < REJECTION_LOG_INTERVAL;
         if last_rejection.as_ref().is_some_and(is_repeat) {
             return false;
@@ -637,9 +638,8 @@ impl UnauthenticatedPool {
         }
     }
 
-    /// Locks the list. Poisoning is ignored because no code panics while holding this lock.
     fn lock(&self) -> MutexGuard<'_, Vec<UnauthenticatedConnection>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

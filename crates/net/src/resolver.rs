@@ -13,10 +13,11 @@
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use tracing::{info, warn};
@@ -224,9 +225,8 @@ impl Resolver {
         }
     }
 
-    /// Locks the cache. Poisoning is ignored because no code panics while holding this lock.
     fn lock(&self) -> MutexGuard<'_, HashMap<String, CachedName>> {
-        self.names.lock().unwrap_or_else(PoisonError::into_inner)
+        self.names.lock()
     }
 }
 

@@ -21,9 +21,10 @@
 use std::fmt;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::RwLock;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::agreement::{EphemeralPrivateKey, UnparsedPublicKey, X25519, agree_ephemeral};
 use ring::hkdf::{HKDF_SHA256, Salt};
@@ -154,14 +155,14 @@ impl NodeSecrets {
 
     /// Sets the generated cluster secret.
     pub fn set_generated(&self, secret: ClusterSecret) {
-        *self.0.generated.write().unwrap_or_else(PoisonError::into_inner) = Some(secret);
+        *self.0.generated.write() = Some(secret);
     }
 
     /// Returns the secret that was generated when the cluster was formed, if this node has it. Use this secret to
     /// derive keys for other purposes, because it is always the same on all members, unlike the secret in
     /// `-cluster-secret-file`.
     pub fn generated(&self) -> Option<ClusterSecret> {
-        self.0.generated.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.generated.read().clone()
     }
 
     /// Returns whether the node has a `-cluster-secret-file`.

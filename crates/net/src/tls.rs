@@ -16,11 +16,12 @@
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 
+use parking_lot::Mutex;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{
@@ -329,7 +330,7 @@ impl<C> ReloadingConfig<C> {
 
     /// Returns the configuration for the next handshake.
     fn reload_if_changed(&self) -> Arc<C> {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.lock();
         let (config, version) = &mut *current;
         if let Some(path) = &self.ca
             && let found = file_version(path)
@@ -571,7 +572,7 @@ impl Certificate {
 
     /// Returns the certificate and key to present, reloading them if their files have changed.
     fn reload_if_changed(&self) -> Arc<CertifiedKey> {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.lock();
         // Record the file versions before reading the files, so that the next call detects a change that happens during
         // the read.
         let found = file_versions(&self.cert, &self.key);

@@ -5,11 +5,12 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use chacha20::ChaCha20Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
+use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit, setrlimit};
 use serde_json::Value;
 use store::environment::crash_guard::CrashGuard;
@@ -67,7 +68,7 @@ impl SecureRandom {
 
 impl Random for SecureRandom {
     fn next(&self) -> u64 {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).next_u64()
+        self.0.lock().next_u64()
     }
 }
 

@@ -4,10 +4,11 @@
 //! with the service at startup, and receives [`BackupRequests`] from it.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use net::BoxFuture;
+use parking_lot::Mutex;
 pub use store::history::Relation;
 use store::node::archive::ArchiveReplay;
 use tokio::sync::{Notify, oneshot};
@@ -59,12 +60,12 @@ pub struct Progress(Arc<Mutex<Stage>>);
 impl Progress {
     /// Records the current stage.
     pub fn set(&self, stage: Stage) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = stage;
+        *self.0.lock() = stage;
     }
 
     /// Returns the current stage.
     pub fn stage(&self) -> Stage {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.lock()
     }
 }
 
@@ -157,7 +158,7 @@ impl BackupRequests {
     /// Waits for at least one request, and returns all of them, so that they share one backup. Cancel safe.
     pub async fn receive(&self) -> Vec<BackupWaiter> {
         loop {
-            let mut waiters = std::mem::take(&mut *self.waiters.lock().unwrap_or_else(PoisonError::into_inner));
+            let mut waiters = std::mem::take(&mut *self.waiters.lock());
             waiters.retain(|waiter| !waiter.is_closed());
             if !waiters.is_empty() {
                 return waiters;
@@ -169,7 +170,7 @@ impl BackupRequests {
     /// Requests a backup, and returns its log index.
     pub(crate) async fn submit(&self) -> Result<u64, Error> {
         let (waiter, result) = oneshot::channel();
-        self.waiters.lock().unwrap_or_else(PoisonError::into_inner).push(waiter);
+        self.waiters.lock().push(waiter);
         self.added.notify_one();
         let stopped = |_| Error::new(FailureKind::Failed, "the backup task has stopped; see the leader's log");
         result.await.map_err(stopped)?

@@ -4,9 +4,9 @@
 //! Counters start at zero when the process starts. They are atomics, so incrementing them never blocks.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
+use parking_lot::{Mutex, MutexGuard};
 use protocol::request::RequestKind;
 use store::metrics::LatencyHistogram;
 use tracing::info;
@@ -373,9 +373,8 @@ impl ClusterSearchStatus {
         }
     }
 
-    /// Locks the state. No code panics under this lock, so the state is valid even if the lock is poisoned.
     fn lock_state(&self) -> MutexGuard<'_, SearchState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 
@@ -428,19 +427,19 @@ pub struct BackupStatus(Mutex<Option<AutoBackupState>>);
 impl BackupStatus {
     /// Sets the initial status when automatic backups start.
     pub fn set_initial_state(&self, auto_backup: AutoBackupState) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(auto_backup);
+        *self.0.lock() = Some(auto_backup);
     }
 
     /// Updates the status, if automatic backups have started.
     pub fn update(&self, change: impl FnOnce(&mut AutoBackupState)) {
-        if let Some(auto_backup) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner) {
+        if let Some(auto_backup) = &mut *self.0.lock() {
             change(auto_backup);
         }
     }
 
     /// Returns the current status; `None` if automatic backups are not configured on this node.
     pub fn current_state(&self) -> Option<AutoBackupState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 }
 
@@ -530,17 +529,17 @@ pub struct CdcSink {
 impl CdcStatus {
     /// Returns the destination, or `None` if the node was started without `-cdc-config`.
     pub fn sink(&self) -> Option<CdcSink> {
-        self.sink.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.sink.lock().clone()
     }
 
     /// Sets the destination.
     pub fn set_sink(&self, sink: CdcSink) {
-        *self.sink.lock().unwrap_or_else(PoisonError::into_inner) = Some(sink);
+        *self.sink.lock() = Some(sink);
     }
 
     /// Records the error from the last delivery attempt, or clears it.
     pub fn set_error(&self, error: Option<String>) {
-        if let Some(sink) = &mut *self.sink.lock().unwrap_or_else(PoisonError::into_inner) {
+        if let Some(sink) = &mut *self.sink.lock() {
             sink.last_error = error;
         }
     }

@@ -9,8 +9,8 @@
 //! another series instead, and reuses the first series once that write has finished.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use protocol::request::{ForwardKey, IdempotencyKey, KeyOrigin};
 use store::Node;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -108,7 +108,7 @@ impl KeyGenerator {
     }
 
     fn lock_state(&self) -> MutexGuard<'_, GeneratorState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -11,7 +11,7 @@
 
 use std::convert::Infallible;
 use std::future::pending;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use store::Node;
@@ -54,7 +54,7 @@ impl Service {
         };
         // A process has only one store, so ignore a second call.
         self.0.backend.set(backend).ok();
-        let batches = self.0.batches.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let batches = self.0.batches.lock().take();
         if let Some(batches) = batches {
             tokio::spawn(stop_on_panic(
                 "queued writes",

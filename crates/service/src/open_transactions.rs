@@ -10,10 +10,11 @@ mod resends;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::mem;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use common::duration;
+use parking_lot::{Mutex, MutexGuard};
 use store::node::transaction::InteractiveTransaction;
 use tokio::time::Instant;
 
@@ -143,9 +144,8 @@ impl Transactions {
         }
     }
 
-    /// Locks the table. Nothing panics under this lock, so the data is valid even if the lock is poisoned.
     fn lock_table(&self) -> MutexGuard<'_, TransactionTable> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Returns the open transaction with this ID. If the transaction is not open, the error contains its cached
@@ -239,11 +239,11 @@ impl Transactions {
 
 impl OpenTransaction {
     pub(crate) fn reset_idle_timer(&self) {
-        *self.last_used.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+        *self.last_used.lock() = Instant::now();
     }
 
     fn idle_time(&self) -> Duration {
-        self.last_used.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
+        self.last_used.lock().elapsed()
     }
 }
 

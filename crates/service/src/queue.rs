@@ -20,11 +20,12 @@
 //!   D12).
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
 
 use auth::CallerIdentity;
 use memory::Reservation;
+use parking_lot::{Mutex, MutexGuard};
 use protocol::request::Statement;
 use sql_syntax::{begins_with, contains_word};
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -223,7 +224,7 @@ impl WriteQueue {
     }
 
     fn lock_state(&self) -> MutexGuard<'_, QueueState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Returns the number of queue slots that are occupied or reserved by requests.

@@ -1,10 +1,11 @@
 //! The [`Service`] handle, and the state that it shares between all requests. Other modules add the operations.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use auth::AccessControl;
+use parking_lot::Mutex;
 use protocol::entry::ClusterSettings;
 use store::Node;
 use store::member::{ClusterMember, Leadership, Peer};

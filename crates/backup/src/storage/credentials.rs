@@ -3,13 +3,14 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use common::config_file::ConfigResult;
 use object_store::CredentialProvider;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tracing::warn;
 
@@ -73,7 +74,7 @@ impl<T: Clone> BucketAccess<T> {
 
     /// Returns the current value. If the file is unreadable or partially written, returns the previous value.
     pub fn current(&self) -> T {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.lock();
         if let Some((path, read)) = &self.file {
             let modified = modified_time(path);
             if modified != current.modified {

@@ -19,7 +19,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use age::secrecy::ExposeSecret;
 use age::x25519::{Identity, Recipient};
@@ -27,6 +27,7 @@ use age::{DecryptError, Decryptor, Encryptor};
 use bytes::{Buf, Bytes, BytesMut};
 use common::config_file::ConfigResult;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use parking_lot::{Mutex, MutexGuard};
 use service::BodyStream;
 use service::TruncatedBody;
 
@@ -231,7 +232,7 @@ struct PipeState {
 
 impl Pipe {
     fn lock(&self) -> MutexGuard<'_, PipeState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn push(&self, bytes: &[u8]) {

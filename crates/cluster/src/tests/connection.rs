@@ -1,12 +1,13 @@
 //! Tests the multiplexed connection against a simulated peer.
 
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
 use net::{BoxFuture, Channel, Dial, Duplex};
+use parking_lot::Mutex;
 use prost::Message;
 use service::peers::{PeerError, Peers as _};
 use tokio::sync::mpsc;
@@ -193,7 +194,7 @@ impl Dial for StalledTransport {
     fn dial(&self, _: &str, _: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
         let (tx, requests) = mpsc::channel(1);
         let (responses, rx) = mpsc::channel(1);
-        self.0.0.lock().unwrap().push((requests, responses));
+        self.0.0.lock().push((requests, responses));
         Box::pin(async { Ok(Duplex::new(tx, rx)) })
     }
 }
@@ -209,17 +210,9 @@ async fn requests_to_stalled_peer_time_out() {
     let (first, second) = with_timeout(async { tokio::join!(describe(), describe()) }).await;
     assert!(matches!(first, Err(PeerError::NoResponse { .. })), "{first:?}");
     assert!(matches!(second, Err(PeerError::Unreachable { .. })), "{second:?}");
-    assert_eq!(
-        stalled.0.lock().unwrap().len(),
-        1,
-        "both requests should share one connection"
-    );
+    assert_eq!(stalled.0.lock().len(), 1, "both requests should share one connection");
     with_timeout(describe()).await.unwrap_err();
-    assert_eq!(
-        stalled.0.lock().unwrap().len(),
-        2,
-        "the stale connection should be replaced"
-    );
+    assert_eq!(stalled.0.lock().len(), 2, "the stale connection should be replaced");
 }
 
 #[test]

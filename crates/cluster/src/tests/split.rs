@@ -1,9 +1,10 @@
 //! Tests that single-node clusters find each other through discovery before they serve.
 
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use net::BoxFuture;
+use parking_lot::Mutex;
 use service::testing::TEST_TIMEOUT;
 use tokio::net::TcpListener;
 use tokio::time::Instant;
@@ -28,7 +29,7 @@ impl Registry for KeyHistory {
     }
 
     fn read(&self) -> BoxFuture<'_, io::Result<Option<LeaderRecord>>> {
-        Box::pin(async { Ok(self.0.lock().unwrap().last().cloned()) })
+        Box::pin(async { Ok(self.0.lock().last().cloned()) })
     }
 
     fn create<'a>(&'a self, _: &'a LeaderRecord) -> BoxFuture<'a, io::Result<bool>> {
@@ -36,7 +37,7 @@ impl Registry for KeyHistory {
     }
 
     fn write<'a>(&'a self, record: &'a LeaderRecord) -> BoxFuture<'a, io::Result<()>> {
-        self.0.lock().unwrap().push(record.clone());
+        self.0.lock().push(record.clone());
         Box::pin(async { Ok(()) })
     }
 }
@@ -96,7 +97,7 @@ impl TargetSource for ScriptedDns {
     }
 
     fn resolve_addresses(&self) -> BoxFuture<'_, io::Result<Vec<String>>> {
-        let response = self.0.lock().unwrap().next();
+        let response = self.0.lock().next();
         Box::pin(async { response.unwrap_or(Err(io::ErrorKind::NotFound.into())) })
     }
 }

@@ -2,9 +2,10 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
 use crate::resolver::{LOOKUP_WAIT, NAMES_MAX, Resolver, UNDIALED_LOOKUPS_MAX};
@@ -32,10 +33,10 @@ async fn pass_time(duration: Duration) {
 /// Returns a resolver that has dialed [`NAME`] at host 1, and whose DNS server then changed to `host` and `latency`.
 async fn make_resolver(host: Option<u8>, latency: Duration) -> (Resolver, Arc<Mutex<FakeDns>>) {
     let dns = Arc::new(Mutex::new(FakeDns::default()));
-    dns.lock().unwrap().host = Some(1);
+    dns.lock().host = Some(1);
     let shared = Arc::clone(&dns);
     let resolver = Resolver::new(move |_| {
-        let mut dns = shared.lock().unwrap();
+        let mut dns = shared.lock();
         dns.lookup_count += 1;
         let host = dns.host;
         let latency = dns.latency;
@@ -45,7 +46,7 @@ async fn make_resolver(host: Option<u8>, latency: Duration) -> (Resolver, Arc<Mu
         })
     });
     dial(&resolver, 1).await.unwrap();
-    *dns.lock().unwrap() = FakeDns {
+    *dns.lock() = FakeDns {
         host,
         latency,
         lookup_count: 0,
@@ -95,7 +96,7 @@ async fn lookup_is_shared_and_outlives_its_dials() {
         let reject = async |_| Err::<(), _>(io::ErrorKind::ConnectionRefused.into());
         resolver.connect(NAME, reject).await.unwrap_err();
     }
-    assert_eq!(dns.lock().unwrap().lookup_count, 1);
+    assert_eq!(dns.lock().lookup_count, 1);
     pass_time(SLOW_LOOKUP).await;
     assert!(dial(&resolver, 2).await.unwrap() <= LOOKUP_WAIT);
 }
@@ -106,7 +107,7 @@ async fn names_from_unauthenticated_peers_do_not_displace_dialed_names() {
     for number in 0..=NAMES_MAX {
         resolver.check_resolvable(&format!("a{number}:1")).await.unwrap();
     }
-    *dns.lock().unwrap() = FakeDns {
+    *dns.lock() = FakeDns {
         latency: Duration::from_hours(1),
         ..FakeDns::default()
     };
@@ -114,7 +115,7 @@ async fn names_from_unauthenticated_peers_do_not_displace_dialed_names() {
         let name = format!("b{number}:1");
         timeout(LOOKUP_WAIT, resolver.check_resolvable(&name)).await.ok();
     }
-    assert_eq!(dns.lock().unwrap().lookup_count, UNDIALED_LOOKUPS_MAX);
+    assert_eq!(dns.lock().lookup_count, UNDIALED_LOOKUPS_MAX);
     dial(&resolver, 1).await.unwrap();
 }
 
@@ -124,7 +125,7 @@ async fn failing_lookup_is_reported_and_repeated_until_it_succeeds() {
         let (resolver, dns) = make_resolver(host, latency).await;
         dial(&resolver, 1).await.unwrap();
         pass_time(Duration::from_secs(10)).await;
-        dns.lock().unwrap().host = Some(1);
+        dns.lock().host = Some(1);
         assert_eq!(resolver.retry_failing_lookups(|_| false), []);
         assert_eq!(resolver.retry_failing_lookups(|_| true)[0].0, NAME);
         pass_time(Duration::from_secs(10)).await;

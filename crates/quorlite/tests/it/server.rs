@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
@@ -10,6 +10,7 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 /// The fault that the server injects.
@@ -74,7 +75,7 @@ impl Server {
 
     /// Returns the number of rows in a table.
     pub fn row_count(&self, table: &str) -> usize {
-        self.state.lock().unwrap().tables.get(table).map_or(0, BTreeMap::len)
+        self.state.lock().tables.get(table).map_or(0, BTreeMap::len)
     }
 }
 
@@ -91,7 +92,7 @@ async fn handle_request(
         .map_err(|_| "the client went away")?
         .to_bytes();
     let statements: Vec<Value> = serde_json::from_slice(&body).unwrap();
-    let mut state = state.lock().unwrap();
+    let mut state = state.lock();
     if statements
         .iter()
         .any(|statement| statement_sql(statement).starts_with("INSERT INTO bench_write"))

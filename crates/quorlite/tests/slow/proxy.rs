@@ -4,11 +4,12 @@ use std::io::{BufRead, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::net::UnixStream;
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
 use http_wire::{BodyReader, Headers, Request, Response};
 use launcher::poll_until;
+use parking_lot::Mutex;
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -50,9 +51,9 @@ impl Proxy {
         let shared = Arc::clone(&log);
         // Keep draining stderr, so that the proxy can continue to write log lines to the pipe.
         let lines = BufReader::new(stderr).lines().map_while(Result::ok);
-        std::thread::spawn(move || lines.for_each(|line| shared.lock().unwrap().push(line)));
+        std::thread::spawn(move || lines.for_each(|line| shared.lock().push(line)));
         wait_until("the proxy to listen and to discover the nodes", || {
-            let log = log.lock().unwrap();
+            let log = log.lock();
             let logged = |prefix: &'static str| log.iter().filter_map(move |line| line.strip_prefix(prefix));
             if let Some((address, _)) = logged("[proxy] listening on ").find_map(|rest| rest.split_once(',')) {
                 proxy.address = address.trim_start_matches("http://").to_owned();
@@ -276,7 +277,7 @@ fn relay_request(mut client: TcpStream, port: u16, lost_count: usize, requests: 
     let mut node = request.start(&format!("127.0.0.1:{port}")).unwrap();
     node.read_to_end(&mut response).unwrap();
     if request.method == "POST" {
-        let mut requests = requests.lock().unwrap();
+        let mut requests = requests.lock();
         requests.push(request.headers);
         if requests.len() <= lost_count {
             return None;
@@ -298,7 +299,7 @@ fn retries_need_only_the_query_and_execute_permissions() {
     let proxy = Proxy::start(relay, "127.0.0.1:0");
     let (status, response) = send_request(&proxy.address, "POST /v2/pipeline", PIPELINE_INSERT);
     assert!(status == 200 && !response.contains("error"), "{status} {response}");
-    let resend = requests.lock().unwrap()[1].clone();
+    let resend = requests.lock()[1].clone();
     assert_eq!(resend.get("x-quorlite-attempt-number"), Some("1"), "{resend:?}");
     let (_, response) = send_request(&proxy.address, "POST /db/query", "[\"SELECT count(*) FROM t\"]");
     assert!(response.contains("[[1]]"), "{response}");
@@ -313,7 +314,7 @@ fn the_largest_libsql_request_is_retried() {
     let largest = PIPELINE_INSERT.to_owned() + &" ".repeat((32 << 20) - PIPELINE_INSERT.len());
     let (status, response) = send_request(&proxy.address, "POST /v2/pipeline", &largest);
     assert_eq!(status, 200, "{response}");
-    assert_eq!(requests.lock().unwrap().len(), 2);
+    assert_eq!(requests.lock().len(), 2);
     assert_eq!(node.execute("SELECT count(*) AS n FROM t"), "n\n1\n");
 
     // The proxy's buffer must grow if nodes ever accept larger requests.
@@ -330,7 +331,7 @@ fn a_read_that_may_crash_nodes_is_resent_once() {
     let (relay, requests) = start_response_dropping_relay(node.port, usize::MAX);
     let proxy = Proxy::start(relay, "127.0.0.1:0");
     assert_eq!(send_request(&proxy.address, "POST /db/query", "[\"SELECT 1\"]").0, 502);
-    assert_eq!(requests.lock().unwrap().len(), 2);
+    assert_eq!(requests.lock().len(), 2);
 }
 
 #[test]

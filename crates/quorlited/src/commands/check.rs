@@ -6,10 +6,11 @@
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use cluster::bootstrap;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use store::error::error_chain;
 use store::recovery::check::{CheckFinding, CheckListener, CheckSeverity, CheckedComponent};
@@ -208,7 +209,7 @@ impl FindingReporter {
     }
 
     fn state(&self) -> MutexGuard<'_, FindingReporterState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

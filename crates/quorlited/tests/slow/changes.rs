@@ -1,7 +1,7 @@
 //! Tests CDC delivery to a local webhook, the change feed and live queries.
 
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,6 +10,7 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response};
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
@@ -59,14 +60,10 @@ impl TestWebhook {
     async fn handle(self, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
         assert_eq!(request.headers()["content-type"], "application/json");
         let body = request.into_body().collect().await.unwrap().to_bytes();
-        let mode = *self.mode.lock().unwrap();
+        let mode = *self.mode.lock();
         let mut response = Response::new(Full::default());
         match mode {
-            WebhookMode::Healthy => self
-                .documents
-                .lock()
-                .unwrap()
-                .push(serde_json::from_slice(&body).unwrap()),
+            WebhookMode::Healthy => self.documents.lock().push(serde_json::from_slice(&body).unwrap()),
             WebhookMode::Failing => *response.status_mut() = hyper::StatusCode::INTERNAL_SERVER_ERROR,
             WebhookMode::Hanging => std::future::pending().await,
         }
@@ -74,11 +71,11 @@ impl TestWebhook {
     }
 
     pub fn set_mode(&self, mode: WebhookMode) {
-        *self.mode.lock().unwrap() = mode;
+        *self.mode.lock() = mode;
     }
 
     fn groups(&self) -> Vec<Value> {
-        let documents = self.documents.lock().unwrap();
+        let documents = self.documents.lock();
         documents
             .iter()
             .flat_map(|document| document["payload"].as_array().unwrap().clone())
@@ -129,7 +126,7 @@ async fn write_is_delivered_to_a_webhook() {
         {"op": "DELETE", "table": "t", "old_row_id": 1, "before": row("y")},
     ]});
     assert_eq!(groups, [expected]);
-    assert_eq!(sink.documents.lock().unwrap()[0]["node_id"], "n1");
+    assert_eq!(sink.documents.lock()[0]["node_id"], "n1");
     let status = server.wait_for("/status", |response| response.json()["cdc"]["highwater_mark"] == index);
     let status = status.await.json();
     assert_eq!(status["cdc"]["fifo"], json!({"has_next": false, "length": 0}));
@@ -243,13 +240,7 @@ async fn new_leader_delivers_pending_changes() {
     }
     // Only the leader delivers, so each write arrives once.
     assert_eq!((groups.len(), delivered_indexes(&sink)), (10, indexes.clone()));
-    assert!(
-        sink.documents
-            .lock()
-            .unwrap()
-            .iter()
-            .all(|document| document["node_id"] == "n1")
-    );
+    assert!(sink.documents.lock().iter().all(|document| document["node_id"] == "n1"));
 
     sink.set_mode(WebhookMode::Failing);
     indexes.extend(insert_rows(second, 5).await);

@@ -9,7 +9,7 @@
 //! * A transaction is evicted only if it has been idle for [`EVICTION_IDLE_MIN`] and is not running a request.
 //! * A user without the `execute` permission cannot affect the transactions of other users.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use auth::Permission;
@@ -50,7 +50,7 @@ impl Transactions {
         transaction: InteractiveTransaction,
         attempt: Option<BeginAttempt>,
     ) -> Result<bool, Error> {
-        let _admission = self.admission.lock().unwrap_or_else(PoisonError::into_inner);
+        let _admission = self.admission.lock();
         let evict_one = || {
             self.list_evictable(caller)
                 .iter()
@@ -86,7 +86,7 @@ impl Transactions {
             .map(|(id, open)| (*id, Arc::clone(open)))
             .collect();
         evictable.sort_by_cached_key(|(_, open)| {
-            let last_used = *open.last_used.lock().unwrap_or_else(PoisonError::into_inner);
+            let last_used = *open.last_used.lock();
             (!is_own(open), last_used)
         });
         evictable

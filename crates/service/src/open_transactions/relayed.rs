@@ -5,9 +5,9 @@
 //! the entry then remains until it expires.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 /// Maximum number of tracked transactions. This is the default limit on a node's open transactions.
@@ -42,6 +42,6 @@ impl RelayedTransactions {
     }
 
     fn lock(&self) -> MutexGuard<'_, VecDeque<(u128, Instant)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

@@ -1,7 +1,8 @@
 //! Remembers the latest attempt of each request that has resent a BEGIN.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::message::transaction::BeginAttempt;
 
@@ -15,7 +16,7 @@ pub(super) struct RecentResends(Mutex<(HashMap<u64, u32>, VecDeque<u64>)>);
 impl RecentResends {
     /// Records `attempt`, and returns whether a later attempt of its request has been recorded.
     pub fn record(&self, attempt: BeginAttempt) -> bool {
-        let (numbers, order) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (numbers, order) = &mut *self.0.lock();
         if let Some(latest) = numbers.get_mut(&attempt.request_id) {
             *latest = attempt.number.max(*latest);
             return *latest > attempt.number;

@@ -5,10 +5,11 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use parking_lot::{Mutex, MutexGuard};
 use protocol::request::Statement;
 use sqlite::QueryCancelToken;
 
@@ -81,8 +82,7 @@ impl QueryRegistry {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<u64, Arc<RunningQuery>>> {
-        // Nothing panics under this lock, so the map is valid even if the lock is poisoned.
-        self.running.lock().unwrap_or_else(PoisonError::into_inner)
+        self.running.lock()
     }
 }
 

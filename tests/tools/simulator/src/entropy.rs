@@ -11,10 +11,10 @@
 #![allow(unsafe_code)]
 
 use std::ffi::{c_uint, c_void};
-use std::sync::{Mutex, PoisonError};
 
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
+use parking_lot::Mutex;
 
 /// The seeded RNG, or `None` before [`seed`] is called. This is a standard library mutex because `getrandom` may be
 /// called from inside the memory allocator, where `parking_lot` must not be used.
@@ -22,13 +22,13 @@ static SEEDED_RNG: Mutex<Option<ChaCha8Rng>> = Mutex::new(None);
 
 /// Derives all later entropy from `seed`.
 pub fn seed(seed: u64) {
-    *SEEDED_RNG.lock().unwrap_or_else(PoisonError::into_inner) = Some(ChaCha8Rng::seed_from_u64(seed));
+    *SEEDED_RNG.lock() = Some(ChaCha8Rng::seed_from_u64(seed));
 }
 
 /// Overrides the C library's `getrandom`.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn getrandom(buffer: *mut c_void, length: usize, flags: c_uint) -> isize {
-    let mut seeded = SEEDED_RNG.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut seeded = SEEDED_RNG.lock();
     let Some(generator) = seeded.as_mut() else {
         // SAFETY: the system call takes exactly these three arguments, and the caller guarantees that they are valid.
         let filled = unsafe { libc::syscall(libc::SYS_getrandom, buffer, length, flags) };

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::net::UdpSocket;
 use tokio::task::JoinHandle;
 
@@ -29,7 +30,7 @@ impl NameServer {
             let mut query = [0; 512];
             loop {
                 let (length, from) = socket.recv_from(&mut query).await.unwrap();
-                let response = build_response(&query[..length], &known.lock().unwrap());
+                let response = build_response(&query[..length], &known.lock());
                 socket.send_to(&response, from).await.unwrap();
             }
         });
@@ -58,7 +59,7 @@ impl NameServer {
     }
 
     fn set_records(&self, name: &str, kind: u16, data: Vec<Vec<u8>>) {
-        self.records.lock().unwrap().insert((name.to_owned(), kind), data);
+        self.records.lock().insert((name.to_owned(), kind), data);
     }
 }
 

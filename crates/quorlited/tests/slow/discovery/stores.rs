@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -12,6 +12,7 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -46,7 +47,7 @@ impl FakeKvStore {
 
     /// Asserts that the store has exactly one key, and returns that key and its value.
     pub fn only_entry(&self) -> (String, Value) {
-        let keys = self.keys.lock().unwrap();
+        let keys = self.keys.lock();
         assert_eq!(keys.len(), 1);
         let (key, value) = keys.first_key_value().unwrap();
         (key.clone(), serde_json::from_slice(value).unwrap())
@@ -80,7 +81,7 @@ async fn handle_request(request: Request<Incoming>, keys: Arc<Keys>) -> Result<R
 /// Handles Consul's `/v1/kv/KEY`. GET returns a list of key-value pairs or 404, and PUT returns whether it stored the
 /// value. With `cas=0`, PUT stores the value only if the key is absent.
 fn handle_consul(method: &Method, key: &str, query: &str, body: &Bytes, keys: &Keys) -> (StatusCode, Value) {
-    let mut keys = keys.lock().unwrap();
+    let mut keys = keys.lock();
     if method == Method::GET {
         return match keys.get(key) {
             None => (StatusCode::NOT_FOUND, json!("")),
@@ -108,7 +109,7 @@ fn handle_etcd(path: &str, token: Option<String>, body: &Bytes, keys: &Keys) -> 
         return (StatusCode::OK, json!({"header": {}, "token": "a.token"}));
     }
     assert!(token.is_none_or(|token| token == "a.token"));
-    let mut keys = keys.lock().unwrap();
+    let mut keys = keys.lock();
     let reply = match path {
         "/v3/kv/range" => match keys.get(&text(&request["key"])) {
             None => json!({"header": {"revision": "7"}}),
