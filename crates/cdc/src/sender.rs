@@ -19,7 +19,7 @@ use reqwest::StatusCode;
 use reqwest::header::CONTENT_TYPE;
 use service::Service;
 use service::changes::{ChangeItem, ChangeReader};
-use service::counters::CdcSink;
+use service::status::CdcSink;
 use store::Node;
 use store::member::Leadership;
 use store::problems::{Finding, ProblemKind, Watchdog};

@@ -18,7 +18,7 @@ use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::RData;
 use net::BoxFuture;
 use service::Service;
-use service::counters::DiscoverySource;
+use service::status::DiscoverySource;
 use tokio::task::JoinSet;
 
 /// Minimum timeout for a DNS query. With the usual 5 s, a name server that takes that long would never be usable.

@@ -22,7 +22,7 @@ use reqwest::{Client, Method, RequestBuilder, StatusCode, Url};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use service::Service;
-use service::counters::DiscoverySource;
+use service::status::DiscoverySource;
 
 use crate::DiscoveryBackend;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use service::counters::DiscoverySource;
+use service::status::DiscoverySource;
 use service::{Service, testing};
 
 use crate::{DiscoveryBackend, DiscoveryMode, DiscoveryOptions, open};

@@ -10,9 +10,9 @@ use store::node::ReadRequest;
 use tokio::time::Instant;
 
 use crate::caller::{Caller, authorize};
-use crate::counters::CdcStatus;
 use crate::error::{Error, FailureKind};
 use crate::service::Service;
+use crate::status::CdcStatus;
 
 pub use store::apply::changes::ChangeLog;
 pub use store::apply::changes::reader::{ChangeItem, ChangeReader, ChangeSelection, WithoutValues};

@@ -47,6 +47,7 @@ mod route;
 mod service;
 pub mod session;
 pub mod sql;
+pub mod status;
 #[cfg(any(test, debug_assertions))]
 pub mod testing;
 pub mod transaction;

@@ -15,13 +15,14 @@ use store::node::status::{DiskBudgetStatus, NodeStatus};
 
 use crate::backup_storage::{BackupCatalog, BackupRequests, LogArchiveReader};
 use crate::caller::Caller;
-use crate::counters::{BackupStatus, CdcStatus, ClusterSearchStatus, RequestMetrics, ServiceCounters, increment};
+use crate::counters::{RequestMetrics, ServiceCounters, increment};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::forward_keys::KeyGenerator;
 use crate::open_transactions::Transactions;
 use crate::peers::{NodeDescription, PeerCounters, PeerError, Peers};
 use crate::queue::{self, BatchReceiver, QueueOptions, WriteQueue};
 use crate::read::{ReadLimits, Reads, SlowQueryLog};
+use crate::status::{BackupStatus, CdcStatus, ClusterSearchStatus};
 
 /// The release version reported to clients and operators.
 pub const VERSION: &str = concat!("v", env!("CARGO_PKG_VERSION"));

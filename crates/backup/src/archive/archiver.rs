@@ -17,7 +17,7 @@ use std::time::{Duration, SystemTime};
 use common::{Backoff, duration};
 use futures_util::TryStreamExt;
 use service::Service;
-use service::counters::LogArchiveStatus as ArchiveStatus;
+use service::status::LogArchiveStatus as ArchiveStatus;
 use service::transfer::BackupStream;
 use store::Node;
 use store::history::{Histories, History, Lineage, Point, StoredPoint, Timeline};

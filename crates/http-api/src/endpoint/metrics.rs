@@ -11,11 +11,12 @@ use std::time::SystemTime;
 
 use hyper::StatusCode;
 use memory::{ProcessMemory, Share};
-use service::counters::{CompletedBackup, LogArchiveStatus, OPERATION_NAMES};
+use service::counters::OPERATION_NAMES;
 use service::node::{
     BUCKET_BOUNDS_US, Config, DatabaseHealth, LatencyHistogram, NodeStatus, Role, StateHash, StoreMetrics,
     panic_counts, sqlite_version,
 };
+use service::status::{CompletedBackup, LogArchiveStatus};
 use service::{Error, Permission, Service, VERSION};
 
 use crate::ApiState;

@@ -12,11 +12,11 @@ use protocol::Position;
 use protocol::request::Statement;
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use serde_json::{Map, Value, json};
-use service::counters::{AutoBackupState, DiscoverySource, DiscoveryStatus};
 use service::node::{
     ClusterMember, Config, DatabaseHealth, INTACT, JobStatus, KnownKeys, Leadership, NodeStatus, ProgressEstimate,
     Role, StateHash, panic_counts, sqlite_version,
 };
+use service::status::{AutoBackupState, DiscoverySource, DiscoveryStatus};
 use service::{Error, Permission, Service, VERSION};
 
 use crate::endpoint::PathMatch::Prefix;

@@ -6,7 +6,7 @@ use fake_bucket::{Fault, Object, StoppableTask, TestBucket};
 use protocol::entry::SettingsChange;
 use protocol::request::{RequestKind, Statement};
 use service::Service;
-use service::counters::LogArchiveStatus as ArchiveStatus;
+use service::status::LogArchiveStatus as ArchiveStatus;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use store::history::{Origin, Timeline, TimelineStart};
 use store::node::archive::{ArchiveReplay, RecoveryTarget};
