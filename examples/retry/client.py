@@ -5,6 +5,7 @@ docs/connecting/retries.md for the complete contract.
 
 usage: python3 client.py ROWS URL…     inserts ROWS rows into the table `visits`, one at a time
 """
+
 import http.client
 import json
 import sys

@@ -2,6 +2,7 @@
 
 usage: python3 transfer.py FROM TO AMOUNT URL
 """
+
 import json
 import sys
 import urllib.error

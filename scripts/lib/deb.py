@@ -10,8 +10,11 @@ SCRIPTS = ("postinst", "prerm", "postrm")
 
 def libc_min(*programs):
     """Returns the oldest glibc version that provides every symbol that the programs use."""
-    versions = [tuple(map(int, version)) for program in programs
-                for version in re.findall(rb"\0GLIBC_(\d+)\.(\d+)", program.read_bytes())]
+    versions = [
+        tuple(map(int, version))
+        for program in programs
+        for version in re.findall(rb"\0GLIBC_(\d+)\.(\d+)", program.read_bytes())
+    ]
     check(versions, f"{programs[0].name} references no glibc version")
     return ".".join(map(str, max(versions)))
 
@@ -29,7 +32,7 @@ Version: {version}
 Architecture: {release.arch}
 Maintainer: The Quorlite authors <quorlite@localhost>
 Installed-Size: {size // 1024}
-Depends: adduser, libc6 (>= {libc_min(*(root / 'usr/bin').iterdir())}), libgcc-s1
+Depends: adduser, libc6 (>= {libc_min(*(root / "usr/bin").iterdir())}), libgcc-s1
 Recommends: ca-certificates
 Section: database
 Priority: optional

@@ -23,7 +23,14 @@ from cluster import ROOT, check, output
 
 # The server's runtime dependencies, and a shell for the entry point and for debugging.
 PACKAGES = ("libc6", "libgcc-s1", "ca-certificates", "busybox")
-LIBRARIES = ("ld-linux-x86-64.so.2", "ld-linux-aarch64.so.1", "libc.so.6", "libm.so.6", "libgcc_s.so.1", "libresolv.so.2")
+LIBRARIES = (
+    "ld-linux-x86-64.so.2",
+    "ld-linux-aarch64.so.1",
+    "libc.so.6",
+    "libm.so.6",
+    "libgcc_s.so.1",
+    "libresolv.so.2",
+)
 COMMANDS = """awk base64 cat chmod chown clear cp cut date dd df diff dirname du echo env expr false find free grep gunzip gzip head
 hexdump hostname id ip kill less ln ls mkdir mktemp more mv nc netstat nslookup pgrep pidof ping printf ps pwd rm rmdir sed sh sleep
 sort stat sync tail tar tee test time timeout top touch tr true tty uname uniq vi watch wc wget which whoami xargs""".split()
@@ -76,8 +83,14 @@ def unpack(release, directory):
     """Downloads and extracts the latest Debian packages. Returns the name and version of each."""
     (directory / "lists/partial").mkdir(parents=True)
     # Use private package lists, because the host's lists may be stale or for another architecture.
-    settings = {"Dir::State::lists": directory / "lists", "APT::Architecture": release.arch, "APT::Architectures": release.arch,
-                "APT::Sandbox::User": "root", "Dir::Cache::pkgcache": "", "Dir::Cache::srcpkgcache": ""}
+    settings = {
+        "Dir::State::lists": directory / "lists",
+        "APT::Architecture": release.arch,
+        "APT::Architectures": release.arch,
+        "APT::Sandbox::User": "root",
+        "Dir::Cache::pkgcache": "",
+        "Dir::Cache::srcpkgcache": "",
+    }
     apt = ["apt-get", *(f"--option={name}={value}" for name, value in settings.items())]
     output(*apt, "update")
     output(*apt, "download", *PACKAGES, cwd=directory)
@@ -141,7 +154,10 @@ def configuration(release, hashes):
             "Cmd": ["run"],
             "Volumes": {VOLUME: {}},
             "WorkingDir": "/",
-            "Labels": {"org.opencontainers.image.title": "quorlite", "org.opencontainers.image.version": release.version},
+            "Labels": {
+                "org.opencontainers.image.title": "quorlite",
+                "org.opencontainers.image.version": release.version,
+            },
             # In nanoseconds.
             "Healthcheck": {"Test": ["CMD", "healthcheck"], "Interval": 10**10, "Timeout": 10**10, "Retries": 3},
         },

@@ -12,8 +12,24 @@ TARGETS = {"amd64": "x86_64-unknown-linux-gnu", "arm64": "aarch64-unknown-linux-
 
 def crates(arch):
     """Returns (name, version, license) of each crate that is linked into the programs."""
-    lines = output("cargo", "tree", "--locked", "--package", "quorlited", "--package", "quorlite", "--target", TARGETS[arch],
-                   "--edges", "normal,no-proc-macro", "--prefix", "none", "--no-dedupe", "--format", "{p}|{l}").splitlines()
+    lines = output(
+        "cargo",
+        "tree",
+        "--locked",
+        "--package",
+        "quorlited",
+        "--package",
+        "quorlite",
+        "--target",
+        TARGETS[arch],
+        "--edges",
+        "normal,no-proc-macro",
+        "--prefix",
+        "none",
+        "--no-dedupe",
+        "--format",
+        "{p}|{l}",
+    ).splitlines()
     found = set()
     for line in filter(None, lines):
         package, license = line.split("|")
@@ -45,15 +61,37 @@ def write(release, system, out):
     check(components, "cargo tree listed no crates")
     version_text = release.run_program("quorlited", "-version").decode()
     sqlite = next(word.removeprefix("sqlite") for word in version_text.split() if word.startswith("sqlite"))
-    components.append({"type": "library", "name": "sqlite", "version": sqlite, "purl": f"pkg:generic/sqlite@{sqlite}",
-                       "cpe": f"cpe:2.3:a:sqlite:sqlite:{sqlite}:*:*:*:*:*:*:*"})
+    components.append(
+        {
+            "type": "library",
+            "name": "sqlite",
+            "version": sqlite,
+            "purl": f"pkg:generic/sqlite@{sqlite}",
+            "cpe": f"cpe:2.3:a:sqlite:sqlite:{sqlite}:*:*:*:*:*:*:*",
+        }
+    )
     for name, version in system:
-        components.append({"type": "library", "name": name, "version": version, "description": "in the container image",
-                           "purl": f"pkg:deb/debian/{name}@{quote(version)}?arch={release.arch}"})
+        components.append(
+            {
+                "type": "library",
+                "name": name,
+                "version": version,
+                "description": "in the container image",
+                "purl": f"pkg:deb/debian/{name}@{quote(version)}?arch={release.arch}",
+            }
+        )
     application = {"type": "application", "name": "quorlite", "version": release.version}
-    text = json.dumps({"bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1,
-                       "serialNumber": f"urn:uuid:{uuid.uuid5(uuid.NAMESPACE_URL, json.dumps(components))}",
-                       "metadata": {"component": application}, "components": components}, indent=1)
+    text = json.dumps(
+        {
+            "bomFormat": "CycloneDX",
+            "specVersion": "1.5",
+            "version": 1,
+            "serialNumber": f"urn:uuid:{uuid.uuid5(uuid.NAMESPACE_URL, json.dumps(components))}",
+            "metadata": {"component": application},
+            "components": components,
+        },
+        indent=1,
+    )
     path = out / f"quorlite-{release.version}-{release.arch}.cdx.json"
     path.write_text(text + "\n")
     return path

@@ -26,6 +26,7 @@ def start_worker(_number):
         for expected, result in chains.items():
             assert result.get(timeout=RESULT_TIMEOUT_S) == expected
         return {result.id: expected for expected, result in chains.items()}
+
     return run_tasks
 
 

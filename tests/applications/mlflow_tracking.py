@@ -37,6 +37,7 @@ def start_worker(number):
         version = client.create_model_version(model, run.info.artifact_uri, run.info.run_id).version
         client.set_registered_model_alias(model, "champion", version)
         return {"name": name, "model": model, "version": version}
+
     return train
 
 

@@ -30,8 +30,10 @@ def start_worker(_number):
         def named_objective(trial):
             trial.set_user_attr("name", name)
             return objective(trial)
+
         study.optimize(named_objective, n_trials=1)
         return name
+
     return run_trial
 
 

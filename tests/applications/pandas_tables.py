@@ -17,14 +17,16 @@ engine = sqlalchemy.create_engine(DATABASE_URL)
 
 def make_frame(batch, rows):
     numbers = np.arange(rows)
-    return pd.DataFrame({
-        "batch": batch,
-        "number": numbers,
-        "price": np.where(numbers % 7 == 0, np.nan, numbers / 3),
-        "is_even": numbers % 2 == 0,
-        "time": pd.date_range("2026-01-01", periods=rows, freq="s", unit="us"),
-        "note": [f"ünïcödé 'row' {number:030}" for number in numbers],
-    })
+    return pd.DataFrame(
+        {
+            "batch": batch,
+            "number": numbers,
+            "price": np.where(numbers % 7 == 0, np.nan, numbers / 3),
+            "is_even": numbers % 2 == 0,
+            "time": pd.date_range("2026-01-01", periods=rows, freq="s", unit="us"),
+            "note": [f"ünïcödé 'row' {number:030}" for number in numbers],
+        }
+    )
 
 
 def set_up():
@@ -47,6 +49,7 @@ def start_worker(_number):
         found = pd.read_sql_query("SELECT number FROM batches WHERE batch = ?", engine, params=(name,))
         assert sorted(found["number"]) == list(range(BATCH_ROWS))
         return name
+
     return append_batch
 
 

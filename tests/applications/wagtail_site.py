@@ -57,6 +57,7 @@ def start_worker(number):
         check_page(client, name)
         assert client.get(f"/admin/pages/{home_id}/").status_code == 200
         return name
+
     return edit
 
 

@@ -26,7 +26,7 @@ RESPONSE_TIMEOUT_S = 60
 # libSQL's own server drops a connection that has been idle for this long.
 IDLE_S = 11
 
-TEXT = "it's \"quoted\" ünïcödé 😀 <b>&amp;</b>\n"
+TEXT = 'it\'s "quoted" ünïcödé 😀 <b>&amp;</b>\n'
 
 
 class ClientError(Exception):
@@ -40,8 +40,14 @@ class Connection:
         self.errors = tempfile.TemporaryFile("w+")
         # Whether a statement of `transaction` has failed, which leaves the transaction open.
         self.needs_rollback = False
-        self.program = subprocess.Popen([str(word) for word in args], env=env, text=True, stdin=subprocess.PIPE,
-                                        stdout=subprocess.PIPE, stderr=self.errors)
+        self.program = subprocess.Popen(
+            [str(word) for word in args],
+            env=env,
+            text=True,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=self.errors,
+        )
 
     def __enter__(self):
         return self

@@ -13,7 +13,12 @@ import sys
 
 
 def encode(value):
-    for kind, name, text in ((int, "integer", str), (float, "real", float), (str, "text", str), (bytes, "blob", bytes.hex)):
+    for kind, name, text in (
+        (int, "integer", str),
+        (float, "real", float),
+        (str, "text", str),
+        (bytes, "blob", bytes.hex),
+    ):
         if isinstance(value, kind):
             return {name: text(value)}
     return None
@@ -22,7 +27,7 @@ def encode(value):
 def decode(value):
     if value is None:
         return None
-    (name, text), = value.items()
+    ((name, text),) = value.items()
     return {"integer": int, "real": float, "text": str, "blob": bytes.fromhex}[name](text)
 
 
@@ -32,7 +37,7 @@ def run_command(connection, command):
         if "run" in command:
             rows = connection.run(command["run"], tuple(map(decode, command["args"])))
             return {"rows": [list(map(encode, row)) for row in rows]}
-        (name, _), = command.items()
+        ((name, _),) = command.items()
         getattr(connection, name)()
         return {}
     except Exception as error:

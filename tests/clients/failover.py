@@ -20,9 +20,11 @@ from cluster import USER, Connection as HttpConnection, Failed, Violation, check
 
 # Each fault hits the node that the proxy uses, or the leader behind it. `uses_leader` selects the role of the former.
 Fault = collections.namedtuple("Fault", "action victim uses_leader")
-FAULTS = [Fault(action, victim, uses_leader)
-          for victim, uses_leader in [("node in use", True), ("node in use", False), ("leader", False)]
-          for action in ("kill", "freeze")]
+FAULTS = [
+    Fault(action, victim, uses_leader)
+    for victim, uses_leader in [("node in use", True), ("node in use", False), ("leader", False)]
+    for action in ("kill", "freeze")
+]
 
 # How one connection is driven. `transactions` is "explicit", "implicit" (the driver wraps each write in one) or None.
 Client = collections.namedtuple("Client", "name args env transactions is_websocket")
@@ -93,7 +95,7 @@ class Workload(threading.Thread):
 
     def verify(self, node):
         """Compares the table with the acknowledged writes."""
-        rows = [number for number, in node.query(f"SELECT n FROM {self.table}", level="linearizable")]
+        rows = [number for (number,) in node.query(f"SELECT n FROM {self.table}", level="linearizable")]
         check(len(rows) == len(set(rows)), "a write was applied twice", Violation)
         check(self.acknowledged <= set(rows), "an acknowledged write is missing", Violation)
         check(set(rows) <= self.acknowledged | self.unknown, "a write that failed was applied", Violation)
@@ -105,7 +107,14 @@ class Proxy:
     def __init__(self, cluster):
         self.cluster, (self.port,) = cluster, free_ports(1)
         first = cluster.nodes[0]
-        args = [cluster.binary.with_name("quorlite"), "proxy", "-l", f"127.0.0.1:{self.port}", "-H", f"127.0.0.1:{first.http_port}"]
+        args = [
+            cluster.binary.with_name("quorlite"),
+            "proxy",
+            "-l",
+            f"127.0.0.1:{self.port}",
+            "-H",
+            f"127.0.0.1:{first.http_port}",
+        ]
         if first.ca:
             args += ["-s", "https", "-c", first.ca, "-u", ":".join(USER)]
         self.process = subprocess.Popen(args, stderr=subprocess.PIPE, text=True, preexec_fn=die_with_parent)
@@ -139,12 +148,16 @@ def inject(fault, proxy, wait_for_progress):
         if (in_use is leader) != fault.uses_leader:
             leader.request("POST", "/leader?wait", {"id": in_use.name} if fault.uses_leader else None)
         return (in_use is leader) == fault.uses_leader
+
     wait_for(has_role, "a leadership transfer", PROGRESS_TIMEOUT_S, poll_s=0.5)
     victim = cluster.leader() if fault.victim == "leader" else proxy.node_in_use()
     began = time.monotonic()
     wait_for_progress(victim.kill if fault.action == "kill" else lambda: victim.process.send_signal(signal.SIGSTOP))
     role = "the leader" if fault.uses_leader else "a follower"
-    print(f"  {fault.action} the {fault.victim}, using {role}: all continued within {time.monotonic() - began:.1f} s", flush=True)
+    print(
+        f"  {fault.action} the {fault.victim}, using {role}: all continued within {time.monotonic() - began:.1f} s",
+        flush=True,
+    )
     # A frozen node now continues with the requests that the proxy has resent to other nodes.
     victim.start() if fault.action == "kill" else victim.process.send_signal(signal.SIGCONT)
     victim.wait_ready(PROGRESS_TIMEOUT_S)
@@ -162,11 +175,21 @@ def run_failover_test(cluster, clients):
                 for workload in workloads:
                     workload.writes_wanted = workload.writes + WRITES_PER_PHASE
                     workload.has_work.set()
-                wait_for(lambda: any(each.failure or each.writes > each.writes_wanted - WRITES_PER_PHASE for each in workloads),
-                         "a write", PROGRESS_TIMEOUT_S, poll_s=0.002)
+                wait_for(
+                    lambda: any(
+                        each.failure or each.writes > each.writes_wanted - WRITES_PER_PHASE for each in workloads
+                    ),
+                    "a write",
+                    PROGRESS_TIMEOUT_S,
+                    poll_s=0.002,
+                )
                 step()
             for workload in workloads:
-                wait_for(lambda: workload.failure or workload.writes >= workload.writes_wanted, workload.client.name, PROGRESS_TIMEOUT_S)
+                wait_for(
+                    lambda: workload.failure or workload.writes >= workload.writes_wanted,
+                    workload.client.name,
+                    PROGRESS_TIMEOUT_S,
+                )
 
         # Start one at a time, because several runtimes that start at once can exceed the timeout of their first command.
         for workload in workloads:

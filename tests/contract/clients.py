@@ -35,7 +35,9 @@ class Driver:
     name = "driver"
 
     def __init__(self, command):
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent)
+        self.process = subprocess.Popen(
+            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent
+        )
 
     @contextlib.contextmanager
     def connect(self, ports, retry_timeout_s, should_replay):
@@ -116,7 +118,18 @@ def start_proxy(shell, ports, retry_timeout_s):
     """Runs `quorlite proxy` in front of `ports`. Yields a function that sends a POST request to it."""
     (port,) = free_ports(1)
     first, second = (f"127.0.0.1:{each}" for each in ports)
-    args = [shell, "proxy", "-l", f"127.0.0.1:{port}", "-H", first, "-a", second, "--retry-timeout", f"{retry_timeout_s * 1000:.0f}ms"]
+    args = [
+        shell,
+        "proxy",
+        "-l",
+        f"127.0.0.1:{port}",
+        "-H",
+        first,
+        "-a",
+        second,
+        "--retry-timeout",
+        f"{retry_timeout_s * 1000:.0f}ms",
+    ]
     process = subprocess.Popen(args, stderr=subprocess.PIPE, text=True, preexec_fn=die_with_parent)
     connection = Connection(port, TIMEOUT_S)
 
@@ -126,7 +139,10 @@ def start_proxy(shell, ports, retry_timeout_s):
         except OSError as error:
             raise Failed(f"no response from the proxy: {error}") from error
         # Only a gateway's final status is passed on. Anything else must look like the response of a node.
-        check(response.status == 429 or "X-RQLITE-VERSION" in response.headers, f"status {response.status} has no X-RQLITE-VERSION")
+        check(
+            response.status == 429 or "X-RQLITE-VERSION" in response.headers,
+            f"status {response.status} has no X-RQLITE-VERSION",
+        )
         return response
 
     try:

@@ -16,8 +16,13 @@ class Bench:
         addresses = ",".join(f"127.0.0.1:{node.http_port}" for node in nodes)
         command = [str(binary), "bench", workload, "--json", "-a", addresses, *map(str, args)]
         self.command = " ".join(command)
-        self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                                        preexec_fn=die_with_parent)
+        self.process = subprocess.Popen(
+            command,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            preexec_fn=die_with_parent,
+        )
 
     def is_running(self):
         return self.process.poll() is None

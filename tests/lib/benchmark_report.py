@@ -18,7 +18,13 @@ README = ROOT / "README.md"
 PLOTS = ROOT / "docs" / "perf"
 RESULTS = PLOTS / "results.json"
 
-LABELS = {"quorlite": "Quorlite", "baseline": "Baseline build", "postgresql": "PostgreSQL", "rqlite": "rqlite", "bare": "Bare server"}
+LABELS = {
+    "quorlite": "Quorlite",
+    "baseline": "Baseline build",
+    "postgresql": "PostgreSQL",
+    "rqlite": "rqlite",
+    "bare": "Bare server",
+}
 COLORS = ["#1f77b4", "#2ca02c", "#d95f02", "#888888", "#9467bd"]
 RAW_LABELS = {
     "fsyncs": "Append 256 bytes to a log and fsync",
@@ -56,8 +62,14 @@ def list_systems(cases):
 def format_by_system(cases, format_cell):
     """Formats a table with a row for each case and a column for each system."""
     systems = list_systems(cases)
-    rows = [[case["title"], case["clients"], *(format_cell(case["runs"], name) if name in case["runs"] else "–" for name in systems)]
-            for case in cases]
+    rows = [
+        [
+            case["title"],
+            case["clients"],
+            *(format_cell(case["runs"], name) if name in case["runs"] else "–" for name in systems),
+        ]
+        for case in cases
+    ]
     return format_table(["Workload", "Clients", *(LABELS[name] for name in systems)], rows)
 
 
@@ -81,17 +93,40 @@ def format_median_ms(runs, field):
 
 
 def format_tail_latency(case):
-    rows = [[LABELS[name], format_rate(case["runs"], name),
-             *(format_median_ms(runs, field) for field in ("p50_ms", "p99_ms", "p999_ms", "p999_unpaused_ms")),
-             f"{median(runs, 'pauses_per_s'):.1f}", format_median_ms(runs, "pause_p50_ms")]
-            for name in list_systems([case]) for runs in [case["runs"][name]]]
-    header = ["System", "Writes/s", "p50 (ms)", "p99 (ms)", "p99.9 (ms)", "p99.9 outside pauses (ms)", "Pauses/s", "Median pause (ms)"]
+    rows = [
+        [
+            LABELS[name],
+            format_rate(case["runs"], name),
+            *(format_median_ms(runs, field) for field in ("p50_ms", "p99_ms", "p999_ms", "p999_unpaused_ms")),
+            f"{median(runs, 'pauses_per_s'):.1f}",
+            format_median_ms(runs, "pause_p50_ms"),
+        ]
+        for name in list_systems([case])
+        for runs in [case["runs"][name]]
+    ]
+    header = [
+        "System",
+        "Writes/s",
+        "p50 (ms)",
+        "p99 (ms)",
+        "p99.9 (ms)",
+        "p99.9 outside pauses (ms)",
+        "Pauses/s",
+        "Median pause (ms)",
+    ]
     return format_table(header, rows)
 
 
 def format_builds(cases):
-    rows = [[case["title"], case["clients"], *(f"{median(case['runs'][name], 'per_s'):,.0f}" for name in ("quorlite", "optimized")),
-             f"{median_ratio(case['runs']['optimized'], case['runs']['quorlite']):.2f}"] for case in cases]
+    rows = [
+        [
+            case["title"],
+            case["clients"],
+            *(f"{median(case['runs'][name], 'per_s'):,.0f}" for name in ("quorlite", "optimized")),
+            f"{median_ratio(case['runs']['optimized'], case['runs']['quorlite']):.2f}",
+        ]
+        for case in cases
+    ]
     return format_table(["Workload", "Clients", "`cargo build --release`", "`scripts/release`", "Ratio"], rows)
 
 
@@ -109,8 +144,15 @@ def format_section(name, section):
     cases = section["cases"]
     if name == "latency":
         return f"{caption}\n\n{format_tail_latency(cases[0])}"
-    return "\n\n".join([caption, "Throughput per second:", format_by_system(cases, format_rate),
-                        "Latency in milliseconds (p50 / p99):", format_by_system(cases, format_latency)])
+    return "\n\n".join(
+        [
+            caption,
+            "Throughput per second:",
+            format_by_system(cases, format_rate),
+            "Latency in milliseconds (p50 / p99):",
+            format_by_system(cases, format_latency),
+        ]
+    )
 
 
 def format_plot(title, shown_titles, cases):
@@ -131,43 +173,60 @@ def format_plot(title, shown_titles, cases):
     height_of = lambda rate: (bottom - top) * rate / (ticks * step)
     group_width = (right - left) / len(groups)
     bar_width = group_width / (len(series) + 1)
-    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 660 300" role="img"><title>{title}</title>',
-             "<style>text { font: 12px system-ui, sans-serif; fill: #333 }",
-             "@media (prefers-color-scheme: dark) { text { fill: #ddd } }</style>",
-             f'<text x="{left}" y="16" style="font-weight: 600">{title}</text>',
-             f'<text x="{(left + right) / 2}" y="292" text-anchor="middle">Clients</text>']
+    parts = [
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 660 300" role="img"><title>{title}</title>',
+        "<style>text { font: 12px system-ui, sans-serif; fill: #333 }",
+        "@media (prefers-color-scheme: dark) { text { fill: #ddd } }</style>",
+        f'<text x="{left}" y="16" style="font-weight: 600">{title}</text>',
+        f'<text x="{(left + right) / 2}" y="292" text-anchor="middle">Clients</text>',
+    ]
     for tick in range(ticks + 1):
         y = bottom - height_of(tick * step)
-        parts.append(f'<path stroke="#8884" d="M{left} {y:.1f}H{right}"/>'
-                     f'<text x="{left - 6}" y="{y + 4:.1f}" text-anchor="end">{tick * step:,g}</text>')
+        parts.append(
+            f'<path stroke="#8884" d="M{left} {y:.1f}H{right}"/>'
+            f'<text x="{left - 6}" y="{y + 4:.1f}" text-anchor="end">{tick * step:,g}</text>'
+        )
     for group, clients in enumerate(groups):
-        parts.append(f'<text x="{left + (group + 0.5) * group_width:.1f}" y="271" text-anchor="middle">{clients}</text>')
+        parts.append(
+            f'<text x="{left + (group + 0.5) * group_width:.1f}" y="271" text-anchor="middle">{clients}</text>'
+        )
     for number, ((label, rates), color) in enumerate(zip(series.items(), COLORS)):
         for clients, rate in rates.items():
             x = left + groups.index(clients) * group_width + (number + 0.5) * bar_width
-            parts.append(f'<rect fill="{color}" x="{x:.1f}" y="{bottom - height_of(rate):.1f}" width="{bar_width - 2:.1f}" '
-                         f'height="{height_of(rate):.1f}"/>')
+            parts.append(
+                f'<rect fill="{color}" x="{x:.1f}" y="{bottom - height_of(rate):.1f}" width="{bar_width - 2:.1f}" '
+                f'height="{height_of(rate):.1f}"/>'
+            )
         y = top + 20 * number
-        parts.append(f'<rect fill="{color}" x="{right + 12}" y="{y}" width="12" height="12"/>'
-                     f'<text x="{right + 30}" y="{y + 10}">{label}</text>')
+        parts.append(
+            f'<rect fill="{color}" x="{right + 12}" y="{y}" width="12" height="12"/>'
+            f'<text x="{right + 30}" y="{y + 10}">{label}</text>'
+        )
     return "\n".join([*parts, "</svg>\n"])
 
 
 def format_summary(results):
     """Returns the README's table, or None if none of its cases has been measured."""
-    highlights = [("writes", "3 nodes", 1, "Durable writes"), ("writes", "3 nodes", 64, "Durable writes"),
-                  ("delay", "3 nodes", 64, "Durable writes, with network delay"),
-                  ("reads", "3 nodes, `linearizable`", 64, "Linearizable point reads"),
-                  ("transactions", "`BEGIN IMMEDIATE`", 8, "Transactions with `BEGIN IMMEDIATE`"),
-                  ("transactions", "`BEGIN CONCURRENT`", 64, "Transactions with `BEGIN CONCURRENT`")]
-    cases = [{**case, "title": label, "runs": {system: runs for system, runs in case["runs"].items() if system != "bare"}}
-             for name, title, clients, label in highlights
-             for case in results["sections"].get(name, {}).get("cases", [])
-             if (case["title"], case["clients"]) == (title, clients)]
+    highlights = [
+        ("writes", "3 nodes", 1, "Durable writes"),
+        ("writes", "3 nodes", 64, "Durable writes"),
+        ("delay", "3 nodes", 64, "Durable writes, with network delay"),
+        ("reads", "3 nodes, `linearizable`", 64, "Linearizable point reads"),
+        ("transactions", "`BEGIN IMMEDIATE`", 8, "Transactions with `BEGIN IMMEDIATE`"),
+        ("transactions", "`BEGIN CONCURRENT`", 64, "Transactions with `BEGIN CONCURRENT`"),
+    ]
+    cases = [
+        {**case, "title": label, "runs": {system: runs for system, runs in case["runs"].items() if system != "bare"}}
+        for name, title, clients, label in highlights
+        for case in results["sections"].get(name, {}).get("cases", [])
+        if (case["title"], case["clients"]) == (title, clients)
+    ]
     if not cases:
         return None
-    caption = (f"Operations per second, with three nodes and the load generator sharing {results['environment']['CPU cores']} CPU cores. "
-               "PostgreSQL runs as a primary with one synchronous standby.")
+    caption = (
+        f"Operations per second, with three nodes and the load generator sharing {results['environment']['CPU cores']} CPU cores. "
+        "PostgreSQL runs as a primary with one synchronous standby."
+    )
     table = format_by_system(cases, lambda runs, name: f"{median(runs[name], 'per_s'):,.0f}")
     return f"{textwrap.fill(caption, 120)}\n\n{table}"
 
@@ -181,8 +240,10 @@ def publish(environment, name, section):
     if results.get("environment") != environment:
         results = {"environment": environment, "sections": {}}
     if "cases" in section:
-        cases = [{**case, "runs": {system: runs for system, runs in case["runs"].items() if system != "baseline"}}
-                 for case in section["cases"]]
+        cases = [
+            {**case, "runs": {system: runs for system, runs in case["runs"].items() if system != "baseline"}}
+            for case in section["cases"]
+        ]
         section = {**section, "cases": cases}
     results["sections"][name] = section
     PLOTS.mkdir(exist_ok=True)
@@ -205,7 +266,10 @@ def write_documents(results):
     def replace(match):
         replaced.add(match[2])
         return f"{match[1]}\n{blocks.get(match[2]) or NOT_MEASURED}\n\n{match[3]}"
+
     for document in (PAGE, README):
         document.write_text(GENERATED_BLOCK.sub(replace, document.read_text()))
     missing = sorted(set(blocks) - replaced)
-    check(not missing, f"could not find the marker <!-- benchmark: NAME --> in {PAGE.name} or {README.name} for {missing}")
+    check(
+        not missing, f"could not find the marker <!-- benchmark: NAME --> in {PAGE.name} or {README.name} for {missing}"
+    )

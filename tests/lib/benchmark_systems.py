@@ -54,8 +54,15 @@ class System(contextlib.ExitStack):
 
     def serve(self, *args):
         """Starts `quorlite-bench serve`, and returns the address on which it listens."""
-        process = self.enter_context(subprocess.Popen([self.tool, "serve", *map(str, args)], stdin=subprocess.DEVNULL,
-                                                      stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent))
+        process = self.enter_context(
+            subprocess.Popen(
+                [self.tool, "serve", *map(str, args)],
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                text=True,
+                preexec_fn=die_with_parent,
+            )
+        )
         self.callback(process.kill)
         line = process.stdout.readline()
         check(line.startswith("listening "), f"could not start quorlite-bench serve {args[0]}")
@@ -67,8 +74,20 @@ class System(contextlib.ExitStack):
 
     def measure(self, groups, seconds, load_flags):
         """Runs groups of clients concurrently, e.g. [("read", 8), ("write", 8)]. Returns one report per group."""
-        reports = run_tool(self.tool, "load", self.address(groups[0][0]), *(f"{workload}:{clients}" for workload, clients in groups),
-                           "--protocol", self.protocol, "--seconds", seconds, "--warmup", min(0.2, seconds), *load_flags, seconds=seconds)
+        reports = run_tool(
+            self.tool,
+            "load",
+            self.address(groups[0][0]),
+            *(f"{workload}:{clients}" for workload, clients in groups),
+            "--protocol",
+            self.protocol,
+            "--seconds",
+            seconds,
+            "--warmup",
+            min(0.2, seconds),
+            *load_flags,
+            seconds=seconds,
+        )
         for (workload, _), report in zip(groups, reports):
             self.acknowledged_rows += report["completed"] * ROWS_PER_OPERATION.get(workload, 0)
             report["per_s"] *= ROWS_PER_OPERATION.get(workload, 1)
@@ -80,7 +99,11 @@ class System(contextlib.ExitStack):
 
     def verify(self):
         rows = self.count_rows()
-        check(rows == self.acknowledged_rows, f"{self.acknowledged_rows} rows were acknowledged, but {rows} exist", Violation)
+        check(
+            rows == self.acknowledged_rows,
+            f"{self.acknowledged_rows} rows were acknowledged, but {rows} exist",
+            Violation,
+        )
 
 
 class SqlSystem(System):
@@ -145,7 +168,9 @@ class PostgresInstallation:
 
     def __init__(self, programs, directory):
         if programs is None:
-            found = sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres"), key=lambda path: float(path.parts[-3]))
+            found = sorted(
+                pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres"), key=lambda path: float(path.parts[-3])
+            )
             check(found, "PostgreSQL is not installed; run apt-get install postgresql, or set --postgres-dir")
             programs = found[-1].parent
         self.programs = programs.resolve()
@@ -161,7 +186,9 @@ class PostgresInstallation:
         self.template = directory / "postgres-template"
         self.template.mkdir()
         self.take_ownership(self.template)
-        self.run(self.programs / "initdb", "-D", self.template, "-U", "postgres", "-A", "trust", "--no-sync", "--no-locale")
+        self.run(
+            self.programs / "initdb", "-D", self.template, "-U", "postgres", "-A", "trust", "--no-sync", "--no-locale"
+        )
 
     def take_ownership(self, path):
         if self.owner:
@@ -194,7 +221,9 @@ class Postgres(SqlSystem):
             self.start_server("primary", self.port, "synchronous_standby_names=*")
             host, port = self.delayed(self.address(None)).split(":")
             self.start_server("standby", standby_port, f"primary_conninfo=host={host} port={port} user=postgres")
-            wait_for(lambda: self.execute("SELECT sync_state FROM pg_stat_replication") == "sync", "the synchronous standby")
+            wait_for(
+                lambda: self.execute("SELECT sync_state FROM pg_stat_replication") == "sync", "the synchronous standby"
+            )
         self.create_tables("BIGSERIAL", "lpad(k::text, 40, '0')")
         self.execute("VACUUM ANALYZE bench_read, account")
 
@@ -203,17 +232,33 @@ class Postgres(SqlSystem):
         self.installation.run("cp", "-a", self.installation.template, data)
         if name == "standby":
             (data / "standby.signal").touch()
-        settings = [f"port={port}", "listen_addresses=127.0.0.1", "unix_socket_directories=", "max_connections=300", *settings]
+        settings = [
+            f"port={port}",
+            "listen_addresses=127.0.0.1",
+            "unix_socket_directories=",
+            "max_connections=300",
+            *settings,
+        ]
         line = [self.installation.programs / "postgres", "-D", data, *(f"--{setting}" for setting in settings)]
         with open(log, "wb") as file:
-            server = self.enter_context(subprocess.Popen(line, stdin=subprocess.DEVNULL, stdout=file, stderr=file, cwd="/",
-                                                         preexec_fn=die_with_parent, **self.installation.owner))
+            server = self.enter_context(
+                subprocess.Popen(
+                    line,
+                    stdin=subprocess.DEVNULL,
+                    stdout=file,
+                    stderr=file,
+                    cwd="/",
+                    preexec_fn=die_with_parent,
+                    **self.installation.owner,
+                )
+            )
         # An immediate shutdown, which also stops the server's child processes.
         self.callback(server.send_signal, signal.SIGQUIT)
 
         def is_ready():
             check(server.poll() is None, f"the PostgreSQL {name} exited: {log.read_text().strip()[-600:]}")
             return "ready to accept" in log.read_text()
+
         wait_for(is_ready, f"the PostgreSQL {name}", timeout_s=60)
 
     def address(self, _workload):

@@ -63,7 +63,9 @@ def check(condition, message, kind=Failed):
 def output(*args, cwd=ROOT):
     """Runs a program, by default in the repository root, and returns its stdout. Fails on a nonzero exit code."""
     done = subprocess.run([str(word) for word in args], capture_output=True, text=True, cwd=cwd)
-    check(done.returncode == 0, f"{' '.join(map(str, args[:3]))} … exited with {done.returncode}: {done.stderr.strip()}")
+    check(
+        done.returncode == 0, f"{' '.join(map(str, args[:3]))} … exited with {done.returncode}: {done.stderr.strip()}"
+    )
     return done.stdout.strip()
 
 
@@ -107,7 +109,9 @@ def format_request(method, path, body=b"", headers=None):
     """Returns the bytes of a request, for tests that control the socket, e.g. to send a request one byte at a time.
     Other tests use `Connection`."""
     length = {"Content-Length": len(body)} if body else {}
-    lines = "".join(f"{name}: {value}\r\n" for name, value in {"Host": "localhost", **length, **(headers or {})}.items())
+    lines = "".join(
+        f"{name}: {value}\r\n" for name, value in {"Host": "localhost", **length, **(headers or {})}.items()
+    )
     return f"{method} {path} HTTP/1.1\r\n{lines}\r\n".encode() + body
 
 
@@ -199,14 +203,32 @@ class Node:
 
     def start(self, extra=()):
         """Starts the process without waiting for it to become ready."""
-        return self.launch([self.binary, "-node-id", self.name, "-http-addr", f"127.0.0.1:{self.http_port}",
-                            "-raft-addr", self.raft_addr, *map(str, self.flags), *extra, str(self.data)])
+        return self.launch(
+            [
+                self.binary,
+                "-node-id",
+                self.name,
+                "-http-addr",
+                f"127.0.0.1:{self.http_port}",
+                "-raft-addr",
+                self.raft_addr,
+                *map(str, self.flags),
+                *extra,
+                str(self.data),
+            ]
+        )
 
     def launch(self, args):
         """Starts the process with the given command line."""
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(args, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            env={**os.environ, **self.env}, preexec_fn=die_with_parent)
+            self.process = subprocess.Popen(
+                args,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                env={**os.environ, **self.env},
+                preexec_fn=die_with_parent,
+            )
         return self
 
     def is_running(self):
@@ -251,6 +273,7 @@ class Node:
         def is_ready_or_fail():
             check(self.is_running(), f"{self.name} exited with {self.process.poll()}: {self.log_tail()}")
             return self.is_ready()
+
         wait_for(is_ready_or_fail, f"/readyz of {self.name}", timeout_s)
 
     def log_tail(self, lines=2):
@@ -331,7 +354,11 @@ def check_one_cluster(nodes, timeout_s=60.0):
     for node in nodes:
         node.wait_ready(timeout_s)
     for node in nodes:
-        wait_for(lambda: len(node.status("store.nodes") or []) == len(nodes), f"{len(nodes)} members on {node.name}", timeout_s)
+        wait_for(
+            lambda: len(node.status("store.nodes") or []) == len(nodes),
+            f"{len(nodes)} members on {node.name}",
+            timeout_s,
+        )
     ids = {node.status("store.cluster_id") for node in nodes}
     check(len(ids) == 1, f"expected one cluster, found {len(ids)}: {ids}")
     return ids.pop()
@@ -354,7 +381,14 @@ class Cluster:
             join = ",".join(f"127.0.0.1:{raft}" for _, raft in pairs)
             bootstrap_flags = ["-bootstrap-expect", str(size), "-join", join]
         self.nodes = [
-            Node(name, self.directory / name, self.binary, pair, [*flags, *bootstrap_flags], env_for_node(name) if env_for_node else None)
+            Node(
+                name,
+                self.directory / name,
+                self.binary,
+                pair,
+                [*flags, *bootstrap_flags],
+                env_for_node(name) if env_for_node else None,
+            )
             for name, pair in zip(names, pairs)
         ]
 
@@ -363,18 +397,33 @@ class Cluster:
         pair = [certificates / "localhost.pem", certificates / "localhost.key"]
         for node in self.nodes:
             node.ca = certificates / "ca.pem"
-            node.flags += ["-http-cert", pair[0], "-http-key", pair[1], "-node-cert", pair[0], "-node-key", pair[1],
-                           "-node-ca-cert", node.ca, "-node-verify-client"]
+            node.flags += [
+                "-http-cert",
+                pair[0],
+                "-http-key",
+                pair[1],
+                "-node-cert",
+                pair[0],
+                "-node-key",
+                pair[1],
+                "-node-ca-cert",
+                node.ca,
+                "-node-verify-client",
+            ]
 
     def use_users(self):
         """Enables authentication, which accepts only `USER` and `TOKEN`."""
         name, password = USER
         users = self.directory / "users.json"
         token_hash = hashlib.sha256(TOKEN.encode()).hexdigest()
-        users.write_text(json.dumps([
-            {"username": name, "password": password, "perms": ["all"]},
-            {"username": "program", "token_hash": token_hash, "perms": ["all"]},
-        ]))
+        users.write_text(
+            json.dumps(
+                [
+                    {"username": name, "password": password, "perms": ["all"]},
+                    {"username": "program", "token_hash": token_hash, "perms": ["all"]},
+                ]
+            )
+        )
         for node in self.nodes:
             node.user = USER
             node.flags += ["-auth", users, "-join-as", name]
@@ -416,15 +465,20 @@ class Cluster:
 
     def leader(self, timeout_s=30.0):
         """Waits until a running node reports that it is the leader, and returns that node."""
+
         def find():
             for node in self.running():
                 if node.status("store.raft.state") == "Leader":
                     return node
             return None
+
         try:
             return wait_for(find, "leader", timeout_s)
         except Failed as error:
-            states = [f"{node.name} ({'running' if node.is_running() else 'stopped'}): {node.log_tail(5)}" for node in self.nodes]
+            states = [
+                f"{node.name} ({'running' if node.is_running() else 'stopped'}): {node.log_tail(5)}"
+                for node in self.nodes
+            ]
             raise Failed("\n".join([str(error), *states])) from error
 
     def followers(self):
@@ -432,8 +486,7 @@ class Cluster:
         return [node for node in self.running() if node is not leader]
 
     def wait_converged(self, timeout_s=60.0):
-        """Waits until all running nodes report the same applied index in two consecutive polls, and returns that index.
-        """
+        """Waits until all running nodes report the same applied index in two consecutive polls, and returns that index."""
         before = None
 
         def common_index():
@@ -442,15 +495,18 @@ class Cluster:
             same = now == before and len(now) == 1 and None not in now
             before = now
             return now.copy().pop() if same else None
+
         return wait_for(common_index, "a common applied index", timeout_s, poll_s=0.1)
 
     def check_equal(self):
         """Fails unless all running nodes have the same content. Returns a description of the hash that was compared."""
+
         def hashes_at_one_index():
             # An election or a periodic verification can append an entry between two requests.
             self.wait_converged()
             hashes = [node.content_hash() for node in self.running()]
             return hashes if len({index for index, _ in hashes}) == 1 else None
+
         hashes = wait_for(hashes_at_one_index, "content hashes at a common index", 120.0)
         check(len(set(hashes)) == 1, f"content hashes differ: {hashes}", Violation)
         return f"content hash {hashes[0][1]} at {hashes[0][0]}"

@@ -25,8 +25,15 @@ def install_moto(cache):
 
 
 def s3_config(server, path):
-    return {"endpoint": f"http://127.0.0.1:{server.port}", "force_path_style": True, "region": "us-east-1",
-            "bucket": BUCKET, "path": path, "access_key_id": "key", "secret_access_key": "secret"}
+    return {
+        "endpoint": f"http://127.0.0.1:{server.port}",
+        "force_path_style": True,
+        "region": "us-east-1",
+        "bucket": BUCKET,
+        "path": path,
+        "access_key_id": "key",
+        "secret_access_key": "secret",
+    }
 
 
 class Server:
@@ -35,7 +42,9 @@ class Server:
     def __init__(self, args, log):
         self.port = free_ports(1)[0]
         args = [str(word).replace("PORT", str(self.port)) for word in args]
-        self.process = subprocess.Popen(args, stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=die_with_parent)
+        self.process = subprocess.Popen(
+            args, stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=die_with_parent
+        )
 
     def __enter__(self):
         wait_for(self.is_responding, "bucket server")

@@ -18,16 +18,36 @@ import tools
 from cluster import check, output
 from sandbox import HOST_ADDRESS, HOST_NAME, UNSUPPORTED
 
-CONDA_PACKAGES = ("kubernetes-server=1.34", "kubernetes-node=1.34", "kubernetes-client=1.34", "kubernetes-helm=4", "coredns")
-DEBIAN_PACKAGES = ("containerd", "runc", "containernetworking-plugins", "etcd-server", "nftables", "iproute2", "openssl")
+CONDA_PACKAGES = (
+    "kubernetes-server=1.34",
+    "kubernetes-node=1.34",
+    "kubernetes-client=1.34",
+    "kubernetes-helm=4",
+    "coredns",
+)
+DEBIAN_PACKAGES = (
+    "containerd",
+    "runc",
+    "containernetworking-plugins",
+    "etcd-server",
+    "nftables",
+    "iproute2",
+    "openssl",
+)
 POD_NETWORK = "10.244.0.0/22"
 PAUSE_IMAGE = "docker.io/local/pause:1"
 DNS_CACHE_S = 30
 # Volumes are never reused, so this limits the number of claims in one run.
 VOLUMES_MAX = 60
 # The kubelet does not start unless it reads these values.
-KUBELET_SYSCTLS = {"vm/overcommit_memory": 1, "vm/panic_on_oom": 0, "kernel/panic": 10, "kernel/panic_on_oops": 1,
-                   "kernel/keys/root_maxkeys": 1000000, "kernel/keys/root_maxbytes": 25000000}
+KUBELET_SYSCTLS = {
+    "vm/overcommit_memory": 1,
+    "vm/panic_on_oom": 0,
+    "kernel/panic": 10,
+    "kernel/panic_on_oops": 1,
+    "kernel/keys/root_maxkeys": 1000000,
+    "kernel/keys/root_maxbytes": 25000000,
+}
 
 CONTAINERD_CONFIG = f"""
 version = 2
@@ -45,7 +65,9 @@ cni = {{ bin_dir = "/usr/lib/cni", conf_dir = "/etc/cni/net.d" }}
 def install_tools():
     """Downloads Kubernetes, Helm and a container runtime. Pass this function to `run_in_sandbox`."""
     check(shutil.which("gcc"), f"{UNSUPPORTED}: gcc is not installed")
-    return tools.install_conda_packages("kubernetes", CONDA_PACKAGES), tools.unpack_debian_packages("kubernetes", DEBIAN_PACKAGES)
+    return tools.install_conda_packages("kubernetes", CONDA_PACKAGES), tools.unpack_debian_packages(
+        "kubernetes", DEBIAN_PACKAGES
+    )
 
 
 def create(*resources):
@@ -69,8 +91,13 @@ def start(sandbox):
     options = ["--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0"]
     # If the scheduler misses the event that makes a pod schedulable, it retries only after this time, by default 5 minutes.
     sandbox.start_daemon("kube-scheduler", *options, "--pod-max-in-unschedulable-pods-duration=5s")
-    sandbox.start_daemon("kube-controller-manager", *options, "--service-account-private-key-file=accounts.key",
-                         "--root-ca-file=pki/apiserver.crt", "--pvclaimbinder-sync-period=3s")
+    sandbox.start_daemon(
+        "kube-controller-manager",
+        *options,
+        "--service-account-private-key-file=accounts.key",
+        "--root-ca-file=pki/apiserver.crt",
+        "--pvclaimbinder-sync-period=3s",
+    )
     start_kubelet(sandbox)
     start_services(sandbox)
     create_volumes()
@@ -80,22 +107,47 @@ def start(sandbox):
 def start_api_server(sandbox):
     output("openssl", "genrsa", "-out", sandbox.scratch / "accounts.key", "2048")
     (sandbox.scratch / "tokens.csv").write_text("test,admin,1,system:masters\n")
-    (sandbox.scratch / "kubeconfig").write_text(json.dumps({
-        "apiVersion": "v1", "kind": "Config", "current-context": "sandbox",
-        "clusters": [{"name": "sandbox", "cluster": {"server": "https://127.0.0.1:6443", "insecure-skip-tls-verify": True}}],
-        "users": [{"name": "admin", "user": {"token": "test"}}],
-        "contexts": [{"name": "sandbox", "context": {"cluster": "sandbox", "user": "admin"}}],
-    }))
+    (sandbox.scratch / "kubeconfig").write_text(
+        json.dumps(
+            {
+                "apiVersion": "v1",
+                "kind": "Config",
+                "current-context": "sandbox",
+                "clusters": [
+                    {
+                        "name": "sandbox",
+                        "cluster": {"server": "https://127.0.0.1:6443", "insecure-skip-tls-verify": True},
+                    }
+                ],
+                "users": [{"name": "admin", "user": {"token": "test"}}],
+                "contexts": [{"name": "sandbox", "context": {"cluster": "sandbox", "user": "admin"}}],
+            }
+        )
+    )
     sandbox.start_daemon("etcd", "--data-dir=/run/etcd")
-    sandbox.start_daemon("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--cert-dir=pki", f"--advertise-address={HOST_ADDRESS}",
-                         "--service-cluster-ip-range=10.96.0.0/16", "--token-auth-file=tokens.csv", "--authorization-mode=RBAC",
-                         "--service-account-key-file=accounts.key", "--service-account-signing-key-file=accounts.key",
-                         "--service-account-issuer=https://kubernetes.default.svc", "--kubelet-preferred-address-types=InternalIP")
+    sandbox.start_daemon(
+        "kube-apiserver",
+        "--etcd-servers=http://127.0.0.1:2379",
+        "--cert-dir=pki",
+        f"--advertise-address={HOST_ADDRESS}",
+        "--service-cluster-ip-range=10.96.0.0/16",
+        "--token-auth-file=tokens.csv",
+        "--authorization-mode=RBAC",
+        "--service-account-key-file=accounts.key",
+        "--service-account-signing-key-file=accounts.key",
+        "--service-account-issuer=https://kubernetes.default.svc",
+        "--kubelet-preferred-address-types=InternalIP",
+    )
 
 
 def start_container_runtime(sandbox):
-    bridge = {"type": "bridge", "bridge": "cni0", "isDefaultGateway": True, "hairpinMode": True,
-              "ipam": {"type": "host-local", "subnet": POD_NETWORK}}
+    bridge = {
+        "type": "bridge",
+        "bridge": "cni0",
+        "isDefaultGateway": True,
+        "hairpinMode": True,
+        "ipam": {"type": "host-local", "subnet": POD_NETWORK},
+    }
     networks = pathlib.Path("/etc/cni/net.d")
     networks.mkdir(parents=True, exist_ok=True)
     (networks / "00-pods.conflist").write_text(json.dumps({"cniVersion": "0.4.0", "name": "pods", "plugins": [bridge]}))
@@ -114,11 +166,19 @@ def build_pause_image(directory):
     output("gcc", "-static", "-o", "pause", "pause.c", cwd=directory)
     output("tar", "--create", "--mode=0755", "--file", "layer.tar", "pause", cwd=directory)
     layer = hashlib.sha256((directory / "layer.tar").read_bytes()).hexdigest()
-    (directory / "config.json").write_text(json.dumps({
-        "architecture": "arm64" if platform.machine() == "aarch64" else "amd64", "os": "linux",
-        "config": {"Entrypoint": ["/pause"], "User": "65535:65535"}, "rootfs": {"type": "layers", "diff_ids": [f"sha256:{layer}"]},
-    }))
-    (directory / "manifest.json").write_text(json.dumps([{"Config": "config.json", "RepoTags": [PAUSE_IMAGE], "Layers": ["layer.tar"]}]))
+    (directory / "config.json").write_text(
+        json.dumps(
+            {
+                "architecture": "arm64" if platform.machine() == "aarch64" else "amd64",
+                "os": "linux",
+                "config": {"Entrypoint": ["/pause"], "User": "65535:65535"},
+                "rootfs": {"type": "layers", "diff_ids": [f"sha256:{layer}"]},
+            }
+        )
+    )
+    (directory / "manifest.json").write_text(
+        json.dumps([{"Config": "config.json", "RepoTags": [PAUSE_IMAGE], "Layers": ["layer.tar"]}])
+    )
     output("tar", "--create", "--file", "image.tar", "manifest.json", "config.json", "layer.tar", cwd=directory)
     return directory / "image.tar"
 
@@ -130,17 +190,28 @@ def start_kubelet(sandbox):
             file = pathlib.Path("/run", name.replace("/", "."))
             file.write_text(f"{value}\n")
             output("mount", "--bind", file, f"/proc/sys/{name}")
-    (sandbox.scratch / "kubelet.json").write_text(json.dumps({
-        "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration",
-        "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}}, "authorization": {"mode": "AlwaysAllow"},
-        "containerRuntimeEndpoint": "unix:///run/containerd/containerd.sock",
-        "clusterDNS": [HOST_ADDRESS], "clusterDomain": "cluster.local",
-        "volumePluginDir": "/var/lib/kubelet/volume-plugins",
-        # Accept the machine as it is.
-        "failSwapOn": False, "oomScoreAdj": 0, "protectKernelDefaults": True, "makeIPTablesUtilChains": False,
-        "maxOpenFiles": resource.getrlimit(resource.RLIMIT_NOFILE)[1],
-        "evictionHard": {"memory.available": "10Mi"}, "imageGCHighThresholdPercent": 100,
-    }))
+    (sandbox.scratch / "kubelet.json").write_text(
+        json.dumps(
+            {
+                "apiVersion": "kubelet.config.k8s.io/v1beta1",
+                "kind": "KubeletConfiguration",
+                "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}},
+                "authorization": {"mode": "AlwaysAllow"},
+                "containerRuntimeEndpoint": "unix:///run/containerd/containerd.sock",
+                "clusterDNS": [HOST_ADDRESS],
+                "clusterDomain": "cluster.local",
+                "volumePluginDir": "/var/lib/kubelet/volume-plugins",
+                # Accept the machine as it is.
+                "failSwapOn": False,
+                "oomScoreAdj": 0,
+                "protectKernelDefaults": True,
+                "makeIPTablesUtilChains": False,
+                "maxOpenFiles": resource.getrlimit(resource.RLIMIT_NOFILE)[1],
+                "evictionHard": {"memory.available": "10Mi"},
+                "imageGCHighThresholdPercent": 100,
+            }
+        )
+    )
     sandbox.start_daemon("kubelet", "--config=kubelet.json", "--kubeconfig=kubeconfig", f"--node-ip={HOST_ADDRESS}")
 
 
@@ -150,12 +221,20 @@ def start_services(sandbox):
     check(filter_bridges.exists(), f"{UNSUPPORTED}: the kernel module br_netfilter is not loaded")
     filter_bridges.write_text("1")
     kubeconfig = os.environ["KUBECONFIG"]
-    (sandbox.scratch / "proxy.json").write_text(json.dumps({
-        "apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration",
-        "mode": "nftables", "clusterCIDR": POD_NETWORK, "clientConnection": {"kubeconfig": kubeconfig},
-        # Accept the machine as it is.
-        "oomScoreAdj": 0, "conntrack": {"maxPerCore": 0, "min": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"},
-    }))
+    (sandbox.scratch / "proxy.json").write_text(
+        json.dumps(
+            {
+                "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
+                "kind": "KubeProxyConfiguration",
+                "mode": "nftables",
+                "clusterCIDR": POD_NETWORK,
+                "clientConnection": {"kubeconfig": kubeconfig},
+                # Accept the machine as it is.
+                "oomScoreAdj": 0,
+                "conntrack": {"maxPerCore": 0, "min": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"},
+            }
+        )
+    )
     sandbox.start_daemon("kube-proxy", "--config=proxy.json")
     (sandbox.scratch / "Corefile").write_text(f"""
         .:53 {{
@@ -173,16 +252,37 @@ def start_services(sandbox):
 
 def create_volumes():
     """Creates the default storage class, with a fixed number of local volumes."""
-    resources = [{"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "kubernetes.io/no-provisioner",
-                  "volumeBindingMode": "WaitForFirstConsumer",
-                  "metadata": {"name": "local", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}}]
-    any_node = {"required": {"nodeSelectorTerms": [{"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}]}}
+    resources = [
+        {
+            "apiVersion": "storage.k8s.io/v1",
+            "kind": "StorageClass",
+            "provisioner": "kubernetes.io/no-provisioner",
+            "volumeBindingMode": "WaitForFirstConsumer",
+            "metadata": {"name": "local", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
+        }
+    ]
+    any_node = {
+        "required": {
+            "nodeSelectorTerms": [{"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}]
+        }
+    }
     for number in range(VOLUMES_MAX):
         path = f"/var/lib/volumes/{number}"
         os.makedirs(path)
-        resources.append({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": f"volume-{number}"},
-                          "spec": {"capacity": {"storage": "100Gi"}, "accessModes": ["ReadWriteOnce"], "storageClassName": "local",
-                                   "local": {"path": path}, "nodeAffinity": any_node}})
+        resources.append(
+            {
+                "apiVersion": "v1",
+                "kind": "PersistentVolume",
+                "metadata": {"name": f"volume-{number}"},
+                "spec": {
+                    "capacity": {"storage": "100Gi"},
+                    "accessModes": ["ReadWriteOnce"],
+                    "storageClassName": "local",
+                    "local": {"path": path},
+                    "nodeAffinity": any_node,
+                },
+            }
+        )
     create(*resources)
 
 

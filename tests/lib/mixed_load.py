@@ -56,16 +56,22 @@ def upload(node, rng, limit):
     size = random_size(rng, limit)
     value = b"x'%s'" % (b"5a" * size) if rng.random() < 0.5 else b"z" * size
     body = b'[["REPLACE INTO photo VALUES(?, ?)", %d, "%s"]]' % (rng.randrange(PHOTOS), value)
-    return is_served(node.request("POST", rng.choice(["/db/execute"] * 3 + ["/db/execute?queue"]), body, timeout_s=TIMEOUT_S))
+    return is_served(
+        node.request("POST", rng.choice(["/db/execute"] * 3 + ["/db/execute?queue"]), body, timeout_s=TIMEOUT_S)
+    )
 
 
 def large_read(node, rng, limit):
-    sql = rng.choice([
-        f"SELECT data FROM photo WHERE id = {rng.randrange(PHOTOS)}",
-        f"SELECT length(hex(zeroblob({4 * random_size(rng, limit)})))",
-        "SELECT * FROM note ORDER BY text",
-    ])
-    return is_served(node.request("POST", f"/db/query?level={rng.choice(['none', 'weak'])}", [sql], timeout_s=TIMEOUT_S))
+    sql = rng.choice(
+        [
+            f"SELECT data FROM photo WHERE id = {rng.randrange(PHOTOS)}",
+            f"SELECT length(hex(zeroblob({4 * random_size(rng, limit)})))",
+            "SELECT * FROM note ORDER BY text",
+        ]
+    )
+    return is_served(
+        node.request("POST", f"/db/query?level={rng.choice(['none', 'weak'])}", [sql], timeout_s=TIMEOUT_S)
+    )
 
 
 def stalled_read(node, rng, limit):
@@ -83,7 +89,9 @@ def transaction(node, rng, limit):
     if not is_served(began):
         return False
     within = {"X-Quorlite-Transaction": began.json()["transaction"]}
-    sql = "SELECT length(?), sum(length(text)) FROM note" if mode == "read" else f"REPLACE INTO photo VALUES({PHOTOS}, ?)"
+    sql = (
+        "SELECT length(?), sum(length(text)) FROM note" if mode == "read" else f"REPLACE INTO photo VALUES({PHOTOS}, ?)"
+    )
     body = [[sql, "t" * (random_size(rng, limit) // 4)]]
     is_ok = all(is_served(node.request("POST", "/db/request", body, within, TIMEOUT_S)) for _ in range(2))
     time.sleep(rng.uniform(0, 1))
@@ -102,15 +110,25 @@ def subscription(node, rng, limit):
 
 def websocket(node, rng, limit):
     """Sends large statements on several streams of a WebSocket, and waits for the first result."""
+
     def send(message):
         text = json.dumps(message).encode()
-        length = struct.pack("!BB", 0x81, 0x80 | len(text)) if len(text) < 126 else struct.pack("!BBQ", 0x81, 0xFF, len(text))
+        length = (
+            struct.pack("!BB", 0x81, 0x80 | len(text))
+            if len(text) < 126
+            else struct.pack("!BBQ", 0x81, 0xFF, len(text))
+        )
         # With a mask of zeros, the payload needs no masking.
         stream.sendall(length + bytes(4) + text)
 
     with socket.create_connection((node.host, node.http_port), TIMEOUT_S) as stream:
-        upgrade = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": 13,
-                   "Sec-WebSocket-Protocol": "hrana2", "Sec-WebSocket-Key": base64.b64encode(os.urandom(16)).decode()}
+        upgrade = {
+            "Connection": "Upgrade",
+            "Upgrade": "websocket",
+            "Sec-WebSocket-Version": 13,
+            "Sec-WebSocket-Protocol": "hrana2",
+            "Sec-WebSocket-Key": base64.b64encode(os.urandom(16)).decode(),
+        }
         stream.sendall(format_request("GET", "/", headers=upgrade))
         check(b" 101 " in stream.recv(4096), "the WebSocket upgrade failed")
         received = b""
@@ -119,7 +137,11 @@ def websocket(node, rng, limit):
             for number in range(3):
                 argument = {"type": "text", "value": "w" * (random_size(rng, limit) // 2)}
                 send({"type": "request", "request_id": 0, "request": {"type": "open_stream", "stream_id": number}})
-                execute = {"type": "execute", "stream_id": number, "stmt": {"sql": "SELECT ? AS echo", "args": [argument]}}
+                execute = {
+                    "type": "execute",
+                    "stream_id": number,
+                    "stmt": {"sql": "SELECT ? AS echo", "args": [argument]},
+                }
                 send({"type": "request", "request_id": 1, "request": execute})
             while b'"request_id":1' not in received and (data := stream.recv(65536)):
                 received += data

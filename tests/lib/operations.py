@@ -40,11 +40,13 @@ def check_not_quarantined(node):
 
 def make_leader(cluster, node):
     """Transfers leadership to `node`, and waits until it leads."""
+
     def is_leader():
         leader = cluster.leader(TIMEOUT_S)
         if leader is not node:
             leader.request("POST", "/leader?wait", {"id": node.name})
         return leader is node
+
     wait_for(is_leader, f"{node.name} to become the leader", TIMEOUT_S, poll_s=0.2)
 
 
@@ -58,14 +60,25 @@ def verify(cluster):
         results = [node.status("store.divergence.verification.last") for node in cluster.nodes]
         indexes = {result["index"] if result else 0 for result in results}
         return results if len(indexes) == 1 and indexes.pop() >= index else None
+
     results = wait_for(common_result, "a verification", TIMEOUT_S, poll_s=0.1)
     check(len({result["hash"] for result in results}) == 1, f"verified hashes differ: {results}", Violation)
 
 
 def write_backup_config(path, storage, key, **options):
     """Writes a configuration for encrypted backups and log archiving to the directory `storage`, and returns `path`."""
-    path.write_text(json.dumps({"type": "file", "interval": "1h", "continuous": True, "key_file": str(key),
-                                "sub": {"dir": str(storage), "name": "main.sqlite.gz"}, **options}))
+    path.write_text(
+        json.dumps(
+            {
+                "type": "file",
+                "interval": "1h",
+                "continuous": True,
+                "key_file": str(key),
+                "sub": {"dir": str(storage), "name": "main.sqlite.gz"},
+                **options,
+            }
+        )
+    )
     return path
 
 
@@ -77,4 +90,5 @@ def wait_until_archived(cluster):
         # A new leader has no archive status until it has read the archive.
         archive = cluster.leader().status("auto_backups.archive")
         return archive.get("recoverable_until") and int(archive["last_index"]) >= index
+
     wait_for(is_archived, f"the archive to reach entry {index}", TIMEOUT_S)

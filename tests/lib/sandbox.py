@@ -37,7 +37,9 @@ UNSUPPORTED = "this machine cannot run the test"
 
 def add_image_arguments(parser):
     """Adds the options that select the container image to test."""
-    parser.add_argument("--bin-dir", type=pathlib.Path, default=ROOT / "target/release", help="package the binaries in this directory")
+    parser.add_argument(
+        "--bin-dir", type=pathlib.Path, default=ROOT / "target/release", help="package the binaries in this directory"
+    )
     parser.add_argument("--image", type=pathlib.Path, help="use this image from scripts/package instead")
 
 
@@ -78,8 +80,11 @@ def supervise(args, install_tools):
         (scratch / "usr").symlink_to(usr)
         (scratch / "image.tar").symlink_to((args.image or build_image(args.bin_dir, scratch)).resolve())
         # The shell is the namespace's init process, and reaps the orphans of the container runtime.
-        process = subprocess.Popen([*UNSHARE, "sh", "-c", '"$@"; exit', "sh", sys.executable, "-B", *sys.argv],
-                                   env={**os.environ, SCRATCH_VAR: str(scratch)}, preexec_fn=lambda: enter_cgroups(cgroups))
+        process = subprocess.Popen(
+            [*UNSHARE, "sh", "-c", '"$@"; exit', "sh", sys.executable, "-B", *sys.argv],
+            env={**os.environ, SCRATCH_VAR: str(scratch)},
+            preexec_fn=lambda: enter_cgroups(cgroups),
+        )
         try:
             process.wait()
         finally:
@@ -91,7 +96,10 @@ def supervise(args, install_tools):
             shutil.copytree(scratch / "log", logs, symlinks=True, dirs_exist_ok=True)
             print(f"the logs are in {logs}")
         failure = scratch / "failure"
-        check(process.returncode == 0, failure.read_text() if failure.exists() else f"the test exited with {process.returncode}")
+        check(
+            process.returncode == 0,
+            failure.read_text() if failure.exists() else f"the test exited with {process.returncode}",
+        )
 
 
 def build_image(bin_dir, scratch):
@@ -117,7 +125,9 @@ def find_parent_cgroups():
     """Returns the cgroup below which the sandbox runs, for each hierarchy."""
     own = read_own_cgroups()
     if not is_cgroup_v2():
-        return [CGROUP_ROOT / controllers.removeprefix("name=") / path for controllers, path in own.items() if controllers]
+        return [
+            CGROUP_ROOT / controllers.removeprefix("name=") / path for controllers, path in own.items() if controllers
+        ]
     # A cgroup v2 that contains processes cannot delegate its controllers, so use the nearest ancestor that already does.
     path = pathlib.PurePath(own[""])
     for candidate in (path, *path.parents):
@@ -180,8 +190,11 @@ class Sandbox:
             self.set_up_network()
         except (Failed, OSError) as error:
             raise Failed(f"{UNSUPPORTED}: {error}") from None
-        os.environ.update(HOME=str(scratch / "tmp"), TMPDIR=str(scratch / "tmp"),
-                          PATH=f"{scratch}/programs:/usr/bin:/usr/sbin:{os.environ['PATH']}")
+        os.environ.update(
+            HOME=str(scratch / "tmp"),
+            TMPDIR=str(scratch / "tmp"),
+            PATH=f"{scratch}/programs:/usr/bin:/usr/sbin:{os.environ['PATH']}",
+        )
         # No proxy is reachable from here, and no command may reach the caller's own engine or cluster.
         for name in list(os.environ):
             if name.lower().endswith("_proxy") or name.startswith(("DOCKER_", "HELM_", "KUBE", "XDG_")):
@@ -194,7 +207,15 @@ class Sandbox:
             output("mount", "-t", "tmpfs", "tmpfs", directory)
         output("mount", "--bind", scratch / "lib", "/var/lib")
         output("mount", "--bind", scratch / "log", "/var/log")
-        output("mount", "-t", "overlay", "overlay", "-o", f"lowerdir=/etc,upperdir={scratch}/etc,workdir={scratch}/etc-work", "/etc")
+        output(
+            "mount",
+            "-t",
+            "overlay",
+            "overlay",
+            "-o",
+            f"lowerdir=/etc,upperdir={scratch}/etc,workdir={scratch}/etc-work",
+            "/etc",
+        )
         output("mount", "-t", "overlay", "overlay", "-o", f"lowerdir={scratch}/usr:/usr", "/usr")
 
     def mount_cgroups(self):
@@ -228,11 +249,19 @@ class Sandbox:
 
     def set_up_network(self):
         output("hostname", HOST_NAME)
-        for line in ("link set lo up", "link add eth0 type bridge", f"addr add {HOST_ADDRESS}/24 dev eth0", "link set eth0 up",
-                     "route add default dev eth0"):
+        for line in (
+            "link set lo up",
+            "link add eth0 type bridge",
+            f"addr add {HOST_ADDRESS}/24 dev eth0",
+            "link set eth0 up",
+            "route add default dev eth0",
+        ):
             output("ip", *line.split())
         pathlib.Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
-        for name, text in (("resolv.conf", f"nameserver {HOST_ADDRESS}\n"), ("hosts", f"127.0.0.1 localhost\n{HOST_ADDRESS} {HOST_NAME}\n")):
+        for name, text in (
+            ("resolv.conf", f"nameserver {HOST_ADDRESS}\n"),
+            ("hosts", f"127.0.0.1 localhost\n{HOST_ADDRESS} {HOST_NAME}\n"),
+        ):
             # The file may be a link into /run.
             pathlib.Path("/etc", name).unlink(missing_ok=True)
             pathlib.Path("/etc", name).write_text(text)
@@ -240,15 +269,18 @@ class Sandbox:
     def start_daemon(self, *args):
         """Starts a program that runs until the sandbox ends. Its output goes to /var/log."""
         with open(f"/var/log/{args[0]}.log", "wb") as log:
-            self.daemons[args[0]] = subprocess.Popen(list(map(str, args)), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                                     cwd=self.scratch)
+            self.daemons[args[0]] = subprocess.Popen(
+                list(map(str, args)), stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.scratch
+            )
 
     def wait_for_command(self, *args):
         """Repeats a command until it succeeds. Fails with the end of a daemon's log if that daemon exits."""
+
         def has_succeeded():
             for name, process in self.daemons.items():
                 if process.poll() is not None:
                     log = pathlib.Path(f"/var/log/{name}.log").read_text(errors="replace")
                     raise Failed(f"{UNSUPPORTED}: {name} exited with {process.returncode}: {log[-1000:]}")
             return subprocess.run(args, capture_output=True).returncode == 0
+
         wait_for(has_succeeded, f"`{' '.join(args)}` to succeed; KEEP=1 keeps the logs", START_TIMEOUT_S, poll_s=1.0)

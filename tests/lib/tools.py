@@ -17,8 +17,10 @@ def install_debian_packages(packages):
     """Installs the missing programs in `packages`, which maps a program's name to its Debian package. For a package
     without a program, use the absolute path of one of its files.
     """
+
     def is_installed(name):
         return os.path.exists(name) if os.path.isabs(name) else shutil.which(name)
+
     missing = sorted({package for name, package in packages.items() if not is_installed(name)})
     if not missing:
         return
@@ -43,13 +45,25 @@ def unpack_debian_packages(name, packages):
             (scratch / directory).mkdir(parents=True)
         for directory in ("bin", "sbin", "lib"):
             (scratch / "root" / directory).symlink_to(f"usr/{directory}")
-        settings = {"Dir::State::lists": scratch / "lists", "Dir::Cache": scratch, "APT::Sandbox::User": "root", "Debug::NoLocking": 1}
+        settings = {
+            "Dir::State::lists": scratch / "lists",
+            "Dir::Cache": scratch,
+            "APT::Sandbox::User": "root",
+            "Debug::NoLocking": 1,
+        }
         apt = ["apt-get", *(f"--option={setting}={value}" for setting, value in settings.items())]
         output(*apt, "update")
         output(*apt, "install", "--download-only", "--reinstall", "--no-install-recommends", "--yes", *packages)
         for package in scratch.glob("archives/*.deb"):
-            output("bash", "-o", "pipefail", "-c", 'dpkg-deb --fsys-tarfile "$0" | tar --extract --keep-directory-symlink', package,
-                   cwd=scratch / "root")
+            output(
+                "bash",
+                "-o",
+                "pipefail",
+                "-c",
+                'dpkg-deb --fsys-tarfile "$0" | tar --extract --keep-directory-symlink',
+                package,
+                cwd=scratch / "root",
+            )
         (scratch / "root/usr").rename(usr)
     return usr
 
@@ -60,7 +74,18 @@ def install_conda_packages(name, packages):
     record = prefix / "requested.txt"
     if not record.exists() or record.read_text().split() != list(packages):
         check(shutil.which("micromamba"), f"this test needs micromamba on PATH to download {', '.join(packages)}")
-        output("micromamba", "create", "--quiet", "--yes", "--prefix", prefix, "--override-channels", "--channel", "conda-forge", *packages)
+        output(
+            "micromamba",
+            "create",
+            "--quiet",
+            "--yes",
+            "--prefix",
+            prefix,
+            "--override-channels",
+            "--channel",
+            "conda-forge",
+            *packages,
+        )
         record.write_text("\n".join(packages))
     return prefix / "bin"
 

@@ -41,7 +41,9 @@ def create_project(directory, url):
     (directory / "versions").mkdir()
     for number, body in enumerate(REVISIONS, 1):
         previous = str(number - 1) if number > 1 else None
-        header = f"import sqlalchemy as sa\nfrom alembic import op\nrevision, down_revision = '{number}', {previous!r}\n"
+        header = (
+            f"import sqlalchemy as sa\nfrom alembic import op\nrevision, down_revision = '{number}', {previous!r}\n"
+        )
         (directory / "versions" / f"{number}.py").write_text(f"{header}def upgrade():{body}")
     config = Config()
     config.set_main_option("script_location", str(directory))

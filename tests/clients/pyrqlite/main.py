@@ -22,10 +22,14 @@ def connect(address, **options):
 def values(connection):
     """Round-trips every value type."""
     cursor = connection.cursor()
-    cursor.execute("CREATE TABLE v (id INTEGER PRIMARY KEY, i INTEGER, r REAL, t TEXT, b BLOB, n TEXT, d DATE, s TIMESTAMP)")
+    cursor.execute(
+        "CREATE TABLE v (id INTEGER PRIMARY KEY, i INTEGER, r REAL, t TEXT, b BLOB, n TEXT, d DATE, s TIMESTAMP)"
+    )
     day, moment = datetime.date(2031, 5, 6), datetime.datetime(2031, 5, 6, 7, 8, 9, 120000)
-    cursor.execute("INSERT INTO v(i, r, t, b, n, d, s) VALUES(?, ?, ?, ?, ?, ?, ?)",
-                   (2**53 + 1, 1.5, TEXT, BLOB, None, day, moment))
+    cursor.execute(
+        "INSERT INTO v(i, r, t, b, n, d, s) VALUES(?, ?, ?, ?, ?, ?, ?)",
+        (2**53 + 1, 1.5, TEXT, BLOB, None, day, moment),
+    )
     assert cursor.lastrowid == 1, cursor.lastrowid
     cursor.execute("INSERT INTO v(i, r, b) VALUES(:i, :r, :b)", {"i": -(2**63), "r": 3.0, "b": b""})
     cursor.execute("SELECT i, r, t, b, n, d, s FROM v ORDER BY id")
@@ -63,9 +67,11 @@ def batch_is_atomic(connection):
 
 def errors(connection):
     """A failing statement raises with SQLite's text."""
-    for sql, text in (("INSERT INTO c(v) VALUES('a!')", "UNIQUE constraint failed: c.v"),
-                      ("SELECT * FROM nowhere", "no such table: nowhere"),
-                      ("INSERT INTO nowhere VALUES(1)", "no such table: nowhere")):
+    for sql, text in (
+        ("INSERT INTO c(v) VALUES('a!')", "UNIQUE constraint failed: c.v"),
+        ("SELECT * FROM nowhere", "no such table: nowhere"),
+        ("INSERT INTO nowhere VALUES(1)", "no such table: nowhere"),
+    ):
         try:
             connection.execute(sql)
         except Error as error:

@@ -37,27 +37,35 @@ def levels(connection):
         assert cursor.execute("SELECT count(*) FROM v").results == [[2]], level
     # With a freshness of 0, a read is never stale. With 1 ns it always is, so the client retries at level weak.
     assert connection.cursor(read_consistency="none").execute("SELECT 1").results == [[1]]
-    assert connection.cursor(read_consistency="none", freshness="1ns").execute("SELECT count(*) FROM v").results == [[2]]
+    assert connection.cursor(read_consistency="none", freshness="1ns").execute("SELECT count(*) FROM v").results == [
+        [2]
+    ]
 
 
 def batches(connection):
     cursor = connection.cursor()
     cursor.execute("CREATE TABLE person (id INTEGER PRIMARY KEY, name TEXT UNIQUE NOT NULL)")
-    done = cursor.executemany3((
-        ("INSERT INTO person(name) VALUES (?)", ("Ada",)),
-        ("INSERT INTO person(name) VALUES (?)", ("Bob",)),
-    )).raise_on_error()
+    done = cursor.executemany3(
+        (
+            ("INSERT INTO person(name) VALUES (?)", ("Ada",)),
+            ("INSERT INTO person(name) VALUES (?)", ("Bob",)),
+        )
+    ).raise_on_error()
     assert [item.rows_affected for item in done] == [1, 1], done
     failed = cursor.executemany2(
         ("INSERT INTO person(name) VALUES (?)", "INSERT INTO person(name) VALUES (?)"),
-        (("Cy",), ("Ada",)), raise_on_error=False)
+        (("Cy",), ("Ada",)),
+        raise_on_error=False,
+    )
     assert failed[1].error == "UNIQUE constraint failed: person.name", failed
     assert cursor.execute("SELECT name FROM person ORDER BY id").results == [["Ada"], ["Bob"]]
-    mixed = cursor.executeunified3((
-        ("INSERT INTO person(name) VALUES (?)", ("Di",)),
-        ("SELECT name FROM person WHERE name = ?", ("Di",)),
-        ("DELETE FROM person WHERE name = ?", ("Di",)),
-    ))
+    mixed = cursor.executeunified3(
+        (
+            ("INSERT INTO person(name) VALUES (?)", ("Di",)),
+            ("SELECT name FROM person WHERE name = ?", ("Di",)),
+            ("DELETE FROM person WHERE name = ?", ("Di",)),
+        )
+    )
     assert (mixed[0].rows_affected, mixed[1].results, mixed[2].rows_affected) == (1, [["Di"]], 1), mixed
     read = cursor.executeunified2(("SELECT 1 AS x", "SELECT name FROM person WHERE id=1"), read_consistency="strong")
     assert (read[0].results, read[1].results) == ([[1]], [["Ada"]]), read
@@ -101,7 +109,9 @@ def failover(addresses):
     kill_leader()
     cursor = connection.cursor()
     cursor.execute("INSERT INTO person(name) VALUES (?)", ("after",))
-    assert cursor.execute("SELECT name FROM person WHERE name='after'", read_consistency="strong").results == [["after"]]
+    assert cursor.execute("SELECT name FROM person WHERE name='after'", read_consistency="strong").results == [
+        ["after"]
+    ]
     assert connection.discover_leader() in [split(address) for address in addresses[1:]]
 
 

@@ -40,7 +40,9 @@ class Pet(Base):
 def engine_of(address):
     user = f"{USER}:{PASSWORD}@" if USER else ""
     # native_datetime: pyrqlite already converts the values of DATE columns.
-    return sa.create_engine(f"rqlite+pyrqlite://{user}{address}/?scheme={SCHEME}", poolclass=sa.pool.NullPool, native_datetime=True)
+    return sa.create_engine(
+        f"rqlite+pyrqlite://{user}{address}/?scheme={SCHEME}", poolclass=sa.pool.NullPool, native_datetime=True
+    )
 
 
 def insert(engine):

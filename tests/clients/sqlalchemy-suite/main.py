@@ -27,8 +27,21 @@ KNOWN_FAILURES = {
 def run_suite(directory, url):
     """Returns the failure message of each test that was not skipped, or None for a test that passed."""
     report = directory / "report.xml"
-    command = [sys.executable, "-m", "pytest", "-q", "--tb=line", "--dburi", url, "--junit-xml", report, "test_suite.py"]
-    done = subprocess.run(command, cwd=directory, env={**os.environ, "PYTHONPATH": str(directory)}, capture_output=True, text=True)
+    command = [
+        sys.executable,
+        "-m",
+        "pytest",
+        "-q",
+        "--tb=line",
+        "--dburi",
+        url,
+        "--junit-xml",
+        report,
+        "test_suite.py",
+    ]
+    done = subprocess.run(
+        command, cwd=directory, env={**os.environ, "PYTHONPATH": str(directory)}, capture_output=True, text=True
+    )
     assert done.returncode in (0, 1), (done.stdout + done.stderr)[-3000:]
     outcomes = {}
     for case in ElementTree.parse(report).iter("testcase"):
@@ -48,7 +61,11 @@ with tempfile.TemporaryDirectory() as temporary:
 
 expected = [name for name, failure in local.items() if failure is None]
 failures = {name: remote.get(name, "the test did not run") for name in expected if remote.get(name, "") is not None}
-unexpected = [f"{name}: {failure:.300}" for name, failure in failures.items() if not any(re.search(known, name) for known in KNOWN_FAILURES)]
+unexpected = [
+    f"{name}: {failure:.300}"
+    for name, failure in failures.items()
+    if not any(re.search(known, name) for known in KNOWN_FAILURES)
+]
 obsolete = [known for known in KNOWN_FAILURES if not any(re.search(known, name) for name in failures)]
 print(f"{len(expected)} tests pass on a local file; {len(failures)} of them fail on Quorlite")
 assert len(expected) > 300, "too few tests ran"

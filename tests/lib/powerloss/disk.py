@@ -39,8 +39,26 @@ def build(directory):
     """Compiles the library into `directory` and returns its path."""
     library = pathlib.Path(directory) / "powerloss.so"
     compiler = os.environ.get("CC", "cc")
-    subprocess.run([compiler, "-std=gnu11", "-O2", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", "-o", library,
-                    HERE / "interpose.c", HERE / "shadow.c", HERE / "faults.c", "-lpthread", "-ldl"], check=True)
+    subprocess.run(
+        [
+            compiler,
+            "-std=gnu11",
+            "-O2",
+            "-Wall",
+            "-Wextra",
+            "-Werror",
+            "-shared",
+            "-fPIC",
+            "-o",
+            library,
+            HERE / "interpose.c",
+            HERE / "shadow.c",
+            HERE / "faults.c",
+            "-lpthread",
+            "-ldl",
+        ],
+        check=True,
+    )
     return library
 
 
@@ -55,8 +73,12 @@ class Disk:
         self.shadow.mkdir()
         faults = directory / "faults"
         faults.write_bytes(bytes(FAULTS_BYTES))
-        self.env = {"LD_PRELOAD": str(library), "POWERLOSS_ROOT": str(self.root), "POWERLOSS_SHADOW": str(self.shadow),
-                    "POWERLOSS_FAULTS": str(faults)}
+        self.env = {
+            "LD_PRELOAD": str(library),
+            "POWERLOSS_ROOT": str(self.root),
+            "POWERLOSS_SHADOW": str(self.shadow),
+            "POWERLOSS_FAULTS": str(faults),
+        }
         if ignore_fsync:
             self.env["POWERLOSS_LIE_PATTERN"] = ignore_fsync
         if strict:
@@ -123,15 +145,15 @@ def surviving_bytes(old, new, mode, rng, counts):
     size = len(rng.choice((old, new)))
     left = bytearray(old[:size].ljust(size, b"\0"))
     for at in range(0, size, PAGE):
-        page = new[at:min(at + PAGE, size)]
-        if left[at:at + len(page)] == page:
+        page = new[at : min(at + PAGE, size)]
+        if left[at : at + len(page)] == page:
             continue
         if rng.random() >= share:
             counts["lost"] += len(page)
             continue
         if rng.random() < TORN_SHARE:
-            page = page[:SECTOR * rng.randrange(1, PAGE // SECTOR)]
-        left[at:at + len(page)] = page
+            page = page[: SECTOR * rng.randrange(1, PAGE // SECTOR)]
+        left[at : at + len(page)] = page
         counts["kept"] += len(page)
     return bytes(left)
 
@@ -139,7 +161,7 @@ def surviving_bytes(old, new, mode, rng, counts):
 def differing_bytes(old, new):
     """Returns the number of bytes in pages that differ."""
     pages = range(0, max(len(old), len(new)), PAGE)
-    return sum(len(new[at:at + PAGE]) for at in pages if old[at:at + PAGE] != new[at:at + PAGE])
+    return sum(len(new[at : at + PAGE]) for at in pages if old[at : at + PAGE] != new[at : at + PAGE])
 
 
 def list_files(directory):
