@@ -1,9 +1,10 @@
 """Writes a software bill of materials (SBOM) in CycloneDX format, for vulnerability scanners."""
 
 import json
-import tomllib
 import uuid
 from urllib.parse import quote
+
+import tomllib
 
 from cluster import ROOT, check, output
 

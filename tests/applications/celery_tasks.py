@@ -1,7 +1,6 @@
 """Celery: the database is both the broker and the result backend. `run` starts `celery worker` for this module."""
 
 import celery
-
 from workflow import DATABASE_URL, main
 
 RESULT_TIMEOUT_S = 120

@@ -8,9 +8,8 @@ import os
 # MLflow would otherwise send usage data over the network.
 os.environ["MLFLOW_DISABLE_TELEMETRY"] = "true"
 
-import mlflow  # noqa: E402
-
-from workflow import DATABASE_URL, main  # noqa: E402
+import mlflow
+from workflow import DATABASE_URL, main
 
 EXPERIMENT = "training"
 LOSSES = [0.9, 0.5, 0.25]

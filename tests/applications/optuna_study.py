@@ -1,7 +1,6 @@
 """Optuna: several processes optimize one study, with intermediate values and attributes."""
 
 import optuna
-
 from workflow import DATABASE_URL, main
 
 STUDY = "parabola"

@@ -4,7 +4,6 @@ import numpy as np
 import pandas as pd
 import sqlalchemy
 from pandas.testing import assert_frame_equal
-
 from workflow import DATABASE_URL, main
 
 TABLE_ROWS = 10_000

@@ -8,7 +8,6 @@ import sys
 import django
 from django.core.management import call_command
 from django.test import Client
-
 from workflow import DATABASE_URL, main
 
 PASSWORD = "correct horse"

@@ -2,7 +2,6 @@
 
 import os
 
-
 # http or https.
 SCHEME = os.environ.get("QUORLITE_SCHEME", "http")
 

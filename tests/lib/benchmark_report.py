@@ -170,7 +170,10 @@ def format_plot(title, shown_titles, cases):
     step = next(unit * factor for factor in (1, 2, 5, 10) if unit * factor * 5 >= highest)
     ticks = math.ceil(highest / step)
     left, right, top, bottom = 64, 490, 34, 254
-    height_of = lambda rate: (bottom - top) * rate / (ticks * step)
+
+    def height_of(rate):
+        return (bottom - top) * rate / (ticks * step)
+
     group_width = (right - left) / len(groups)
     bar_width = group_width / (len(series) + 1)
     parts = [

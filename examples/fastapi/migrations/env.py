@@ -1,10 +1,10 @@
 """Runs all pending revisions in one transaction."""
 
 from alembic import context
-from bank.database import read_database_url
-from bank.models import Base
 from sqlalchemy import NullPool, create_engine
 
+from bank.database import read_database_url
+from bank.models import Base
 from quorlite.sqlalchemy import migration_transaction
 
 engine = create_engine(read_database_url(), poolclass=NullPool)

@@ -3,9 +3,10 @@
 import pytest
 from alembic import command
 from alembic.config import Config
+from fastapi.testclient import TestClient
+
 from bank.database import create_sessionmaker
 from bank.main import app
-from fastapi.testclient import TestClient
 
 
 @pytest.fixture(scope="session")

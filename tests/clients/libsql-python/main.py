@@ -5,9 +5,10 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 
-from cluster_link import SCHEME, TOKEN, single_node, three
 from sqlalchemy import ForeignKey, String, create_engine, inspect, select
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, relationship
+
+from cluster_link import SCHEME, TOKEN, single_node, three
 
 
 def expect_error(call, *parts):

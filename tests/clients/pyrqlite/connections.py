@@ -1,6 +1,7 @@
 """pyrqlite, for failover.py."""
 
 import pyrqlite.dbapi2 as dbapi2
+
 from cluster_link import PASSWORD, USER, split
 
 

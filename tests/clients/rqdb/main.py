@@ -5,8 +5,9 @@ import base64
 import pathlib
 import sys
 
-import rqdb
 from rqdb.errors import DBError
+
+import rqdb
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from cluster_link import kill_leader, single_node, split, three

@@ -1,7 +1,8 @@
 """SQLAlchemy over sqlalchemy-rqlite, for failover.py."""
 
-from cluster_link import PASSWORD, USER
 from sqlalchemy import create_engine
+
+from cluster_link import PASSWORD, USER
 
 
 class sqlalchemy:
