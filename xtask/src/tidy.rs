@@ -1,4 +1,4 @@
-//! Enforces repository rules that the compiler cannot: layering, file headers, names, vocabulary and citations.
+//! Enforces repository rules that the compiler cannot: layering, import cycles, file headers and citations.
 //!
 //! Tidy never modifies a file, and it skips files that git ignores.
 //!
@@ -12,11 +12,9 @@ mod anchors;
 mod citations;
 mod code;
 mod cycles;
-mod guides;
 mod layers;
 mod sources;
 mod tree;
-mod vocabulary;
 mod words;
 
 #[cfg(test)]
@@ -76,12 +74,10 @@ fn run_all_rules(tree: &Tree) -> Vec<Finding> {
     findings.extend(anchors::check(tree));
     findings.extend(citations::check(tree));
     findings.extend(cycles::check(tree));
-    findings.extend(guides::check(tree));
     findings.extend(layers::check(tree));
     findings.extend(layers::check_store_modules(tree));
     findings.extend(sources::check_module_declarations(tree));
     findings.extend(sources::check(tree));
-    findings.extend(vocabulary::check(tree));
     findings.extend(words::check(tree));
     findings.sort();
     findings.dedup();

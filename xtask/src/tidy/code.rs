@@ -5,25 +5,13 @@
 
 /// Replaces comments and string and character literals with spaces.
 pub fn blank_comments_and_literals(text: &str) -> String {
-    blank_spans(text, |_| true)
-}
-
-/// Replaces string and character literals with spaces, but keeps comments.
-pub fn blank_literals(text: &str) -> String {
-    blank_spans(text, |span| !span.starts_with(&['/']))
-}
-
-/// Replaces with spaces each comment or literal for which `should_blank` returns true.
-fn blank_spans(text: &str, should_blank: impl Fn(&[char]) -> bool) -> String {
     let chars: Vec<char> = text.chars().collect();
     let mut out = String::with_capacity(text.len());
     let mut at = 0;
     while at < chars.len() {
         let end = span_end(&chars, at);
         if end > at {
-            let span = &chars[at..end];
-            let is_kept = !should_blank(span);
-            out.extend(span.iter().map(|c| if is_kept || *c == '\n' { *c } else { ' ' }));
+            out.extend(chars[at..end].iter().map(|c| if *c == '\n' { '\n' } else { ' ' }));
             at = end;
         } else {
             out.push(chars[at]);

@@ -153,55 +153,6 @@ fn http_and_store_may_not_depend_on_each_other() {
 }
 
 #[test]
-fn discouraged_words_are_reported_in_comments_identifiers_and_messages() {
-    for (line, expected) in [
-        ("// The node Answers.", "avoid \"answers\"; use: response"),
-        ("fn open_folder() {}", "\"folder\""),
-        ("struct CheckVerdict;", "\"verdict\""),
-        ("struct WALDamage;", "\"damage\""),
-        ("const PATIENCE_MS: u64 = 1;", "\"patience\""),
-        ("fn stop_for_good() {}", "\"for good\""),
-        ("bail!(\"connection refused, write refused\");", "\"refused\""),
-    ] {
-        let text = format!("//! Head.\n{line}\n");
-        assert_finding(
-            &[("crates/raft-log/src/lib.rs", &text)],
-            "crates/raft-log/src/lib.rs:2:",
-            expected,
-        );
-    }
-}
-
-#[test]
-fn established_terms_and_longer_words_are_allowed() {
-    for line in [
-        "// Connection refused, ECONNREFUSED, is_connection_refused.",
-        "let kind = ErrorKind::ConnectionRefused;",
-        "for record in message.answers() {}",
-        "// We recommend a clone for goodput, in forced mode.",
-    ] {
-        assert_no_findings(&[("crates/raft-log/src/lib.rs", &format!("//! Head.\n{line}\n"))]);
-    }
-}
-
-#[test]
-fn vocabulary_check_skips_string_literals_in_tests() {
-    let path = "crates/raft-log/tests/whole.rs";
-    assert_no_findings(&[(path, "//! Head.\nlet key = \"answer\";\n")]);
-    for line in ["let answer = \"key\";", "let key = \"key\"; // answer"] {
-        assert_finding(&[(path, &format!("//! Head.\n{line}\n"))], path, "\"answer\"");
-    }
-}
-
-#[test]
-fn vocabulary_check_skips_code_in_markdown() {
-    let code = "Dig prints `ANSWER`:\n\n```\nANSWER SECTION\n```\n";
-    assert_no_findings(&[("README.md", code)]);
-    let prose = format!("{code}A `load` is under way.\n");
-    assert_finding(&[("README.md", &prose)], "README.md:6:", "in progress");
-}
-
-#[test]
 fn only_main_files_have_a_line_limit() {
     let long = format!("//! Head.\n{}", "// A line.\n".repeat(2000));
     assert_no_findings(&[
@@ -273,46 +224,6 @@ fn doctests_are_reported() {
         &[("crates/raft-log/src/lib.rs", &block(""))],
         "crates/raft-log/src/lib.rs:3:",
         "does not run doctests",
-    );
-}
-
-#[test]
-fn sleeps_in_tests_are_reported() {
-    let text = "//! Head.\nstd::thread::sleep(pause);\n";
-    assert_no_findings(&[("crates/raft-log/src/flush.rs", text)]);
-    for path in ["crates/raft-log/tests/whole.rs", "crates/raft-log/src/flush/tests.rs"] {
-        assert_finding(&[(path, text)], &format!("{path}:2:"), "thread::sleep");
-        assert_finding(
-            &[(path, "//! Head.\ntokio::time::sleep(pause).await;\n")],
-            &format!("{path}:2:"),
-            "time::sleep",
-        );
-    }
-}
-
-#[test]
-fn vague_names_are_reported() {
-    assert_no_findings(&[(
-        "crates/raft-log/src/lib.rs",
-        "//! Head.\nstruct Segment;\nfn getter() {}\nfn info() {}\n",
-    )]);
-    for line in [
-        "struct LogManager;",
-        "pub enum PathHelper {}",
-        "mod utils;",
-        "fn get_term() {}",
-        "type NodeInfo = u8;",
-    ] {
-        assert_finding(
-            &[("crates/raft-log/src/lib.rs", &format!("//! Head.\n{line}\n"))],
-            "crates/raft-log/src/lib.rs:2:",
-            "name",
-        );
-    }
-    assert_finding(
-        &[("crates/raft-log/src/util.rs", "//! Head.\n")],
-        "crates/raft-log/src/util.rs:1:",
-        "util.rs",
     );
 }
 
@@ -558,15 +469,4 @@ fn declarations_comments_tests_and_other_crates_do_not_form_import_cycles() {
         ("c.rs", "const TEXT: &str = \"crate::a\";"),
     ]);
     assert_eq!(cycles, Vec::<String>::new());
-}
-
-#[test]
-fn guide_must_stay_under_the_word_limit() {
-    // The literals are split so that tidy does not report them as references to missing pages.
-    let guide = concat!("docs/guides/a", ".md");
-    let reference = concat!("docs/reference/a", ".md");
-    let short = format!("{}| --- |\n<!-- run\nhidden words\n-->\n", "word ".repeat(1499));
-    let long = format!("{short}more");
-    assert_no_findings(&[(guide, &short), (reference, &long)]);
-    assert_finding(&[(guide, &long)], guide, "1500 words");
 }
