@@ -67,7 +67,7 @@ impl Dial for LossyTransport {
         let delay = *self.dial_delay.lock();
         Box::pin(async move {
             if !delay.is_zero() {
-                simulate_latency(delay).await;
+                tokio::time::sleep(delay).await;
             }
             let duplex = dialing.await?;
             if channel != Channel::Service {
@@ -91,11 +91,6 @@ impl Dial for LossyTransport {
     fn check_resolvable<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<()>> {
         self.tcp.check_resolvable(address)
     }
-}
-
-/// Completes after `latency`.
-async fn simulate_latency(latency: Duration) {
-    tokio::time::timeout(latency, std::future::pending::<()>()).await.ok();
 }
 
 /// A node with its service, RPC client and RPC server.

@@ -9,11 +9,11 @@ use prost::Message;
 use service::peers::{NodeDescription, Peers as _};
 use service::testing::TEST_TIMEOUT;
 use tokio::sync::mpsc;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::bootstrap::run_bootstrap;
 use super::joining::{join_ok, join_options, run_join};
-use super::{TestNode, make_peer, simulate_latency, start_cluster, with_timeout};
+use super::{TestNode, make_peer, start_cluster, with_timeout};
 use crate::message::{
     DescribeRequest, Done, JoinRequest, PeerRequest, PeerRequestKind, PeerResponse, PeerResponseKind,
 };
@@ -82,7 +82,7 @@ async fn idle_connection_stays_open() {
         requests.send(request).await.unwrap();
         with_timeout(responses.recv()).await.unwrap();
         tokio::time::pause();
-        simulate_latency(Duration::from_secs(120)).await;
+        sleep(Duration::from_secs(120)).await;
         tokio::time::resume();
     }
 }
@@ -111,7 +111,7 @@ impl Dial for SlowLeader {
                         PeerResponseKind::Admitted(SecretRecord::generate().unwrap())
                     }
                     (Some(PeerRequestKind::Join(_)), _) => {
-                        simulate_latency(membership_change).await;
+                        sleep(membership_change).await;
                         PeerResponseKind::Done(Done {})
                     }
                     _ => continue,
@@ -123,7 +123,7 @@ impl Dial for SlowLeader {
             }
         });
         Box::pin(async move {
-            simulate_latency(dial).await;
+            sleep(dial).await;
             Ok(Duplex::new(tx, rx))
         })
     }
@@ -148,7 +148,7 @@ async fn join_timeout_grows_until_a_slow_join_succeeds_and_then_shrinks() {
             .join("leader", &request, client.request_timeout(), |_| Ok(()))
             .await;
         outcomes.push((joined.is_ok(), started.elapsed().as_secs()));
-        simulate_latency(TEST_TIMEOUT).await;
+        sleep(TEST_TIMEOUT).await;
     }
     assert_eq!(outcomes, [(false, 40), (false, 80), (true, 100), (false, 40)]);
 }
@@ -181,7 +181,7 @@ impl Dial for DescribingPeers {
         tokio::spawn(async move {
             let _open = open;
             while let Some(frame) = requests.recv().await {
-                simulate_latency(delay).await;
+                sleep(delay).await;
                 let description = Box::new(NodeDescription {
                     is_leader,
                     ..NodeDescription::default()
@@ -210,10 +210,10 @@ async fn idle_connections_close_except_to_the_leader() {
         client.describe("leader", timeout).await.unwrap();
         for _ in 0..10 {
             client.describe("replica", timeout).await.unwrap();
-            simulate_latency(Duration::from_secs(20)).await;
+            sleep(Duration::from_secs(20)).await;
             assert_eq!(count_open(), 2);
         }
-        simulate_latency(Duration::from_secs(41)).await;
+        sleep(Duration::from_secs(41)).await;
         assert_eq!(count_open(), 1);
         assert_eq!(client.connections(), [("leader".to_owned(), 0)]);
         client.describe("replica", timeout).await.unwrap();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::resolver::{LOOKUP_WAIT, NAMES_MAX, Resolver, UNDIALED_LOOKUPS_MAX};
 
@@ -25,11 +25,6 @@ fn make_address(host: u8) -> SocketAddr {
     SocketAddr::from(([10, 0, 0, host], 4002))
 }
 
-/// Waits for `duration` of virtual time.
-async fn pass_time(duration: Duration) {
-    timeout(duration, std::future::pending::<()>()).await.unwrap_err();
-}
-
 /// Returns a resolver that has dialed [`NAME`] at host 1, and whose DNS server then changed to `host` and `latency`.
 async fn make_resolver(host: Option<u8>, latency: Duration) -> (Resolver, Arc<Mutex<FakeDns>>) {
     let dns = Arc::new(Mutex::new(FakeDns::default()));
@@ -41,7 +36,7 @@ async fn make_resolver(host: Option<u8>, latency: Duration) -> (Resolver, Arc<Mu
         let host = dns.host;
         let latency = dns.latency;
         Box::pin(async move {
-            pass_time(latency).await;
+            sleep(latency).await;
             Ok(vec![make_address(host.ok_or(io::ErrorKind::TimedOut)?)])
         })
     });
@@ -75,7 +70,7 @@ async fn last_known_address_is_used_while_dns_is_slow_or_down() {
         for _ in 0..3 {
             assert!(dial(&resolver, 1).await.unwrap() <= LOOKUP_WAIT);
             resolver.check_resolvable(NAME).await.unwrap();
-            pass_time(2 * SLOW_LOOKUP).await;
+            sleep(2 * SLOW_LOOKUP).await;
         }
         assert_eq!(resolver.check_resolvable("new.test:1").await.is_ok(), host.is_some());
     }
@@ -97,7 +92,7 @@ async fn lookup_is_shared_and_outlives_its_dials() {
         resolver.connect(NAME, reject).await.unwrap_err();
     }
     assert_eq!(dns.lock().lookup_count, 1);
-    pass_time(SLOW_LOOKUP).await;
+    sleep(SLOW_LOOKUP).await;
     assert!(dial(&resolver, 2).await.unwrap() <= LOOKUP_WAIT);
 }
 
@@ -124,11 +119,11 @@ async fn failing_lookup_is_reported_and_repeated_until_it_succeeds() {
     for (host, latency) in [(None, Duration::from_millis(1)), (Some(1), Duration::from_secs(15))] {
         let (resolver, dns) = make_resolver(host, latency).await;
         dial(&resolver, 1).await.unwrap();
-        pass_time(Duration::from_secs(10)).await;
+        sleep(Duration::from_secs(10)).await;
         dns.lock().host = Some(1);
         assert_eq!(resolver.retry_failing_lookups(|_| false), []);
         assert_eq!(resolver.retry_failing_lookups(|_| true)[0].0, NAME);
-        pass_time(Duration::from_secs(10)).await;
+        sleep(Duration::from_secs(10)).await;
         assert_eq!(resolver.retry_failing_lookups(|_| true), []);
     }
 }

@@ -173,7 +173,7 @@ impl SupervisedNode {
         let supervisor = std::thread::spawn(move || {
             while !shared.1.load(Ordering::SeqCst) {
                 if process.try_wait().unwrap().is_none() {
-                    std::thread::park_timeout(Duration::from_millis(10));
+                    std::thread::sleep(Duration::from_millis(10));
                     continue;
                 }
                 let ahead = std::fs::read_to_string(&release).unwrap_or_default();

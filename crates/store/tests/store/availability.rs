@@ -9,9 +9,8 @@ use store::member::{Leadership, Role};
 use store::node::ReadRequest;
 use store::{Error, Node};
 use tempfile::TempDir;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
-use crate::conditions::wait;
 use crate::support::{
     Cluster, TIMEOUT, config, execute, execute_ok, list_problems, open_with_runner, query, read_ids, wait_for,
 };
@@ -67,7 +66,7 @@ async fn failover_takes_a_second_plus_six_commits() {
         let mut times = Vec::new();
         for _ in 0..3 {
             partition(&cluster, &[]);
-            wait(15 * SECOND).await;
+            sleep(15 * SECOND).await;
             times.push(measure_failover(&cluster).await);
         }
         times.sort();
@@ -112,7 +111,7 @@ async fn higher_election_timeout_is_enough_beyond_the_supported_range() {
     let cluster = cluster.await;
     execute_ok(&cluster.leader().await, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     set_latencies(&cluster, 3_000, 4_000);
-    wait(60 * SECOND).await;
+    sleep(60 * SECOND).await;
     measure_failover(&cluster).await;
 }
 
@@ -123,10 +122,10 @@ async fn distant_replica_is_not_reaped() {
     });
     let cluster = cluster.await;
     let leader = cluster.leader().await;
-    wait(20 * SECOND).await;
+    sleep(20 * SECOND).await;
     set_latencies(&cluster, 1_000, 0);
     let (replica, _dir) = add_replica(&cluster, &leader).await;
-    wait(30 * SECOND).await;
+    sleep(30 * SECOND).await;
     assert_eq!(leader.members().len(), 2);
     query(&replica, "SELECT 1", ReadLevel::Linearizable).await.unwrap();
     partition(&cluster, &[&replica]);
@@ -144,7 +143,7 @@ async fn leader_without_quorum_stops_keeping_a_replica_fresh() {
     };
     replica.confirm_read(fresh_read).await.unwrap();
     partition(&cluster, &[&leader, &replica]);
-    wait(4 * SECOND).await;
+    sleep(4 * SECOND).await;
     for node in [&leader, &replica] {
         let status = node.status();
         assert_eq!(
@@ -153,7 +152,7 @@ async fn leader_without_quorum_stops_keeping_a_replica_fresh() {
         );
         assert!(matches!(node.confirm_read(fresh_read).await, Err(Error::StaleRead)));
     }
-    wait(10 * SECOND).await;
+    sleep(10 * SECOND).await;
     let expected = ["a: no_leader", "b: node_unreachable", "c: node_unreachable"];
     assert_eq!(list_problems(&leader), expected);
 
@@ -173,7 +172,7 @@ async fn two_voters_recover_if_the_old_leader_has_the_only_complete_log() {
     partition(&cluster, &[&leader]);
     let writer = leader.clone();
     let write = tokio::spawn(async move { execute(&writer, &["INSERT INTO t VALUES(1)"]).await });
-    wait(20 * SECOND).await;
+    sleep(20 * SECOND).await;
     assert!(!leader.is_leader(Leadership::Elected));
     partition(&cluster, &[]);
     let index = write.await.unwrap().expect("committed in the next term").index;
@@ -186,7 +185,7 @@ async fn late_acknowledgments_do_not_confirm_a_read_on_a_deposed_leader() {
     let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
     let old = cluster.leader().await;
     execute_ok(&old, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
-    wait(SECOND).await;
+    sleep(SECOND).await;
     let others: Vec<&Node> = cluster.nodes.iter().filter(|node| node.peer() != old.peer()).collect();
     let delay = |from: &Node, to: &Node, delay_ms| {
         let route = [from, to].map(|node| node.peer().name.clone());
@@ -199,7 +198,7 @@ async fn late_acknowledgments_do_not_confirm_a_read_on_a_deposed_leader() {
     delay(others[1], &old, 1_300);
     let write = execute(&old, &["INSERT INTO t VALUES(1)"]);
     let depose_and_read = async {
-        wait(Duration::from_millis(10)).await;
+        sleep(Duration::from_millis(10)).await;
         others.iter().for_each(|node| delay(&old, node, 60_000));
         let new = wait_for("a new leader", || {
             others.iter().find(|node| node.is_leader(Leadership::Active))

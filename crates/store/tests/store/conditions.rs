@@ -10,7 +10,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use store::environment::{Duplex, QUEUED_FRAMES_MAX};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep};
 
 /// Number of round trips that it takes to open a connection with TLS.
 const HANDSHAKE_ROUND_TRIPS: u32 = 5;
@@ -64,10 +64,10 @@ impl Conditions {
     }
 }
 
-/// Lets `duration` of virtual time pass.
-pub async fn wait(duration: Duration) {
+/// Sleeps for `duration`. A zero duration does not yield, whereas Tokio's `sleep` may wait for its next tick.
+pub async fn delay(duration: Duration) {
     if !duration.is_zero() {
-        let _ = timeout(duration, std::future::pending::<()>()).await;
+        sleep(duration).await;
     }
 }
 
@@ -79,10 +79,10 @@ pub async fn relay_frames(
     direct: Duplex,
 ) -> io::Result<Duplex> {
     let round_trip = conditions.lock().round_trip;
-    wait(HANDSHAKE_ROUND_TRIPS * round_trip).await;
+    delay(HANDSHAKE_ROUND_TRIPS * round_trip).await;
     let can_dial = !conditions.lock().unable_to_dial.contains(&names[0]);
     if !can_dial || !conditions.lock().delivers(&names, 0) {
-        wait(CONNECT_TIMEOUT).await;
+        delay(CONNECT_TIMEOUT).await;
         return Err(io::ErrorKind::TimedOut.into());
     }
     let (tx, outgoing) = mpsc::channel(QUEUED_FRAMES_MAX);
@@ -113,7 +113,7 @@ async fn forward(
             is_blocked |= !conditions.lock().delivers(names, frame.len());
             let transmission_time = conditions.lock().large_frame_time;
             if frame.len() > SMALL_FRAME_BYTES_MAX {
-                wait(transmission_time).await;
+                delay(transmission_time).await;
             }
             let due = Instant::now() + conditions.lock().latency(names);
             if !is_blocked && send_later.send((due, frame)).await.is_err() {
@@ -123,7 +123,7 @@ async fn forward(
     };
     let deliver = async move {
         while let Some((due, frame)) = in_flight.recv().await {
-            wait(due.duration_since(Instant::now())).await;
+            delay(due.duration_since(Instant::now())).await;
             if to.send(frame).await.is_err() {
                 return;
             }

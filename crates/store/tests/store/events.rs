@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use store::Node;
 use store::environment::Runner;
+use tokio::time::sleep;
 
-use crate::conditions::wait;
 use crate::support::{Cluster, TIMEOUT, config, execute_ok, open_with_runner, remove_member_ok, wait_for};
 
 /// Longer than the interval at which an idle node observes its state.
@@ -15,7 +15,7 @@ const OBSERVATION_TIME: Duration = Duration::from_secs(1);
 async fn form_cluster() -> (Cluster, [Node; 3]) {
     let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
     execute_ok(&cluster.nodes[0], &["CREATE TABLE t(a)"]).await;
-    wait(OBSERVATION_TIME).await;
+    sleep(OBSERVATION_TIME).await;
     let nodes = std::array::from_fn(|position| cluster.nodes[position].clone());
     (cluster, nodes)
 }
@@ -81,7 +81,7 @@ async fn restarted_node_reports_only_new_membership_changes() {
         .await
         .unwrap();
     b.wait_ready(TIMEOUT).await.unwrap();
-    wait(OBSERVATION_TIME).await;
+    sleep(OBSERVATION_TIME).await;
     remove_member_ok(&a, &c.peer().name).await;
     wait_for_event(&b, "membership", "c was removed").await;
     assert_eq!(list_events(&b, "membership"), ["c was removed from the cluster / "]);

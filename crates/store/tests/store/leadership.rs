@@ -9,9 +9,8 @@ use store::environment::Runner;
 use store::member::{Leadership, Role};
 use store::node::ReadRequest;
 use store::{Error, Node};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
-use crate::conditions::wait;
 use crate::support::{
     Cluster, TIMEOUT, config, execute, execute_ok, list_problems, open_with_runner, query, read_ids, remove_member_ok,
     wait_for,
@@ -51,7 +50,7 @@ async fn leader_with_hung_disk_gives_way_even_while_openraft_waits_for_it() {
     execute_ok(old, &["INSERT INTO t VALUES(1, 0)"]).await;
     // The purge blocks openraft until the disk recovers.
     old.take_snapshot(Some(0)).await.unwrap();
-    wait(20 * SECOND).await;
+    sleep(20 * SECOND).await;
     let new = cluster.leader().await;
     assert_ne!(new.peer(), old.peer());
     let index = execute_ok(&new, &["INSERT INTO t VALUES(2, 0)"]).await.index;
@@ -81,7 +80,7 @@ async fn leader_stays_if_all_disks_hang() {
         list_problems(leader),
         ["a: slow_fsync", "b: slow_fsync", "c: slow_fsync"]
     );
-    wait(30 * SECOND).await;
+    sleep(30 * SECOND).await;
     assert!(leader.is_leader(Leadership::Active) && leader.status().term == term);
 }
 
@@ -90,10 +89,10 @@ async fn leader_that_cannot_replicate_steps_down() {
     let cluster = form_cluster(|_| {}).await;
     cluster.network.conditions.lock().losing_large_frames = ["a".to_owned()].into();
     start_large_write(&cluster.nodes[0]);
-    wait(11 * SECOND).await;
+    sleep(11 * SECOND).await;
     let stuck = ["b: replication_stalled", "c: replication_stalled"];
     assert_eq!(list_problems(&cluster.nodes[0]), stuck);
-    wait(5 * SECOND).await;
+    sleep(5 * SECOND).await;
     let new = cluster.leader().await;
     assert_ne!(new.peer().name, "a");
     let index = execute_ok(&new, &["INSERT INTO t VALUES(7, 0)"]).await.index;
@@ -110,7 +109,7 @@ async fn leadership_does_not_bounce_if_no_voter_can_replicate() {
         let leader = cluster.leader().await;
         terms.push(leader.status().term);
         start_large_write(&leader);
-        wait(15 * SECOND).await;
+        sleep(15 * SECOND).await;
     }
     terms.dedup();
     assert_eq!(terms.len(), 3, "each voter leads once: {terms:?}");
@@ -123,7 +122,7 @@ async fn leader_with_full_disk_gives_way() {
     cluster = restart_with(cluster, "c", |config| config.disk_watermark = u64::MAX).await;
     let full = cluster.nodes.last().unwrap();
     cluster.nodes[0].transfer_leadership(Some("c"), TIMEOUT).await.unwrap();
-    wait(6 * SECOND).await;
+    sleep(6 * SECOND).await;
     assert_eq!(leader_name(&cluster).await, "a");
     assert_eq!(list_problems(full), ["c: disk_full"]);
     assert!(full.is_ready());
@@ -173,20 +172,20 @@ fn prefer_c(config: &mut Config) {
 #[tokio::test(start_paused = true)]
 async fn priority_takes_effect_after_a_minute_but_never_undoes_a_manual_transfer() {
     let cluster = form_cluster(prefer_c).await;
-    wait(55 * SECOND).await;
+    sleep(55 * SECOND).await;
     assert_eq!(leader_name(&cluster).await, "a");
-    wait(15 * SECOND).await;
+    sleep(15 * SECOND).await;
     assert_eq!(leader_name(&cluster).await, "c");
 
     cluster.nodes[2].transfer_leadership(Some("b"), TIMEOUT).await.unwrap();
-    wait(70 * SECOND).await;
+    sleep(70 * SECOND).await;
     assert_eq!(leader_name(&cluster).await, "b");
 
     cluster.nodes[1].hand_over_leadership(TIMEOUT).await.unwrap();
     assert_eq!(leader_name(&cluster).await, "c");
     cluster.nodes[2].announce_shutdown();
     cluster.nodes[2].hand_over_leadership(TIMEOUT).await.unwrap();
-    wait(70 * SECOND).await;
+    sleep(70 * SECOND).await;
     assert_ne!(leader_name(&cluster).await, "c");
 }
 
@@ -194,9 +193,9 @@ async fn priority_takes_effect_after_a_minute_but_never_undoes_a_manual_transfer
 async fn idle_voter_with_hung_disk_does_not_take_over_by_priority() {
     let cluster = form_cluster(prefer_c).await;
     let term = cluster.nodes[0].status().term;
-    wait(SECOND).await;
+    sleep(SECOND).await;
     hang_disks(&cluster, &["c"], 200 * SECOND);
-    wait(70 * SECOND).await;
+    sleep(70 * SECOND).await;
     assert!(cluster.nodes[0].is_leader(Leadership::Active) && cluster.nodes[0].status().term == term);
 }
 
@@ -208,7 +207,7 @@ fn delay_apply(cluster: &Cluster, names: &[&str], duration: Duration) {
 /// Forms a cluster in which `b` has just become the leader, and needs a minute to apply the row with the ID 1.
 async fn form_cluster_with_lagging_leader() -> Cluster {
     let cluster = form_cluster(|_| {}).await;
-    wait(SECOND).await;
+    sleep(SECOND).await;
     delay_apply(&cluster, &["b"], 60 * SECOND);
     execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
     cluster.nodes[0]
@@ -249,7 +248,7 @@ async fn membership_changes_and_transfers_do_not_need_a_current_leader() {
 #[tokio::test(start_paused = true)]
 async fn necessary_transfer_prefers_a_voter_that_has_applied_its_log() {
     let cluster = form_cluster(prefer_c).await;
-    wait(5 * SECOND).await;
+    sleep(5 * SECOND).await;
     delay_apply(&cluster, &["c"], 60 * SECOND);
     execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
     cluster.nodes[0].hand_over_leadership(TIMEOUT).await.unwrap();
@@ -259,10 +258,10 @@ async fn necessary_transfer_prefers_a_voter_that_has_applied_its_log() {
 #[tokio::test(start_paused = true)]
 async fn preferred_voter_takes_over_only_after_applying_its_log() {
     let cluster = form_cluster(prefer_c).await;
-    wait(SECOND).await;
+    sleep(SECOND).await;
     delay_apply(&cluster, &["c"], 80 * SECOND);
     execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
-    wait(79 * SECOND).await;
+    sleep(79 * SECOND).await;
     assert!(cluster.nodes[0].is_leader(Leadership::Current));
     wait_for("the takeover", || {
         cluster.nodes[2].is_leader(Leadership::Current).then_some(())
@@ -274,9 +273,9 @@ async fn preferred_voter_takes_over_only_after_applying_its_log() {
 async fn preferred_voter_that_cannot_dial_does_not_take_over() {
     let cluster = form_cluster(prefer_c).await;
     let term = cluster.nodes[0].leader_term(Leadership::Current);
-    wait(5 * SECOND).await;
+    sleep(5 * SECOND).await;
     cluster.network.conditions.lock().unable_to_dial = ["c".to_owned()].into();
-    wait(75 * SECOND).await;
+    sleep(75 * SECOND).await;
     assert_eq!(cluster.nodes[0].leader_term(Leadership::Current), term);
 }
 
@@ -285,7 +284,7 @@ async fn every_voter_backs_off_after_a_failed_takeover() {
     let cluster = form_cluster(prefer_c).await;
     // Let `c` lose its connections too shortly before the transfer for the leader to notice.
     let leader = &cluster.nodes[0];
-    wait(55 * SECOND).await;
+    sleep(55 * SECOND).await;
     let last_index = leader.status().last_log.index;
     cluster.network.conditions.lock().round_trip = SECOND / 5;
     wait_for("the probe of c", || {
@@ -294,12 +293,12 @@ async fn every_voter_backs_off_after_a_failed_takeover() {
     .await;
     cluster.network.conditions.lock().unable_to_dial = ["c".to_owned()].into();
     let term = leader.status().term;
-    wait(15 * SECOND).await;
+    sleep(15 * SECOND).await;
     let next = cluster.leader().await;
     assert!(next.peer().name != "c" && next.status().term > term);
     cluster.network.conditions.lock().unable_to_dial.clear();
     // Without the backoff, `c` would take over after a minute.
-    wait(90 * SECOND).await;
+    sleep(90 * SECOND).await;
     assert!(next.is_leader(Leadership::Current));
     wait_for("the takeover", || {
         cluster.nodes[2].is_leader(Leadership::Current).then_some(())
@@ -311,13 +310,13 @@ async fn every_voter_backs_off_after_a_failed_takeover() {
 async fn pause_of_all_nodes_does_not_count_as_downtime() {
     let cluster = form_cluster(|config| config.reap_timeouts.voter = 10 * SECOND).await;
     let leader = &cluster.nodes[0];
-    wait(SECOND).await;
+    sleep(SECOND).await;
     cluster.network.conditions.lock().partitioned = ["c".to_owned()].into();
-    wait(SECOND).await;
+    sleep(SECOND).await;
     tokio::time::advance(60 * SECOND).await;
-    wait(5 * SECOND).await;
+    sleep(5 * SECOND).await;
     assert_eq!((leader.members().len(), list_problems(leader)), (3, Vec::new()));
-    wait(6 * SECOND).await;
+    sleep(6 * SECOND).await;
     assert_eq!(leader.members().len(), 2);
 }
 
@@ -362,10 +361,10 @@ async fn form_cluster_with_replica_and_slow_write(duration: Duration) -> Cluster
         .unwrap();
     cluster.nodes.push(replica);
     cluster.dirs.push(dir);
-    wait(SECOND).await;
+    sleep(SECOND).await;
     *cluster.network.apply_delay.lock() = duration;
     start_large_write(&cluster.nodes[0]);
-    wait(SECOND / 10).await;
+    sleep(SECOND / 10).await;
     *cluster.network.apply_delay.lock() = Duration::ZERO;
     cluster
 }
@@ -378,9 +377,9 @@ fn member_names(node: &Node) -> Vec<String> {
 async fn replica_that_returns_during_a_long_write_is_not_reaped() {
     let cluster = form_cluster_with_replica_and_slow_write(20 * SECOND).await;
     cluster.network.conditions.lock().partitioned = ["ar".to_owned()].into();
-    wait(8 * SECOND).await;
+    sleep(8 * SECOND).await;
     cluster.network.conditions.lock().partitioned.clear();
-    wait(20 * SECOND).await;
+    sleep(20 * SECOND).await;
     assert_eq!(member_names(&cluster.nodes[0]), ["a", "ar", "b", "c"]);
 }
 
@@ -388,16 +387,16 @@ async fn replica_that_returns_during_a_long_write_is_not_reaped() {
 async fn voter_is_reaped_while_a_replica_waits_for_a_long_write() {
     let cluster = form_cluster_with_replica_and_slow_write(20 * SECOND).await;
     cluster.network.conditions.lock().partitioned = ["ar", "c"].map(str::to_owned).into();
-    wait(12 * SECOND).await;
+    sleep(12 * SECOND).await;
     assert_eq!(member_names(&cluster.nodes[0]), ["a", "ar", "b"]);
-    wait(15 * SECOND).await;
+    sleep(15 * SECOND).await;
     assert_eq!(member_names(&cluster.nodes[0]), ["a", "b"]);
 }
 
 /// Forms a cluster in which both followers need a minute to apply the last entry.
 async fn form_cluster_with_lagging_followers(change: impl Fn(&mut Config)) -> Cluster {
     let cluster = form_cluster(change).await;
-    wait(SECOND).await;
+    sleep(SECOND).await;
     delay_apply(&cluster, &["b", "c"], 60 * SECOND);
     execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
     cluster
@@ -416,14 +415,14 @@ async fn removed_leader_hands_over_before_it_stops_raft() {
     let removed = &cluster.nodes[0];
     remove_member_ok(removed, "a").await;
     // Choosing among voters that lag takes a second.
-    wait(SECOND * 9 / 10).await;
+    sleep(SECOND * 9 / 10).await;
     assert!(removed.is_leader(Leadership::Elected));
-    wait(SECOND / 2).await;
+    sleep(SECOND / 2).await;
     assert!(
         cluster.nodes[1..]
             .iter()
             .any(|node| node.is_leader(Leadership::Elected))
     );
-    wait(2 * SECOND).await;
+    sleep(2 * SECOND).await;
     assert_eq!(removed.status().role, Role::Shutdown);
 }

@@ -10,10 +10,9 @@ use store::member::Leadership;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 use store::{Error, Node};
 use tokio::task::JoinHandle;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use crate::availability::{partition, set_latencies};
-use crate::conditions::wait;
 use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, wait_for};
 use crate::transactions::make_commit_key;
 
@@ -34,7 +33,7 @@ async fn form_distant_cluster() -> (Cluster, Node) {
 async fn measure_round_trips(operation: impl AsyncFn(u32)) -> f64 {
     let operation = &operation;
     let clients = (0..8).map(|client| async move {
-        wait(ROUND_TRIP * client / 8).await;
+        sleep(ROUND_TRIP * client / 8).await;
         let started_at = Instant::now();
         for round in 0..4 {
             operation(1 + client * 4 + round).await;

@@ -16,10 +16,9 @@ use store::environment::Runner;
 use store::member::Leadership;
 use store::node::transaction::TransactionMode;
 use store::problems::ProblemKind;
-use tokio::time::{Instant, advance};
+use tokio::time::{Instant, advance, sleep};
 
 use crate::availability::{partition, set_latencies};
-use crate::conditions::wait;
 use crate::disk_full::{LARGE_INSERT, SmallDisk};
 use crate::support::{
     Cluster, Fault, TIMEOUT, config, execute, execute_ok, insert_until_stopped, open_with_runner, wait_for,
@@ -93,7 +92,7 @@ impl Expected {
         let deadline = Instant::now() + REPORT_TIME_MAX;
         while !condition() {
             assert!(Instant::now() < deadline, "{:?}: {:#?}", self.0, node.list_problems());
-            wait(SECOND / 10).await;
+            sleep(SECOND / 10).await;
         }
     }
 }
@@ -146,7 +145,7 @@ async fn healthy_cluster_under_load_reports_no_problem() {
             for node in &cluster.nodes {
                 assert_eq!(node.list_problems(), []);
             }
-            wait(SECOND / 4).await;
+            sleep(SECOND / 4).await;
         }
         stop.store(true, Ordering::Relaxed);
         for writer in writers {
@@ -213,7 +212,7 @@ async fn raise_watermark(expected: Expected, percent: u64) {
     let node = restart_last_node(&mut cluster, |config| config.disk_watermark = watermark).await;
     expected.assert_appears(&node, "disk space").await;
     let node = restart_last_node(&mut cluster, |config| config.disk_watermark = 0).await;
-    wait(2 * SECOND).await;
+    sleep(2 * SECOND).await;
     expected.assert_disappears(&node).await;
 }
 
@@ -315,7 +314,7 @@ async fn lose_large_frames(expected: Expected) {
 
 async fn isolate_leaders(expected: Expected) {
     let cluster = form_three_voters().await;
-    wait(2 * SECOND).await;
+    sleep(2 * SECOND).await;
     for _ in 0..6 {
         let old = cluster.leader().await;
         partition(&cluster, &[&old]);
@@ -323,7 +322,7 @@ async fn isolate_leaders(expected: Expected) {
         let new = wait_for("a new leader", || cluster.nodes.iter().find(is_successor)).await;
         partition(&cluster, &[]);
         wait_for("a follower", || old.leader().filter(|leader| leader == new.peer())).await;
-        wait(15 * SECOND).await;
+        sleep(15 * SECOND).await;
     }
     expected.assert_appears(&cluster.nodes[0], "6 elections").await;
     advance(HOUR).await;
@@ -350,7 +349,7 @@ async fn hold_write_lock(expected: Expected) {
         .run(statements, RequestKind::Execute, TIMEOUT)
         .await
         .unwrap();
-    wait(12 * SECOND).await;
+    sleep(12 * SECOND).await;
     assert_eq!(leader.list_problems(), [], "no other write is waiting");
     let writer = leader.clone();
     let write = tokio::spawn(async move { execute(&writer, &[INSERT]).await });
@@ -366,7 +365,7 @@ fn set_clock_offset(cluster: &Cluster, name: &str, offset: Duration) {
 
 async fn skip_verifications(expected: Expected) {
     let cluster = form_cluster(&["a"], |_| {}).await;
-    wait(5 * SECOND).await;
+    sleep(5 * SECOND).await;
     set_clock_offset(&cluster, "a", 73 * HOUR);
     expected.assert_appears(&cluster.nodes[0], "within 72h").await;
     cluster.nodes[0].verify(TIMEOUT).await.unwrap();
@@ -398,6 +397,6 @@ async fn upgrade_one_node(expected: Expected) {
     restart_last_node(&mut cluster, |config| "3.999.0".clone_into(&mut config.sqlite_version)).await;
     expected.assert_appears(&cluster.nodes[0], "SQLite 3.999.0 on c").await;
     restart_last_node(&mut cluster, |_| {}).await;
-    wait(5 * SECOND).await;
+    sleep(5 * SECOND).await;
     expected.assert_disappears(&cluster.nodes[0]).await;
 }

@@ -24,7 +24,7 @@ use store::{Error, Node};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 
-use crate::conditions::{Conditions, relay_frames, wait};
+use crate::conditions::{Conditions, delay, relay_frames};
 use crate::disk_stalls::{Stall, StallingDisk};
 
 /// How long a test waits for a condition before it fails. On a busy machine, a verification at idle CPU priority may
@@ -103,7 +103,7 @@ impl Transport for TestHost {
             let (from_there, back) = mpsc::channel(QUEUED_FRAMES_MAX);
             match fault {
                 Some(Fault::Hangs) => std::future::pending().await,
-                Some(Fault::Slow(delay)) => wait(delay).await,
+                Some(Fault::Slow(delay)) => delay(delay).await,
                 Some(Fault::Unresponsive) => {
                     // Keep the peer's ends of the channels open, without reading from them, until the connecting node
                     // drops its ends.

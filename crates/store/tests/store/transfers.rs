@@ -12,8 +12,8 @@ use store::environment::Runner;
 use store::metrics::jobs::{JobKind, JobPhase, JobStatus};
 use store::node::backup::BackupKind;
 use tempfile::TempDir;
+use tokio::time::sleep;
 
-use crate::conditions::wait;
 use crate::support::{
     Cluster, TIMEOUT, config, execute_ok, installed_snapshots, list_problems, open_with_runner, wait_for,
 };
@@ -89,7 +89,7 @@ async fn assert_catches_up(cluster: &Cluster, leader: &Node, replica: &Node) {
 async fn write_steadily(leader: &Node, sql: &str, count: usize, pause: Duration) {
     for _ in 0..count {
         execute_ok(leader, &[sql]).await;
-        wait(pause).await;
+        sleep(pause).await;
     }
 }
 

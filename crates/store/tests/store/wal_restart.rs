@@ -9,7 +9,7 @@ use store::config::Config;
 use store::environment::Runner;
 use store::node::transaction::{CommitOutcome, InteractiveTransaction, TransactionMode};
 use store::{Error, Node};
-use tokio::time::{Instant, interval};
+use tokio::time::{Instant, sleep};
 
 use crate::support::{Cluster, TIMEOUT, execute_ok, query};
 use crate::transactions::make_commit_key;
@@ -52,13 +52,6 @@ async fn open_transaction(node: &Node, mode: TransactionMode) -> InteractiveTran
     transaction
 }
 
-/// Lets `milliseconds` of virtual time pass, as for a client's round trip.
-async fn think(milliseconds: u64) {
-    let mut ticks = interval(Duration::from_millis(milliseconds));
-    ticks.tick().await;
-    ticks.tick().await;
-}
-
 #[tokio::test(start_paused = true)]
 async fn short_overlapping_transactions_succeed_and_keep_the_wal_small() {
     use TransactionMode::{Concurrent, Deferred, Read, Write};
@@ -69,12 +62,12 @@ async fn short_overlapping_transactions_succeed_and_keep_the_wal_small() {
             for round in 0..20 {
                 let mode = modes[client % modes.len()];
                 let mut transaction = open_transaction(&node, mode).await;
-                think(5 + client as u64).await;
+                sleep(Duration::from_millis(5 + client as u64)).await;
                 if mode != Read {
                     let write = format!("REPLACE INTO t VALUES({client}, randomblob(30000))");
                     run(&mut transaction, &write).await.expect("an open transaction");
                 }
-                think(20).await;
+                sleep(Duration::from_millis(20)).await;
                 let committed = transaction
                     .commit(make_commit_key(&format!("{client} {round}")), TIMEOUT)
                     .await;
@@ -107,7 +100,7 @@ async fn transaction_that_outlasts_the_pause_is_aborted_only_after_ten_seconds()
         .await
         .expect("a short transaction");
 
-    think(10_000).await;
+    sleep(Duration::from_secs(10)).await;
     let mut short = open_transaction(&node, TransactionMode::Read).await;
     for _ in 0..4 {
         execute_ok(&node, &[LARGE_WRITE]).await;

@@ -287,7 +287,7 @@ async fn run_clock_without_stalls() -> Infallible {
     let step = Duration::from_millis(10);
     loop {
         // Tokio does not advance a paused clock automatically while a blocking task is running.
-        let waiting = tokio::task::spawn_blocking(move || std::thread::park_timeout(step));
+        let waiting = tokio::task::spawn_blocking(move || std::thread::sleep(step));
         waiting.await.unwrap();
         tokio::time::advance(step).await;
     }
