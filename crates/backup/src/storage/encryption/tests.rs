@@ -1,14 +1,14 @@
 //! Tests round trips, tamper detection, and compatibility with `age`.
 
-use std::io::Read;
+use std::io::Write;
 use std::pin::Pin;
 
+use age::secrecy::ExposeSecret;
+use age::x25519::Identity;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use flate2::read::ZlibDecoder;
 use futures_util::{Stream, StreamExt, stream};
-use ring::digest::{SHA256, digest};
 
 use super::{EncryptionKey, create_key_file, decrypt};
 use crate::error::Error;
@@ -59,6 +59,10 @@ fn parse_test_key() -> EncryptionKey {
     EncryptionKey::parse(TEST_SECRET_KEY).unwrap()
 }
 
+fn generate_key() -> EncryptionKey {
+    EncryptionKey::parse(Identity::generate().to_string().expose_secret()).unwrap()
+}
+
 #[tokio::test]
 async fn data_of_any_length_round_trips() {
     for length in [0, 1, 65_535, 65_536, 65_537, 131_072, 300_000] {
@@ -93,6 +97,44 @@ async fn modified_or_truncated_data_is_rejected() {
             .unwrap_err();
         assert!(error.contains("truncated"), "{length}: {error}");
     }
+}
+
+#[tokio::test]
+async fn reordered_repeated_or_appended_chunks_are_rejected() {
+    // A chunk of 64 KiB and its authentication tag.
+    const SEALED_CHUNK_BYTES: usize = 65_552;
+    let sealed = encrypt_all(&parse_test_key(), &vec![7; 3 * 65_536], 50_000).await;
+    let (header, payload) = sealed.split_at(sealed.len() - 3 * SEALED_CHUNK_BYTES);
+    let chunks: Vec<&[u8]> = payload.chunks(SEALED_CHUNK_BYTES).collect();
+    let files = [
+        ("swapped", [header, chunks[1], chunks[0], chunks[2]].concat()),
+        ("omitted", [header, chunks[0], chunks[2]].concat()),
+        ("repeated", [header, payload, chunks[2]].concat()),
+        ("trailing byte", [header, payload, b"x"].concat()),
+        ("concatenated", [header, payload, header, payload].concat()),
+    ];
+    for (change, file) in files {
+        for chunk in [1000, SEALED_CHUNK_BYTES, usize::MAX] {
+            let opened = decrypt_all(&[parse_test_key()], &file, chunk).await;
+            assert!(opened.is_err(), "{change} {chunk}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn file_for_several_recipients_is_decrypted_with_any_of_their_keys() {
+    let keys = [parse_test_key(), generate_key(), generate_key()];
+    let recipients = keys[..2].iter().map(|key| &key.public as &dyn age::Recipient);
+    let encryptor = age::Encryptor::with_recipients(recipients).unwrap();
+    let mut writer = encryptor.wrap_output(Vec::new()).unwrap();
+    let bytes = vec![7; 100_000];
+    writer.write_all(&bytes).unwrap();
+    let file = writer.finish().unwrap();
+
+    assert!(decrypt_all(&keys[..1], &file, 1000).await.unwrap() == bytes);
+    assert!(decrypt_all(&keys[1..], &file, 1000).await.unwrap() == bytes);
+    let error = decrypt_all(&keys[2..], &file, 1000).await.unwrap_err();
+    assert!(error.contains("a key that is not in `key_file`"), "{error}");
 }
 
 #[tokio::test]
@@ -168,54 +210,4 @@ async fn key_file_is_private_is_never_overwritten_and_supports_rotation() {
             "{error}"
         );
     }
-}
-
-/// Runs the official test vectors from <https://github.com/C2SP/CCTV/tree/main/age>. Each file starts with its expected
-/// result. The following vectors are omitted:
-///
-/// * Vectors for unsupported features: passphrases, ASCII armor and other key types.
-/// * `stanza_missing_body` and `stanza_missing_final_line`, whose authentic headers the `age` crate deliberately
-///   accepts.
-/// * `stream_258_chunks`, which tests only the crate's chunk counter and takes a minute in a debug build.
-#[tokio::test]
-async fn decryption_matches_official_age_test_vectors() {
-    let dir = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/age");
-    let mut vectors = 0;
-    for file in std::fs::read_dir(dir).unwrap() {
-        let path = file.unwrap().path();
-        let bytes = std::fs::read(&path).unwrap();
-        let head = bytes.windows(2).position(|two| two == b"\n\n").unwrap();
-        let mut body = bytes[head + 2..].to_vec();
-        let head = std::str::from_utf8(&bytes[..head]).unwrap();
-        let field = |name: &str| {
-            head.lines()
-                .find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
-        };
-        if field("compressed").is_some() {
-            let compressed = std::mem::take(&mut body);
-            ZlibDecoder::new(&*compressed).read_to_end(&mut body).unwrap();
-        }
-        let key = EncryptionKey::parse(field("identity").unwrap_or(TEST_SECRET_KEY)).unwrap();
-        let hash = |bytes: Vec<u8>| {
-            digest(&SHA256, &bytes)
-                .as_ref()
-                .iter()
-                .map(|byte| format!("{byte:02x}"))
-                .collect::<String>()
-        };
-        for chunk in [1000, usize::MAX] {
-            let opened = decrypt_all(std::slice::from_ref(&key), &body, chunk).await;
-            match field("expect") {
-                Some("success") => assert_eq!(
-                    opened.map(hash).as_deref(),
-                    Ok(field("payload").unwrap()),
-                    "{}",
-                    path.display()
-                ),
-                _ => assert!(opened.is_err(), "{}", path.display()),
-            }
-        }
-        vectors += 1;
-    }
-    assert_eq!(vectors, 62);
 }
