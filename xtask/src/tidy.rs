@@ -75,7 +75,6 @@ fn run_all_rules(tree: &Tree) -> Vec<Finding> {
     findings.extend(citations::check(tree));
     findings.extend(cycles::check(tree));
     findings.extend(layers::check(tree));
-    findings.extend(layers::check_store_modules(tree));
     findings.extend(sources::check_module_declarations(tree));
     findings.extend(sources::check(tree));
     findings.extend(words::check(tree));

@@ -12,16 +12,6 @@ use super::Finding;
 use super::tree::{File, Tree};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// The source directories that must not contain import cycles.
-const CHECKED_DIRS: &[&str] = &[
-    "crates/backup/src/",
-    "crates/cluster/src/",
-    "crates/http-api/src/",
-    "crates/quorlite/src/",
-    "crates/service/src/",
-    "crates/sqlite/src/",
-];
-
 /// The names in a path, starting at the crate root, e.g. `["write", "engine"]`.
 type ModulePath<'t> = Vec<&'t str>;
 
@@ -36,8 +26,8 @@ struct Import<'t> {
 /// Reports each import that closes a cycle, together with the other imports in that cycle.
 pub fn check(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for imports in CHECKED_DIRS
-        .iter()
+    for imports in list_source_dirs(tree)
+        .into_iter()
         .flat_map(|dir| imports_by_parent(tree, dir).into_values())
     {
         let mut acyclic = Vec::new();
@@ -49,6 +39,14 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
         }
     }
     findings
+}
+
+/// Returns the source directory of every crate, e.g. `crates/store/src/`.
+fn list_source_dirs(tree: &Tree) -> BTreeSet<&str> {
+    const SOURCE_DIR: &str = "/src/";
+    tree.rust_files()
+        .filter_map(|file| Some(&file.path[..file.path.find(SOURCE_DIR)? + SOURCE_DIR.len()]))
+        .collect()
 }
 
 /// Returns one import for each dependency between siblings in the crate in `dir`, grouped by the siblings' parent.

@@ -1,4 +1,4 @@
-//! Checks that dependencies point one way, both between crates and between the modules of `store`.
+//! Checks that dependencies between crates point one way.
 //!
 //! The rules also apply to dev-dependencies: a test that needs a higher-level crate belongs in that crate. There are
 //! two exceptions. The tests of `store` and `quorlited` may use the simulator, and any test may use `launcher`,
@@ -93,58 +93,6 @@ const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("anyhow", &["quorlited", "quorlite", "bench", "simulator", "chaos"]),
     ("hyper", &["http-api", "client", "quorlite", "bench"]),
 ];
-
-/// The top-level modules of `store`, from lowest to highest. A module may use only the modules listed before it.
-const STORE_MODULES: &[&str] = &[
-    "member",
-    "error",
-    "config",
-    "supervisor",
-    "environment",
-    "metrics",
-    "events",
-    "state",
-    "problems",
-    "history",
-    "apply",
-    "database",
-    "health",
-    "raft",
-    "recovery",
-    "node",
-];
-
-/// Checks that the modules of `store` depend in one direction.
-pub fn check_store_modules(tree: &Tree) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for file in tree.rust_files().filter(|file| !file.is_test()) {
-        let Some(path) = file.path.strip_prefix("crates/store/src/") else {
-            continue;
-        };
-        let current_module = path.split(['/', '.']).next().unwrap_or(path);
-        let position = |module: &str| STORE_MODULES.iter().position(|known| *known == module);
-        for (index, line) in file.code.lines().enumerate() {
-            for used in line.split("crate::").skip(1) {
-                let name = used
-                    .split(|c: char| !c.is_alphanumeric() && c != '_')
-                    .next()
-                    .unwrap_or("");
-                let message = match (position(current_module), position(name)) {
-                    _ if used.starts_with('{') => "import each module on its own line: `use crate::NAME::…`".to_owned(),
-                    (Some(current_module), Some(used)) if used > current_module => {
-                        format!(
-                            "this module must not use `{name}`, which is a higher layer; see STORE_MODULES in \
-                             xtask/src/tidy/layers.rs"
-                        )
-                    }
-                    _ => continue,
-                };
-                findings.push(Finding::at(file, index + 1, message));
-            }
-        }
-    }
-    findings
-}
 
 /// An entry in one of a manifest's dependency tables.
 struct Dependency<'a> {

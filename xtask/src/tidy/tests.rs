@@ -316,29 +316,6 @@ fn section_citations_must_name_a_published_work() {
 }
 
 #[test]
-fn the_modules_of_store_depend_in_one_direction() {
-    let file = |text| {
-        [
-            ("crates/store/src/apply.rs", text),
-            ("crates/store/src/lib.rs", "//! Head.\nmod apply;\n"),
-        ]
-    };
-    assert_no_findings(&file(
-        "//! Head.\nuse crate::apply::skip;\nuse crate::config::Config; // crate::node\n",
-    ));
-    assert_finding(
-        &file("//! Head.\nuse crate::node::Node;\n"),
-        "crates/store/src/apply.rs:2:",
-        "node",
-    );
-    assert_finding(
-        &file("//! Head.\nuse crate::{node, apply};\n"),
-        "crates/store/src/apply.rs:2:",
-        "on its own line",
-    );
-}
-
-#[test]
 fn undeclared_modules_are_reported() {
     let parts = (
         "crates/raft-log/src/lib.rs",
@@ -411,6 +388,16 @@ fn import_cycle_is_reported_with_the_location_of_each_import() {
           `crate::c` at b.rs:2; move the shared items to a module that both can import"
         ]
     );
+}
+
+#[test]
+fn import_cycle_is_found_in_every_crate() {
+    for dir in ["crates/store/src", "tests/tools/simulator/src", "xtask/src"] {
+        let a = format!("{dir}/a.rs");
+        let b = format!("{dir}/b.rs");
+        let tree = Tree::from_files(&[(&a, "use crate::b::B;"), (&b, "use crate::a::A;")]);
+        assert_eq!(super::cycles::check(&tree).len(), 1, "{dir}");
+    }
 }
 
 #[test]
