@@ -12,6 +12,7 @@ mod anchors;
 mod citations;
 mod code;
 mod cycles;
+mod finding;
 mod layers;
 mod sources;
 mod tree;
@@ -20,34 +21,12 @@ mod words;
 #[cfg(test)]
 mod tests;
 
-use anyhow::{Result, ensure};
-use std::fmt;
 use std::path::Path;
-use tree::{File, Tree};
 
-/// A rule violation at a specific line.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Finding {
-    path: String,
-    line: usize,
-    message: String,
-}
+use anyhow::{Result, ensure};
 
-impl Finding {
-    fn at(file: &File, line: usize, message: String) -> Finding {
-        Finding {
-            path: file.path.clone(),
-            line,
-            message,
-        }
-    }
-}
-
-impl fmt::Display for Finding {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}: {}", self.path, self.line, self.message)
-    }
-}
+use self::finding::Finding;
+use self::tree::Tree;
 
 /// Checks all files under `root` that git does not ignore, and prints each finding.
 ///

@@ -36,9 +36,10 @@ use tokio::time::{Instant, timeout};
 use tracing::{error, info, warn};
 
 use crate::audit::AuditLog;
+use crate::credentials::Credentials;
+use crate::permission::{Permission, Permissions};
 use crate::ticket::{self, Ticket};
 use crate::users::{CredentialLookup, Error, FAILED_LOGIN_DELAY, Grant, RngUnavailable, Users, find_node_credentials};
-use crate::{Credentials, Permission, Permissions};
 
 #[cfg(test)]
 mod tests;

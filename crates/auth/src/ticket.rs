@@ -15,7 +15,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use ring::hmac::{self, Key};
 
-use crate::Credentials;
+use crate::credentials::Credentials;
 use crate::users::{Grant, Users, encode_hex};
 
 /// A ticket as presented by a client. It has no `Debug` implementation, because it is a secret.

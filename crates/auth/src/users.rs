@@ -41,7 +41,8 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use tokio::time::Instant;
 
-use crate::{Credentials, Permissions};
+use crate::credentials::Credentials;
+use crate::permission::Permissions;
 
 #[cfg(test)]
 mod tests;

@@ -11,8 +11,6 @@ use reqwest::redirect::Policy;
 use reqwest::{Client, Url};
 use serde_json::{Value, json};
 
-use crate::Error;
-
 #[cfg(test)]
 mod tests;
 
@@ -176,3 +174,8 @@ fn build_endpoint(fields: &ConfigObject) -> ConfigResult<CdcEndpoint> {
     let client = client.map_err(|error| format!("could not configure TLS for the webhook: {error}"))?;
     Ok(CdcEndpoint::Webhook { client, url })
 }
+
+/// An error in `-cdc-config`.
+#[derive(Debug, thiserror::Error)]
+#[error("-cdc-config: {0}")]
+pub struct Error(pub(crate) String);

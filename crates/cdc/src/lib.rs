@@ -14,9 +14,5 @@ pub mod config;
 pub mod sender;
 
 pub use crate::config::Config;
+pub use crate::config::Error;
 pub use crate::sender::CdcSender;
-
-/// An error in `-cdc-config`.
-#[derive(Debug, thiserror::Error)]
-#[error("-cdc-config: {0}")]
-pub struct Error(pub(crate) String);

@@ -38,13 +38,15 @@ use tokio::task::JoinSet;
 use tokio::time::timeout_at;
 use tracing::{debug, warn};
 
-use crate::frame::{self, ConnectionError, FrameDecoder, Hello};
+use crate::channel::{
+    ADMISSION_QUEUED_FRAMES_MAX, BoxFuture, BulkRuntime, Channel, DeliveryProgress, Duplex, PROGRESS_TIMEOUT_MIN,
+    QUEUED_FRAMES_MAX,
+};
+use crate::frame::{self, ClusterId, ConnectionError, FrameDecoder, Hello};
+use crate::port::BoundPort;
 use crate::resolver::Resolver;
 use crate::secret::{self, FrameKeys, NodeSecrets, PendingProof};
-use crate::{
-    BoundPort, BoxFuture, BulkRuntime, Channel, ClusterId, DeliveryProgress, Duplex, ListenerCounters,
-    PROGRESS_TIMEOUT_MIN, QUEUED_FRAMES_MAX, increment_counter, tls,
-};
+use crate::{ListenerCounters, increment_counter, tls};
 
 /// Idle time before the first TCP keepalive probe, and the interval between probes. On Linux, `TCP_USER_TIMEOUT`
 /// determines when the connection is closed (see [`configure_socket`]). Elsewhere, it is closed after three probes
@@ -92,9 +94,6 @@ const WRITE_BATCH_BYTES_MAX: usize = 256 * 1024;
 /// batching.
 const BULK_QUEUED_FRAMES_MAX: usize = 4;
 
-/// Queue capacity, in frames, on the admission channel, which carries one request at a time.
-pub(crate) const ADMISSION_QUEUED_FRAMES_MAX: usize = 1;
-
 /// Time limit for sending the frames that are still queued after the local `Duplex::rx` has been dropped.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -119,7 +118,7 @@ pub trait Dial: fmt::Debug + Send + Sync + 'static {
         Box::pin(async { Ok(()) })
     }
 
-    /// Returns the [`progress_timeout`](crate::progress_timeout) of the network that this transport uses.
+    /// Returns the [`progress_timeout`](crate::channel::progress_timeout) of the network that this transport uses.
     fn progress_timeout(&self) -> Duration {
         PROGRESS_TIMEOUT_MIN
     }
@@ -170,7 +169,7 @@ impl TcpTransport {
         Self { tls, ..self }
     }
 
-    /// Sets the [`progress_timeout`](crate::progress_timeout), from which the TCP timeouts are derived.
+    /// Sets the [`progress_timeout`](crate::channel::progress_timeout), from which the TCP timeouts are derived.
     pub fn with_progress_timeout(self, progress_timeout: Duration) -> Self {
         Self {
             progress_timeout,
@@ -364,7 +363,7 @@ impl PeerListener {
         self
     }
 
-    /// Sets the [`progress_timeout`](crate::progress_timeout), from which the TCP timeouts are derived.
+    /// Sets the [`progress_timeout`](crate::channel::progress_timeout), from which the TCP timeouts are derived.
     pub fn with_progress_timeout(mut self, progress_timeout: Duration) -> Self {
         self.state.progress_timeout = progress_timeout;
         self
@@ -931,7 +930,7 @@ where
         // encrypting them.
         #[cfg(debug_assertions)]
         if channel != Channel::Admission {
-            crate::add_unknown_field(&mut payloads);
+            crate::channel::add_unknown_field(&mut payloads);
         }
         let headers: Result<Vec<_>, ConnectionError> = payloads
             .iter()

@@ -18,10 +18,12 @@
 //! * [`FrameDecoder`] allocates at most twice the bytes received, regardless of the length in the header.
 
 use std::io::{self, IoSlice};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::{Buf, Bytes, BytesMut};
 
-use crate::{Channel, FRAME_BYTES_MAX};
+use crate::channel::{Channel, FRAME_BYTES_MAX};
 
 /// Size of an encoded [`Hello`], the first message on a connection.
 pub const HELLO_BYTES: usize = 20;
@@ -169,7 +171,7 @@ impl From<ConnectionError> for io::Error {
 fn supported_versions() -> (u8, u8) {
     let newest = VERSION_NEWEST;
     #[cfg(debug_assertions)]
-    let newest = newest + crate::simulated_release_offset();
+    let newest = newest + crate::channel::simulated_release_offset();
     ((newest - 1).max(VERSION_FIRST), newest)
 }
 
@@ -414,4 +416,37 @@ impl FrameDecoder {
 
 fn compute_checksum(length: [u8; 4], payload: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&length), payload)
+}
+
+/// The ID of this node's cluster, or 0 if the node has no cluster. It is sent in the hello that opens each connection.
+/// Clones share the value.
+///
+/// Nodes of different clusters reject each other's connections. This matters when an address is reassigned to a node of
+/// another cluster, or when a node starts with the data directory of an abandoned cluster.
+#[derive(Clone, Debug, Default)]
+pub struct ClusterId(Arc<AtomicU64>);
+
+impl ClusterId {
+    /// Sets the cluster ID for future handshakes.
+    pub fn set(&self, cluster: u64) {
+        self.0.store(cluster, Ordering::Relaxed);
+    }
+
+    /// Returns the current cluster ID.
+    pub fn current(&self) -> u64 {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Validates the cluster ID in a peer's hello. A node without a cluster may connect to any node.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`ConnectionError::ClusterMismatch`] if the nodes belong to different clusters.
+    pub fn check_peer(&self, remote: u64) -> Result<(), ConnectionError> {
+        let local = self.current();
+        if remote == 0 || local == 0 || remote == local {
+            return Ok(());
+        }
+        Err(ConnectionError::ClusterMismatch { remote, local })
+    }
 }

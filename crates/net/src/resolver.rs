@@ -22,7 +22,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use tracing::{info, warn};
 
-use crate::BoxFuture;
+use crate::channel::BoxFuture;
 
 /// How long a lookup may take before dials use the last known addresses. A healthy DNS server responds sooner, so an
 /// address that has been reassigned to another machine is normally not dialed.

@@ -18,10 +18,9 @@
 //! which protects against passive eavesdropping. To protect against an active man-in-the-middle attack, configure
 //! `-cluster-secret-file` on both nodes or use TLS.
 
-use std::fmt;
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::{fmt, io};
 
 use bytes::Bytes;
 use parking_lot::RwLock;
@@ -34,9 +33,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 use tracing::debug;
 
-use crate::connection::ADMISSION_QUEUED_FRAMES_MAX;
+use crate::channel::{ADMISSION_QUEUED_FRAMES_MAX, Channel, Duplex};
 use crate::frame::{ConnectionError, Hello};
-use crate::{Channel, Duplex};
 
 #[cfg(test)]
 mod tests;
@@ -401,7 +399,7 @@ impl FrameKeys {
                 #[cfg(debug_assertions)]
                 let frame = {
                     let mut frame = frame;
-                    crate::add_unknown_field(std::slice::from_mut(&mut frame));
+                    crate::channel::add_unknown_field(std::slice::from_mut(&mut frame));
                     frame
                 };
                 let mut bytes = frame.to_vec();

@@ -12,8 +12,8 @@ use common::duration;
 use net::tls;
 use service::{queue, read};
 use store::config::ReapTimeouts;
+use store::{BuiltIn, LocalExtension};
 
-use crate::extensions;
 use crate::flags::{ALL_FLAGS, Flag, FlagSupport, FlagValue, ParsedArgs, default_value};
 
 #[cfg(test)]
@@ -341,7 +341,7 @@ fn build_store_config(
     config.voter = !parsed.bool("raft-non-voter");
     config.foreign_keys = parsed.bool("fk");
     config.has_foreign_keys_flag = parsed.explicit_value("fk").is_some();
-    config.extensions = extensions::parse_built_in_extensions(parsed)?;
+    config.extensions = parse_built_in_extensions(parsed)?;
     config.readers_max = count_flag_value(parsed, "db-max-ro-conns");
     config.snapshot_wal_bytes = parsed.uint("raft-snap-wal-size");
     config.apply_timeout = parsed.duration("raft-apply-timeout");
@@ -796,4 +796,11 @@ pub fn split_address(text: &str) -> Option<(&str, &str)> {
 /// Returns whether `host` is `0.0.0.0` or `::`, which other machines cannot connect to.
 fn is_unspecified_address(host: &str) -> bool {
     host.parse::<IpAddr>().is_ok_and(|address| address.is_unspecified())
+}
+
+/// Returns the built-in extensions listed in `-extensions`, or an error for an unknown name.
+fn parse_built_in_extensions(parsed: &ParsedArgs) -> Result<Vec<LocalExtension>, ConfigError> {
+    let named = BuiltIn::parse(&parsed.list("extensions"));
+    let named = named.map_err(|text| ConfigError::Invalid(format!("-extensions: {text}")))?;
+    Ok(named.into_iter().map(LocalExtension::BuiltIn).collect())
 }

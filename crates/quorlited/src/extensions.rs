@@ -9,11 +9,10 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail, ensure};
 use flate2::read::MultiGzDecoder;
 use store::config::EXTENSIONS_DIR;
-use store::{BuiltIn, Library, LocalExtension};
+use store::{Library, LocalExtension};
 use zip::ZipArchive;
 
-use crate::config::{Config, ConfigError};
-use crate::flags::ParsedArgs;
+use crate::config::Config;
 
 /// Maximum total size of all libraries after extraction. The largest known extension, ICU with its data, is about 40
 /// MB.
@@ -32,13 +31,6 @@ struct LibraryCollector<'a> {
     libraries: BTreeMap<String, Library>,
     /// How many more bytes may be extracted before [`LIBRARIES_TOTAL_BYTES_MAX`] is exceeded.
     remaining_bytes: u64,
-}
-
-/// Returns the built-in extensions listed in `-extensions`, or an error for an unknown name.
-pub fn parse_built_in_extensions(parsed: &ParsedArgs) -> Result<Vec<LocalExtension>, ConfigError> {
-    let named = BuiltIn::parse(&parsed.list("extensions"));
-    let named = named.map_err(|text| ConfigError::Invalid(format!("-extensions: {text}")))?;
-    Ok(named.into_iter().map(LocalExtension::BuiltIn).collect())
 }
 
 /// Returns all extensions that are available on this node: the built-in extensions from `-extensions`, and the

@@ -11,8 +11,6 @@
 use bytes::Bytes;
 use protocol::Position;
 
-use crate::{LogMetadata, LogRecord};
-
 /// The magic number at the start of each segment.
 pub(crate) const SEGMENT_MAGIC: [u8; 8] = *b"QLITELOG";
 /// The current format version.
@@ -53,7 +51,7 @@ pub(crate) struct SegmentHeader {
     /// The segment's sequence number, which increases with each segment and is never reused. It also appears in the
     /// file name.
     pub generation: u64,
-    /// The value of [`crate::LogOptions::salt`] when the segment was created.
+    /// The value of [`crate::options::LogOptions::salt`] when the segment was created.
     pub salt: u64,
     /// File size in bytes.
     pub bytes: u64,
@@ -347,4 +345,27 @@ fn array_at<const N: usize>(bytes: &[u8], offset: usize) -> [u8; N] {
     let mut array = [0; N];
     array.copy_from_slice(&bytes[offset..offset + N]);
     array
+}
+
+/// A log entry: a position and an opaque payload.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LogRecord {
+    /// Position in the log.
+    pub position: Position,
+    /// The payload, at most [`RECORD_BYTES_MAX`] bytes.
+    pub bytes: Bytes,
+}
+
+/// All log state other than the records. Each segment begins with a copy of this state, so that older segments can be
+/// deleted.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct LogMetadata {
+    /// The position of the last purged record. The log starts after this position.
+    pub purged: Option<Position>,
+    /// The position of the last record, or `purged` if the log is empty.
+    pub last: Option<Position>,
+    /// The last saved committed position.
+    pub committed: Option<Position>,
+    /// The last saved vote.
+    pub vote: Option<Bytes>,
 }

@@ -28,9 +28,10 @@ use protocol::{Position, fault};
 use tracing::debug;
 
 use crate::codec::{self, FrameBody, HeadFrame, SEGMENT_HEADER_BYTES};
-use crate::log::{FrameLocation, LogState, QueuedOperation, SharedLog};
+use crate::error::Error;
+use crate::options::LogOptions;
 use crate::segment::{LogSegment, SegmentAllocator, SpareSegment, frame_offset};
-use crate::{Error, LogOptions};
+use crate::state::{FrameLocation, LogState, QueuedOperation, SharedLog};
 
 /// Maximum batch size. A larger record is written in a batch of its own.
 ///

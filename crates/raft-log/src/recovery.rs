@@ -32,12 +32,13 @@ use bytes::Bytes;
 use protocol::Position;
 use tracing::{info, warn};
 
-use crate::codec::{self, FRAME_HEADER_BYTES, FrameBody, HeadFrame, SEGMENT_HEADER_BYTES};
+use crate::codec::{self, FRAME_HEADER_BYTES, FrameBody, HeadFrame, LogRecord, SEGMENT_HEADER_BYTES};
 use crate::disk::LogDisk;
+use crate::error::Error;
 use crate::flusher::{ActiveSegment, BATCH_BYTES_MAX};
-use crate::log::{FrameLocation, LogIndex};
+use crate::options::LogOptions;
 use crate::segment::{self, LogSegment, SegmentName, SegmentScanner, SpareSegment, frame_offset};
-use crate::{Error, LogOptions, LogRecord};
+use crate::state::{FrameLocation, LogIndex};
 
 /// The number of bytes to copy per write when recovery rewrites the last batch to make sure that it is durable.
 const REWRITE_CHUNK_BYTES: usize = 256 * 1024;

@@ -37,11 +37,12 @@ use parking_lot::{Condvar, Mutex};
 use tracing::{debug, warn};
 
 use crate::codec::{
-    self, ChecksumSeed, DecodedFrame, FRAME_HEADER_BYTES, FrameBody, HeaderError, LogFrame, SEGMENT_HEADER_BYTES,
-    SegmentHeader,
+    self, ChecksumSeed, DecodedFrame, FRAME_HEADER_BYTES, FrameBody, HeaderError, LogFrame, LogRecord,
+    SEGMENT_HEADER_BYTES, SegmentHeader,
 };
 use crate::disk::{LogDisk, LogFile};
-use crate::{Error, LogOptions, LogRecord};
+use crate::error::Error;
+use crate::options::LogOptions;
 
 /// Number of bytes that a [`SegmentScanner`] reads ahead.
 const READ_AHEAD_BYTES: usize = 256 * 1024;

@@ -14,7 +14,9 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use protocol::Position;
 
-use super::{Error, LogOptions, LogRecord};
+use crate::codec::LogRecord;
+use crate::error::Error;
+use crate::options::LogOptions;
 use crate::testing::MemDisk;
 use crate::{CompletionCallback, FlushStep, Flusher, Log, open};
 

@@ -3,7 +3,7 @@
 //!
 //! The `runbook` annotations of Prometheus alerts are checked in the same way.
 
-use super::Finding;
+use super::finding::Finding;
 use super::tree::{File, Tree};
 
 /// Checks all Markdown pages and alert definitions.

@@ -6,10 +6,11 @@
 //! | A Markdown file | The file is in the repository. |
 //! | A section sign | The same line names a published work. |
 
-use super::Finding;
-use super::code::words;
-use super::tree::{File, Tree};
 use std::collections::BTreeSet;
+
+use super::code::words;
+use super::finding::Finding;
+use super::tree::{File, Tree};
 
 /// The document that defines the invariants.
 const INVARIANTS_PAGE: &str = "ARCHITECTURE.md";

@@ -8,9 +8,10 @@
 //! Imports are found by scanning for paths that start with `crate`, `super`, `self` or the name of a child module.
 //! Method calls do not count, because they need no import. Tests may import any module.
 
-use super::Finding;
-use super::tree::{File, Tree};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use super::finding::Finding;
+use super::tree::{File, Tree};
 
 /// The names in a path, starting at the crate root, e.g. `["write", "engine"]`.
 type ModulePath<'t> = Vec<&'t str>;

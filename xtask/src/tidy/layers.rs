@@ -5,7 +5,7 @@
 //! `fake-bucket`, `fixtures`, `http-wire`, `patched-sqlite` and the external crates in `RESTRICTED_DEPENDENCIES` other
 //! than openraft.
 
-use super::Finding;
+use super::finding::Finding;
 use super::tree::{File, TEST_TOOLS, Tree};
 
 /// Each crate, by directory name, and the workspace crates that it may depend on in addition to `common` and

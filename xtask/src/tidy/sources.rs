@@ -1,7 +1,7 @@
 //! Checks the structure of Rust files: module headers, the placement of tests, and where `unsafe` may be used.
 
-use super::Finding;
 use super::code::words;
+use super::finding::Finding;
 use super::tree::{File, Tree};
 
 /// Maximum number of lines in each of the files in [`MAIN_FILES`]. A `main.rs` should only start the program. Flag

@@ -1,6 +1,6 @@
 //! Rejects unfinished code, ignored tests, glob imports and machine-specific paths.
 
-use super::Finding;
+use super::finding::Finding;
 use super::tree::{File, Tree};
 
 /// Code that is forbidden everywhere, with a hint for each pattern.

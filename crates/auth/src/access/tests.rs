@@ -8,9 +8,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{AccessControl, AccessDenied, RELOAD_INTERVAL};
-use crate::Permission::{Execute, Query, Status};
+use crate::Ticket;
+use crate::credentials::Credentials;
+use crate::permission::Permission::{Execute, Query, Status};
 use crate::users::{self, Error, FAILED_LOGIN_DELAY};
-use crate::{Credentials, Ticket};
 
 struct Fixture {
     _dir: tempfile::TempDir,

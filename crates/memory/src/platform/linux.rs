@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::ProcessMemory;
+use super::usage::ProcessMemory;
 
 #[cfg(test)]
 mod tests;

@@ -3,7 +3,7 @@
 
 use std::mem;
 
-use super::ProcessMemory;
+use super::usage::ProcessMemory;
 
 impl ProcessMemory {
     /// Reads the current values from the kernel. Unavailable values are 0.

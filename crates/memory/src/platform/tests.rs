@@ -1,6 +1,7 @@
 //! Tests that the operating system reports plausible numbers.
 
-use super::{ProcessMemory, detect_limit};
+use super::detect_limit;
+use super::usage::ProcessMemory;
 
 #[test]
 fn process_uses_memory_within_its_limit() {

@@ -6,8 +6,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::{
     ClusterSecret, FrameKeys, NodeSecrets, PendingProof, SECRET_BYTES, Side, Transcript, authenticate_as_dialer,
 };
+use crate::channel::{Channel, Duplex};
+use crate::connection;
 use crate::frame::{ConnectionError, Hello};
-use crate::{Channel, Duplex, connection};
 
 const SECRET: &[u8] = b"correct horse battery";
 const OTHER_SECRET: &[u8] = b"correct horse batterx";

@@ -3,7 +3,7 @@
 use bytes::{BufMut, Bytes};
 use proptest::prelude::*;
 
-use crate::Channel;
+use crate::channel::Channel;
 use crate::frame::{self, CONTROL_FRAME_BYTES_MAX, ConnectionError, FrameDecoder, HEADER_BYTES, Hello, VERSION_NEWEST};
 
 fn encode_frames(payloads: &[Vec<u8>]) -> Vec<u8> {
@@ -171,7 +171,7 @@ fn frozen_format_of_hellos_and_frames() {
             encodings.push((format!("{known:?}: {hello:?}"), hello.encode().to_vec()));
         }
     }
-    let current = Hello::new(crate::Channel::Control);
+    let current = Hello::new(crate::channel::Channel::Control);
     for version in current.oldest..=current.newest {
         encodings.push((format!("protocol version {version} is supported"), vec![version]));
     }

@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use socket2::SockRef;
 use tokio::net::TcpStream;
 
-use crate::BoundPort;
+use crate::port::BoundPort;
 
 #[tokio::test]
 async fn wildcard_address_listens_on_ipv4_and_ipv6() {

@@ -13,11 +13,10 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
+use crate::channel::{Channel, Duplex, FRAME_BYTES_MAX};
 use crate::connection::{self, CONNECTIONS_MAX, Dial as _, PeerListener, TcpTransport};
-use crate::frame::{self, ADMISSION_FRAME_BYTES_MAX, CONTROL_FRAME_BYTES_MAX, Hello};
-use crate::{
-    Channel, ClusterId, ClusterSecret, Duplex, FRAME_BYTES_MAX, ListenerCounters, NodeSecrets, read_counter, secret,
-};
+use crate::frame::{self, ADMISSION_FRAME_BYTES_MAX, CONTROL_FRAME_BYTES_MAX, ClusterId, Hello};
+use crate::{ClusterSecret, ListenerCounters, NodeSecrets, read_counter, secret};
 
 const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -415,7 +414,9 @@ async fn tcp_connect_has_a_shorter_timeout_than_the_dial() {
     tokio::time::pause();
     for (election_timeout_ms, expected_s) in [(500, 4), (5_000, 10)] {
         let transport = TcpTransport::new(Duration::from_secs(30), Handle::current, make_shared_secrets())
-            .with_progress_timeout(crate::progress_timeout(Duration::from_millis(election_timeout_ms)));
+            .with_progress_timeout(crate::channel::progress_timeout(Duration::from_millis(
+                election_timeout_ms,
+            )));
         let started = tokio::time::Instant::now();
         let error = transport.dial(&address, Channel::Control).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);

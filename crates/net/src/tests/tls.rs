@@ -13,9 +13,9 @@ use tokio::runtime::Handle;
 use tokio_rustls::TlsStream;
 
 use super::sockets::{TestListener, make_shared_secrets, make_transport, with_timeout};
+use crate::channel::{Channel, Duplex};
 use crate::connection::{Dial as _, PeerListener, TcpTransport};
 use crate::tls::{self, ServerVerification, TlsOptions, TrustStore};
-use crate::{Channel, Duplex};
 
 /// Creates a listener and a transport that both use and trust the same self-signed certificate.
 async fn start_tls_listener() -> (TestListener, TcpTransport) {

@@ -1,8 +1,10 @@
 //! Tests the guarantees of each log operation in isolation.
 
-use super::{Completions, SEGMENT_BYTES, TestLog, at, expect_ok, ignore_result, make_record};
-use crate::{Error, FlushStep};
 use bytes::Bytes;
+
+use super::{Completions, SEGMENT_BYTES, TestLog, at, expect_ok, ignore_result, make_record};
+use crate::FlushStep;
+use crate::error::Error;
 
 #[test]
 fn empty_log_has_no_state() {
@@ -354,7 +356,7 @@ fn large_record_round_trips_and_oversized_record_is_rejected() {
     rig.append_and_flush(1, 1, 10);
     let rig = rig.restart().expect("opens");
     assert_eq!(rig.log.read(0..2, 0).expect("read")[0].bytes.len(), 64 * 1024 * 1024);
-    let huge = crate::LogRecord {
+    let huge = crate::codec::LogRecord {
         position: at(1, 2),
         bytes: Bytes::from(vec![0; crate::RECORD_BYTES_MAX + 1]),
     };

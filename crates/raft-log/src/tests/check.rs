@@ -2,9 +2,11 @@
 //! tests also run the check whenever they open a `TestLog`.
 
 use super::{TestLog, ignore_result, make_record};
+use crate::codec::LogRecord;
+use crate::error::Error;
 use crate::recovery::{LogCheckItem, LogCheckReport, check};
 use crate::testing::MemDisk;
-use crate::{Error, Log, LogDisk, LogRecord};
+use crate::{Log, LogDisk};
 
 const PAYLOAD_BYTES: usize = 200;
 

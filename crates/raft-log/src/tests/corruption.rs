@@ -7,8 +7,9 @@ use proptest::prelude::*;
 
 use super::{Completions, TestLog, at, expect_ok, ignore_result, make_record, test_options};
 use crate::codec::{FRAME_HEADER_BYTES, FrameBody, SEGMENT_HEADER_BYTES, SegmentHeader, frame_bytes};
+use crate::error::Error;
 use crate::testing::MemDisk;
-use crate::{Error, LogDisk, open};
+use crate::{LogDisk, open};
 
 /// A payload size that results in a 240-byte frame.
 const PAYLOAD_BYTES: usize = 200;

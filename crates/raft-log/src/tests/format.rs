@@ -8,8 +8,7 @@ use proptest::prelude::*;
 use protocol::Position;
 
 use super::{TestLog, at, expect_ok, ignore_result, make_record};
-use crate::LogMetadata;
-use crate::codec::{self, ChecksumSeed, DecodedFrame, FrameBody, HeadFrame, LogFrame, SegmentHeader};
+use crate::codec::{self, ChecksumSeed, DecodedFrame, FrameBody, HeadFrame, LogFrame, LogMetadata, SegmentHeader};
 use crate::testing::MemDisk;
 
 fn fixture_dir() -> PathBuf {

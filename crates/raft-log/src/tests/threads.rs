@@ -7,7 +7,9 @@ use bytes::Bytes;
 
 use super::{SEGMENT_BYTES, at, expect_ok, ignore_result, make_record, test_options};
 use crate::disk::FsDisk;
-use crate::{Error, Log, LogOptions, open};
+use crate::error::Error;
+use crate::options::LogOptions;
+use crate::{Log, open};
 
 /// Appends one record and waits until it is durable.
 fn append_and_wait(log: &Log, index: u64, length: usize) {

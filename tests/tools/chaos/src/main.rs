@@ -21,6 +21,7 @@ mod disk;
 mod http;
 mod nemesis;
 mod node;
+mod phases;
 mod plan;
 mod proxy;
 mod report;

@@ -17,7 +17,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::history::{Effect, FinalState, LogicalTime, Outcome, RecordedHistory, RecordedRead, RecordedWrite, WriteId};
+use crate::history::{Effect, FinalState, Outcome, RecordedHistory, RecordedRead, RecordedWrite};
+use crate::identifiers::{LogicalTime, WriteId};
 use crate::linearizability::{self, LinearizabilityResult, RegisterAction, RegisterOperation};
 use crate::lists::{self, ListStep, ListTransaction, ObservedOutcome};
 use crate::loads;

@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 use protocol::request::{RequestKind, Statement};
 
 use crate::edge_cases;
-use crate::history::{Effect, LogicalTime, Outcome, RecordedRead, RecordedWrite, WriteId};
+use crate::history::{Effect, Outcome, RecordedRead, RecordedWrite};
+use crate::identifiers::{LogicalTime, WriteId};
 use crate::json::{integer_column, unsigned_column, values_by_id};
 use crate::rng::SeededRng;
 use crate::transport::{AttemptResult, NodeChoice, ReadConsistency, ReadResults, Transport, WriteAttempt};

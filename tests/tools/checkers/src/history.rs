@@ -6,21 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 
+pub use crate::identifiers::{LogicalTime, WriteId};
 use crate::linearizability::RegisterOperation;
 use crate::lists::{ListTransaction, ObservedOutcome};
 use crate::loads::RecordedLoad;
-
-/// A position in the global order of client events.
-pub type LogicalTime = u64;
-
-/// The unique ID of a write.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct WriteId {
-    /// The client that sent the write.
-    pub client: u64,
-    /// The client's sequence number, starting at 1.
-    pub sequence: u64,
-}
 
 /// What a write does in addition to inserting its row into the workload's `log` table (a SQL table, not the Raft log).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use protocol::request::{Statement, Value as SqlValue};
 use serde_json::{Value, json};
 
-use crate::history::{Effect, WriteId};
+use crate::history::Effect;
+use crate::identifiers::WriteId;
 use crate::workload;
 
 /// The rows of one result.

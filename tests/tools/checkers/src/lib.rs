@@ -16,6 +16,7 @@ pub mod client;
 pub mod counts;
 pub mod edge_cases;
 pub mod history;
+mod identifiers;
 pub mod json;
 pub mod linearizability;
 pub mod lists;

@@ -18,7 +18,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use crate::history::LogicalTime;
+use crate::identifiers::LogicalTime;
 
 /// Maximum number of steps in the search for one register. A search that reaches the limit takes about a second. A
 /// history of a thousand operations normally needs only about a thousand steps.

@@ -19,7 +19,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use crate::history::{LogicalTime, WriteId};
+use crate::identifiers::{LogicalTime, WriteId};
 
 /// One operation in a list transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -9,7 +9,8 @@ use std::time::Duration;
 use protocol::request::{RequestKind, Statement};
 
 use crate::counts::EventCounts;
-use crate::history::{HistoryRecorder, LogicalTime, Outcome};
+use crate::history::{HistoryRecorder, Outcome};
+use crate::identifiers::LogicalTime;
 use crate::json::{Envelope, ResultRows};
 
 #[cfg(test)]

@@ -8,7 +8,8 @@ use protocol::request::{Parameter, Statement, Value};
 
 use crate::checker::{INITIAL_BALANCE, INITIAL_REGISTER_VALUE};
 use crate::edge_cases;
-use crate::history::{Effect, WriteId};
+use crate::history::Effect;
+use crate::identifiers::WriteId;
 use crate::linearizability::RegisterAction;
 use crate::lists::ListStep;
 use crate::rng::SeededRng;

@@ -7,7 +7,7 @@ use http_api::json::writer::{self, JsonWriter, Pretty};
 use prost::Message;
 use protocol::request::{Parameter, Statement, Value};
 
-use crate::{Meter, with_memory_limit};
+use crate::meter::{Meter, with_memory_limit};
 
 /// Parses `data` as a request body.
 pub fn run(data: &[u8], meter: &dyn Meter) {

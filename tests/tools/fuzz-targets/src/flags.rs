@@ -4,7 +4,8 @@
 use quorlited::config::Config;
 use quorlited::flags::{self, ALL_FLAGS, FlagError, FlagValue, ParsedArgs, default_value};
 
-use crate::{Meter, duration, with_memory_limit};
+use crate::duration;
+use crate::meter::{Meter, with_memory_limit};
 
 /// Parses `data` as a command line with one argument per line.
 pub fn run(data: &[u8], meter: &dyn Meter) {

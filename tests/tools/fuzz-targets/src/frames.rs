@@ -14,7 +14,7 @@ use prost::Message;
 use protocol::entry::Command;
 use store::{MessageKind, reencode};
 
-use crate::{Meter, with_memory_limit};
+use crate::meter::{Meter, with_memory_limit};
 
 /// The maximum frame size that the frame decoder accepts in this fuzz target.
 const FRAME_BYTES_MAX: usize = 1024;

@@ -16,7 +16,7 @@ use sqlite::values::{Bindings, NO_VALUES_HINT, ReportedCount};
 use sqlite::{CachedConnection, SqlError, StepStatus};
 
 use crate::body::is_equivalent_value;
-use crate::{Meter, with_memory_limit};
+use crate::meter::{Meter, with_memory_limit};
 
 /// An SQL string and, for each of its statements, the names of the parameters that the statement selects. Positional
 /// parameters have empty names.

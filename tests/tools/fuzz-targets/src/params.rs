@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use common::duration::parse_ns;
 use http_api::request::{ParamError, Params};
 
-use crate::{Meter, duration, with_memory_limit};
+use crate::duration;
+use crate::meter::{Meter, with_memory_limit};
 
 const DURATION_PARAMS: [&str; 4] = ["timeout", "freshness", "db_timeout", "linearizable_timeout"];
 

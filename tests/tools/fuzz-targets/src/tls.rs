@@ -8,7 +8,7 @@ use std::task::{Context, Poll, Waker};
 use net::tls::{Acceptor, TlsOptions};
 use tokio::io::{join, sink};
 
-use crate::{Meter, with_memory_limit};
+use crate::meter::{Meter, with_memory_limit};
 
 /// An acceptor that requires client certificates.
 static ACCEPTOR: LazyLock<Acceptor> = LazyLock::new(|| match create_acceptor() {

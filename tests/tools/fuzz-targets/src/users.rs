@@ -7,7 +7,7 @@ use auth::{Credentials, Permissions};
 use ring::hmac::{HMAC_SHA256, Key};
 use serde_json::Value;
 
-use crate::{Meter, with_memory_limit};
+use crate::meter::{Meter, with_memory_limit};
 
 /// An API token whose hash is in [`DICTIONARY`], so that the fuzzer can generate users file entries that match the
 /// token.

@@ -30,6 +30,7 @@ use anyhow::{Result, ensure};
 use auth::users;
 use ring::digest::{SHA256, digest};
 
+use super::authority::{CertificateAuthority, generate_key, load_key};
 use super::files::{
     SECRET_MODE, create_directory_atomically, create_private_directory, read_if_exists, staging_path, write_atomically,
 };
@@ -37,7 +38,6 @@ use super::host::{Host, parse_hosts};
 use super::settings::{
     CLIENT_USERS, ClientUser, ClusterDefinition, SecretKind, format_users_file, validate_users_file,
 };
-use super::{CertificateAuthority, generate_key, load_key};
 use crate::process::file_error;
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use http_wire::{Request, Response};
 use protocol::request::{RequestKind, Statement};
 use serde_json::Value;
 
-use super::{HttpTransport, RESPONSE_TIMEOUT, SERVER_TIMEOUT};
+use super::connections::{HttpTransport, RESPONSE_TIMEOUT, SERVER_TIMEOUT};
 use crate::http::SendError;
 use crate::topology::NodeIndex;
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::check_history;
-use crate::history::{Effect, FinalState, HashSample, Outcome, RecordedHistory, RecordedRead, RecordedWrite, WriteId};
+use crate::history::{Effect, FinalState, HashSample, Outcome, RecordedHistory, RecordedRead, RecordedWrite};
+use crate::identifiers::WriteId;
 
 const ACKNOWLEDGED: Outcome = Outcome::Acknowledged { index: 5, value: None };
 

@@ -4,7 +4,8 @@
 use protocol::request::RequestKind;
 
 use super::{WorkloadClient, unique_value};
-use crate::history::{Effect, LogicalTime, Outcome, WriteId};
+use crate::history::{Effect, Outcome};
+use crate::identifiers::{LogicalTime, WriteId};
 use crate::json::{ResultRows, parse_list_items};
 use crate::lists::{ListStep, ListTransaction, ObservedOutcome};
 use crate::transport::{AttemptResult, Transport};

@@ -6,7 +6,8 @@
 use protocol::request::RequestKind;
 
 use super::{WorkloadClient, unique_value};
-use crate::history::{Effect, LogicalTime, Outcome, WriteId};
+use crate::history::{Effect, Outcome};
+use crate::identifiers::{LogicalTime, WriteId};
 use crate::json::integer_column;
 use crate::linearizability::{RegisterAction, RegisterOperation};
 use crate::transport::Transport;

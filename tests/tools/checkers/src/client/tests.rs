@@ -11,13 +11,12 @@ use serde_json::json;
 
 use super::{ClientOperation, WorkloadClient};
 use crate::counts::EventCounts;
-use crate::history::{Effect, HistoryRecorder, LogicalTime, Outcome};
+use crate::history::{Effect, HistoryRecorder, Outcome};
+use crate::identifiers::LogicalTime;
 use crate::linearizability::RegisterAction;
 use crate::lists::{ListStep, ObservedOutcome};
-use crate::transport::AttemptResult::{Rejected, Unknown};
-use crate::transport::{
-    AttemptResult, ReadConsistency, ReadResults, StatementResults, TransactionKind, Transport, WriteAttempt,
-};
+use crate::transport::AttemptResult::{self, Rejected, Unknown};
+use crate::transport::{ReadConsistency, ReadResults, StatementResults, TransactionKind, Transport, WriteAttempt};
 use crate::workload::IdBase;
 
 const UNTRUSTED: AttemptResult = AttemptResult::Untrusted {

@@ -7,7 +7,8 @@ use protocol::request::{RequestKind, Statement};
 
 use super::WorkloadClient;
 use super::lists::{fill_in_reads, is_read_only};
-use crate::history::{Effect, Outcome, WriteId};
+use crate::history::{Effect, Outcome};
+use crate::identifiers::WriteId;
 use crate::json::ResultRows;
 use crate::lists::ListStep;
 use crate::transport::{TransactionKind, Transport};

@@ -3,7 +3,8 @@
 use serde_json::json;
 
 use super::{Envelope, encode_request_body, integer_column, parse_list_items, parse_log_row, values_by_id};
-use crate::history::{Effect, WriteId};
+use crate::history::Effect;
+use crate::identifiers::WriteId;
 use crate::workload;
 
 #[test]

@@ -1,7 +1,7 @@
 //! Tests the list checker on known valid and invalid histories.
 
 use super::{ListStep, ListTransaction, ObservedOutcome, check};
-use crate::history::WriteId;
+use crate::identifiers::WriteId;
 
 fn append(list: u64, value: i64) -> ListStep {
     ListStep::Append { list, value }
