@@ -13,6 +13,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use super::finding::Finding;
 use super::tree::{File, Tree};
 
+/// The only crate that may contain import cycles. The simulator's `World` starts the machines, the clients and the
+/// faults, and each of those inspects the whole world in order to know what the cluster is allowed to do.
+const EXEMPT_DIR: &str = "tests/tools/simulator/src/";
+
 /// The names in a path, starting at the crate root, e.g. `["write", "engine"]`.
 type ModulePath<'t> = Vec<&'t str>;
 
@@ -42,11 +46,12 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Returns the source directory of every crate, e.g. `crates/store/src/`.
+/// Returns the source directory of every checked crate, e.g. `crates/store/src/`.
 fn list_source_dirs(tree: &Tree) -> BTreeSet<&str> {
     const SOURCE_DIR: &str = "/src/";
     tree.rust_files()
         .filter_map(|file| Some(&file.path[..file.path.find(SOURCE_DIR)? + SOURCE_DIR.len()]))
+        .filter(|dir| *dir != EXEMPT_DIR)
         .collect()
 }
 

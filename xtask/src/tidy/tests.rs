@@ -392,7 +392,7 @@ fn import_cycle_is_reported_with_the_location_of_each_import() {
 
 #[test]
 fn import_cycle_is_found_in_every_crate() {
-    for dir in ["crates/store/src", "tests/tools/simulator/src", "xtask/src"] {
+    for dir in ["crates/store/src", "tests/tools/chaos/src", "xtask/src"] {
         let a = format!("{dir}/a.rs");
         let b = format!("{dir}/b.rs");
         let tree = Tree::from_files(&[(&a, "use crate::b::B;"), (&b, "use crate::a::A;")]);
