@@ -8,14 +8,15 @@
 use super::finding::Finding;
 use super::tree::{File, TEST_TOOLS, Tree};
 
-/// Each crate, by directory name, and the workspace crates that it may depend on in addition to `common` and
-/// `memory`.
+/// Each crate, by directory name, and the workspace crates that it may depend on in addition to `common`,
+/// `memory` and `metrics`.
 const LAYERS: &[(&str, &[&str])] = &[
     ("protocol", &[]),
     ("sql-syntax", &[]),
     ("auth", &[]),
     ("common", &[]),
     ("memory", &[]),
+    ("metrics", &[]),
     ("mutation", &[]),
     ("patched-sqlite", &[]),
     ("sqlite", &["protocol", "sql-syntax", "mutation", "patched-sqlite"]),
@@ -89,6 +90,7 @@ const LAYERS: &[(&str, &[&str])] = &[
 /// External crates that only the listed workspace crates may depend on.
 const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("openraft", &["store"]),
+    ("prometheus-client", &["metrics"]),
     ("rusqlite", &["sqlite", "bench", "simulator", "fuzz-targets"]),
     ("anyhow", &["quorlited", "quorlite", "bench", "simulator", "chaos"]),
     ("hyper", &["http-api", "client", "quorlite", "bench"]),
@@ -148,7 +150,8 @@ fn check_dependency(
         let is_allowed_for_tests = dependency.is_dev
             && (is_simulator_test
                 || ["launcher", "fake-bucket", "fixtures", "http-wire", "patched-sqlite"].contains(target));
-        let is_forbidden = !is_allowed_for_tests && !["common", "memory"].contains(target) && !allowed.contains(target);
+        let is_forbidden =
+            !is_allowed_for_tests && !["common", "memory", "metrics"].contains(target) && !allowed.contains(target);
         return is_forbidden.then(|| format!("crate `{dir}` must not depend on crate `{target}`"));
     }
     let (_, allowed_dirs) = RESTRICTED_DEPENDENCIES.iter().find(|(external, _)| *external == name)?;
