@@ -77,9 +77,9 @@ pub mod node {
     pub use store::config::Config;
     pub use store::health::DatabaseHealth;
     pub use store::health::verification::ProgressEstimate;
+    pub use store::jobs::JobStatus;
     pub use store::member::{ClusterMember, NodeId, Peer};
     pub use store::member::{Leadership, Role};
-    pub use store::metrics::jobs::JobStatus;
     pub use store::metrics::{BUCKET_BOUNDS_US, LatencyHistogram, StoreMetrics};
     pub use store::node::proposal_queue::ActiveWrite;
     pub use store::node::status::{KnownKeys, NodeStatus};

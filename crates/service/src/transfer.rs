@@ -25,7 +25,7 @@ use protocol::entry;
 use protocol::request::{IdempotencyKey, WriteReply};
 use sqlite::{JournalMode, QueryCancelToken};
 use store::error::error_chain;
-use store::metrics::jobs::{Job, JobKind, JobPhase};
+use store::jobs::{Job, JobKind, JobPhase};
 use store::node::backup::{BackupChunk, BackupKind, BackupSnapshot, Revision};
 use store::node::load;
 use store::{Node, environment};

@@ -25,7 +25,7 @@ use crate::config::EXTENSIONS_DIR;
 use crate::database::budget::DiskBudget;
 use crate::environment::Runner;
 use crate::error::Error;
-use crate::metrics::jobs::Jobs;
+use crate::jobs::Jobs;
 
 /// Maximum number of idle read connections. Each one retains its page cache.
 const READERS_IDLE_MAX: usize = 4;

@@ -22,6 +22,7 @@ pub mod error;
 pub mod events;
 pub mod health;
 pub mod history;
+pub mod jobs;
 pub mod member;
 pub mod metrics;
 pub mod node;

@@ -10,8 +10,6 @@
 //!
 //! All metrics are atomics, so recording never blocks. Metrics are only reported, and never affect the node's behavior.
 
-pub mod jobs;
-
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 

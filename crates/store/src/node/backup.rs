@@ -27,7 +27,7 @@ use crate::database::budget::DiskClaim;
 use crate::database::spill::SpillFile;
 use crate::error::Error;
 use crate::history::{Lineage, Point};
-use crate::metrics::jobs::{Job, JobKind, JobPhase};
+use crate::jobs::{Job, JobKind, JobPhase};
 use crate::node::Node;
 use crate::raft::ClusterMembership;
 

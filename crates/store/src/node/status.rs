@@ -11,8 +11,8 @@ use std::time::Duration;
 use protocol::Position;
 
 use crate::health::DatabaseHealth;
+use crate::jobs::JobStatus;
 use crate::member::{ClusterMember, Peer, Role};
-use crate::metrics::jobs::JobStatus;
 use crate::node::load::LoadCheck;
 use crate::node::{Node, extensions};
 

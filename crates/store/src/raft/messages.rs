@@ -375,7 +375,7 @@ pub(crate) struct StartRequest {
 /// What the receiver of a database is doing.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct ReceiverProgress {
-    /// The number of a [`crate::metrics::jobs::JobPhase`].
+    /// The number of a [`crate::jobs::JobPhase`].
     #[prost(uint32, tag = "1")]
     pub phase: u32,
     /// The part of the phase that is complete.

@@ -41,8 +41,8 @@ use tracing::{info, warn};
 
 use crate::database::Databases;
 use crate::error::{Error, error_chain};
+use crate::jobs::{Job, JobKind, JobPhase};
 use crate::member::{Leadership, NodeId, Peer};
-use crate::metrics::jobs::{Job, JobKind, JobPhase};
 use crate::raft::codec::{self, VoteMessage};
 use crate::raft::messages::{self, BulkFrameKind, ResyncRequest, SnapshotHeader};
 use crate::raft::proposal::{AppendRequest, Membership, SnapshotMeta, TypeConfig, Vote, log_id};

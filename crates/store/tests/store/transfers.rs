@@ -9,7 +9,7 @@ use sqlite::{JournalMode, QueryCancelToken};
 use store::Node;
 use store::config::Config;
 use store::environment::Runner;
-use store::metrics::jobs::{JobKind, JobPhase, JobStatus};
+use store::jobs::{JobKind, JobPhase, JobStatus};
 use store::node::backup::BackupKind;
 use tempfile::TempDir;
 use tokio::time::sleep;

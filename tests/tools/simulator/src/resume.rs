@@ -8,7 +8,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use store::metrics::jobs::{JobKind, JobPhase, JobStatus};
+use store::jobs::{JobKind, JobPhase, JobStatus};
 use tokio::time::{sleep, timeout};
 
 use crate::machine::RunningNode;

@@ -17,8 +17,8 @@ use crate::database::Databases;
 use crate::environment::{Random, Runner, run_transfer_step};
 use crate::events::{Event, EventKind};
 use crate::health::ReplicaHealth;
+use crate::jobs::{Job, JobKind, JobPhase};
 use crate::member::Peer;
-use crate::metrics::jobs::{Job, JobKind, JobPhase};
 use crate::raft::codec::VoteMessage;
 use crate::raft::messages::{
     self, BulkFrameKind, InstallResponse, LoadDataChunk, ReceiverProgress, SnapshotHeader, StartRequest,
