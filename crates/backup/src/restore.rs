@@ -25,10 +25,10 @@ use std::time::{Duration, Instant};
 
 use common::{Backoff, duration};
 use futures_util::StreamExt;
+use metrics::{Counter, Registry};
 use protocol::entry::{LoadChunk, LoadFormat, SettingsChange};
 use protocol::request::ReadLevel;
 use service::Service;
-use service::counters::{add, increment};
 use store::Node;
 use store::error::WriteOutcome;
 use store::history::Point;
@@ -102,6 +102,44 @@ enum AttemptError {
     Permanent(Error),
 }
 
+struct RestoreMetrics {
+    downloads_ok: Counter,
+    downloads_failed: Counter,
+    downloaded_bytes: Counter,
+    attempts: Counter,
+    failures: Counter,
+    skips: Counter,
+}
+
+impl RestoreMetrics {
+    fn register(registry: &Registry) -> Self {
+        let downloads = registry.counter_family(
+            "quorlite_auto_restore_downloads_total",
+            "Total number of attempts to download the backup for an automatic restore, by outcome.",
+        );
+        Self {
+            downloads_ok: downloads.with_labels(&[("outcome", "ok")]),
+            downloads_failed: downloads.with_labels(&[("outcome", "failed")]),
+            downloaded_bytes: registry.counter(
+                "quorlite_auto_restore_downloaded_bytes_total",
+                "Total number of bytes in the successful downloads for an automatic restore.",
+            ),
+            attempts: registry.counter(
+                "quorlite_auto_restore_attempts_total",
+                "Total number of attempts to load the downloaded backup into the cluster.",
+            ),
+            failures: registry.counter(
+                "quorlite_auto_restore_failures_total",
+                "Total number of failed attempts to load the downloaded backup into the cluster.",
+            ),
+            skips: registry.counter(
+                "quorlite_auto_restore_skipped_total",
+                "Total number of automatic restores that this node left to the leader.",
+            ),
+        }
+    }
+}
+
 impl Restore {
     /// Downloads the backup into an anonymous temporary file in `dir`. Returns `None` if this node already has data, or
     /// if no backup exists and `continue_on_failure` is set.
@@ -110,12 +148,7 @@ impl Restore {
     ///
     /// Returns [`Error::Invalid`] if the backup is not a SQLite database, and [`Error::Encryption`] if it cannot be
     /// decrypted. Download errors are returned unless `continue_on_failure` is set.
-    pub async fn fetch(
-        config: &AutoRestore,
-        dir: &Path,
-        node: &Node,
-        service: &Service,
-    ) -> Result<Option<Self>, Error> {
+    pub async fn fetch(config: &AutoRestore, dir: &Path, node: &Node) -> Result<Option<Self>, Error> {
         let source = config.source.describe();
         let revision = node
             .fetch_revision()
@@ -125,7 +158,7 @@ impl Restore {
             info!(%source, "skipping restore because this node already has data");
             return Ok(None);
         }
-        let error = match download_database(config, dir, node, service).await {
+        let error = match download_database(config, dir, node).await {
             Ok(mut fetched) => {
                 check_sqlite_header(&mut fetched.file, &source)?;
                 return Ok(Some(Self(InitialDatabase::Backup(fetched))));
@@ -154,7 +187,7 @@ impl Restore {
     /// Fails if the backup can never be loaded, e.g. because it is corrupt. Nothing has been written in that case, so a
     /// restart downloads the backup again.
     pub async fn install(self, node: Node, service: Service) -> Result<(), Error> {
-        let copies = &service.counters().copies;
+        let metrics = RestoreMetrics::register(node.metrics());
         let is_backup = !matches!(self.0, InitialDatabase::Empty);
         let mut was_follower = false;
         let mut delay = POLL_INTERVAL;
@@ -174,7 +207,7 @@ impl Restore {
                 backoff = initial_backoff;
                 watchdog.clear();
                 if !was_follower && is_backup {
-                    increment(&copies.num_auto_restores_skipped);
+                    metrics.skips.inc();
                     info!(
                         "another node is the leader and is responsible for the restore; keeping the downloaded \
                          backup in case the leader fails before it completes the restore"
@@ -187,18 +220,18 @@ impl Restore {
                 break;
             }
             if is_backup {
-                increment(&copies.num_auto_restores);
+                metrics.attempts.inc();
             }
             let error = match self.initialize_database(&node, &service).await {
                 Ok(()) => break,
                 Err(AttemptError::Transient(error)) => error,
                 Err(AttemptError::Permanent(error)) => {
-                    increment(&copies.num_auto_restores_failed);
+                    metrics.failures.inc();
                     return Err(error);
                 }
             };
             if is_backup {
-                increment(&copies.num_auto_restores_failed);
+                metrics.failures.inc();
             }
             watchdog.record_failure(&error);
             delay = backoff.next_delay();
@@ -227,7 +260,7 @@ impl Restore {
         }
         let (file, source) = match &self.0 {
             InitialDatabase::Backup(fetched) => (fetched.file.try_clone().map_err(read_error)?, fetched.source),
-            InitialDatabase::Deferred(config, dir) => match download_database(config, dir, node, service).await {
+            InitialDatabase::Deferred(config, dir) => match download_database(config, dir, node).await {
                 Ok(FetchedDatabase { mut file, source }) => {
                     check_sqlite_header(&mut file, &config.source.describe()).map_err(AttemptError::Permanent)?;
                     (file, source)
@@ -294,15 +327,10 @@ impl From<store::Error> for AttemptError {
 }
 
 /// Downloads the configured backup or log archive, and writes the database to an anonymous temporary file in `dir`.
-async fn download_database(
-    config: &AutoRestore,
-    dir: &Path,
-    node: &Node,
-    service: &Service,
-) -> Result<FetchedDatabase, Error> {
+async fn download_database(config: &AutoRestore, dir: &Path, node: &Node) -> Result<FetchedDatabase, Error> {
     let source = config.source.describe();
     info!(%source, archive = config.is_archive, "downloading backup to restore");
-    let downloader = &service.counters().downloader;
+    let metrics = RestoreMetrics::register(node.metrics());
     let job = node.begin_job(JobKind::Restore);
     let watchdog = node
         .problems()
@@ -325,9 +353,11 @@ async fn download_database(
         Some(timeout) => with_timeout(config, timeout, fetching).await,
         None => fetching.await,
     };
-    let (database, received) = fetched.inspect_err(|_| increment(&downloader.num_downloads_fail))?;
-    increment(&downloader.num_downloads_ok);
-    add(&downloader.download_bytes, received);
+    let (database, received) = fetched.inspect_err(|_| {
+        metrics.downloads_failed.inc();
+    })?;
+    metrics.downloads_ok.inc();
+    metrics.downloaded_bytes.inc_by(received as u64);
     Ok(database)
 }
 

@@ -4,9 +4,9 @@
 //! poll the destination, so that every node can report the backup status.
 //!
 //! Each backup is stored with a revision, which identifies its content, and with its [history](store::history). After a
-//! failover, for example, the new leader skips the upload if the stored backup already has the current revision (counted
-//! in `num_uploads_skipped_id`). Only the cluster's own ancestors are overwritten or expired. Any other backup, e.g. the
-//! newer backup that a node finds after its volume was rolled back, is copied to another name first.
+//! failover, for example, the new leader skips the upload if the stored backup already has the current revision. Only
+//! the cluster's own ancestors are overwritten or expired. Any other backup, e.g. the newer backup that a node finds
+//! after its volume was rolled back, is copied to another name first.
 //!
 //! While the database is known to be corrupt, the earlier backups may be the only intact copies. Each backup then gets
 //! a new name that restores and the retention policy ignore, and no backup is replaced or deleted.
@@ -20,10 +20,10 @@ use std::time::{Duration, Instant, SystemTime};
 
 use common::duration;
 use futures_util::{StreamExt, stream};
+use metrics::{Counter, Gauge, Registry, Scrape};
 use service::BodyStream;
 use service::activity::{Event, EventKind};
 use service::backup_storage::BackupWaiter;
-use service::counters::{add, increment};
 use service::message::{BackupFormat, BackupRequest};
 use service::status::{AutoBackupState as BackupStatus, CompletedBackup};
 use service::transfer::BackupStream;
@@ -113,6 +113,95 @@ pub struct Uploader {
     read_watchdog: Watchdog,
     /// Whether that read has failed, and must be repeated.
     has_read_failed: bool,
+    metrics: UploaderMetrics,
+}
+
+#[derive(Debug)]
+struct UploaderMetrics {
+    checks: Counter,
+    uploads_ok: Counter,
+    uploads_failed: Counter,
+    skipped_unchanged: Counter,
+    skipped_already_stored: Counter,
+    sent_bytes: Counter,
+    last_size_bytes: Gauge,
+    deletions_ok: Counter,
+    deletions_failed: Counter,
+}
+
+impl UploaderMetrics {
+    fn register(registry: &Registry) -> Self {
+        let uploads = registry.counter_family(
+            "quorlite_auto_backup_uploads_total",
+            "Total number of attempts to upload an automatic backup, by outcome.",
+        );
+        let skipped = registry.counter_family(
+            "quorlite_auto_backup_skipped_total",
+            "Total number of automatic backups skipped because the database is unchanged since this process's last \
+             backup, or because the destination already has an up-to-date backup from any node.",
+        );
+        let deletions = registry.counter_family(
+            "quorlite_auto_backup_deletions_total",
+            "Total number of attempts to delete an expired backup, by outcome.",
+        );
+        Self {
+            checks: registry.counter(
+                "quorlite_auto_backup_checks_total",
+                "Total number of times that this node, as the leader, checked whether a backup is needed.",
+            ),
+            uploads_ok: uploads.with_labels(&[("outcome", "ok")]),
+            uploads_failed: uploads.with_labels(&[("outcome", "failed")]),
+            skipped_unchanged: skipped.with_labels(&[("reason", "unchanged")]),
+            skipped_already_stored: skipped.with_labels(&[("reason", "already_stored")]),
+            sent_bytes: registry.counter(
+                "quorlite_auto_backup_sent_bytes_total",
+                "Total size in bytes of the automatic backups that this node has uploaded.",
+            ),
+            last_size_bytes: registry.gauge(
+                "quorlite_auto_backup_last_size_bytes",
+                "Size in bytes of the last automatic backup that this node uploaded, or 0 if none.",
+            ),
+            deletions_ok: deletions.with_labels(&[("outcome", "ok")]),
+            deletions_failed: deletions.with_labels(&[("outcome", "failed")]),
+        }
+    }
+}
+
+/// Reports the status of automatic backups, and on the leader the status of the log archive.
+fn report_status(status: &BackupStatus, scrape: &mut Scrape<'_>) {
+    let unix_time = |last: CompletedBackup| last.time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    scrape.gauge(
+        "quorlite_auto_backup_last_time_seconds",
+        "Unix time of the cluster's latest automatic backup, or 0 if none.",
+        status.last.map_or(0.0, |last| unix_time(last).as_secs_f64()),
+    );
+    scrape.gauge(
+        "quorlite_auto_backup_uploaded_bytes",
+        "Bytes uploaded so far for the backup in progress.",
+        status.uploaded_bytes.unwrap_or(0),
+    );
+    scrape.flag(
+        "quorlite_auto_backup_failing",
+        "1 if the last automatic backup attempt failed.",
+        status.error.is_some(),
+    );
+    scrape.flag(
+        "quorlite_auto_backup_overdue",
+        "1 if a change has gone without an automatic backup for two intervals.",
+        status.is_overdue(SystemTime::now()),
+    );
+    let Some(archive) = &status.archive else { return };
+    let age = |until: SystemTime| until.elapsed().unwrap_or_default().as_secs_f64();
+    scrape.gauge(
+        "quorlite_archive_age_seconds",
+        "Age in seconds of the latest recoverable state in the log archive, or infinity if there is none.",
+        archive.restorable_until.map_or(f64::INFINITY, age),
+    );
+    scrape.flag(
+        "quorlite_archive_failing",
+        "1 if the log archive is behind because of an error.",
+        archive.error.is_some(),
+    );
 }
 
 /// Where a backup is stored.
@@ -155,6 +244,14 @@ impl Uploader {
     pub fn new(config: AutoBackup, node: Node, service: Service, formed_at: SystemTime) -> Self {
         let previous = service.auto_backup().current_state();
         // The service already has a backup status only if the previous uploader panicked and this uploader replaces it.
+        if previous.is_none() {
+            let status = service.auto_backup().clone();
+            node.metrics().collect(move |scrape| {
+                if let Some(status) = status.current_state() {
+                    report_status(&status, scrape);
+                }
+            });
+        }
         service.auto_backup().set_initial_state(BackupStatus {
             destination: config.destination.describe(),
             status_destination: config.destination.describe_for_status(),
@@ -171,6 +268,7 @@ impl Uploader {
             backup_watchdog: add_watchdog(format!("the backup to {destination}")),
             read_watchdog: add_watchdog(format!("reading the backups at {destination}")),
             has_read_failed: false,
+            metrics: UploaderMetrics::register(node.metrics()),
             schedule: Schedule::new(config.interval, formed_at),
             due: None,
             inventory: InventoryReader::new(&config),
@@ -373,8 +471,7 @@ impl Uploader {
                 Trigger::Request => Err(Error::Invalid(LEADER_CHANGED_MESSAGE.to_owned())),
             };
         }
-        let counters = self.service.counters();
-        increment(&counters.copies.num_provider_checks);
+        self.metrics.checks.inc();
         let copy_error = |error: service::Error| Error::Copy(error.to_string());
         self.service.confirm_backup().await.map_err(copy_error)?;
         if !self.service.auto_backups_enabled().await.map_err(copy_error)? {
@@ -388,7 +485,7 @@ impl Uploader {
             BackupKind::Regular
         };
         if revision.is_pristine {
-            increment(&counters.uploader.num_uploads_skipped);
+            self.metrics.skipped_unchanged.inc();
             return Ok(None);
         }
         // The earlier steps wait only for the writer and the leader, which have their own problems.
@@ -421,7 +518,9 @@ impl Uploader {
     /// Calls [`InventoryReader::preserve_lineage`], which must precede a new timeline, and counts a failure.
     async fn preserve_lineage(&self, lineage: &Lineage) -> Result<(), Error> {
         let preserved = self.inventory.preserve_lineage(lineage).await;
-        preserved.inspect_err(|_| increment(&self.service.counters().uploader.num_uploads_fail))
+        preserved.inspect_err(|_| {
+            self.metrics.uploads_failed.inc();
+        })
     }
 
     /// Returns whether a backup of `revision` is already stored, and counts the outcome. `inventory` is `None` if the
@@ -433,7 +532,6 @@ impl Uploader {
         kind: BackupKind,
         inventory: Option<&RelatedInventory>,
     ) -> bool {
-        let counters = &self.service.counters().uploader;
         let last = self.last.as_ref().filter(|last| last.kind == kind);
         let was_uploaded = last.is_some_and(|last| last.revision.has_same_content(revision));
         let has_uploaded_in_term = last.is_some_and(|last| last.term == term);
@@ -446,17 +544,13 @@ impl Uploader {
             _ => was_uploaded,
         };
         if is_stored && was_uploaded {
-            increment(&counters.num_uploads_skipped);
+            self.metrics.skipped_unchanged.inc();
             return true;
         }
         // If this leader's upload has the same tag but other content, the database file has been replaced since.
         if is_stored && !has_uploaded_in_term {
-            increment(&counters.num_uploads_skipped_id);
+            self.metrics.skipped_already_stored.inc();
             return true;
-        }
-        let has_metadata = |it: &RelatedInventory| it.backups.iter().any(|backup| backup.metadata.index > 0);
-        if kind == BackupKind::Regular && !has_uploaded_in_term && !inventory.is_some_and(has_metadata) {
-            increment(&counters.num_sum_get_fail);
         }
         false
     }
@@ -470,10 +564,9 @@ impl Uploader {
         target: &UploadTarget,
     ) -> Result<Revision, Error> {
         let uploaded = self.upload_backup(stop, term, kind, target).await;
-        let uploader = &self.service.counters().uploader;
         match &uploaded {
             Ok((metadata, revision)) => {
-                increment(&uploader.num_uploads_ok);
+                self.metrics.uploads_ok.inc();
                 let metadata = metadata.clone();
                 let time = SystemTime::now();
                 self.schedule.latest = Some(StoredBackup { metadata, time });
@@ -481,7 +574,9 @@ impl Uploader {
                 self.last = Some(LastUpload { revision, term, kind });
             }
             Err(Error::Stopped) => {}
-            Err(_) => increment(&uploader.num_uploads_fail),
+            Err(_) => {
+                self.metrics.uploads_failed.inc();
+            }
         }
         uploaded.map(|(_, revision)| revision)
     }
@@ -656,12 +751,8 @@ impl Uploader {
             Ok(_) => error,
             Err(_) => Error::Stopped,
         })?;
-        let uploader = &self.service.counters().uploader;
-        uploader.last_upload_bytes.store(bytes, Relaxed);
-        add(
-            &uploader.total_upload_bytes,
-            usize::try_from(bytes).unwrap_or(usize::MAX),
-        );
+        self.metrics.last_size_bytes.set(bytes);
+        self.metrics.sent_bytes.inc_by(bytes);
         let last = CompletedBackup {
             time: SystemTime::now(),
             duration: started.elapsed(),
@@ -694,14 +785,10 @@ impl Uploader {
             tables: Vec::new(),
             compress: self.config.is_compressed,
         };
-        let copies = &self.service.counters().copies;
         let mut attempts = 1;
         loop {
             match self.service.stream_local_backup(request.clone()).await {
-                Ok(copy) => {
-                    increment(&copies.num_provider_provides);
-                    return Ok(copy);
-                }
+                Ok(copy) => return Ok(copy),
                 Err(error)
                     if error.kind() == service::FailureKind::DiskFull && request.form() == BackupFormat::Compact =>
                 {
@@ -712,10 +799,7 @@ impl Uploader {
                     request.set_form(BackupFormat::Wal);
                     continue;
                 }
-                Err(error) if attempts == COPY_ATTEMPTS_MAX => {
-                    increment(&copies.num_provider_provides_fail);
-                    return Err(Error::Copy(error.to_string()));
-                }
+                Err(error) if attempts == COPY_ATTEMPTS_MAX => return Err(Error::Copy(error.to_string())),
                 Err(_) => attempts += 1,
             }
             tokio::time::sleep(COPY_RETRY_DELAY).await;
@@ -730,10 +814,9 @@ impl Uploader {
         if !self.config.is_timestamped || retention == Retention::default() {
             return;
         }
-        let service = self.service.clone();
-        let uploader = &service.counters().uploader;
+        let failures = self.metrics.deletions_failed.clone();
         let report_failure = |error: Error| {
-            increment(&uploader.num_remove_fail);
+            failures.inc();
             warn!(%error, "could not delete expired backups");
         };
         let inventory = match self.read_inventory(revision).await {
@@ -755,7 +838,7 @@ impl Uploader {
                 return report_failure(error);
             }
             self.backup_watchdog.record_progress();
-            increment(&uploader.num_removed);
+            self.metrics.deletions_ok.inc();
             info!(name, "deleted expired backup");
         }
     }

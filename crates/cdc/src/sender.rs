@@ -8,13 +8,13 @@
 //! been delivered, and also past entries that contain no changes to deliver.
 
 use std::io::{self, Write};
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
 use http_api::json::changes::{CellFormat, ChangeView, PartCounter, write_gap};
 use http_api::json::writer::{JsonWriter, Pretty};
 use memory::Exhausted;
+use metrics::{Counter, Registry};
 use reqwest::StatusCode;
 use reqwest::header::CONTENT_TYPE;
 use service::Service;
@@ -58,6 +58,32 @@ pub struct CdcSender {
     delivery_watchdog: Watchdog,
     /// Watches the steps before a delivery: enabling change capture, and reading the changes.
     capture_watchdog: Watchdog,
+    metrics: SenderMetrics,
+}
+
+struct SenderMetrics {
+    delivered: Counter,
+    dropped: Counter,
+    delivered_bytes: Counter,
+    retries: Counter,
+}
+
+impl SenderMetrics {
+    fn register(registry: &Registry) -> Self {
+        let documents = registry.counter_family(
+            "quorlite_cdc_documents_total",
+            "Total number of CDC documents that were delivered, or dropped because every attempt failed.",
+        );
+        Self {
+            delivered: documents.with_labels(&[("outcome", "delivered")]),
+            dropped: documents.with_labels(&[("outcome", "dropped")]),
+            delivered_bytes: registry.counter(
+                "quorlite_cdc_delivered_bytes_total",
+                "Total number of bytes delivered to the CDC endpoint.",
+            ),
+            retries: registry.counter("quorlite_cdc_retries_total", "Total number of CDC delivery retries."),
+        }
+    }
 }
 
 /// A batch of changes that is delivered in one request.
@@ -132,6 +158,7 @@ impl CdcSender {
         Self {
             delivery_watchdog: add_watchdog(format!("delivering row changes to {origin}")),
             capture_watchdog: add_watchdog(format!("capturing row changes for {origin}")),
+            metrics: SenderMetrics::register(node.metrics()),
             persisted: (Instant::now(), node.changes().delivered()),
             config,
             view,
@@ -295,8 +322,8 @@ impl CdcSender {
                 if attempts > 1 {
                     info!(attempts, "delivered row changes after retrying");
                 }
-                cdc.num_events_tx_ok.fetch_add(1, Relaxed);
-                cdc.num_bytes_tx.fetch_add(document.len() as u64, Relaxed);
+                self.metrics.delivered.inc();
+                self.metrics.delivered_bytes.inc_by(document.len() as u64);
                 return DeliveryOutcome::Delivered;
             };
             if attempts == 1 {
@@ -309,15 +336,14 @@ impl CdcSender {
                     "dropping row changes because every delivery attempt failed; to retry for longer, increase \
                          transmit_max_retries in -cdc-config"
                 );
-                cdc.num_events_tx_failed.fetch_add(1, Relaxed);
-                cdc.dropped_failed_to_send.fetch_add(1, Relaxed);
+                self.metrics.dropped.inc();
                 self.report_dropped_document(&error);
                 return DeliveryOutcome::Dropped;
             }
             if !self.wait_before_retry(backoff.next_delay(), stop).await {
                 return DeliveryOutcome::Interrupted;
             }
-            cdc.retries.fetch_add(1, Relaxed);
+            self.metrics.retries.inc();
         }
     }
 

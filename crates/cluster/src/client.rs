@@ -21,14 +21,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::stream;
 use memory::{Exhausted, Reservation, Share};
-use net::{BoxFuture, Channel, DeliveryProgress, Dial, Duplex, FRAME_BYTES_MAX, increment_counter};
+use metrics::{Counter, Registry};
+use net::{BoxFuture, Channel, DeliveryProgress, Dial, Duplex, FRAME_BYTES_MAX};
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use service::BodyStream;
 use service::RouteError;
 use service::activity::{ActivityRequest, NodeActivity};
 use service::message::ForwardedRequest;
-use service::peers::{NodeDescription, Payload, PeerCounters, PeerError, Peers};
+use service::peers::{NodeDescription, Payload, PeerError, Peers};
 use service::{AccessControl, Permission, ResponseBody, TruncatedBody};
 use store::member::Peer;
 use tokio::runtime::Handle;
@@ -36,7 +37,6 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 use tracing::debug;
 
-use crate::counters::RpcCounters;
 use crate::error::Error;
 use crate::message::{
     BootstrapAttempt, CancelRequest, DescribeRequest, Fragment, JoinRequest, NotifyRequest, PayloadKind, PeerRequest,
@@ -65,9 +65,35 @@ struct Inner {
     last_id: AtomicU64,
     /// How many membership changes have timed out since this node last joined, up to [`JOIN_TIMEOUT_DOUBLINGS_MAX`].
     join_timeout_doublings: AtomicU32,
-    counters: Arc<RpcCounters>,
+    metrics: ClientMetrics,
     /// Provides the credentials for requests that this node makes on its own behalf.
     access: Arc<AccessControl>,
+}
+
+struct ClientMetrics {
+    retries: Counter,
+    timeouts: Counter,
+    reconnects: Counter,
+}
+
+impl ClientMetrics {
+    fn register(registry: &Registry) -> Self {
+        Self {
+            retries: registry.counter(
+                "quorlite_peer_request_retries_total",
+                "Total number of requests to other nodes that were sent again.",
+            ),
+            timeouts: registry.counter(
+                "quorlite_peer_request_timeouts_total",
+                "Total number of requests to other nodes that timed out.",
+            ),
+            reconnects: registry.counter(
+                "quorlite_peer_reconnects_total",
+                "Total number of requests to other nodes that needed a new connection, because the previous \
+                 connection was closed or stale.",
+            ),
+        }
+    }
 }
 
 /// The pooled connection to one peer, if there is one. The mutex is held while a connection is being established, so
@@ -84,25 +110,20 @@ enum ConnectionOrigin {
 
 impl PeerClient {
     /// Creates a client that opens connections with `transport`.
-    pub fn new(transport: impl Dial, counters: Arc<RpcCounters>) -> Self {
-        Self::with_access(transport, counters, Arc::new(AccessControl::disabled()))
+    pub fn new(transport: impl Dial, registry: &Registry) -> Self {
+        Self::with_access(transport, registry, Arc::new(AccessControl::disabled()))
     }
 
     /// Like [`Self::new`], but authenticates with the node credentials from `access`.
-    pub fn with_access(transport: impl Dial, counters: Arc<RpcCounters>, access: Arc<AccessControl>) -> Self {
+    pub fn with_access(transport: impl Dial, registry: &Registry, access: Arc<AccessControl>) -> Self {
         Self(Arc::new(Inner {
             transport: Arc::new(transport),
             connections: Mutex::default(),
             last_id: AtomicU64::new(0),
             join_timeout_doublings: AtomicU32::new(0),
-            counters,
+            metrics: ClientMetrics::register(registry),
             access,
         }))
-    }
-
-    /// Returns the RPC counters.
-    pub fn counters(&self) -> &RpcCounters {
-        &self.0.counters
     }
 
     /// Returns the timeout for a small request on a new connection: one [`net::progress_timeout`] for the dial, and
@@ -267,7 +288,6 @@ impl PeerClient {
         timeout: Duration,
     ) -> Result<PeerResponseKind, PeerError> {
         let deadline = Instant::now() + timeout;
-        let is_describe = matches!(request, PeerRequestKind::Describe(_));
         let node = self.0.access.node_identity();
         let credentials = match request.required_permission() {
             Permission::Public => None,
@@ -283,10 +303,7 @@ impl PeerClient {
             Err(PeerError::Unreachable { .. } | PeerError::NoResponse { .. })
                 if origin == ConnectionOrigin::Reused && Instant::now() < deadline =>
             {
-                increment_counter(&self.counters().client_retries);
-                if is_describe {
-                    increment_counter(&self.counters().describe_req_retries);
-                }
+                self.0.metrics.retries.inc();
                 call(request).await.1
             }
             first => first,
@@ -327,12 +344,12 @@ impl PeerClient {
             let address = address.to_owned();
             return (ConnectionOrigin::New, Err(PeerError::Rejected { address, message }));
         }
-        let counters = self.counters();
+        let timeouts = &self.0.metrics.timeouts;
         let (origin, connection) = match timeout_at(deadline, self.connect(address, channel)).await {
             Ok(Ok(connected)) => connected,
             Ok(Err(cause)) => return (ConnectionOrigin::New, Err(unreachable(cause))),
             Err(_) => {
-                increment_counter(&counters.client_write_timeouts);
+                timeouts.inc();
                 return (
                     ConnectionOrigin::New,
                     Err(unreachable(timeout_error("timed out connecting"))),
@@ -346,7 +363,7 @@ impl PeerClient {
             Ok(true) => {}
             Ok(false) => return (origin, Err(unreachable(connection_broken_error()))),
             Err(_) => {
-                increment_counter(&counters.client_write_timeouts);
+                timeouts.inc();
                 call.abandon_after_timeout();
                 return (origin, Err(unreachable(timeout_error("timed out sending request"))));
             }
@@ -355,7 +372,7 @@ impl PeerClient {
             Ok(Some(start)) => (origin, Ok((call, start))),
             Ok(None) => (origin, Err(no_response(connection_broken_error()))),
             Err(_) => {
-                increment_counter(&counters.client_read_timeouts);
+                timeouts.inc();
                 call.abandon_after_timeout();
                 (
                     origin,
@@ -383,7 +400,7 @@ impl PeerClient {
             return Ok((ConnectionOrigin::Reused, Arc::clone(open)));
         }
         if connection.is_some() {
-            increment_counter(&self.counters().client_force_new_conn);
+            self.0.metrics.reconnects.inc();
         }
         // The dial continues if this request is dropped. Otherwise requests with a short timeout, such as a load
         // balancer's health checks, would never get a connection to a distant peer.
@@ -411,10 +428,8 @@ impl PeerClient {
         retries: u32,
         deadline: Instant,
     ) -> Result<Result<Payload, RouteError>, PeerError> {
-        if let Some(operation) = forwarded.operation.as_ref()
-            && retries > 0
-        {
-            self.counters().count_retry(operation);
+        if retries > 0 {
+            self.0.metrics.retries.inc();
         }
         let id = self.next_id();
         let frame = encode_forwarded_request(id, forwarded);
@@ -495,15 +510,6 @@ impl Peers for PeerClient {
         let slot = Arc::clone(self.lock_connections().get(address)?);
         let connection = slot.try_lock().ok()?;
         connection.as_ref()?.delivery.last_at()
-    }
-
-    fn counters(&self) -> PeerCounters {
-        let counters = self.counters();
-        PeerCounters {
-            cluster: counters.cluster_counters().into(),
-            mux: counters.net.mux_counters().into(),
-            store: counters.join_counters().into(),
-        }
     }
 
     fn connections(&self) -> Vec<(String, usize)> {

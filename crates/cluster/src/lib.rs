@@ -23,7 +23,7 @@
 //!  join                    joins, admits and leaves
 //!  formation               the components that a node needs to form or join a cluster
 //!  bootstrap               forms a new cluster
-//!  client, counters        sends requests to other nodes, and counts requests in both directions
+//!  client                  sends requests to other nodes
 //!  message, secret         the RPC messages and the cluster secret
 //!  membership, error       this node's own membership, and errors
 //! ```
@@ -39,7 +39,6 @@
 
 pub mod bootstrap;
 pub mod client;
-mod counters;
 pub mod diagnosis;
 mod error;
 mod formation;
@@ -55,7 +54,6 @@ pub mod split;
 
 pub use crate::bootstrap::Bootstrap;
 pub use crate::client::PeerClient;
-pub use crate::counters::RpcCounters;
 pub use crate::error::{Error, OtherCluster};
 pub use crate::formation::Formation;
 pub use crate::plan::FormationPlan;

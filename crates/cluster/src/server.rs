@@ -18,7 +18,8 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use memory::Share;
-use net::{BoxFuture, Channel, Duplex, increment_counter};
+use metrics::{Counter, Registry};
+use net::{BoxFuture, Channel, Duplex};
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use service::RouteError;
@@ -64,6 +65,69 @@ pub struct PeerServer {
     bootstrap: Arc<Bootstrap>,
     client: PeerClient,
     is_open: watch::Receiver<bool>,
+    metrics: Arc<ServerMetrics>,
+}
+
+/// Counts the requests of other nodes by type, and the outcomes of their joins.
+struct ServerMetrics {
+    executes: Counter,
+    queries: Counter,
+    mixed_requests: Counter,
+    backups: Counter,
+    /// A load consists of several requests, and only the final one is counted.
+    loads: Counter,
+    removals: Counter,
+    step_downs: Counter,
+    describes: Counter,
+    notifications: Counter,
+    /// A join consists of an unauthenticated request and an authenticated request, and only the first is counted.
+    joins: Counter,
+    members_added: Counter,
+    members_unchanged: Counter,
+    members_replaced: Counter,
+}
+
+impl ServerMetrics {
+    fn register(registry: &Registry) -> Self {
+        let requests = registry.counter_family(
+            "quorlite_peer_requests_received_total",
+            "Total number of requests received from other nodes, for the main request types other than Raft messages.",
+        );
+        let joins = registry.counter_family(
+            "quorlite_joins_total",
+            "Total number of joins that this node completed as the leader, by whether the joining node was added, was \
+             already a member (unchanged), or replaced a member with the same name or address.",
+        );
+        let request_type = |name| requests.with_labels(&[("type", name)]);
+        Self {
+            executes: request_type("execute"),
+            queries: request_type("query"),
+            mixed_requests: request_type("request"),
+            backups: request_type("backup"),
+            loads: request_type("load"),
+            removals: request_type("remove"),
+            step_downs: request_type("step_down"),
+            describes: request_type("describe"),
+            notifications: request_type("notify"),
+            joins: request_type("join"),
+            members_added: joins.with_labels(&[("outcome", "added")]),
+            members_unchanged: joins.with_labels(&[("outcome", "unchanged")]),
+            members_replaced: joins.with_labels(&[("outcome", "replaced")]),
+        }
+    }
+
+    fn count_operation(&self, operation: &OperationMessage) {
+        match operation {
+            OperationMessage::Execute(_) => self.executes.inc(),
+            OperationMessage::Query(_) => self.queries.inc(),
+            OperationMessage::Request(_) => self.mixed_requests.inc(),
+            OperationMessage::Backup(_) => self.backups.inc(),
+            OperationMessage::Load(_) => self.loads.inc(),
+            OperationMessage::Remove(_) => self.removals.inc(),
+            OperationMessage::StepDown(_) => self.step_downs.inc(),
+            _ => return,
+        };
+    }
 }
 
 /// The server side of a connection.
@@ -87,6 +151,7 @@ impl PeerServer {
     /// Creates a server for `node` that executes forwarded operations with `service`.
     pub fn new(node: Node, service: Service, bootstrap: Arc<Bootstrap>, client: PeerClient) -> Self {
         Self {
+            metrics: Arc::new(ServerMetrics::register(node.metrics())),
             node,
             service,
             bootstrap,
@@ -223,7 +288,7 @@ impl PeerServer {
     /// Executes an operation on behalf of another node's client.
     async fn handle_forwarded(&self, connection: &Connection, id: u64, forwarded: ForwardedRequest) {
         if let Some(operation) = &forwarded.operation {
-            self.client.counters().count_received(operation);
+            self.metrics.count_operation(operation);
         }
         let counted_bytes = forwarded.size().saturating_sub(UNCOUNTED_REQUEST_BYTES);
         let _memory = match Share::Requests.reserve(counted_bytes) {
@@ -281,7 +346,7 @@ impl PeerServer {
         let Some(PeerRequestKind::Join(join)) = kind else {
             return self.handle_cluster_request(kind, from).await;
         };
-        increment_counter(&self.client.counters().join_req);
+        self.metrics.joins.inc();
         match join::validate_join(&self.node, &self.client, &join).await {
             Ok(_) => match self.bootstrap.secret() {
                 Some(secret) => PeerResponseKind::Admitted(secret),
@@ -295,13 +360,11 @@ impl PeerServer {
     /// identify the leader.
     fn handle_probe(&self) -> PeerResponseKind {
         let node = &self.node;
-        let counters = self.client.counters();
-        increment_counter(&counters.describe_req);
+        self.metrics.describes.inc();
         if !node.is_initialized() && !*self.is_open.borrow() {
             // The node may be downloading a backup, and must not take part in a bootstrap yet.
             return PeerResponseKind::rejected(Error::from(FailureKind::NotOpen).to_string());
         }
-        increment_counter(&counters.describe_resp);
         PeerResponseKind::Description(Box::new(NodeDescription {
             peer: Some(node.peer().into()),
             leader: node.leader().map(|_| PeerRecord::default()),
@@ -315,15 +378,11 @@ impl PeerServer {
 
     /// Handles any request other than a forwarded operation.
     async fn handle_cluster_request(&self, kind: Option<PeerRequestKind>, from: SocketAddr) -> PeerResponseKind {
-        let counters = self.client.counters();
         match kind {
             Some(PeerRequestKind::Describe(_)) => {
-                increment_counter(&counters.describe_req);
+                self.metrics.describes.inc();
                 match self.service.describe() {
-                    Ok(description) => {
-                        increment_counter(&counters.describe_resp);
-                        PeerResponseKind::Description(Box::new(description))
-                    }
+                    Ok(description) => PeerResponseKind::Description(Box::new(description)),
                     Err(error) => PeerResponseKind::rejected(error.to_string()),
                 }
             }
@@ -334,16 +393,16 @@ impl PeerServer {
             Some(PeerRequestKind::Join(join)) => {
                 let outcome = join::handle_join_request(&self.node, &self.client, join).await;
                 if let JoinOutcome::Joined(joined) = &outcome {
-                    increment_counter(match joined {
-                        AddMemberOutcome::Added => &counters.joins,
-                        AddMemberOutcome::Unchanged => &counters.ignored_joins,
-                        AddMemberOutcome::Replaced => &counters.removed_before_joins,
-                    });
+                    match joined {
+                        AddMemberOutcome::Added => self.metrics.members_added.inc(),
+                        AddMemberOutcome::Unchanged => self.metrics.members_unchanged.inc(),
+                        AddMemberOutcome::Replaced => self.metrics.members_replaced.inc(),
+                    };
                 }
                 outcome.into()
             }
             Some(PeerRequestKind::Notify(notify)) => {
-                increment_counter(&counters.notify_req);
+                self.metrics.notifications.inc();
                 result_to_response(self.bootstrap.handle_notify(&self.node, notify).await)
             }
             Some(PeerRequestKind::Reserve(attempt)) => {

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use metrics::Registry;
 use net::{BoxFuture, Channel, Dial, Duplex, NodeSecrets, PeerListener, TcpTransport};
 use parking_lot::Mutex;
 use protocol::request::{Statement, WriteReply};
@@ -27,7 +28,6 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use crate::counters::RpcCounters;
 use crate::{Bootstrap, Formation, PeerClient, PeerServer, SecretFile};
 
 pub fn make_peer(id: u64, name: &str, address: &str) -> Peer {
@@ -113,11 +113,10 @@ impl TestNode {
 
     /// Starts a node with `-bootstrap-expect` set to `expect`.
     async fn start_with_bootstrap_expect(name: &str, expect: usize) -> Self {
-        let net = Arc::new(net::ListenerCounters::default());
         let dir = tempfile::tempdir().unwrap();
         let secrets = NodeSecrets::default();
         let secret = SecretFile::open(dir.path(), secrets.clone()).unwrap();
-        let listener = PeerListener::bind("127.0.0.1:0", Handle::current, Arc::clone(&net), secrets.clone())
+        let listener = PeerListener::bind("127.0.0.1:0", Handle::current, &Registry::default(), secrets.clone())
             .await
             .unwrap();
         let address = listener.local_addr().unwrap().to_string();
@@ -129,7 +128,7 @@ impl TestNode {
         let dial_delay = Arc::clone(&transport.dial_delay);
         let drop_next_response = Arc::clone(&transport.drop_next_response);
         let node = open_node(&dir, name, &address, transport.clone()).await;
-        let client = PeerClient::new(transport, Arc::new(RpcCounters::new(net)));
+        let client = PeerClient::new(transport, node.metrics());
         let service = Service::new(test_options());
         service.open(node.clone(), Arc::new(client.clone()), node.peer().id.0);
         let bootstrap = Bootstrap::open(dir.path(), node.peer().clone(), expect, client.clone(), secret).unwrap();
@@ -175,9 +174,13 @@ impl TestNode {
         &self.peer().address
     }
 
-    fn cluster_counter(&self, name: &str) -> u64 {
-        let all = self.client.counters().cluster_counters();
-        all.iter().find(|(key, _)| *key == name).expect("a known counter").1
+    /// Returns how many requests of one type this node has received from other nodes.
+    fn count_received(&self, request_type: &'static str) -> u64 {
+        let labels = [("type", request_type)];
+        self.node
+            .metrics()
+            .value("quorlite_peer_requests_received_total", &labels)
+            .unwrap()
     }
 
     async fn execute(&self, sql: &str) -> Result<Served<WriteReply>, Error> {

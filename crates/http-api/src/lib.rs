@@ -40,8 +40,10 @@ use service::Service;
 use service::node::Config;
 use tokio::sync::watch;
 
+use crate::endpoint::sql::SqlMetrics;
 use crate::history::MetricsHistory;
 use crate::live::LiveQueries;
+use crate::route::RouteMetrics;
 
 #[cfg(test)]
 mod tests;
@@ -71,7 +73,7 @@ pub struct ApiOptions {
     pub atomic_requests: bool,
     /// Maximum size of a request body.
     pub body_bytes_max: usize,
-    /// The store's configuration, which `/status` and `/metrics` report.
+    /// The store's configuration, which `/status` reports.
     pub store: Config,
     /// Timeout for connecting to a peer.
     pub connect_timeout: Duration,
@@ -100,8 +102,8 @@ pub struct ApiState {
     /// A change feed holds this lock while it reads a large backlog of changes. As a result, the feeds that are
     /// catching up use at most one CPU core in total.
     pub(crate) feed_backlog_lock: tokio::sync::Mutex<()>,
-    /// The TLS acceptors whose certificates `/metrics` reports, by port name.
-    pub(crate) tls_ports: Vec<(&'static str, net::tls::Acceptor)>,
+    pub(crate) route_metrics: RouteMetrics,
+    pub(crate) sql_metrics: SqlMetrics,
     /// Whether a readiness check has found that this node has applied everything that was committed before the check.
     pub(crate) has_synced: AtomicBool,
     is_stopping: watch::Sender<bool>,
@@ -110,24 +112,21 @@ pub struct ApiState {
 impl ApiState {
     /// Creates the API state for `service`.
     pub fn new(options: ApiOptions, service: Service) -> Self {
+        let metrics = service.metrics();
         Self {
+            history: Arc::new(MetricsHistory::new(metrics.clone())),
+            route_metrics: RouteMetrics::register(metrics),
+            sql_metrics: SqlMetrics::register(metrics),
             options,
             service,
             started: SystemTime::now(),
             started_at: Instant::now(),
             last_backup: Mutex::default(),
-            history: Arc::default(),
             live_queries: LiveQueries::default(),
             feed_backlog_lock: tokio::sync::Mutex::default(),
-            tls_ports: Vec::new(),
             has_synced: AtomicBool::new(false),
             is_stopping: watch::Sender::new(false),
         }
-    }
-
-    /// Makes `/metrics` report when the certificates of these acceptors expire. Each is labeled with its port's name.
-    pub fn with_tls_ports(self, tls_ports: Vec<(&'static str, net::tls::Acceptor)>) -> Self {
-        Self { tls_ports, ..self }
     }
 
     /// Makes `/readyz` report that this node is stopping, and closes change feeds so that their clients reconnect to

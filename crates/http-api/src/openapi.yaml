@@ -841,7 +841,7 @@ paths:
           schema: { type: string }
       responses:
         "200":
-          description: Counters by group.
+          description: The command line, and by group the counters that tools for rqlite read. Each is an alias of a metric.
           content:
             application/json: { schema: { type: object } }
         "400": { $ref: "#/components/responses/BadRequest" }
@@ -908,16 +908,20 @@ paths:
         - $ref: "#/components/parameters/pretty"
       responses:
         "200":
-          description: Samples at 3-second intervals, oldest first. Metric names match /metrics.
+          description: Samples at 3-second intervals, oldest first.
           content:
             application/json:
               schema:
                 type: object
-                required: [step_s, bounds_us, samples]
+                required: [step_s, samples]
                 properties:
                   step_s: { type: integer }
-                  bounds_us: { type: array, items: { type: integer } }
-                  samples: { type: array, items: { type: object } }
+                  samples:
+                    type: array
+                    items:
+                      type: object
+                      description: Values by series name and labels, exactly as they appear in /metrics.
+                      additionalProperties: { type: number }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }

@@ -8,7 +8,6 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -19,7 +18,6 @@ use hyper::header::{AsHeaderName, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
 use hyper::{HeaderMap, Method, StatusCode, Uri, Version};
 use memory::{Exhausted, Reservation, Share};
 use protocol::request::{ClientKey, IdempotencyKey, KEY_EXPIRED, KeyOrigin, Statement};
-use service::counters::{HttpRequestCounters, increment};
 use service::read::run_cpu_bound;
 use service::session::{Attempt, KeyedRequest};
 use service::{Caller, ReadLevel, Service};
@@ -83,11 +81,6 @@ impl ApiRequest {
     /// Returns the service that executes client operations.
     pub fn service(&self) -> &Service {
         &self.state.service
-    }
-
-    /// Increments the request counter that `counter` selects. These counters appear under `http` in `/debug/vars`.
-    pub fn increment_counter(&self, counter: impl FnOnce(&HttpRequestCounters) -> &AtomicU64) {
-        increment(counter(&self.service().counters().requests));
     }
 
     /// Returns the path and query string as they were received.

@@ -20,12 +20,13 @@ use hyper::header::{
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Request, StatusCode};
 use memory::{Reservation, Share};
+use metrics::{Counter, Registry};
 use net::BoxFuture;
 use service::{AccessDenied, Authorization, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
 
 use crate::endpoint::{
-    ApiRoute, HandlerResult, PathMatch, READYZ_PATH, activity, changes, cluster, console, debug, dry_run, metrics,
-    recovery, sql, status, transaction, transfer,
+    ApiRoute, HandlerResult, PathMatch, READYZ_PATH, activity, changes, cluster, console, debug, dry_run, recovery,
+    sql, status, transaction, transfer,
 };
 use crate::failure;
 use crate::libsql::{self, socket};
@@ -53,10 +54,45 @@ static ROUTES: &[&[ApiRoute]] = &[
     recovery::ROUTES,
     cluster::ROUTES,
     status::ROUTES,
-    metrics::ROUTES,
     debug::ROUTES,
     activity::ROUTES,
 ];
+
+/// Counts the requests that reach each route's handler, and the results of authorization.
+pub(crate) struct RouteMetrics {
+    /// Each of the [`ROUTES`] and its counter. Routes that have the same path share a counter.
+    requests: Vec<(&'static ApiRoute, Counter)>,
+    allowed: Counter,
+    denied: Counter,
+}
+
+impl RouteMetrics {
+    pub(crate) fn register(registry: &Registry) -> Self {
+        let requests = registry.counter_family(
+            "quorlite_http_requests_total",
+            "Total number of authorized HTTP requests, by the path of their endpoint. Dry runs and WebSockets \
+             are not counted.",
+        );
+        let authorizations = registry.counter_family(
+            "quorlite_http_authorizations_total",
+            "Total number of HTTP requests that were checked against the -auth file, by outcome.",
+        );
+        let routes = ROUTES.iter().copied().flatten();
+        Self {
+            requests: routes
+                .map(|route| (route, requests.with_labels(&[("path", route.path)])))
+                .collect(),
+            allowed: authorizations.with_labels(&[("outcome", "allowed")]),
+            denied: authorizations.with_labels(&[("outcome", "denied")]),
+        }
+    }
+
+    fn count_request(&self, route: &ApiRoute) {
+        if let Some((_, requests)) = self.requests.iter().find(|(known, _)| std::ptr::eq(*known, route)) {
+            requests.inc();
+        }
+    }
+}
 
 impl ApiRoute {
     /// Returns the first route for `path` that accepts `method`. If no route accepts the method, returns the first
@@ -78,6 +114,7 @@ impl ApiRoute {
         if dry_run::is_requested(&request.params) {
             Box::pin(dry_run::handle(request, self.path))
         } else {
+            request.state.route_metrics.count_request(self);
             (self.handler)(request)
         }
     }
@@ -166,10 +203,11 @@ pub async fn dispatch(
     };
     let admitted = admission.await;
     if request.service().access().is_enabled() {
-        request.increment_counter(|requests| match admitted {
-            Ok(_) => &requests.auth_ok,
-            Err(_) => &requests.auth_fail,
-        });
+        let metrics = &request.state.route_metrics;
+        match admitted {
+            Ok(_) => metrics.allowed.inc(),
+            Err(_) => metrics.denied.inc(),
+        };
     }
     let identity = match admitted {
         Ok(identity) => identity,

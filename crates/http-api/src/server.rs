@@ -12,7 +12,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -124,7 +123,7 @@ impl HttpListener {
 
     async fn accept_connections(self, state: Arc<ApiState>, mut stop: ShutdownSignal) {
         let mut connections = JoinSet::new();
-        let mut sampling = pin!(Arc::clone(&state.history).sample_periodically(state.service.clone()));
+        let mut sampling = pin!(Arc::clone(&state.history).sample_periodically());
         let limiter = Arc::new(ConnectionLimiter::new(self.connections_max, stall_timeout(&state)));
         let streams = SharedStreams::new(memory::limit());
         let mut sweeping = pin!(Arc::clone(&limiter).sweep_stalled_connections());
@@ -447,8 +446,6 @@ async fn serve_tls_connection(
     drop(handshaking);
     match handshake {
         Ok(Some(stream)) => {
-            let certificate_loads = &state.service.counters().requests.tls_cert_fetched;
-            certificate_loads.store(tls.load_count(), Ordering::Relaxed);
             if stream.get_ref().1.alpn_protocol() == Some(HTTP2_ALPN) {
                 serve_http2(state, stream, slot, streams, client, stop).await;
             } else {

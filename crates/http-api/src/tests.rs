@@ -7,6 +7,7 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::{HeaderMap, Method, Request};
 use hyper_util::rt::TokioIo;
+use metrics::Registry;
 use parking_lot::Mutex;
 use service::node::Config;
 use service::testing::{self, SingleNode, TEST_TIMEOUT};
@@ -95,7 +96,7 @@ impl TestServer {
         let path = dir.path().join("users.json");
         std::fs::write(&path, file).unwrap();
         let access = AccessControl::from_file(&path, "").unwrap();
-        let service = Service::with_access(testing::test_options(), Arc::new(access));
+        let service = Service::with_access(testing::test_options(), Arc::new(access), Registry::default());
         Self {
             api: Arc::new(ApiState::new(test_api_options(), service)),
             ..Self::with_unopened_store()

@@ -131,7 +131,7 @@ impl Registry {
     /// collectors read from the file system.
     pub fn encode(&self) -> String {
         let mut text = String::new();
-        #[expect(clippy::expect_used)]
+        #[expect(clippy::expect_used, reason = "the encoder fails only if its output does")]
         prometheus_text::encode(&mut text, &self.0.exported.read()).expect("writing to a String cannot fail");
         text
     }

@@ -24,10 +24,10 @@ use std::io::{self, IoSlice};
 use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use metrics::{Counter, Registry};
 use parking_lot::{Mutex, MutexGuard};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -46,7 +46,7 @@ use crate::frame::{self, ClusterId, ConnectionError, FrameDecoder, Hello};
 use crate::port::BoundPort;
 use crate::resolver::Resolver;
 use crate::secret::{self, FrameKeys, NodeSecrets, PendingProof};
-use crate::{ListenerCounters, increment_counter, tls};
+use crate::tls;
 
 /// Idle time before the first TCP keepalive probe, and the interval between probes. On Linux, `TCP_USER_TIMEOUT`
 /// determines when the connection is closed (see [`configure_socket`]). Elsewhere, it is closed after three probes
@@ -57,8 +57,7 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 #[cfg(target_os = "linux")]
 const TCP_USER_TIMEOUT_MAX: Duration = Duration::from_hours(24);
 
-/// Default limit on the number of authenticated connections. Further connections are closed and counted in
-/// [`ListenerCounters::conn_rejected`].
+/// Default limit on the number of authenticated connections. Further connections are closed.
 ///
 /// A read replica opens up to three connections to a voter: for control requests, for forwarded requests and for a
 /// database transfer. The limit allows for 200 replicas even if all of them reconnect after a partition, before their
@@ -308,12 +307,36 @@ pub struct PeerListener {
     state: ListenerState,
 }
 
+#[derive(Clone, Debug)]
+struct ListenerMetrics {
+    accepted: Counter,
+    over_limit: Counter,
+    unknown_channel: Counter,
+}
+
+impl ListenerMetrics {
+    fn register(registry: &Registry) -> Self {
+        let rejected = registry.counter_family(
+            "quorlite_peer_connections_rejected_total",
+            "Total number of inter-node connections closed because of a connection limit or an unknown channel.",
+        );
+        Self {
+            accepted: registry.counter(
+                "quorlite_peer_connections_accepted_total",
+                "Total number of connections from other nodes that completed their handshake.",
+            ),
+            over_limit: rejected.with_labels(&[("reason", "limit")]),
+            unknown_channel: rejected.with_labels(&[("reason", "unknown_channel")]),
+        }
+    }
+}
+
 /// State that is shared by all connections of a listener.
 #[derive(Clone, Debug)]
 struct ListenerState {
     progress_timeout: Duration,
     bulk: BulkRuntime,
-    counters: Arc<ListenerCounters>,
+    metrics: ListenerMetrics,
     cluster: ClusterId,
     tls: Option<tls::Acceptor>,
     secrets: NodeSecrets,
@@ -328,19 +351,14 @@ impl PeerListener {
     /// # Errors
     ///
     /// Fails if the address cannot be resolved or is in use.
-    pub async fn bind(
-        address: &str,
-        bulk: BulkRuntime,
-        counters: Arc<ListenerCounters>,
-        secrets: NodeSecrets,
-    ) -> io::Result<Self> {
+    pub async fn bind(address: &str, bulk: BulkRuntime, registry: &Registry, secrets: NodeSecrets) -> io::Result<Self> {
         let socket = BoundPort::bind(address).await?;
         Ok(Self {
             socket,
             state: ListenerState {
                 progress_timeout: PROGRESS_TIMEOUT_MIN,
                 bulk,
-                counters,
+                metrics: ListenerMetrics::register(registry),
                 cluster: ClusterId::default(),
                 tls: None,
                 secrets,
@@ -426,7 +444,7 @@ impl ListenerState {
         match self.handle_connection(socket, slot, accept).await {
             Ok(()) => {}
             Err(error @ (ConnectionError::TooManyConnections | ConnectionError::Evicted)) => {
-                increment_counter(&self.counters.conn_rejected);
+                self.metrics.over_limit.inc();
                 if matches!(error, ConnectionError::TooManyConnections) && self.should_warn(&error) {
                     warn!(%peer, %error, hint = "raise the open file limit of this process", "connection rejected");
                 } else {
@@ -490,9 +508,6 @@ impl ListenerState {
         let mut socket = slot
             .run(async { tls.accept(socket).await.map_err(tls::classify_tls_error) })
             .await?;
-        self.counters
-            .tls_cert_fetched
-            .store(tls.load_count(), Ordering::Relaxed);
         let handshake_result = slot.run(self.handshake(&mut socket)).await;
         let (channel, queues, slot) = self.establish_connection(handshake_result, slot, accept)?;
         let (reader, writer) = tokio::io::split(socket);
@@ -515,14 +530,14 @@ impl ListenerState {
         accept: impl Fn(Channel, Duplex),
     ) -> Result<(Channel, FrameQueues, ConnectionSlot), ConnectionError> {
         if let Err(ConnectionError::UnknownChannel(_)) = &handshake_result {
-            increment_counter(&self.counters.unregistered_handlers);
+            self.metrics.unknown_channel.inc();
         }
         let Handshake {
             channel,
             member_permit: member,
             keys,
         } = handshake_result?;
-        increment_counter(&self.counters.connections_handled);
+        self.metrics.accepted.inc();
         let slot = match member {
             Some(permit) => ConnectionSlot::Member(permit),
             None => ConnectionSlot::Unauthenticated(slot),

@@ -30,8 +30,6 @@ mod resolver;
 pub mod secret;
 pub mod tls;
 
-use std::sync::atomic::{AtomicU64, Ordering};
-
 pub use crate::channel::{
     BoxFuture, BulkRuntime, Channel, DeliveryProgress, Duplex, FRAME_BYTES_MAX, PROGRESS_TIMEOUT_MIN,
     QUEUED_FRAMES_MAX, progress_timeout,
@@ -43,37 +41,3 @@ pub use crate::secret::{ClusterSecret, NodeSecrets};
 
 #[cfg(test)]
 mod tests;
-
-/// Counters for the inter-node port, exposed in `/debug/vars`. They start at zero when the process starts.
-#[derive(Debug, Default)]
-pub struct ListenerCounters {
-    /// Connections accepted after a successful handshake.
-    pub connections_handled: AtomicU64,
-    /// Number of connections that specified an unknown [`Channel`] in their handshake.
-    pub unregistered_handlers: AtomicU64,
-    /// Number of times the TLS certificate was loaded.
-    pub tls_cert_fetched: AtomicU64,
-    /// Connections closed because of a connection limit.
-    pub conn_rejected: AtomicU64,
-}
-
-impl ListenerCounters {
-    /// Returns the names and values of the counters in the `mux` object of `/debug/vars`.
-    pub fn mux_counters(&self) -> [(&'static str, u64); 3] {
-        [
-            ("num_connections_handled", read_counter(&self.connections_handled)),
-            ("num_unregistered_handlers", read_counter(&self.unregistered_handlers)),
-            ("num_tls_cert_fetched", read_counter(&self.tls_cert_fetched)),
-        ]
-    }
-}
-
-/// Adds one to `counter`.
-pub fn increment_counter(counter: &AtomicU64) {
-    counter.fetch_add(1, Ordering::Relaxed);
-}
-
-/// Returns the value of `counter`.
-pub fn read_counter(counter: &AtomicU64) -> u64 {
-    counter.load(Ordering::Relaxed)
-}

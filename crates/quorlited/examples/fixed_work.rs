@@ -15,11 +15,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Parser;
-use cluster::{PeerClient as Peers, RpcCounters};
+use cluster::PeerClient as Peers;
 use http_api::server::{self, HttpListener};
 use http_api::{ApiOptions, ApiState};
+use metrics::Registry;
 use net::{BoxFuture, Channel, Dial, Duplex};
-use service::{Service, queue, read};
+use service::{AccessControl, Service, queue, read};
 use store::Node;
 use store::config::Config;
 use store::environment::{Clock, Environment, HostMachine, Random, Runner, open_log_disk};
@@ -202,6 +203,7 @@ async fn open_single_node(dir: &std::path::Path, pace: Pace) -> Result<Node> {
         runner: Runner::Inline,
         machine: HostMachine::default(),
         crash_guard: Arc::default(),
+        metrics: Registry::default(),
     };
     let node = Node::open(store_config(dir), environment).await?;
     node.initialize(vec![node.peer().clone()]).await?;
@@ -393,8 +395,12 @@ async fn run_workload(work: Workload, operations: u64) -> Result<()> {
     };
     let dir = tempfile::tempdir()?;
     let node = open_single_node(dir.path(), pace).await?;
-    let service = Service::new(service_options());
-    let peers = Peers::new(NoPeers, Arc::new(RpcCounters::new(Arc::default())));
+    let service = Service::with_access(
+        service_options(),
+        Arc::new(AccessControl::disabled()),
+        node.metrics().clone(),
+    );
+    let peers = Peers::new(NoPeers, node.metrics());
     service.open(node.clone(), Arc::new(peers), 1);
     let api = Arc::new(ApiState::new(api_options(dir.path()), service));
     let listener = HttpListener::bind("127.0.0.1:0").await?;

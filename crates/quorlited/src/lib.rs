@@ -9,4 +9,5 @@ mod extensions;
 pub mod flags;
 mod problems;
 pub mod process;
+mod process_metrics;
 pub mod server;

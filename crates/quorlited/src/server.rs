@@ -41,6 +41,7 @@ use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, Secre
 use discovery::DiscoveryBackend;
 use http_api::server::{self, ShutdownHandle};
 use http_api::{ApiOptions, ApiState};
+use metrics::Registry;
 use net::{Channel, ClusterId, ClusterSecret, Duplex, NodeSecrets, TcpTransport, tls};
 use service::{Service, VERSION};
 use store::environment::crash_guard::CrashGuard;
@@ -64,6 +65,7 @@ use crate::process::{
     self, FileDescriptorBudget, SIGTERM, SecureRandom, ServiceState, ShutdownSignals, WallClock, detect_host_machine,
     raise_open_file_limit,
 };
+use crate::process_metrics;
 use crate::{allocator, extensions};
 
 /// Timeout for closing the store at shutdown. Closing waits for the write that is being applied, and without a timeout
@@ -131,8 +133,15 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let secrets = NodeSecrets::new(read_cluster_secret(&config)?);
     let access = Arc::new(load_access_control(&config, secrets.clone())?);
     let secret_file = SecretFile::open(&config.store.dir, secrets.clone()).map_err(error_with_causes)?;
-    let listeners = Listeners::bind(&mut config, &cluster_id, &secrets, fd_budget).await?;
-    let service = Service::with_access(config.service.clone(), Arc::clone(&access));
+    let metrics = Registry::default();
+    let listeners = Listeners::bind(&mut config, &cluster_id, &secrets, fd_budget, &metrics).await?;
+    process_metrics::register(
+        &metrics,
+        config.store.clone(),
+        Arc::clone(&access),
+        listeners.tls_ports.clone(),
+    );
+    let service = Service::with_access(config.service.clone(), Arc::clone(&access), metrics.clone());
     let join_method = JoinMethod::from_config(&config, &service)?;
     let api = build_api_state(&config, &listeners, &service);
     let (http_shutdown, stop) = server::shutdown_channel();
@@ -143,7 +152,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
         .with_progress_timeout(config.progress_timeout())
         .with_cluster(cluster_id)
         .with_tls(listeners.connector);
-    let environment = build_environment(&config, transport.clone(), &random, &crash_guard)?;
+    let environment = build_environment(&config, transport.clone(), &random, &crash_guard, metrics)?;
     let node = open_store(&config, &backups, environment, &mut signals).await?;
     service.attach_node(&node);
     let checks = ProcessChecks {
@@ -154,8 +163,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     };
     checks.start();
 
-    let rpc_counters = Arc::new(cluster::RpcCounters::new(listeners.counters));
-    let client = PeerClient::with_access(transport, rpc_counters, access);
+    let client = PeerClient::with_access(transport, node.metrics(), access);
     let dir = &config.store.dir;
     let me = node.peer().clone();
     let bootstrap = Bootstrap::open(dir, me, join_method.bootstrap_expect, client.clone(), secret_file);
@@ -169,7 +177,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
             .inspect_err(|_| crash_guard.expect_exit())
             .map_err(error_with_causes)?;
         let find_cluster = join_method.find_cluster(&node, &client);
-        anyhow::Ok(backups.download_backup(dir, &node, &service, find_cluster).await?)
+        anyhow::Ok(backups.download_backup(dir, &node, find_cluster).await?)
     };
     let restore = tokio::select! {
         prepared = prepare => prepared?,
@@ -526,7 +534,6 @@ async fn transfer_leadership_before_shutdown(node: &Node, timeout: Duration) {
 struct Listeners {
     inter_node: net::PeerListener,
     http: server::HttpListener,
-    counters: Arc<net::ListenerCounters>,
     /// The TLS connector for outgoing connections to other nodes.
     connector: Option<tls::Connector>,
     /// The acceptors of the ports that use TLS, by port name.
@@ -540,6 +547,7 @@ impl Listeners {
         cluster: &ClusterId,
         secrets: &NodeSecrets,
         fd_budget: FileDescriptorBudget,
+        metrics: &Registry,
     ) -> Result<Self> {
         let https = config
             .http
@@ -555,14 +563,8 @@ impl Listeners {
             .unzip();
         let tls_ports = [("http", https.clone()), ("raft", acceptor.clone())].into_iter();
         let tls_ports = tls_ports.filter_map(|(port, tls)| Some((port, tls?))).collect();
-        let counters = Arc::new(net::ListenerCounters::default());
         let address = &config.cluster.bind;
-        let binding = net::PeerListener::bind(
-            address,
-            environment::transfer_runtime,
-            Arc::clone(&counters),
-            secrets.clone(),
-        );
+        let binding = net::PeerListener::bind(address, environment::transfer_runtime, metrics, secrets.clone());
         let inter_node = binding
             .await
             .map_err(could_not(format!("listen on {address} (-raft-addr)")))?
@@ -585,7 +587,6 @@ impl Listeners {
         Ok(Self {
             inter_node,
             http,
-            counters,
             connector,
             tls_ports,
         })
@@ -630,6 +631,7 @@ fn build_environment(
     transport: TcpTransport,
     random: &Arc<SecureRandom>,
     crash_guard: &Arc<CrashGuard>,
+    metrics: Registry,
 ) -> Result<Environment> {
     Ok(Environment {
         transport: Arc::new(transport),
@@ -639,6 +641,7 @@ fn build_environment(
         runner: Runner::Threads,
         machine: detect_host_machine(),
         crash_guard: Arc::clone(crash_guard),
+        metrics,
     })
 }
 
@@ -680,7 +683,7 @@ fn build_api_state(config: &Config, listeners: &Listeners, service: &Service) ->
         is_in_kubernetes: config.is_in_kubernetes,
         command_line: process::redacted_command_line(),
     };
-    Arc::new(ApiState::new(options, service.clone()).with_tls_ports(listeners.tls_ports.clone()))
+    Arc::new(ApiState::new(options, service.clone()))
 }
 
 /// Returns the `quorlite` command that connects to this node.
@@ -857,7 +860,6 @@ impl BackupConfigs {
         &self,
         dir: &Path,
         node: &Node,
-        service: &Service,
         existing_cluster: impl Future<Output = Option<String>>,
     ) -> Result<Option<Restore>, backup::Error> {
         let Some(config) = &self.restore else { return Ok(None) };
@@ -869,7 +871,7 @@ impl BackupConfigs {
                 );
                 Some(Restore::deferred(config, dir))
             }
-            None => Restore::fetch(config, dir, node, service).await?,
+            None => Restore::fetch(config, dir, node).await?,
         };
         node.set_restoring(restore.is_some());
         Ok(restore)

@@ -23,12 +23,10 @@ use auth::CallerIdentity;
 use common::Backoff;
 use protocol::request::{IdempotencyKey, OutcomeKind, ReplyOutcome, Statement, WriteReply};
 use store::error::WriteOutcome;
-use store::member::Leadership;
 use store::problems::{Finding, ProblemKind, Watchdog};
 use tracing::{debug, error, warn};
 
 use crate::caller::Caller;
-use crate::counters::{add, increment};
 use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
 use crate::message::SqlRequest;
 use crate::outcome::Outcome;
@@ -68,7 +66,6 @@ pub(crate) async fn run(service: Weak<ServiceInner>, mut batches: BatchReceiver,
 /// Proposes a batch, and sends the result to the clients that are waiting for it.
 async fn flush_batch(service: &Service, batch: Batch) {
     let queue = service.queue();
-    increment(&service.counters().queue.num_flush);
     let count = batch.requests.len();
     match propose_batch(service, batch.statements, &batch.identity).await {
         // The leader has discarded the whole batch, possibly because of a single request. Propose each request
@@ -127,7 +124,7 @@ async fn retry_while_discarded(
             // retries left.
             _ => return to_failed_result(&error),
         };
-        record_retry(service, &error);
+        log_retry(&error);
         tokio::time::sleep(backoff.next_delay()).await;
         *retries += 1;
         attempt = propose_batch(service, statements, identity).await;
@@ -136,26 +133,19 @@ async fn retry_while_discarded(
 
 /// Counts the result of one proposal, and logs a failure.
 fn record_batch_result(service: &Service, result: &QueueResult, requests: &[BatchedRequest]) {
-    let counters = service.counters();
-    let statements = requests.iter().map(|request| request.statement_count).sum();
-    match result {
-        QueueResult::Applied(_) | QueueResult::EarlierWriteDropped { .. } => {
-            increment(&counters.requests.queued_executions_ok);
-            add(&counters.requests.queued_executions_num_stmts_tx, statements);
-        }
-        QueueResult::Failed { message, code } => {
-            increment(&counters.requests.queued_executions_failed);
-            let first_sequence = requests.first().map(|request| request.sequence);
-            error!(%message, %code, first_sequence, requests = requests.len(), "dropping queued writes after a permanent failure");
-            if let Ok(backend) = service.backend() {
-                // The message is not included, because it may quote SQL.
-                let description = format!("writes that had been acknowledged failed with the code {code}");
-                backend
-                    .node
-                    .problems()
-                    .report_incident(Finding::new(ProblemKind::QueuedWritesDropped, description));
-            }
-        }
+    service.queue().count_batch(result);
+    let QueueResult::Failed { message, code } = result else {
+        return;
+    };
+    let first_sequence = requests.first().map(|request| request.sequence);
+    error!(%message, %code, first_sequence, requests = requests.len(), "dropping queued writes after a permanent failure");
+    if let Ok(backend) = service.backend() {
+        // The message is not included, because it may quote SQL.
+        let description = format!("writes that had been acknowledged failed with the code {code}");
+        backend
+            .node
+            .problems()
+            .report_incident(Finding::new(ProblemKind::QueuedWritesDropped, description));
     }
 }
 
@@ -193,9 +183,6 @@ async fn propose_batch(
             // Only one batch is pending at a time, so no other key can overtake this key.
             execute.0.key = Some(backend.queue_keys.next_key(&backend.node).0);
         }
-        if !service.is_leader(Leadership::Active) && service.leader().is_some() {
-            increment(&service.counters().requests.queued_executions_not_leader);
-        }
         let error = match service.run(&caller, &mut execute).await {
             Ok(served) => return Ok(reply_to_batch_result(served.response)),
             Err(error) => error,
@@ -215,7 +202,7 @@ async fn propose_batch(
         if error.outcome() == WriteOutcome::Rejected {
             return Ok(to_failed_result(&earlier.final_error(error)));
         }
-        record_retry(service, &error);
+        log_retry(&error);
         earlier.record(error);
         tokio::time::sleep(RETRY_DELAY).await;
     }
@@ -227,7 +214,7 @@ async fn resolve_batch(service: &Service, caller: &Caller, key: IdempotencyKey) 
         match service.resolve_write(caller, key.clone()).await {
             Ok(Outcome::Executed(reply)) => return Some(reply_to_batch_result(reply)),
             Ok(Outcome::NoEffect) => return None,
-            Err(error) if error.outcome() != WriteOutcome::Rejected => record_retry(service, &error),
+            Err(error) if error.outcome() != WriteOutcome::Rejected => log_retry(&error),
             Ok(Outcome::Undeterminable(_)) | Err(_) => {
                 let text = "the leader can no longer determine whether the write was applied or discarded";
                 return Some(to_failed_result(&Error::new(FailureKind::Unknown, text)));
@@ -237,16 +224,11 @@ async fn resolve_batch(service: &Service, caller: &Caller, key: IdempotencyKey) 
     }
 }
 
-/// Logs and counts a failed attempt to propose a batch that will be retried.
-fn record_retry(service: &Service, error: &Error) {
-    let counters = &service.counters().requests;
+/// Logs a failed attempt to propose a batch that will be retried.
+fn log_retry(error: &Error) {
     if error.outcome() == WriteOutcome::Unknown {
-        increment(&counters.queued_executions_leadership_lost);
         warn!(%error, "outcome of queued writes is unknown; retrying with the same idempotency key");
         return;
-    }
-    if error.kind() == FailureKind::NoLeader {
-        increment(&counters.queued_executions_no_leader);
     }
     warn!(%error, "could not append queued writes to the Raft log; retrying");
 }

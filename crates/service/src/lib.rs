@@ -26,7 +26,6 @@ pub mod backup_storage;
 mod body;
 mod caller;
 pub mod changes;
-pub mod counters;
 mod dispatch;
 mod dry_run;
 mod error;
@@ -75,13 +74,13 @@ pub mod node {
     pub use sqlite::{check_patches as check_sqlite_patches, version as sqlite_version};
     pub use store::apply::state_hash::{INTACT, StateHash};
     pub use store::config::Config;
+    pub use store::environment::free_disk_bytes;
     pub use store::health::DatabaseHealth;
     pub use store::health::verification::ProgressEstimate;
     pub use store::jobs::JobStatus;
     pub use store::member::{ClusterMember, NodeId, Peer};
     pub use store::member::{Leadership, Role};
-    pub use store::metrics::{BUCKET_BOUNDS_US, LatencyHistogram, StoreMetrics};
     pub use store::node::proposal_queue::ActiveWrite;
     pub use store::node::status::{KnownKeys, NodeStatus};
-    pub use store::supervisor::{PanicCounts, panic_counts};
+    pub use store::register_write_stage;
 }

@@ -14,6 +14,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use common::duration;
+use metrics::{Counter, Registry};
 use parking_lot::{Mutex, MutexGuard};
 use store::node::transaction::InteractiveTransaction;
 use tokio::time::Instant;
@@ -29,18 +30,18 @@ const CACHED_OUTCOMES_MAX: usize = 4096;
 const BUSY_RECHECK_DELAY: Duration = Duration::from_secs(1);
 
 /// A node's open transactions, and the outcomes of recently finished transactions.
-#[derive(Default)]
 pub struct Transactions {
     state: Mutex<TransactionTable>,
     /// Held while a transaction is admitted, so that two transactions cannot take the same free slot.
     admission: Mutex<()>,
-    /// The numbers of committed, rolled back, conflicted and aborted transactions, in that order; see
-    /// [`TransactionCounts`].
-    counts: [AtomicU64; 4],
     resends: resends::RecentResends,
     pub(crate) relayed: relayed::RelayedTransactions,
     /// Whether the node is shutting down, and begins no new transactions.
     is_draining: AtomicBool,
+    committed: Counter,
+    rolled_back: Counter,
+    conflicts: Counter,
+    aborted: Counter,
 }
 
 #[derive(Default)]
@@ -78,21 +79,6 @@ pub(crate) enum TransactionEnd {
     Failed(Error),
 }
 
-/// Transaction statistics since the node started.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct TransactionCounts {
-    /// Currently open transactions.
-    pub open: usize,
-    /// Committed transactions.
-    pub committed: u64,
-    /// Transactions rolled back by the client.
-    pub rolled_back: u64,
-    /// Transactions that failed with a conflict.
-    pub conflicts: u64,
-    /// Transactions aborted by the server.
-    pub aborted: u64,
-}
-
 impl TransactionEnd {
     /// Returns the error for a request that arrives after the transaction has ended.
     pub(crate) fn into_error(self) -> Error {
@@ -118,6 +104,32 @@ pub(crate) fn lost_error(reason: &str) -> Error {
 }
 
 impl Transactions {
+    pub(crate) fn new(registry: &Registry) -> Arc<Self> {
+        let outcomes = registry.counter_family(
+            "quorlite_transactions_total",
+            "Total number of finished interactive transactions, by outcome.",
+        );
+        let transactions = Arc::new(Self {
+            state: Mutex::default(),
+            admission: Mutex::default(),
+            resends: resends::RecentResends::default(),
+            relayed: relayed::RelayedTransactions::default(),
+            is_draining: AtomicBool::new(false),
+            committed: outcomes.with_labels(&[("outcome", "committed")]),
+            rolled_back: outcomes.with_labels(&[("outcome", "rolled_back")]),
+            conflicts: outcomes.with_labels(&[("outcome", "conflict")]),
+            aborted: outcomes.with_labels(&[("outcome", "aborted")]),
+        });
+        registry.collect_from(&transactions, |transactions, scrape| {
+            scrape.gauge(
+                "quorlite_transactions_open",
+                "Number of open interactive transactions on this node.",
+                transactions.open_count(),
+            );
+        });
+        transactions
+    }
+
     /// Makes the node reject new transactions from now on.
     pub(crate) fn begin_drain(&self) {
         self.is_draining.store(true, Ordering::Release);
@@ -132,16 +144,9 @@ impl Transactions {
         self.lock_table().open.is_empty() && self.relayed.is_empty()
     }
 
-    /// Returns the statistics for `/metrics`.
-    pub fn counts(&self) -> TransactionCounts {
-        let [committed, rolled_back, conflicts, aborted] = &self.counts;
-        TransactionCounts {
-            open: self.lock_table().open.len(),
-            committed: committed.load(Ordering::Relaxed),
-            rolled_back: rolled_back.load(Ordering::Relaxed),
-            conflicts: conflicts.load(Ordering::Relaxed),
-            aborted: aborted.load(Ordering::Relaxed),
-        }
+    /// Returns the number of open transactions.
+    pub fn open_count(&self) -> usize {
+        self.lock_table().open.len()
     }
 
     fn lock_table(&self) -> MutexGuard<'_, TransactionTable> {
@@ -164,13 +169,12 @@ impl Transactions {
         if table.open.remove(&id).is_none() {
             return;
         }
-        let counter = match &end {
-            TransactionEnd::Committed { .. } => 0,
-            TransactionEnd::RolledBack => 1,
-            TransactionEnd::Failed(error) if error.kind() == FailureKind::TransactionConflict => 2,
-            TransactionEnd::Failed(_) => 3,
+        match &end {
+            TransactionEnd::Committed { .. } => self.committed.inc(),
+            TransactionEnd::RolledBack => self.rolled_back.inc(),
+            TransactionEnd::Failed(error) if error.kind() == FailureKind::TransactionConflict => self.conflicts.inc(),
+            TransactionEnd::Failed(_) => self.aborted.inc(),
         };
-        self.counts[counter].fetch_add(1, Ordering::Relaxed);
         table.ended.insert(id, end);
         table.ended_order.push_back(id);
         if table.ended_order.len() > CACHED_OUTCOMES_MAX

@@ -46,8 +46,6 @@ pub trait Peers: Send + Sync + 'static {
     fn last_delivery_at(&self, _address: &str) -> Option<Instant> {
         None
     }
-    /// Returns the counters of requests to and from the other nodes.
-    fn counters(&self) -> PeerCounters;
     /// Returns the peer's address and the number of pending requests for each open connection to another node.
     fn connections(&self) -> Vec<(String, usize)>;
 }
@@ -124,17 +122,6 @@ impl PeerError {
             _ => None,
         }
     }
-}
-
-/// Inter-node counters, grouped by the section of `/debug/vars` in which they appear.
-#[derive(Clone, Debug, Default)]
-pub struct PeerCounters {
-    /// Names and values of the counters in the `cluster` section of `/debug/vars`.
-    pub cluster: Vec<(&'static str, u64)>,
-    /// Names and values of the counters in the `mux` section of `/debug/vars`.
-    pub mux: Vec<(&'static str, u64)>,
-    /// Names and values of the inter-node counters in the `store` section of `/debug/vars`.
-    pub store: Vec<(&'static str, u64)>,
 }
 
 /// The status that a node reports to its peers.

@@ -1,5 +1,7 @@
 //! Lists this node's [problems](store::problems), and combines the lists of all members.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use crate::service::Service;
@@ -35,6 +37,24 @@ impl Service {
             ));
         }
         problems
+    }
+
+    /// Reports [`Self::list_problems`] during each scrape, without keeping the service alive.
+    pub(crate) fn register_problem_metric(&self) {
+        let service = Arc::downgrade(&self.0);
+        self.metrics().collect(move |scrape| {
+            let Some(service) = service.upgrade().map(Self) else {
+                return;
+            };
+            // A member can have several problems with one name, but a series must not be repeated.
+            let problems = service.list_problems().into_iter();
+            let series = problems.map(|it| ([("name", it.name), ("severity", it.severity), ("member", it.node)], 1));
+            scrape.gauge_family(
+                "quorlite_problem",
+                "1 for each current problem that this node observes; member is the affected node.",
+                BTreeSet::from_iter(series),
+            );
+        });
     }
 
     /// Returns this node's name, or its API URL until the store has been opened.

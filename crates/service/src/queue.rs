@@ -25,13 +25,12 @@ use std::time::{Duration, SystemTime};
 
 use auth::CallerIdentity;
 use memory::Reservation;
+use metrics::{Counter, Registry, Scrape};
 use parking_lot::{Mutex, MutexGuard};
 use protocol::request::Statement;
 use sql_syntax::{begins_with, contains_word};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
-
-use crate::counters::{ServiceCounters, add, increment};
 
 #[cfg(test)]
 mod tests;
@@ -58,7 +57,9 @@ pub struct WriteQueue {
     batch_ready: Notify,
     /// Whether the queue is draining, in which case partial batches are flushed immediately.
     is_draining: AtomicBool,
-    counters: Arc<ServiceCounters>,
+    accepted_requests: Counter,
+    applied_batches: Counter,
+    failed_batches: Counter,
 }
 
 /// What has happened to the queued requests. A *write* is a request that has statements, as opposed to one that only
@@ -93,11 +94,15 @@ pub struct QueueOptions {
 impl WriteQueue {
     /// Creates a queue and the receiver for its flusher. Sequence numbers start at the current Unix time in
     /// nanoseconds.
-    pub(crate) fn new(options: QueueOptions, counters: Arc<ServiceCounters>) -> (Arc<Self>, BatchReceiver) {
+    pub(crate) fn new(options: QueueOptions, registry: &Registry) -> (Arc<Self>, BatchReceiver) {
         let (tx, rx) = mpsc::channel(options.capacity.max(1));
         let since_epoch = SystemTime::now()
             .duration_since(SystemTime::UNIX_EPOCH)
             .unwrap_or_default();
+        let batch_outcomes = registry.counter_family(
+            "quorlite_queue_batches_total",
+            "Total number of batches of queued writes that were applied or failed permanently.",
+        );
         let queue = Arc::new(Self {
             options,
             tx,
@@ -108,8 +113,14 @@ impl WriteQueue {
             flushed_sequence: AtomicU64::new(0),
             batch_ready: Notify::new(),
             is_draining: AtomicBool::new(false),
-            counters,
+            accepted_requests: registry.counter(
+                "quorlite_queue_accepted_requests_total",
+                "Total number of requests that entered the write queue.",
+            ),
+            applied_batches: batch_outcomes.with_labels(&[("outcome", "applied")]),
+            failed_batches: batch_outcomes.with_labels(&[("outcome", "failed")]),
         });
+        registry.collect_from(&queue, Self::report_metrics);
         let batches = BatchReceiver {
             rx,
             leftover: None,
@@ -141,8 +152,7 @@ impl WriteQueue {
             if state.is_closed {
                 return None;
             }
-            increment(&self.counters.queue.objects_rx);
-            add(&self.counters.requests.queued_executions_num_stmts_rx, statements.len());
+            self.accepted_requests.inc();
             state.unfinished_count += u64::from(!statements.is_empty());
             state.last_sequence += 1;
             slot.send(QueuedRequest {
@@ -174,6 +184,27 @@ impl WriteQueue {
     /// the node gave up on while their outcome was unknown.
     pub fn dropped_count(&self) -> u64 {
         self.lock_state().dropped_count
+    }
+
+    fn report_metrics(&self, scrape: &mut Scrape<'_>) {
+        scrape.gauge(
+            "quorlite_queue_requests",
+            "Number of writes waiting in the write queue.",
+            self.pending_count(),
+        );
+        scrape.counter(
+            "quorlite_queue_dropped_writes_total",
+            "Total number of queued write requests that were accepted and then dropped.",
+            self.dropped_count(),
+        );
+    }
+
+    /// Counts the result of one proposed batch.
+    pub(crate) fn count_batch(&self, result: &QueueResult) {
+        match result {
+            QueueResult::Applied(_) | QueueResult::EarlierWriteDropped { .. } => self.applied_batches.inc(),
+            QueueResult::Failed { .. } => self.failed_batches.inc(),
+        };
     }
 
     /// Makes the queue flush partial batches immediately from now on, instead of waiting for them to fill.
@@ -217,7 +248,6 @@ impl WriteQueue {
             }
         };
         drop(state);
-        increment(&self.counters.queue.objects_tx);
         self.flushed_sequence.store(request.sequence, Ordering::Release);
         // Ignore send errors, which only mean that the client has stopped waiting and dropped its receiver.
         request.done.send(result).ok();
@@ -357,7 +387,6 @@ async fn wait_for_full_batch(queue: &WriteQueue, deadline: Instant) {
     while queue.pending_count() + 1 < queue.batch_size() && !is_draining.load(Ordering::Acquire) {
         let batch_ready = queue.batch_ready.notified();
         if tokio::time::timeout_at(deadline, batch_ready).await.is_err() {
-            increment(&queue.counters.queue.num_timeout);
             return;
         }
     }

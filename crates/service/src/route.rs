@@ -26,13 +26,13 @@
 use std::io;
 use std::time::Duration;
 
+use metrics::{Counter, Registry};
 use store::error::WriteOutcome;
 use store::member::{Leadership, NodeId, Peer};
 use tokio::time::Instant;
 use tracing::debug;
 
 use crate::caller::{Caller, NonLeaderPolicy, Served, authorize};
-use crate::counters::ForwardCounters;
 use crate::error::{Error, FailureKind, RouteError};
 use crate::forward_keys::PendingKey;
 use crate::message::ForwardedRequest;
@@ -67,6 +67,32 @@ const PEER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The timeout that is used when the execution time is unlimited but a finite deadline is required.
 const EXECUTION_WAIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
+
+/// Counts the operations that this node has forwarded to the leader. Retries are not counted.
+pub(crate) struct ForwardMetrics {
+    ok: Counter,
+    failed: Counter,
+}
+
+impl ForwardMetrics {
+    pub(crate) fn register(registry: &Registry) -> Self {
+        let forwarded = registry.counter_family(
+            "quorlite_forwarded_requests_total",
+            "Total number of client requests that this node forwarded to the leader, by outcome.",
+        );
+        Self {
+            ok: forwarded.with_labels(&[("outcome", "ok")]),
+            failed: forwarded.with_labels(&[("outcome", "failed")]),
+        }
+    }
+
+    fn count<T>(&self, result: &Result<T, Error>) {
+        match result {
+            Ok(_) => self.ok.inc(),
+            Err(_) => self.failed.inc(),
+        };
+    }
+}
 
 impl Service {
     /// Checks the caller's permission, runs `operation`, and records it in the audit log if it is audited.
@@ -150,8 +176,8 @@ impl Service {
                 break Err(error);
             }
         };
-        if let Some(counters) = retry.counters {
-            counters.count(&result);
+        if retry.was_sent {
+            self.0.forward_metrics.count(&result);
         }
         result
     }
@@ -338,8 +364,8 @@ struct RetryState<'s> {
     backend: &'s Backend,
     caller: &'s Caller,
     deadline: Instant,
-    /// The counters of the operation, once it has been sent to another node.
-    counters: Option<ForwardCounters<'s>>,
+    /// Whether the operation has been sent to another node.
+    was_sent: bool,
     /// Keeps the idempotency key that this node attached to the operation from expiring.
     pending_key: Option<PendingKey<'s>>,
     /// The leader reported by the last node that rejected the operation.
@@ -366,7 +392,7 @@ impl<'s> RetryState<'s> {
             backend,
             caller,
             deadline: Instant::now() + caller.timeout,
-            counters: None,
+            was_sent: false,
             pending_key: None,
             leader_hint: None,
             transfer_deadline: None,
@@ -420,12 +446,7 @@ impl<'s> RetryState<'s> {
 
     /// Makes one attempt, and records what a failure means for later attempts.
     async fn send(&mut self, leader: &Peer, outgoing: &mut Outgoing) -> Result<Payload, RouteError> {
-        let proxy = &self.service.counters().proxy;
-        self.counters = outgoing
-            .request
-            .operation
-            .as_ref()
-            .and_then(|message| proxy.select(message));
+        self.was_sent = true;
         let result = self
             .backend
             .forward(leader, outgoing, self.attempts, self.deadline)

@@ -5,23 +5,24 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use auth::AccessControl;
+use metrics::Registry;
 use parking_lot::Mutex;
 use protocol::entry::ClusterSettings;
 use store::Node;
 use store::member::{ClusterMember, Leadership, Peer};
-use store::metrics::StoreMetrics;
 use store::node::proposal_queue::ActiveWrite;
 use store::node::status::{DiskBudgetStatus, NodeStatus};
 
 use crate::backup_storage::{BackupCatalog, BackupRequests, LogArchiveReader};
 use crate::caller::Caller;
-use crate::counters::{RequestMetrics, ServiceCounters, increment};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::forward_keys::KeyGenerator;
 use crate::open_transactions::Transactions;
-use crate::peers::{NodeDescription, PeerCounters, PeerError, Peers};
+use crate::peers::{NodeDescription, PeerError, Peers};
 use crate::queue::{self, BatchReceiver, QueueOptions, WriteQueue};
 use crate::read::{ReadLimits, Reads, SlowQueryLog};
+use crate::route::ForwardMetrics;
+use crate::sql::RequestDurations;
 use crate::status::{BackupStatus, CdcStatus, ClusterSearchStatus};
 
 /// The release version reported to clients and operators.
@@ -49,9 +50,9 @@ pub struct ServiceOptions {
 pub(crate) struct ServiceInner {
     pub options: ServiceOptions,
     pub access: Arc<AccessControl>,
-    pub counters: Arc<ServiceCounters>,
-    /// Request latency histograms.
-    pub metrics: RequestMetrics,
+    metrics: Registry,
+    pub request_durations: RequestDurations,
+    pub forward_metrics: ForwardMetrics,
     pub reads: Arc<Reads>,
     pub queue: Arc<WriteQueue>,
     pub auto_backup: BackupStatus,
@@ -75,20 +76,21 @@ impl Service {
     /// Creates a service without a store. Until [`Self::open`] is called, operations fail with
     /// [`FailureKind::NotOpen`], but queued writes are accepted.
     pub fn new(options: ServiceOptions) -> Self {
-        Self::with_access(options, Arc::new(AccessControl::disabled()))
+        Self::with_access(options, Arc::new(AccessControl::disabled()), Registry::default())
     }
 
-    /// Like [`Self::new`], but authenticates clients with `access`.
-    pub fn with_access(options: ServiceOptions, access: Arc<AccessControl>) -> Self {
-        let counters = Arc::<ServiceCounters>::default();
-        let (queue, batches) = WriteQueue::new(options.queue, Arc::clone(&counters));
-        Self(Arc::new(ServiceInner {
-            metrics: RequestMetrics::default(),
+    /// Like [`Self::new`], but authenticates clients with `access`, and registers its metrics in `metrics`.
+    pub fn with_access(options: ServiceOptions, access: Arc<AccessControl>, metrics: Registry) -> Self {
+        let (queue, batches) = WriteQueue::new(options.queue, &metrics);
+        let service = Self(Arc::new(ServiceInner {
+            request_durations: RequestDurations::register(&metrics),
+            forward_metrics: ForwardMetrics::register(&metrics),
             reads: Arc::new(Reads::new(
                 options.reads,
                 SlowQueryLog {
                     threshold: options.slow_query_threshold,
                 },
+                &metrics,
             )),
             queue,
             auto_backup: BackupStatus::default(),
@@ -96,7 +98,7 @@ impl Service {
             log_archive: OnceLock::new(),
             backup_catalog: OnceLock::new(),
             backup_requests: BackupRequests::default(),
-            transactions: Arc::default(),
+            transactions: Transactions::new(&metrics),
             cluster_search: ClusterSearchStatus::default(),
             restore_index: AtomicU64::new(0),
             batches: Mutex::new(Some(batches)),
@@ -104,9 +106,11 @@ impl Service {
             local_node: OnceLock::new(),
             created_at: SystemTime::now(),
             access,
-            counters,
+            metrics,
             options,
-        }))
+        }));
+        service.register_problem_metric();
+        service
     }
 
     pub(crate) fn backend(&self) -> Result<&Backend, Error> {
@@ -136,13 +140,8 @@ impl Service {
         }
     }
 
-    /// Returns the counters of this service.
-    pub fn counters(&self) -> &ServiceCounters {
-        &self.0.counters
-    }
-
-    /// Returns the request latency metrics.
-    pub fn metrics(&self) -> &RequestMetrics {
+    /// Returns the registry of this node's metrics.
+    pub fn metrics(&self) -> &Registry {
         &self.0.metrics
     }
 
@@ -265,11 +264,6 @@ impl Service {
         self.backend().ok()?.node.leader_term(state)
     }
 
-    /// Returns the store's metrics.
-    pub fn store_metrics(&self) -> Result<Arc<StoreMetrics>, Error> {
-        Ok(Arc::clone(self.backend()?.node.metrics()))
-    }
-
     /// Computes the content hash of the local database, along with the applied index that it reflects. This reads the
     /// whole database.
     pub async fn compute_content_hash(&self) -> Result<sqlite::SnapshotHash, Error> {
@@ -331,17 +325,9 @@ impl Service {
         };
         let backend = self.backend().map_err(to_peer_error)?;
         if address == backend.node.peer().address {
-            increment(&self.0.counters.cluster.num_get_node_api_req_local);
             return self.describe().map_err(to_peer_error);
         }
         backend.peers.describe(address, timeout).await
-    }
-
-    /// Returns the counters for inter-node requests.
-    pub fn peer_counters(&self) -> Result<PeerCounters, Error> {
-        let mut counters = self.backend()?.peers.counters();
-        counters.cluster.extend(self.0.counters.cluster.all());
-        Ok(counters)
     }
 
     /// Returns the peer's address and the number of pending requests for each open connection to another node.

@@ -12,6 +12,7 @@ use std::mem;
 use std::time::{Duration, Instant};
 
 use auth::Permission;
+use metrics::{Histogram, Registry};
 use protocol::error::{SQLITE_INTERRUPT, SqlError};
 use protocol::request::{
     IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, RequestKind, Statement, StatementResult, WriteReply,
@@ -24,7 +25,6 @@ use store::node::proposal_queue::WriteOptions;
 
 use crate::body::ResponseBody;
 use crate::caller::{Caller, Served, authorize};
-use crate::counters::increment;
 use crate::error::{Error, FailureKind, RouteError};
 use crate::message::{OperationMessage, SqlRequest};
 use crate::operation::{Operation, Policy, Resend, Response, RunsOn};
@@ -89,7 +89,6 @@ impl Operation for Execute {
     }
 
     async fn run(&mut self, service: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
-        service.count_request(RequestKind::Execute, &self.0);
         let result = service
             .run_write(backend, caller, &mut self.0, RequestKind::Execute)
             .await;
@@ -134,7 +133,6 @@ impl<E: ResultEncoder, F: Fn() -> E> Operation for Query<F> {
     }
 
     async fn run(&mut self, service: &Service, backend: &Backend, caller: &Caller) -> Result<ResponseBody, RouteError> {
-        service.count_request(RequestKind::Query, &self.sql);
         let result = service.run_read(backend, caller, &mut self.sql, &self.encoder).await;
         service.record_latency(RequestKind::Query, caller, result)
     }
@@ -182,7 +180,6 @@ impl<E: ResultEncoder, F: Fn() -> E> Operation for Request<F> {
 
     async fn run(&mut self, service: &Service, backend: &Backend, caller: &Caller) -> Result<SqlResponse, RouteError> {
         let Self { sql, encoder } = self;
-        service.count_request(RequestKind::Request, sql);
         let result = match service.choose_execution_path(backend, sql).await {
             Ok(ExecutionPath::Readers) => service
                 .run_read(backend, caller, sql, &*encoder)
@@ -234,6 +231,35 @@ fn locate_read(sql: &SqlRequest) -> RunsOn {
     match sql.read.unwrap_or_default().level() {
         ReadLevel::None | ReadLevel::Auto | ReadLevel::Linearizable => RunsOn::AnyNode,
         ReadLevel::Weak | ReadLevel::Strong => RunsOn::Leader,
+    }
+}
+
+/// The latency of the SQL requests that ran on this node, by kind.
+pub(crate) struct RequestDurations {
+    execute: Histogram,
+    query: Histogram,
+    request: Histogram,
+}
+
+impl RequestDurations {
+    pub(crate) fn register(registry: &Registry) -> Self {
+        let durations = registry.histogram_family(
+            "quorlite_request_duration_seconds",
+            "Time in seconds until the response starts, for requests executed on this node.",
+        );
+        Self {
+            execute: durations.with_labels(&[("operation", "execute")]),
+            query: durations.with_labels(&[("operation", "query")]),
+            request: durations.with_labels(&[("operation", "request")]),
+        }
+    }
+
+    fn select(&self, kind: RequestKind) -> &Histogram {
+        match kind {
+            RequestKind::Execute => &self.execute,
+            RequestKind::Query => &self.query,
+            RequestKind::Request => &self.request,
+        }
     }
 }
 
@@ -448,20 +474,6 @@ impl Service {
         execution_path.map_err(read_error)
     }
 
-    /// Increments the `db` counters for a request that runs on this node.
-    fn count_request(&self, kind: RequestKind, sql: &SqlRequest) {
-        let db = &self.counters().db;
-        let (requests, transactions) = match kind {
-            RequestKind::Execute => (&db.executions, &db.execute_transactions),
-            RequestKind::Query => (&db.queries, &db.query_transactions),
-            RequestKind::Request => (&db.requests, &db.request_transactions),
-        };
-        increment(requests);
-        if sql.atomic {
-            increment(transactions);
-        }
-    }
-
     /// Records the latency of a request that has ended on this node with `result`, and returns `result`.
     fn record_latency<T>(
         &self,
@@ -470,7 +482,10 @@ impl Service {
         result: Result<T, RouteError>,
     ) -> Result<T, RouteError> {
         if matches!(result, Ok(_) | Err(RouteError::Failed(_))) {
-            self.metrics().record_latency(kind, caller.started_at);
+            self.0
+                .request_durations
+                .select(kind)
+                .observe(caller.started_at.elapsed());
         }
         result
     }

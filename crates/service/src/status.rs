@@ -1,6 +1,6 @@
 //! The status of automatic backups, CDC and cluster discovery. Front ends such as the HTTP API report these values.
 
-use std::sync::atomic::AtomicU64;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use parking_lot::{Mutex, MutexGuard};
@@ -116,8 +116,8 @@ pub enum DiscoverySource {
 
 /// The shared status of automatic backups, which is empty if they are not configured. The backups are taken by the
 /// `backup` crate.
-#[derive(Debug, Default)]
-pub struct BackupStatus(Mutex<Option<AutoBackupState>>);
+#[derive(Clone, Debug, Default)]
+pub struct BackupStatus(Arc<Mutex<Option<AutoBackupState>>>);
 
 impl BackupStatus {
     /// Sets the initial status when automatic backups start.
@@ -197,17 +197,6 @@ pub struct CompletedBackup {
 #[derive(Debug, Default)]
 pub struct CdcStatus {
     sink: Mutex<Option<CdcSink>>,
-    /// Number of JSON documents delivered to the CDC endpoint.
-    pub num_events_tx_ok: AtomicU64,
-    /// Number of JSON documents dropped because every delivery attempt failed.
-    pub num_events_tx_failed: AtomicU64,
-    /// Total number of delivery retries.
-    pub retries: AtomicU64,
-    /// The same count as `num_events_tx_failed`. It is also reported under this name for compatibility with existing
-    /// dashboards.
-    pub dropped_failed_to_send: AtomicU64,
-    /// Number of bytes delivered.
-    pub num_bytes_tx: AtomicU64,
 }
 
 /// The destination of captured changes.

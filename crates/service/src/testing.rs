@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use metrics::Registry;
 use net::{BoxFuture, Channel, Dial, Duplex};
 use store::Node;
 use store::config::Config;
@@ -18,7 +19,7 @@ use tempfile::TempDir;
 use tokio::time::Instant;
 
 use crate::message::ForwardedRequest;
-use crate::peers::{ActivityRequest, NodeActivity, NodeDescription, Payload, PeerCounters, PeerError, Peers};
+use crate::peers::{ActivityRequest, NodeActivity, NodeDescription, Payload, PeerError, Peers};
 use crate::{RouteError, Service, ServiceOptions, queue, read};
 
 /// Timeout for any condition that a test waits for.
@@ -59,7 +60,15 @@ impl SingleNode {
     pub async fn start_without_cluster(service: Service) -> Self {
         let dir = tempfile::tempdir().expect("could not create a temporary directory");
         let clock = Arc::<WallClock>::default();
-        let node = open_node_with_clock(&dir, "here", "here:4002", NoPeers, clock.clone()).await;
+        let node = open_node_with_clock(
+            &dir,
+            "here",
+            "here:4002",
+            NoPeers,
+            clock.clone(),
+            service.metrics().clone(),
+        )
+        .await;
         service.open(node.clone(), Arc::new(NoPeers), 1);
         Self {
             node,
@@ -77,7 +86,7 @@ impl SingleNode {
 
 /// Opens a node that is not yet in a cluster.
 pub async fn open_node(dir: &TempDir, name: &str, address: &str, transport: impl Dial) -> Node {
-    open_node_with_clock(dir, name, address, transport, Arc::default()).await
+    open_node_with_clock(dir, name, address, transport, Arc::default(), Registry::default()).await
 }
 
 async fn open_node_with_clock(
@@ -86,6 +95,7 @@ async fn open_node_with_clock(
     address: &str,
     transport: impl Dial,
     clock: Arc<WallClock>,
+    metrics: Registry,
 ) -> Node {
     let environment = Environment {
         transport: Arc::new(transport),
@@ -95,6 +105,7 @@ async fn open_node_with_clock(
         runner: Runner::Threads,
         machine: HostMachine::default(),
         crash_guard: Arc::default(),
+        metrics,
     };
     let config = Config::new(dir.path().to_owned(), name.to_owned(), address.to_owned());
     Node::open(config, environment).await.expect("could not open the node")
@@ -161,10 +172,6 @@ impl Peers for NoPeers {
         _: Duration,
     ) -> BoxFuture<'a, Result<NodeActivity, PeerError>> {
         Box::pin(std::future::ready(Err(unreachable_error(address))))
-    }
-
-    fn counters(&self) -> PeerCounters {
-        PeerCounters::default()
     }
 
     fn connections(&self) -> Vec<(String, usize)> {

@@ -56,6 +56,7 @@ pub mod transaction_pause;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use metrics::Counter;
 use protocol::entry::{ClusterSettings, Command, CommandAction};
 use protocol::error::SqlError;
 use protocol::fault;
@@ -98,6 +99,7 @@ pub struct Applier {
     hashes: EffectHashes,
     publisher: Arc<Publisher>,
     reporter: NodeReporter,
+    mispredicted_batches: Counter,
     recovery_hints: Option<RecoveryHints>,
     crash_guard: Arc<CrashGuard>,
 }
@@ -117,6 +119,8 @@ pub struct ApplierParts {
     pub(crate) recovery_hints: Option<RecoveryHints>,
     /// Records which entries are being applied, and blocks entries that crash the process.
     pub(crate) crash_guard: Arc<CrashGuard>,
+    /// Counts how often pending commits are discarded.
+    pub(crate) mispredicted_batches: Counter,
 }
 
 /// What the write connection is doing. The module documentation lists the transitions.
@@ -201,6 +205,7 @@ impl Applier {
             hashes: parts.hashes,
             publisher: Arc::new(Publisher::new(parts.node_state.clone())),
             reporter: NodeReporter::new(parts.node_state),
+            mispredicted_batches: parts.mispredicted_batches,
             recovery_hints: parts.recovery_hints,
             crash_guard: parts.crash_guard,
         };
@@ -332,7 +337,7 @@ impl Applier {
         fault!(KeepPendingCommits, self.database.publish_without_entries(&pending)?);
         if !pending.is_empty() {
             self.state = State::Discarding;
-            self.reporter.count_discard();
+            self.mispredicted_batches.inc();
         }
         self.undo_transaction()
     }

@@ -13,6 +13,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use std::{future, io, thread};
 
+use metrics::Registry;
 use net::Dial;
 use parking_lot::Mutex;
 use sqlite::limits::STACK_BYTES;
@@ -51,6 +52,8 @@ pub struct Environment {
     /// Detects log entries and requests that crash the process. Code that exits the process deliberately must call
     /// [`CrashGuard::expect_exit`] first, so that the exit is not counted as a crash.
     pub crash_guard: Arc<CrashGuard>,
+    /// The registry in which the components of this node register their metrics.
+    pub metrics: Registry,
 }
 
 /// Opens connections to peers. Each connection is an ordered stream of frames on one channel.
@@ -198,6 +201,12 @@ pub struct HostMachine {
 pub fn open_log_disk(dir: &Path) -> Result<Arc<dyn raft_log::LogDisk>, Error> {
     let failed = Error::io(format!("could not create data directory {}", dir.display()));
     Ok(Arc::new(raft_log::FsDisk::new(dir.join(LOG_DIR)).map_err(failed)?))
+}
+
+/// Returns the free space on the file system that contains `dir`, or `None` if it is unavailable. May block.
+pub fn free_disk_bytes(dir: &Path) -> Option<u64> {
+    let disk = rustix::fs::statvfs(dir).ok()?;
+    Some(disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
 /// The low-priority runtime for database transfers, started on first use.

@@ -109,6 +109,8 @@ pub(crate) struct ReplicaHealth {
     pub hash_requests: HashRequests,
     /// Number of resyncs that replaced this node's quarantined database.
     pub resyncs: AtomicU64,
+    /// Number of databases from other nodes that this node has installed, as a snapshot or in a resync.
+    pub installs: AtomicU64,
     sqlite_version: String,
     /// Peer reports and other state that changes rarely.
     state: Mutex<State>,

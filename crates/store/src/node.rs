@@ -27,10 +27,12 @@ mod open;
 mod problem_checks;
 mod progress;
 pub mod proposal_queue;
+mod read_metrics;
 pub mod restore;
 mod retention;
 mod sqlite_versions;
 pub mod status;
+mod status_metrics;
 pub mod timeline;
 pub mod transaction;
 mod write_lock;
@@ -39,6 +41,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use metrics::Registry;
 use net::{BoxFuture, Channel, Duplex};
 use parking_lot::Mutex;
 use protocol::entry::{ClusterSettings, Command, CommandAction, SettingsChange, VerifyEntry};
@@ -61,11 +64,11 @@ use crate::events::EventLog;
 use crate::health::{REQUESTED_RESYNC_REASON, ReplicaHealth};
 use crate::jobs::{Job, JobKind};
 use crate::member::{AddMemberOutcome, ClusterMember, Leadership, Peer, RemovalPolicy};
-use crate::metrics;
 use crate::node::disk_space::DiskSpace;
 use crate::node::load::LoadChecks;
 use crate::node::open::FlushThread;
 use crate::node::proposal_queue::{ProposalQueue, WriteOptions};
+use crate::node::read_metrics::ReadMetrics;
 use crate::node::write_lock::{WriteAccess, WriteLock};
 use crate::problems::{Problem, ProblemKind, ProblemList};
 use crate::raft::successor::TransferReason;
@@ -105,6 +108,7 @@ pub(crate) struct Inner {
     pub proposal_queue: Arc<ProposalQueue>,
     pub write_lock: Arc<WriteLock>,
     pub load_checks: LoadChecks,
+    pub read_metrics: ReadMetrics,
     /// Whether a restore from backup is pending; see [`Node::set_restoring`].
     pub is_restoring: AtomicBool,
     /// Whether the node has become ready at least once; see [`Node::is_ready`].
@@ -306,7 +310,7 @@ impl Node {
         Box::pin(async move {
             let started = Instant::now();
             let confirmed = self.confirm_unless_quarantined(&read).await;
-            self.metrics().record_read(read.level, started);
+            self.inner.read_metrics.record(read.level, started.elapsed());
             confirmed
         })
     }
@@ -744,9 +748,9 @@ impl Node {
         Ok(())
     }
 
-    /// Returns the store metrics.
-    pub fn metrics(&self) -> &Arc<metrics::StoreMetrics> {
-        &self.inner.state.metrics
+    /// Returns the registry of this node's metrics.
+    pub fn metrics(&self) -> &Registry {
+        &self.inner.environment.metrics
     }
 
     /// Returns the statistics of the statements that this node has executed for clients.

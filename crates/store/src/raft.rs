@@ -25,6 +25,7 @@ pub(crate) mod dialer;
 pub(crate) mod election;
 mod heartbeats;
 pub(crate) mod large_entries;
+pub(crate) mod latency;
 mod leadership;
 pub(crate) mod link;
 mod log_check;
@@ -51,6 +52,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
+use metrics::Registry;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, Fatal, ForwardReason, ForwardToLeader, InitializeError, RaftError};
 use openraft::metrics::RaftServerMetrics;
@@ -75,6 +77,7 @@ use crate::raft::heartbeats::PendingTransfer;
 use crate::raft::link::PeerLinks;
 use crate::raft::log_check::LogConsistencyCheck;
 use crate::raft::log_storage::LogStorage;
+use crate::raft::membership::ReapMetrics;
 use crate::raft::messages::StreamHeader;
 use crate::raft::network::NetworkFactory;
 use crate::raft::proposal::{AppendRequest, Membership, Proposal, TypeConfig, position};
@@ -134,6 +137,7 @@ pub(crate) struct RaftNode {
     pub(crate) execution_lock: tokio::sync::Mutex<()>,
     /// Serializes membership changes.
     membership_lock: Arc<Semaphore>,
+    reaps: ReapMetrics,
     pub(crate) links: Arc<PeerLinks>,
     pub(crate) timeouts: Timeouts,
     pub(crate) state: Arc<NodeState>,
@@ -158,7 +162,13 @@ impl From<Fatal<TypeConfig>> for RaftStopped {
 
 impl RaftNode {
     /// Wraps `raft`, which must have been started with a clone of `network`.
-    fn new(raft: Raft, network: NetworkFactory, storage: LogStorage, log_check: LogConsistencyCheck) -> Self {
+    fn new(
+        raft: Raft,
+        network: NetworkFactory,
+        storage: LogStorage,
+        log_check: LogConsistencyCheck,
+        registry: &Registry,
+    ) -> Self {
         let links = network.links;
         let timeouts = links.dialer.timeouts;
         let leader_source = LeaderReadIndex {
@@ -185,12 +195,13 @@ impl RaftNode {
             random: network.random,
             execution_lock: tokio::sync::Mutex::default(),
             membership_lock: Arc::new(Semaphore::new(1)),
+            reaps: ReapMetrics::register(registry),
             links,
             timeouts,
             state: network.state,
             health: network.health,
             outgoing: network.outgoing,
-            incoming: IncomingTransfers::default(),
+            incoming: IncomingTransfers::new(registry),
             databases: network.databases,
             runner: network.runner,
         }
@@ -524,12 +535,12 @@ impl RaftNode {
         let Ok(results) = self.raft.client_write_many(proposals, WriteOption::default()).await else {
             return stream::empty().boxed();
         };
-        let metrics = self.state.metrics.clone();
+        let reply_latency = self.storage.latency.reply.clone();
         let converted = results.map(move |result| {
             let result = result.map_err(|error| convert_fatal_error(&error))?;
             let written = result.map_err(|error| convert_write_error(RaftError::APIError(error)))?;
             if let Some(applied_at) = written.response.applied_at {
-                metrics.reply.observe(applied_at.elapsed());
+                reply_latency.observe(applied_at.elapsed());
             }
             Ok((position(&written.log_id), written.response.reply))
         });

@@ -1,7 +1,7 @@
 //! [`NodeState`] is the state that the apply thread, Raft and the node's background tasks share, e.g. the applied index.
 //!
 //! Each value is stored here once. The task that knows a value writes it, and every other task reads it directly. Values
-//! that are only reported belong in [`StoreMetrics`] instead, and the state of divergence detection in `health`.
+//! that are only reported are metrics instead, and the state of divergence detection in `health`.
 //!
 //! This module also contains the mechanism that pauses the application of log entries ([`ApplyWait`]).
 
@@ -21,7 +21,6 @@ use tracing::{error, info, warn};
 use crate::environment::crash_guard::CrashGuard;
 use crate::environment::{Clock, ClockMonitor};
 use crate::events::EventLog;
-use crate::metrics::StoreMetrics;
 
 /// Initial backoff before retrying a batch of entries that could not be applied. The backoff doubles with each retry.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
@@ -119,7 +118,6 @@ pub(crate) struct NodeState {
     /// database.
     pub schema_changed_index: AtomicU64,
     pub crash_guard: Arc<CrashGuard>,
-    pub metrics: Arc<StoreMetrics>,
     pub events: EventLog,
 }
 
@@ -149,7 +147,6 @@ impl NodeState {
             is_wal_pinned: AtomicBool::new(false),
             schema_changed_index: AtomicU64::new(0),
             crash_guard,
-            metrics: Arc::default(),
             events: EventLog::new(clock),
         }
     }

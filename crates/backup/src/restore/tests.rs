@@ -66,20 +66,19 @@ fn make_object(bytes: Vec<u8>) -> Object {
 /// Returns the numbers of successful downloads, failed downloads, attempted restores, skipped restores and failed
 /// restores.
 fn read_counters(node: &SingleNode) -> [u64; 5] {
-    let read = |counter: &std::sync::atomic::AtomicU64| counter.load(std::sync::atomic::Ordering::Relaxed);
-    let copies = &node.service.counters().copies;
-    let downloader = &node.service.counters().downloader;
+    let metrics = super::RestoreMetrics::register(node.node.metrics());
     [
-        read(&downloader.num_downloads_ok),
-        read(&downloader.num_downloads_fail),
-        read(&copies.num_auto_restores),
-        read(&copies.num_auto_restores_skipped),
-        read(&copies.num_auto_restores_failed),
+        metrics.downloads_ok,
+        metrics.downloads_failed,
+        metrics.attempts,
+        metrics.skips,
+        metrics.failures,
     ]
+    .map(|counter| counter.get())
 }
 
 async fn fetch_restore(config: &AutoRestore, node: &SingleNode) -> Result<Option<Restore>, Error> {
-    Restore::fetch(config, &std::env::temp_dir(), &node.node, &node.service).await
+    Restore::fetch(config, &std::env::temp_dir(), &node.node).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -108,7 +108,7 @@ async fn read_replica_does_not_take_part_in_bootstrap() {
     let replica = TestNode::start_with_bootstrap_expect("n2", 1).await;
     let formed = run_bootstrap(&replica, false, &[&n1, &replica], Duration::from_millis(50)).await;
     assert!(matches!(formed, Err(Error::FormationTimeout { .. })));
-    assert_eq!(n1.cluster_counter("num_notify_req"), 0);
+    assert_eq!(n1.count_received("notify"), 0);
 }
 
 #[tokio::test]

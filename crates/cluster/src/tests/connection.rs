@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
+use metrics::Registry;
 use net::{BoxFuture, Channel, Dial, Duplex};
 use parking_lot::Mutex;
 use prost::Message;
@@ -15,7 +16,6 @@ use tokio::sync::mpsc;
 use super::with_timeout;
 use crate::PeerClient;
 use crate::client::{MultiplexedConnection, PendingCall};
-use crate::counters::RpcCounters;
 use crate::message::{
     DescribeRequest, Done, Fragment, PayloadKind, PeerRequest, PeerRequestKind, PeerResponse, PeerResponseKind,
     ResponseHead, WINDOW_FRAGMENTS,
@@ -202,10 +202,7 @@ impl Dial for StalledTransport {
 #[tokio::test]
 async fn requests_to_stalled_peer_time_out() {
     let stalled = Arc::new(StalledPeer::default());
-    let client = PeerClient::new(
-        StalledTransport(stalled.clone()),
-        Arc::new(RpcCounters::new(Arc::default())),
-    );
+    let client = PeerClient::new(StalledTransport(stalled.clone()), &Registry::default());
     let describe = || client.describe("there", Duration::from_millis(50));
     let (first, second) = with_timeout(async { tokio::join!(describe(), describe()) }).await;
     assert!(matches!(first, Err(PeerError::NoResponse { .. })), "{first:?}");

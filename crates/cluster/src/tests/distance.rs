@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use metrics::Registry;
 use net::{BoxFuture, Channel, Dial, Duplex};
 use prost::Message;
 use service::peers::{NodeDescription, Peers as _};
@@ -14,11 +15,11 @@ use tokio::time::{Instant, sleep};
 use super::bootstrap::run_bootstrap;
 use super::joining::{join_ok, join_options, run_join};
 use super::{TestNode, make_peer, start_cluster, with_timeout};
+use crate::PeerClient;
 use crate::message::{
     DescribeRequest, Done, JoinRequest, PeerRequest, PeerRequestKind, PeerResponse, PeerResponseKind,
 };
 use crate::secret::SecretRecord;
-use crate::{PeerClient, RpcCounters};
 
 /// The time to open a TLS connection at a round trip of 300 ms.
 const DISTANT_DIAL: Duration = Duration::from_millis(1200);
@@ -64,7 +65,7 @@ async fn frozen_target_does_not_delay_a_join() {
     // The transport has not given up on the frozen target, and no join request was sent to it.
     frozen.set_nonblocking(true).unwrap();
     assert!(frozen.incoming().take_while(Result::is_ok).count() <= 1);
-    assert_eq!(leader.cluster_counter("num_get_node_api_req"), 1);
+    assert_eq!(leader.count_received("describe"), 1);
 }
 
 #[tokio::test]
@@ -134,7 +135,7 @@ fn make_client(dial: Duration, membership_change: Duration) -> PeerClient {
         dial,
         membership_change,
     };
-    PeerClient::new(leader, Arc::new(RpcCounters::new(Arc::default())))
+    PeerClient::new(leader, &Registry::default())
 }
 
 #[tokio::test(start_paused = true)]
@@ -205,7 +206,7 @@ async fn idle_connections_close_except_to_the_leader() {
             delay,
             open: Arc::clone(&open),
         };
-        let client = PeerClient::new(peers, Arc::new(RpcCounters::new(Arc::default())));
+        let client = PeerClient::new(peers, &Registry::default());
         let timeout = Duration::from_secs(300);
         client.describe("leader", timeout).await.unwrap();
         for _ in 0..10 {

@@ -11,7 +11,7 @@ use service::RouteError;
 use service::activity::{ActivityRequest, NodeActivity};
 use service::message::{ForwardedRequest, StepDownRequest};
 use service::peers::Payload;
-use service::peers::{NodeDescription, PeerCounters, PeerError, Peers};
+use service::peers::{NodeDescription, PeerError, Peers};
 use service::queue::QueueResult;
 use service::testing::test_options;
 use service::{Caller, CallerIdentity, Error, FailureKind, OUTCOME_UNKNOWN, ResponseBody, Service};
@@ -42,7 +42,7 @@ async fn follower_forwards_requests_to_leader() {
         follower.execute(INSERT_ROW).await.unwrap();
     }
     assert_eq!(follower.query_integer(COUNT_ROWS).await, 3);
-    assert_eq!(leader.cluster_counter("num_execute_req"), 4);
+    assert_eq!(leader.count_received("execute"), 4);
     assert_eq!(follower.service.connections(), [(leader.address().to_owned(), 0)]);
     let failed = follower.execute("INSERT INTO nowhere VALUES(1)").await.unwrap();
     assert!(failed.response.outcomes.len() == 1 && failed.response.error.is_none());
@@ -65,8 +65,9 @@ async fn write_with_lost_response_is_applied_once() {
         "the retry should return the stored reply of the first attempt"
     );
     assert_eq!(follower.query_integer(COUNT_ROWS).await, 1);
-    assert_eq!(follower.cluster_counter("num_client_execute_retries"), 1);
-    assert_eq!(follower.cluster_counter("num_client_force_new_conn"), 1);
+    let metrics = follower.node.metrics();
+    assert_eq!(metrics.value("quorlite_peer_request_retries_total", &[]), Some(1));
+    assert_eq!(metrics.value("quorlite_peer_reconnects_total", &[]), Some(1));
 }
 
 /// Drops the response to the first request and rejects all later requests.
@@ -125,10 +126,6 @@ impl Peers for RejectingPeers {
         Box::pin(std::future::ready(Err(PeerError::InvalidResponse(address.to_owned()))))
     }
 
-    fn counters(&self) -> PeerCounters {
-        Peers::counters(&self.client)
-    }
-
     fn connections(&self) -> Vec<(String, usize)> {
         Peers::connections(&self.client)
     }
@@ -172,7 +169,7 @@ async fn leadership_transfer_with_lost_response_is_not_retried() {
         matches!(&result, Err(error) if error.kind() == FailureKind::Unknown),
         "{result:?}"
     );
-    assert_eq!(leader.cluster_counter("num_stepdown_req"), 1);
+    assert_eq!(leader.count_received("step_down"), 1);
 }
 
 #[tokio::test]
@@ -272,10 +269,6 @@ impl Peers for DelayingPeers {
         _: Duration,
     ) -> BoxFuture<'a, Result<NodeActivity, PeerError>> {
         Box::pin(std::future::ready(Err(PeerError::InvalidResponse(address.to_owned()))))
-    }
-
-    fn counters(&self) -> PeerCounters {
-        Peers::counters(&self.client)
     }
 
     fn connections(&self) -> Vec<(String, usize)> {

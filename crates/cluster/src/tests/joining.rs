@@ -96,7 +96,7 @@ async fn join_is_redirected_to_leader() {
     let admitted_by = send_join(&joiner, followers[0].address(), &request).await.unwrap();
     assert_eq!(admitted_by, leader.address());
     assert_eq!(member_names(&leader), ["n1", "n2", "n3"]);
-    let requests = [&followers[0], &leader].map(|node| node.cluster_counter("num_join_req"));
+    let requests = [&followers[0], &leader].map(|node| node.count_received("join"));
     assert_eq!(requests, [1, 1]);
 }
 
@@ -136,7 +136,7 @@ async fn join_retries_all_addresses() {
     assert!(error.to_string().contains("leader not found"), "{error}");
     options.passes = 100_000;
     let elected = async {
-        wait_until(|| later.cluster_counter("num_join_req") > 2).await;
+        wait_until(|| later.count_received("join") > 2).await;
         later.bootstrap.initialize_single_node(&later.node).await.unwrap();
     };
     let (joined, ()) = tokio::join!(run_join(&joiner, &options), elected);
@@ -154,7 +154,7 @@ async fn single_node_cluster_does_not_join_another() {
         assert!(error.to_string().contains("start without -join"), "{error}");
     }
     run_join(&joiner, &join_options(&[&leader])).await.unwrap();
-    assert_eq!(leader.cluster_counter("num_join_req"), 0);
+    assert_eq!(leader.count_received("join"), 0);
     // An unreachable node, an empty node and the node itself do not count.
     let newcomer = TestNode::start("n3").await;
     let plan = make_plan(&[&leader, &newcomer, &joiner], 0);
@@ -237,7 +237,7 @@ async fn description_reports_leader_and_api_url() {
         .await
         .unwrap();
     assert_eq!(own.peer, description.peer);
-    assert_eq!(leader.cluster_counter("num_get_node_api_req"), 1);
+    assert_eq!(leader.count_received("describe"), 1);
 }
 
 #[tokio::test]
@@ -307,5 +307,5 @@ async fn leaving_node_is_removed_by_the_leader() {
         .await
         .unwrap();
     assert_eq!(member_names(&leader), ["n1"]);
-    assert_eq!(leader.cluster_counter("num_remove_node_req"), 1);
+    assert_eq!(leader.count_received("remove"), 1);
 }

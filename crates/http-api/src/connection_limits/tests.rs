@@ -57,10 +57,9 @@ impl TestPort {
 
     /// Waits until `count` requests have reached their endpoint and are waiting for the rest of their body.
     async fn wait_for_partial_bodies(&self, count: usize) {
-        let queries = &self.server.api.service.counters().requests.queries;
-        self.server
-            .wait_until(|_| queries.load(std::sync::atomic::Ordering::Relaxed) == count as u64)
-            .await;
+        let metrics = self.server.service().metrics();
+        let queries = || metrics.value("quorlite_http_requests_total", &[("path", "/db/query")]);
+        self.server.wait_until(|_| queries() == Some(count as u64)).await;
     }
 
     /// Sends a request and waits for the response, which leaves the connection idle.

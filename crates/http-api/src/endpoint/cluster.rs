@@ -288,7 +288,6 @@ const CATCH_UP_WAIT_MAX: Duration = Duration::from_secs(6);
 
 /// Reports whether this node is ready to serve clients, with one line per check.
 async fn handle_readyz(request: &mut ApiRequest) -> HandlerResult {
-    request.increment_counter(|requests| &requests.num_readyz);
     let mut lines = vec!["[+]node ok".to_owned()];
     if request.params.has_flag("noleader") {
         return Ok(readiness_response(StatusCode::OK, &lines));
@@ -450,7 +449,6 @@ const RESYNC_NOTICE: &str = "this node is quarantined and serves no requests unt
 /// Takes a Raft snapshot on this node, which makes all applied entries durable in the database and purges older log
 /// entries.
 async fn handle_snapshot(request: &mut ApiRequest) -> HandlerResult {
-    request.increment_counter(|requests| &requests.user_snapshots);
     match request.service().take_snapshot(request.params.trailing_logs()).await {
         Ok(true) => Ok(ApiResponse::empty(StatusCode::OK)),
         Ok(false) => Ok(ApiResponse::empty(StatusCode::NO_CONTENT)),
@@ -460,7 +458,6 @@ async fn handle_snapshot(request: &mut ApiRequest) -> HandlerResult {
 
 /// Handles `/reap`, which exists only for compatibility with rqlite and does nothing.
 async fn handle_reap(request: &mut ApiRequest) -> HandlerResult {
-    request.increment_counter(|requests| &requests.user_reaps);
     match request.service().check_open() {
         Ok(()) => Ok(ApiResponse::json(NOTHING_REAPED_RESPONSE.as_bytes().to_vec())),
         Err(error) => Err(failure::operation_error(request, "", &error).into()),

@@ -105,13 +105,11 @@ async fn redirect_root_to_console(_: &mut ApiRequest) -> HandlerResult {
     Ok(ApiResponse::redirect(StatusCode::FOUND, HOME_PATH))
 }
 
-async fn redirect_to_trailing_slash(request: &mut ApiRequest) -> HandlerResult {
-    request.increment_counter(|requests| &requests.ui);
+async fn redirect_to_trailing_slash(_: &mut ApiRequest) -> HandlerResult {
     Ok(ApiResponse::redirect(StatusCode::MOVED_PERMANENTLY, HOME_PATH))
 }
 
 async fn serve_asset(request: &mut ApiRequest) -> HandlerResult {
-    request.increment_counter(|requests| &requests.ui);
     let Some(file) = Asset::find(request.uri.path()) else {
         return Err(
             ApiResponse::failure(StatusCode::NOT_FOUND, "console file not found; open /console/ instead").into(),

@@ -10,10 +10,11 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use memory::Share;
+use metrics::{Counter, Histogram, Registry};
 use protocol::error::SqlError;
 use protocol::request::{RESULTS_EXCEED_MEMORY, ReplyOutcome, RequestFailure, RequestKind, Statement, WriteReply};
 use protocol::rows::{ResultEnd, RowSink};
-use service::counters::{add, increment};
+use service::node::register_write_stage;
 use service::queue::{QueueResult, QueuedWrite};
 use service::read::run_cpu_bound;
 use service::session::{AttemptError, PlannedEntries, Session, SessionState, SqlResponse};
@@ -63,8 +64,31 @@ pub enum RawStatements {
     Text(Bytes),
 }
 
+/// The metrics of the SQL endpoints.
+pub(crate) struct SqlMetrics {
+    /// Time from a write's first byte until its statements are parsed.
+    parse: Histogram,
+    queued_writes: Counter,
+    leader_not_found: Counter,
+}
+
+impl SqlMetrics {
+    pub(crate) fn register(registry: &Registry) -> Self {
+        Self {
+            parse: register_write_stage(registry, "parse"),
+            queued_writes: registry.counter(
+                "quorlite_http_queued_writes_total",
+                "Total number of requests to /db/execute?queue, including rejected requests.",
+            ),
+            leader_not_found: registry.counter(
+                "quorlite_http_leader_not_found_total",
+                "Total number of SQL requests to /db/* that failed because no leader was available.",
+            ),
+        }
+    }
+}
+
 async fn handle_execute(request: &mut ApiRequest) -> HandlerResult {
-    request.increment_counter(|requests| &requests.executions);
     let state = transaction::parse_session(request)?;
     if request.params.has_flag("queue") && state == SessionState::default() {
         return Box::pin(execute_queued(request)).await;
@@ -76,25 +100,16 @@ async fn handle_execute(request: &mut ApiRequest) -> HandlerResult {
         RawStatements::Json(body)
     };
     let sql = parse_write_request(request, &source)?;
-    add(
-        &request.service().counters().requests.execute_stmts_rx,
-        sql.statements.len(),
-    );
     run_in_session(request, state, RequestKind::Execute, sql).await
 }
 
 async fn handle_query(request: &mut ApiRequest) -> HandlerResult {
-    request.increment_counter(|requests| &requests.queries);
     let mut sql = parse_read_request(request).await?;
     sql.atomic = request.params.has_flag("transaction");
     // A query needs a key only because it may run in the open transaction of a session.
     if !transaction::has_session(request) {
         sql.key = None;
     }
-    add(
-        &request.service().counters().requests.query_stmts_rx,
-        sql.statements.len(),
-    );
     let state = transaction::parse_session(request)?;
     run_in_session(request, state, RequestKind::Query, sql).await
 }
@@ -201,13 +216,8 @@ pub async fn parse_read_request(request: &mut ApiRequest) -> Result<SqlRequest, 
 /// Handles `/db/request`, which mixes reads and writes. As in rqlite, this endpoint parses even `text/plain` bodies as
 /// JSON and ignores the `queue` parameter.
 async fn handle_mixed_request(request: &mut ApiRequest) -> HandlerResult {
-    request.increment_counter(|requests| &requests.requests);
     let source = RawStatements::Json(request.read_body().await?);
     let sql = parse_write_request(request, &source)?;
-    add(
-        &request.service().counters().requests.request_stmts_rx,
-        sql.statements.len(),
-    );
     let state = transaction::parse_session(request)?;
     run_in_session(request, state, RequestKind::Request, sql).await
 }
@@ -283,7 +293,7 @@ pub fn make_write_response(
 
 fn error_response(request: &ApiRequest, error: &Error) -> ApiResponse {
     if matches!(error.kind(), FailureKind::NoLeader | FailureKind::NoRedirect) {
-        increment(&request.service().counters().requests.leader_not_found);
+        request.state.sql_metrics.leader_not_found.inc();
     }
     failure::sql_error(request, error)
 }
@@ -363,8 +373,8 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
         statement.qualifies_columns = qualifies_columns;
     }
     request
-        .service()
-        .metrics()
+        .state
+        .sql_metrics
         .parse
         .observe(request.caller.started_at.elapsed());
     Ok(SqlRequest {
@@ -446,10 +456,10 @@ const QUEUE_FULL_MESSAGE: &str = "too many queued writes; try again later";
 /// Queues a write (`POST /db/execute?queue`). The response is sent before the write is applied, unless the client sets
 /// `wait`.
 async fn execute_queued(request: &mut ApiRequest) -> HandlerResult {
-    request.increment_counter(|requests| &requests.queued_executions);
+    request.state.sql_metrics.queued_writes.inc();
     let body = request.read_body().await?;
     if !request.params.has_flag("noleader") && request.service().leader().is_none() {
-        request.increment_counter(|requests| &requests.leader_not_found);
+        request.state.sql_metrics.leader_not_found.inc();
         return Err(response::retry_later(Error::from(FailureKind::NoLeader)).into());
     }
     let bytes_max = request.service().queued_write_bytes_max();
@@ -506,8 +516,6 @@ async fn wait_for_queued_write(
     queued: QueuedWrite,
     deadline: tokio::time::Instant,
 ) -> ApiResponse {
-    let requests = &request.service().counters().requests;
-    increment(&requests.queued_executions_wait);
     match tokio::time::timeout_at(deadline, queued.done).await {
         Ok(Ok(QueueResult::Applied(index))) => {
             let mut response = queued_write_response(request, queued.sequence, None);
@@ -531,10 +539,7 @@ async fn wait_for_queued_write(
         // The task that flushes the queue dropped this write without a result, which happens when the process is
         // exiting.
         Ok(Err(_)) => response::request_failed(request.params.style(), "node is stopping", Some(OUTCOME_UNKNOWN)),
-        Err(_) => {
-            increment(&requests.queued_executions_wait_timeout);
-            ApiResponse::failure(StatusCode::REQUEST_TIMEOUT, WAIT_TIMEOUT_MESSAGE)
-        }
+        Err(_) => ApiResponse::failure(StatusCode::REQUEST_TIMEOUT, WAIT_TIMEOUT_MESSAGE),
     }
 }
 
@@ -557,7 +562,6 @@ const NO_STATEMENT_MESSAGE: &str = "EOF";
 /// but never executed. The `rewritten` field of a valid statement repeats the original text, because Quorlite does not
 /// rewrite SQL.
 async fn handle_syntax_check(request: &mut ApiRequest) -> HandlerResult {
-    request.increment_counter(|requests| &requests.sql_analyze);
     let statements = read_statements_to_check(request).await?;
     match request.service().check_syntax(statements).await {
         Ok((statements, syntaxes)) => Ok(syntax_check_response(request, &statements, &syntaxes)),

@@ -14,15 +14,13 @@ use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use serde_json::{Map, Value, json};
 use service::node::{
     ClusterMember, Config, DatabaseHealth, INTACT, JobStatus, KnownKeys, Leadership, NodeStatus, ProgressEstimate,
-    Role, StateHash, panic_counts, sqlite_version,
+    Role, StateHash, free_disk_bytes, panic_counts, sqlite_version,
 };
 use service::status::{AutoBackupState, DiscoverySource, DiscoveryStatus};
 use service::{Error, Permission, Service, VERSION};
 
 use crate::endpoint::PathMatch::Prefix;
-use crate::endpoint::metrics::free_disk_bytes;
 use crate::endpoint::{ApiRoute, GET, HandlerResult, json_route};
-use crate::history::database_file_bytes;
 use crate::json::writer;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
@@ -38,7 +36,6 @@ pub const ROUTES: &[ApiRoute] = &[
 ];
 
 async fn handle_status(request: &mut ApiRequest) -> HandlerResult {
-    request.increment_counter(|requests| &requests.num_status);
     let state = Arc::clone(&request.state);
     // Reading file sizes and SQLite pragmas can block on disk I/O.
     let gathered = tokio::task::spawn_blocking(move || collect_status(&state)).await;
@@ -355,7 +352,7 @@ const SIZE_PRAGMAS: [&str; 5] = [
 /// Describes the database file and SQLite's settings and sizes. Fails if the store is not open.
 fn sqlite_section(service: &Service, status: &NodeStatus) -> Result<Value, Error> {
     let path = &status.database;
-    let bytes = database_file_bytes(status, "");
+    let bytes = status.database_file_bytes("");
     let results = query_pragmas(service);
     let first_value = |name: &str| {
         results
@@ -382,7 +379,7 @@ fn sqlite_section(service: &Service, status: &NodeStatus) -> Result<Value, Error
         "size": bytes,
         "db_size": bytes,
         "db_size_friendly": format_size(bytes),
-        "wal_size": database_file_bytes(status, "-wal"),
+        "wal_size": status.database_file_bytes("-wal"),
         "last_modified": path.metadata().and_then(|metadata| metadata.modified()).map_or_else(
             |_| String::new(),
             writer::format_time,
@@ -755,7 +752,7 @@ fn snapshot_store_section(dir: &Path, status: &NodeStatus) -> Value {
     let ids: Vec<String> = (index > 0).then(|| format!("{term}-{index}")).into_iter().collect();
     json!({
         "dir": dir.display().to_string(),
-        "dir_size": database_file_bytes(status, ""),
+        "dir_size": status.database_file_bytes(""),
         "snapshots": ids,
     })
 }

@@ -72,7 +72,6 @@ enum BackupParamError {
 
 /// Streams a backup.
 async fn handle_backup(request: &mut ApiRequest) -> HandlerResult {
-    request.increment_counter(|requests| &requests.backups);
     if let Err(error) = request.service().check_open() {
         return Err(failure::operation_error(request, "", &error).into());
     }
@@ -255,7 +254,6 @@ const REMOTE_ERROR_PREFIX: &str = "remote node failed to load: ";
 
 /// Handles `/db/load`, which imports a SQLite file or SQL dump on every node.
 async fn handle_load(request: &mut ApiRequest) -> HandlerResult {
-    request.increment_counter(|requests| &requests.loads);
     let session = transaction::parse_session(request)?;
     if session.transaction().is_some() {
         return Err(bad_request(
@@ -411,7 +409,6 @@ fn make_load_error_response(request: &ApiRequest, form: LoadFormat, error: &Erro
 
 /// Replaces the database of a single-node cluster.
 async fn handle_boot(request: &mut ApiRequest) -> HandlerResult {
-    request.increment_counter(|requests| &requests.boot);
     let mut chunks = ChunkReader::new(request.body.take());
     match boot_from_body(request, &mut chunks).await {
         Ok(()) => Ok(ApiResponse::empty(StatusCode::OK)),

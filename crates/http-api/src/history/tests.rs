@@ -9,24 +9,26 @@ async fn history_retains_at_most_the_maximum_number_of_samples() {
     let created = server.post("/db/execute", "[\"CREATE TABLE t(a)\"]").await;
     assert_eq!(created.status, 200);
     for _ in 0..SAMPLES_MAX + 2 {
-        server.api.history.record_hash_sample(&server.api.service);
+        server.api.history.record_sample();
     }
     let response = server.get("/quorlite/history").await;
     let history: serde_json::Value = serde_json::from_str(&response.body).unwrap();
     let samples = history["samples"].as_array().unwrap();
     assert_eq!(samples.len(), SAMPLES_MAX);
     let last = samples.last().unwrap();
-    assert_eq!(last["raft_is_leader"], true);
-    assert!(last["applied_entries_total"].as_u64() > Some(0), "{last}");
-    let buckets = last["execute_duration_buckets"].as_array().unwrap();
-    assert_eq!(buckets.len(), history["bounds_us"].as_array().unwrap().len() + 1);
-    assert_eq!(buckets.iter().filter_map(serde_json::Value::as_u64).sum::<u64>(), 1);
+    assert_eq!(last["quorlite_raft_is_leader"], 1.0);
+    assert!(last["quorlite_applied_entries_total"].as_f64() > Some(0.0), "{last}");
+    assert_eq!(
+        last[r#"quorlite_request_duration_seconds_bucket{le="+Inf",operation="execute"}"#],
+        1.0
+    );
+    assert!(last["quorlite_raft_term"].is_null(), "{last}");
 }
 
 #[tokio::test]
 async fn history_is_empty_until_the_store_is_open() {
     let server = TestServer::with_unopened_store();
-    server.api.history.record_hash_sample(&server.api.service);
+    server.api.history.record_sample();
     let response = server.get("/quorlite/history").await;
     assert!(response.body.contains("\"samples\":[]"), "{}", response.body);
 }

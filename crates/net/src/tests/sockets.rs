@@ -3,10 +3,10 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use metrics::Registry;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
@@ -16,13 +16,13 @@ use tokio::task::JoinHandle;
 use crate::channel::{Channel, Duplex, FRAME_BYTES_MAX};
 use crate::connection::{self, CONNECTIONS_MAX, Dial as _, PeerListener, TcpTransport};
 use crate::frame::{self, ADMISSION_FRAME_BYTES_MAX, CONTROL_FRAME_BYTES_MAX, ClusterId, Hello};
-use crate::{ClusterSecret, ListenerCounters, NodeSecrets, read_counter, secret};
+use crate::{ClusterSecret, NodeSecrets, secret};
 
 const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub struct TestListener {
     pub address: String,
-    counters: Arc<ListenerCounters>,
+    metrics: Registry,
     accepted: mpsc::UnboundedReceiver<(Channel, Duplex, SocketAddr)>,
     serving: JoinHandle<()>,
 }
@@ -33,19 +33,19 @@ impl TestListener {
     }
 
     async fn with_connections_max(connections_max: usize) -> Self {
-        let counters = Arc::new(ListenerCounters::default());
-        let listener = PeerListener::bind(
-            "127.0.0.1:0",
-            Handle::current,
-            Arc::clone(&counters),
-            make_shared_secrets(),
-        )
-        .await
-        .unwrap();
-        Self::from_listener(listener.with_connections_max(connections_max), counters)
+        let metrics = Registry::default();
+        let listener = PeerListener::bind("127.0.0.1:0", Handle::current, &metrics, make_shared_secrets())
+            .await
+            .unwrap();
+        Self::from_listener(listener.with_connections_max(connections_max), metrics)
     }
 
-    pub fn from_listener(listener: PeerListener, counters: Arc<ListenerCounters>) -> Self {
+    fn count_rejected(&self, reason: &'static str) -> Option<u64> {
+        self.metrics
+            .value("quorlite_peer_connections_rejected_total", &[("reason", reason)])
+    }
+
+    pub fn from_listener(listener: PeerListener, metrics: Registry) -> Self {
         let address = listener.local_addr().unwrap().to_string();
         let (tx, accepted) = mpsc::unbounded_channel();
         let serving = tokio::spawn(listener.serve(move |channel, duplex, peer| {
@@ -53,7 +53,7 @@ impl TestListener {
         }));
         Self {
             address,
-            counters,
+            metrics,
             accepted,
             serving,
         }
@@ -205,7 +205,10 @@ async fn garbage_closes_only_its_own_connection() {
     let (local, mut remote) = listener.dial(Channel::Service).await;
     local.tx.send(Bytes::from_static(b"still here")).await.unwrap();
     assert_eq!(with_timeout(remote.rx.recv()).await.unwrap(), "still here");
-    assert_eq!(read_counter(&listener.counters.connections_handled), 1);
+    assert_eq!(
+        listener.metrics.value("quorlite_peer_connections_accepted_total", &[]),
+        Some(1)
+    );
 }
 
 #[tokio::test]
@@ -238,7 +241,7 @@ async fn connection_with_unknown_channel_is_closed_and_counted() {
         ..Hello::new(Channel::Control)
     };
     assert_eq!(send_raw(&listener.address, &hello.encode()).await, hello.encode());
-    assert_eq!(read_counter(&listener.counters.unregistered_handlers), 1);
+    assert_eq!(listener.count_rejected("unknown_channel"), Some(1));
 }
 
 fn hello_with_unsupported_version() -> Hello {
@@ -256,7 +259,10 @@ async fn peer_with_unsupported_version_receives_hello_and_is_disconnected() {
     let listener = TestListener::open().await;
     let response = send_raw(&listener.address, &hello_with_unsupported_version().encode()).await;
     assert_eq!(response, Hello::new(Channel::Control).encode());
-    assert_eq!(read_counter(&listener.counters.connections_handled), 0);
+    assert_eq!(
+        listener.metrics.value("quorlite_peer_connections_accepted_total", &[]),
+        Some(0)
+    );
 }
 
 #[tokio::test]
@@ -280,7 +286,13 @@ async fn version_mismatch_error_includes_peer_versions() {
 async fn cluster_mismatch_error_includes_both_ids() {
     let local = ClusterId::default();
     let remote = ClusterId::default();
-    let listener = PeerListener::bind("127.0.0.1:0", Handle::current, Arc::default(), make_shared_secrets()).await;
+    let listener = PeerListener::bind(
+        "127.0.0.1:0",
+        Handle::current,
+        &Registry::default(),
+        make_shared_secrets(),
+    )
+    .await;
     let listener = listener.unwrap().with_cluster(remote.clone());
     let address = listener.local_addr().unwrap().to_string();
     let serving = tokio::spawn(listener.serve(|_, _, _| {}));
@@ -329,7 +341,7 @@ async fn connections_over_the_limit_are_closed_and_counted() {
             .await
             .is_err()
     );
-    assert_eq!(read_counter(&listener.counters.conn_rejected), 1);
+    assert_eq!(listener.count_rejected("limit"), Some(1));
 }
 
 #[tokio::test]

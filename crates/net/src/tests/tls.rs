@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use metrics::Registry;
 use proptest::collection::vec;
 use proptest::prelude::{Just, any, prop_oneof, proptest};
 use rcgen::{BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, KeyPair};
@@ -35,15 +36,9 @@ async fn start_tls_listener() -> (TestListener, TcpTransport) {
         common_name: None,
     };
     let (acceptor, connector) = options.create_inter_node_tls(&ServerVerification::DialedHost).unwrap();
-    let counters = Arc::default();
-    let listener = PeerListener::bind(
-        "127.0.0.1:0",
-        Handle::current,
-        Arc::clone(&counters),
-        make_shared_secrets(),
-    )
-    .await;
-    let port = TestListener::from_listener(listener.unwrap().with_tls(Some(acceptor)), counters);
+    let metrics = Registry::default();
+    let listener = PeerListener::bind("127.0.0.1:0", Handle::current, &metrics, make_shared_secrets()).await;
+    let port = TestListener::from_listener(listener.unwrap().with_tls(Some(acceptor)), metrics);
     (port, make_transport().with_tls(Some(connector)))
 }
 
@@ -167,15 +162,9 @@ async fn version_1_certificate_works_only_without_verification() {
     let dir = tempfile::tempdir().unwrap();
     let options = write_cert_and_key(dir.path(), VERSION_1_CERT_AND_KEY);
     let (acceptor, connector) = options.create_inter_node_tls(&ServerVerification::Disabled).unwrap();
-    let counters = Arc::default();
-    let listener = PeerListener::bind(
-        "127.0.0.1:0",
-        Handle::current,
-        Arc::clone(&counters),
-        make_shared_secrets(),
-    )
-    .await;
-    let mut port = TestListener::from_listener(listener.unwrap().with_tls(Some(acceptor)), counters);
+    let metrics = Registry::default();
+    let listener = PeerListener::bind("127.0.0.1:0", Handle::current, &metrics, make_shared_secrets()).await;
+    let mut port = TestListener::from_listener(listener.unwrap().with_tls(Some(acceptor)), metrics);
     let frames = [Bytes::from_static(b"frame")];
     let (mut local, mut remote) = port
         .dial_with_transport(&make_transport().with_tls(Some(connector)), Channel::Control)
@@ -245,15 +234,9 @@ proptest! {
 #[tokio::test]
 async fn tls_on_one_side_only_is_reported() {
     let (secure, through_tls) = start_tls_listener().await;
-    let counters = Arc::default();
-    let listener = PeerListener::bind(
-        "127.0.0.1:0",
-        Handle::current,
-        Arc::clone(&counters),
-        make_shared_secrets(),
-    )
-    .await;
-    let plain = TestListener::from_listener(listener.unwrap(), counters);
+    let metrics = Registry::default();
+    let listener = PeerListener::bind("127.0.0.1:0", Handle::current, &metrics, make_shared_secrets()).await;
+    let plain = TestListener::from_listener(listener.unwrap(), metrics);
     for (port, transport) in [(&plain, &through_tls), (&secure, &make_transport())] {
         let error = transport.dial(&port.address, Channel::Control).await.unwrap_err();
         assert!(error.to_string().contains("only one of the two uses TLS"), "{error}");
@@ -283,7 +266,13 @@ async fn ca_bundles_are_reloaded_on_both_sides() {
     let (client, client_pem) = make_self_signed_node(&dir.path().join("client"));
     let (acceptor, _) = server.create_inter_node_tls(&ServerVerification::DialedHost).unwrap();
     let (_, connector) = client.create_inter_node_tls(&ServerVerification::DialedHost).unwrap();
-    let listener = PeerListener::bind("127.0.0.1:0", Handle::current, Arc::default(), make_shared_secrets()).await;
+    let listener = PeerListener::bind(
+        "127.0.0.1:0",
+        Handle::current,
+        &Registry::default(),
+        make_shared_secrets(),
+    )
+    .await;
     let port = TestListener::from_listener(listener.unwrap().with_tls(Some(acceptor)), Arc::default());
     let transport = make_transport().with_tls(Some(connector));
     let both = format!("{server_pem}{client_pem}");

@@ -182,9 +182,11 @@ fn writes_wait_while_the_cluster_has_no_leader() {
     let proxy = Proxy::start(nodes[1].port, "127.0.0.1:0");
     let follower = nodes[1].http_address();
     let count_rejected_requests = || {
-        let (_, counters) = send_request(&follower, "GET /debug/vars?key=http", "");
-        let counters: Value = serde_json::from_str(&counters).unwrap();
-        counters["http"]["leader_not_found"].as_u64().unwrap()
+        let (_, metrics) = send_request(&follower, "GET /metrics", "");
+        let count = metrics
+            .lines()
+            .find_map(|line| line.strip_prefix("quorlite_http_leader_not_found_total "));
+        count.unwrap().parse::<u64>().unwrap()
     };
     let writers = nodes[0].restart_after(|| {
         wait_until("the follower to lose its leader", || {

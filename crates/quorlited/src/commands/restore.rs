@@ -19,6 +19,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
 use backup::archive::{DEFAULT_LIST_WINDOW_US, ListedEntry, Recovery, format_utc, parse_time};
+use metrics::Registry;
 use net::{NodeSecrets, TcpTransport};
 use store::config::EXTENSIONS_DIR;
 use store::environment::{self, Environment, HostMachine, Runner, open_log_disk};
@@ -226,6 +227,7 @@ async fn restore_to_staging(
         runner: Runner::Threads,
         machine: HostMachine::default(),
         crash_guard: Arc::default(),
+        metrics: Registry::default(),
     };
     let hash = replay
         .create_cluster(&node_dir, environment, recovery.opened_us())

@@ -95,8 +95,11 @@ async fn follower_serves_backups_locally_with_all_acknowledged_writes() {
         let row = format!("VALUES({number});");
         assert!(String::from_utf8_lossy(&dump).contains(&row), "{row}");
     }
-    let counters = cluster.nodes[0].get("/debug/vars").await.json();
-    assert_eq!(counters["cluster"]["num_backup_req"], 0, "{}", counters["cluster"]);
+    let metrics = cluster.nodes[0].get("/metrics").await;
+    assert_eq!(
+        metrics.metric(r#"quorlite_peer_requests_received_total{type="backup"}"#),
+        Some(0)
+    );
 }
 
 async fn start_empty_server() -> (tempfile::TempDir, TestServer) {

@@ -187,7 +187,7 @@ async fn metrics_use_the_prometheus_format() {
         "quorlite_raft_is_leader 1",
         "quorlite_reads_total{level=\"weak\"} 1",
         "quorlite_request_duration_seconds_count{operation=\"execute\"} 1",
-        "quorlite_http_events_total{event=\"executions\"} 1",
+        "quorlite_http_requests_total{path=\"/db/execute\"} 1",
     ] {
         assert!(
             response.body.lines().any(|found| found == line),

@@ -60,6 +60,7 @@ const INTERNAL_ERROR_CODES: &[&str] = &["load_invalid"];
 /// listed here because the test cannot read them from a sample.
 const UNSAMPLED_LABELS: &[(&str, &str)] = &[
     ("quorlite_certificate_expiry_timestamp_seconds", "port"),
+    ("quorlite_certificate_loads_total", "port"),
     ("quorlite_problem", "name, severity, member"),
     ("quorlite_raft_follower_lag_entries", "follower"),
     ("quorlite_raft_round_trip_seconds", "member"),
@@ -149,18 +150,49 @@ async fn metrics_page_is_current() {
     let response = server
         .wait_for("/metrics", |response| response.body.contains("quorlite_archive_"))
         .await;
+    // A failed restore disables backups, so the restore metrics need a second node.
+    let (_temporary, dir) = temp_data_dir();
+    let bucket = json!({ "dir": temporary.path().join("bucket"), "name": "missing.sqlite" });
+    let config = temporary.path().join("restore.json");
+    fs::write(
+        &config,
+        json!({ "type": "file", "continue_on_failure": true, "sub": bucket }).to_string(),
+    )
+    .unwrap();
+    let other = TestServer::start(
+        &dir,
+        &["-auto-restore", config.to_str().unwrap(), "-cdc-config", "stdout"],
+    )
+    .await;
+    let other_response = other
+        .wait_for("/metrics", |response| response.body.contains("quorlite_cdc_"))
+        .await;
 
     // Each metric family consists of a `# HELP` line, a `# TYPE` line and the family's samples.
-    let mut rows = BTreeSet::new();
-    for family in response.body.split("# HELP ").skip(1) {
+    let mut rows = BTreeMap::new();
+    for family in [&response, &other_response]
+        .iter()
+        .flat_map(|page| page.body.split("# HELP ").skip(1))
+    {
         let mut lines = family.lines();
         let (name, help) = lines.next().unwrap().split_once(' ').unwrap();
         let (_, kind) = lines.next().unwrap().rsplit_once(' ').unwrap();
         let labels = format_labels(name, lines.next());
-        rows.insert(format!("| `{name}` | {kind} | {labels} | {} |\n", escape_cell(help)));
+        rows.entry(name)
+            .or_insert_with(|| format!("| `{name}` | {kind} | {labels} | {} |\n", escape_cell(help)));
     }
     let mut text = format_table_header("Metrics", &["Name", "Type", "Labels", "Description"]);
-    text.extend(rows);
+    text.extend(rows.into_values());
+    text += &format_table_header("Counters for rqlite's tools", &["Key in `/debug/vars`", "Metric"]);
+    for (group, key, name, label) in http_api::endpoint::debug::EXPVAR_ALIASES {
+        let labels = label.map(|(label, value)| format!("{{{label}=\"{value}\"}}"));
+        let series = format!("{name}{}", labels.unwrap_or_default());
+        assert!(
+            response.metric(&series).is_some(),
+            "{key} refers to the unknown series {series}"
+        );
+        text += &format!("| `{group}.{key}` | `{series}` |\n");
+    }
     check_or_update_page("docs/reference/metrics.md", &text);
 }
 

@@ -334,8 +334,11 @@ async fn certificates_are_reloaded_when_they_change() {
     }
     server = server.with_tls(Some(new.make_connector("ca", None)));
     assert_eq!(server.get("/readyz").await.status, 200);
-    let counters = server.get("/debug/vars").await.json();
-    assert_eq!(counters["http"]["tls_cert_fetched"], 2);
+    let metrics = server.get("/metrics").await;
+    assert_eq!(
+        metrics.metric(r#"quorlite_certificate_loads_total{port="http"}"#),
+        Some(2)
+    );
     // Use a new client, because an existing one would resume its TLS session without seeing the certificate.
     server = server.with_tls(Some(certificates.make_connector("ca", None)));
     assert!(server.try_send(Method::GET, "/readyz", &[], "").await.is_err());

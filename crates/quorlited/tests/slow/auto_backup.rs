@@ -64,8 +64,8 @@ async fn new_leader_retries_an_interrupted_backup_which_can_then_be_restored() {
     let args = ["-auto-restore", path.to_str().unwrap()];
     let node = TestServer::start(&dir, &args).await;
     assert_eq!(node.get("/quorlite/hash").await.json()["hash"], content);
-    let store = node.get("/debug/vars?key=store").await.json();
-    assert_eq!(store["store"]["num_auto_restores"], 1);
+    let metrics = node.get("/metrics").await;
+    assert_eq!(metrics.metric("quorlite_auto_restore_attempts_total"), Some(1));
 
     // A node that already has data does not restore the backup again.
     assert!(

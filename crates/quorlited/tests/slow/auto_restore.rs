@@ -172,8 +172,8 @@ async fn cluster_that_skipped_its_restore_does_not_overwrite_the_backup() {
     // Wait until the uploader has checked for changes several times. If uploads were allowed, the backup would have
     // been overwritten by then.
     let node = TestServer::start(&dir, &files.args()).await;
-    node.wait_for("/debug/vars?key=store", |response| {
-        response.json()["store"]["num_provider_checks"].as_u64() > Some(3)
+    node.wait_for("/metrics", |response| {
+        response.metric("quorlite_auto_backup_checks_total") > Some(3)
     })
     .await;
     assert!(stored.object() == good);

@@ -260,8 +260,11 @@ async fn follower_does_not_forward_a_request_that_exceeds_the_leaders_memory_lim
     let read = json!([["SELECT length(?)", "a".repeat(5 * MB)]]).to_string();
     let rejected = follower.post("/db/query", &read).await;
     assert_eq!(rejected.status, 413, "{}", rejected.body);
-    let counters = leader.get("/debug/vars").await.json();
-    assert_eq!(counters["cluster"]["num_query_req"], 0);
+    let metrics = leader.get("/metrics").await;
+    assert_eq!(
+        metrics.metric(r#"quorlite_peer_requests_received_total{type="query"}"#),
+        Some(0)
+    );
 }
 
 /// Starts a read replica with a memory limit of `megabytes` MiB.

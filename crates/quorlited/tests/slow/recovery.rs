@@ -70,11 +70,12 @@ async fn sole_survivor_is_recovered_and_others_rejoin_with_empty_directories() {
     assert!(read.contains(r#""values":[[7]]"#), "{read}");
     let id = survivor.get("/status?key=store.cluster_id").await.body;
     assert_ne!(id, old);
-    let counters = survivor.get("/debug/vars?key=store").await.json()["store"].take();
     assert_eq!(
-        [&counters["num_recoveries"], &counters["num_restores_start_skipped"]],
-        [1, 1]
+        survivor.get("/metrics").await.metric("quorlite_recoveries_total"),
+        Some(1)
     );
+    let counters = survivor.get("/debug/vars?key=store").await.json();
+    assert_eq!(counters["store"]["num_restores_start_skipped"], 1);
     assert!(dir.join("raft/peers.info").exists() && !dir.join("raft/peers.json").exists());
 
     // The recovery removed n2 from the cluster, so n2 is rejected when it tries to join with its old data. It can
@@ -205,10 +206,12 @@ async fn unreachable_voter_is_removed_after_the_reap_timeout() {
     cluster.nodes[1].wait_for("/status?key=store.nodes", left(2)).await;
     // The new membership is visible as soon as it is in the log, but the leader counts the removal only after it
     // commits.
-    let is_counted = |response: &crate::support::server::TestResponse| response.json()["store"]["nodes_reaped_ok"] == 1;
+    let is_counted = |response: &crate::support::server::TestResponse| {
+        response.metric(r#"quorlite_member_reaps_total{outcome="ok"}"#) == Some(1)
+    };
     tokio::select! {
-        _ = cluster.nodes[0].wait_for("/debug/vars?key=store", is_counted) => {}
-        _ = cluster.nodes[1].wait_for("/debug/vars?key=store", is_counted) => {}
+        _ = cluster.nodes[0].wait_for("/metrics", is_counted) => {}
+        _ = cluster.nodes[1].wait_for("/metrics", is_counted) => {}
     }
     assert_eq!(
         cluster.nodes[0].get("/status?key=store.reap_timeout").await.json(),

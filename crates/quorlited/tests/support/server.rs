@@ -49,6 +49,12 @@ impl TestResponse {
     pub fn json(&self) -> Value {
         serde_json::from_str(&self.body).unwrap_or_else(|error| panic!("{error}: {}", self.body))
     }
+
+    /// Returns the integer value of a series in a response of `/metrics`, e.g. of `quorlite_reads_total{level="weak"}`.
+    pub fn metric(&self, series: &str) -> Option<u64> {
+        let mut lines = self.body.lines();
+        lines.find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
+    }
 }
 
 /// Runs `quorlited` to completion, and returns its exit code, standard output and standard error.

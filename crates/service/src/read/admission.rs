@@ -1,9 +1,9 @@
 //! Limits how many reads run or wait at a time, and how large their results may be.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
+use metrics::{Counter, Registry};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::caller::Caller;
@@ -27,7 +27,7 @@ pub struct Reads {
     /// The reads in progress.
     pub queries: Arc<QueryRegistry>,
     /// Number of reads whose results were spilled to a file for a slow client.
-    pub spilled: AtomicU64,
+    pub(crate) spilled: Counter,
     pub(crate) slow_queries: SlowQueryLog,
     /// One permit for each reader thread that may run at the same time.
     threads: Arc<Semaphore>,
@@ -49,16 +49,27 @@ pub struct ReadLimits {
 }
 
 impl Reads {
-    pub(crate) fn new(limits: ReadLimits, slow_queries: SlowQueryLog) -> Self {
+    pub(crate) fn new(limits: ReadLimits, slow_queries: SlowQueryLog, registry: &Registry) -> Self {
         let threads = match limits.readers_max {
             0 => READER_THREADS_MAX,
             limit => limit.min(READER_THREADS_MAX),
         };
+        let queries = Arc::new(QueryRegistry::new(limits.count_max));
+        registry.collect_from(&queries, |queries, scrape| {
+            scrape.gauge(
+                "quorlite_reads_running",
+                "Number of running or waiting reads.",
+                queries.count(),
+            );
+        });
         Self {
             limits,
             slow_queries,
-            queries: Arc::new(QueryRegistry::new(limits.count_max)),
-            spilled: AtomicU64::new(0),
+            queries,
+            spilled: registry.counter(
+                "quorlite_reads_spilled_total",
+                "Total number of reads whose results were spilled to disk for a slow client.",
+            ),
             threads: Arc::new(Semaphore::new(threads)),
         }
     }

@@ -1,9 +1,9 @@
 //! Tests read admission, result size limits, cancellation and slow clients.
 
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt, stream};
+use metrics::Registry;
 use protocol::request::Statement;
 use protocol::rows::{RowEncoder, replay};
 
@@ -22,6 +22,7 @@ async fn read_waiting_for_a_connection_fails_at_its_deadline() {
         SlowQueryLog {
             threshold: Duration::ZERO,
         },
+        &Registry::default(),
     );
     let permit = reads.admit(None).await.unwrap();
     let deadline = Instant::now().checked_add(Duration::from_millis(1));
@@ -168,7 +169,7 @@ async fn slow_client_receives_full_result_from_spill_file() {
     let mut slow_body = chunks.next().await.unwrap().unwrap().to_vec();
     // Consume nothing more until the read has finished.
     let mut poll = tokio::time::interval(Duration::from_millis(5));
-    while reads.spilled.load(Ordering::Relaxed) == 0 {
+    while reads.spilled.get() == 0 {
         poll.tick().await;
     }
     while let Some(chunk) = chunks.next().await {
@@ -190,6 +191,6 @@ async fn slow_client_receives_full_result_from_spill_file() {
     // Ignore the last bytes, which contain the execution time.
     let compared_bytes = fast_body.len() - 64;
     assert!(slow_body.len() > compared_bytes && slow_body[..compared_bytes] == fast_body[..compared_bytes]);
-    assert_eq!(reads.spilled.load(Ordering::Relaxed), 1);
-    assert_eq!(fast_node.service.reads().spilled.load(Ordering::Relaxed), 0);
+    assert_eq!(reads.spilled.get(), 1);
+    assert_eq!(fast_node.service.reads().spilled.get(), 0);
 }

@@ -14,7 +14,6 @@ use std::io;
 use std::mem;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -280,7 +279,7 @@ impl BodySender {
                 last_permit,
                 mut spill_file,
             } => {
-                self.reads.spilled.fetch_add(1, Ordering::Relaxed);
+                self.reads.spilled.inc();
                 spill_file.push(rest);
                 let sent = self.send_spill_file(&tx, spill_file);
                 drop(registration);

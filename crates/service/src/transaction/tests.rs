@@ -31,6 +31,13 @@ impl Client {
         client
     }
 
+    fn count_ended(&self, outcome: &'static str) -> u64 {
+        self.service()
+            .metrics()
+            .value("quorlite_transactions_total", &[("outcome", outcome)])
+            .unwrap()
+    }
+
     fn service(&self) -> &Service {
         &self.node.service
     }
@@ -130,8 +137,11 @@ async fn commit_conflicts_if_another_client_changed_rows_it_read() {
     assert_eq!(client.commit(token).await, Err(FailureKind::TransactionConflict));
     client.service().rollback(&client.caller, token).await.unwrap();
     assert_eq!(client.count_committed_rows().await, 1);
-    let counts = client.service().transactions().counts();
-    assert_eq!((counts.open, counts.conflicts, counts.committed), (0, 1, 0));
+    assert_eq!(client.service().transactions().open_count(), 0);
+    assert_eq!(
+        (client.count_ended("conflict"), client.count_ended("committed")),
+        (1, 0)
+    );
 }
 
 #[tokio::test]
@@ -174,7 +184,7 @@ async fn idle_transaction_is_aborted() {
     .await;
     let token = client.begin(TransactionMode::Deferred).await;
     let aborted = async {
-        while client.service().transactions().counts().aborted == 0 {
+        while client.count_ended("aborted") == 0 {
             tokio::task::yield_now().await;
         }
     };

@@ -70,11 +70,4 @@ impl NodeReporter {
             node_state.record_maintenance(write);
         }
     }
-
-    /// Counts that pending commits have been discarded.
-    pub(super) fn count_discard(&self) {
-        if let Some(node_state) = &self.0 {
-            node_state.metrics.mispredicted_batches.fetch_add(1, Ordering::Relaxed);
-        }
-    }
 }

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use metrics::{Counter, Registry};
 use protocol::request::{OutcomeKind, RequestKind, Statement, WriteReply};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -71,8 +72,8 @@ pub(crate) async fn run(inner: Weak<Inner>) {
     let mut applied = node.state.applied.subscribe();
     let mut problem_checks = ProblemChecks::new(&node);
     let mut disk_worker = DiskWorker::new(node.environment.runner, &node.problems);
+    let mut observed = ObservedCluster::new(&node.environment.metrics);
     drop(node);
-    let mut observed = ObservedCluster::default();
     let mut event_observer = EventObserver::default();
     let mut snapshot_checked = Instant::now();
     let mut forks_trimmed = Instant::now();
@@ -172,6 +173,24 @@ struct ObservedCluster {
     /// Whether this leader has a learner to promote. No log entry signals that the learner has caught up, so the loop
     /// must poll.
     has_learner: bool,
+    leader_changes: Counter,
+    elections_won: Counter,
+}
+
+impl ObservedCluster {
+    fn new(registry: &Registry) -> Self {
+        Self {
+            leader_changes: registry.counter(
+                "quorlite_raft_leader_changes_total",
+                "Total number of observed leader changes.",
+            ),
+            elections_won: registry.counter(
+                "quorlite_raft_elections_won_total",
+                "Total number of times that this node became the leader.",
+            ),
+            ..Self::default()
+        }
+    }
 }
 
 /// Handles leader and membership changes.
@@ -209,7 +228,6 @@ fn observe_downtimes(inner: &Inner, status: &RaftStatus, downtimes: &mut Downtim
 
 /// Logs leader changes and updates the election metrics.
 fn log_leader_change(inner: &Inner, status: &RaftStatus, observed: &mut ObservedCluster) {
-    let counters = &inner.state.metrics;
     let term = status.leader_term;
     let had_leader = std::mem::replace(&mut observed.has_leader, status.leader.is_some());
     let Some(id) = status.leader else {
@@ -221,10 +239,10 @@ fn log_leader_change(inner: &Inner, status: &RaftStatus, observed: &mut Observed
     let is_new = observed.leader.replace((id, term)) != Some((id, term));
     let is_own = id == inner.peer.id.0;
     if is_new {
-        counters.leader_changes.fetch_add(1, Ordering::Relaxed);
-        counters.elections_won.fetch_add(is_own.into(), Ordering::Relaxed);
+        observed.leader_changes.inc();
     }
     if is_own && is_new {
+        observed.elections_won.inc();
         info!(term, "became leader");
     } else if !is_own && (is_new || !had_leader) {
         info!(term, leader = status.membership.describe_member(id), "following leader");

@@ -126,7 +126,7 @@ impl EventObserver {
             let summary = format!("{name} entered quarantine");
             events.record(Event::warning(EventKind::Quarantine, summary).with_detail(&health.last_quarantine));
         }
-        let installed_count = inner.state.metrics.snapshots_installed.load(Ordering::Relaxed);
+        let installed_count = inner.health.installs.load(Ordering::Relaxed);
         if std::mem::replace(&mut self.installed_count, installed_count) < installed_count {
             let summary = format!("{name} installed a copy of the database from another node");
             events.record(Event::info(EventKind::Transfer, summary));

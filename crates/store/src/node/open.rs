@@ -10,7 +10,7 @@
 //! Restart time depends on the number of entries after the applied index, not on the size of the database.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::thread::{self, JoinHandle};
 
 use net::BoxFuture;
@@ -38,6 +38,7 @@ use crate::node::disk_space::DiskSpace;
 use crate::node::load::{self, LoadChecks};
 use crate::node::maintenance;
 use crate::node::proposal_queue::{ProposalQueue, proposer};
+use crate::node::read_metrics::ReadMetrics;
 use crate::node::write_lock::WriteLock;
 use crate::node::{Inner, Node, consistency_check, extensions};
 use crate::problems::ProblemList;
@@ -88,6 +89,11 @@ impl Node {
         let parts = ApplierParts {
             checkpoints: checkpoint_options(&config, &databases, environment.runner),
             changes: Some(change_writer),
+            mispredicted_batches: environment.metrics.counter(
+                "quorlite_mispredicted_batches_total",
+                "Total number of times that this node discarded writes that it had executed as the leader, because \
+                 Raft did not commit exactly those entries.",
+            ),
             loads,
             hashes: EffectHashes::new(config.effect_hash_entries, health.state_hashes.clone()),
             node_state: Some(state.clone()),
@@ -118,6 +124,7 @@ impl Node {
             proposal_queue: Arc::new(ProposalQueue::new()),
             write_lock: WriteLock::new(config.transactions),
             load_checks: LoadChecks::default(),
+            read_metrics: ReadMetrics::register(&environment.metrics),
             is_restoring: AtomicBool::new(false),
             has_been_ready: AtomicBool::new(false),
             snapshot_at_start: applied.position.unwrap_or_default(),
@@ -141,7 +148,9 @@ impl Node {
         });
         inner.raft_node.elect_if_only_voter().await;
         start_background_tasks(&inner).await;
-        Ok(Self { inner })
+        let node = Self { inner };
+        node.register_status_metrics();
+        Ok(node)
     }
 }
 
@@ -356,11 +365,11 @@ fn start_executor(
     let guard = &environment.crash_guard;
     guard.attach(&config.dir, environment, applied.map_or(0, |at| at.index))?;
     state.applied.send_replace(applied.map_or(0, |at| at.index));
-    let has_data = applied.is_some();
-    state
-        .metrics
-        .started_with_existing_database
-        .store(has_data.into(), Ordering::Relaxed);
+    let has_database = environment.metrics.gauge(
+        "quorlite_started_with_database",
+        "1 if this process started with an existing database, or 0 for a new node.",
+    );
+    has_database.set(applied.is_some().into());
     Executor::start(applier, environment.runner).map_err(Error::io("could not start the apply thread"))
 }
 
@@ -375,6 +384,10 @@ async fn recover_cluster(
     state: &NodeState,
     health: &ReplicaHealth,
 ) -> Result<NodeIdentity, Error> {
+    let recoveries = environment.metrics.counter(
+        "quorlite_recoveries_total",
+        "Total number of times that this process replaced the membership to recover from quorum loss.",
+    );
     if config.recovery.is_none() {
         return Ok(identity);
     }
@@ -382,12 +395,11 @@ async fn recover_cluster(
     let quarantine = health.quarantine.reason();
     let recovered = new_membership::force_new_membership(identity, log, applied, config, quarantine).await?;
     // Recovery assigns a new identity to every node, so a changed identity shows that a recovery took place.
-    let is_recovered = recovered.id() != before;
-    if is_recovered {
+    if recovered.id() != before {
         // Recovery may have discarded the blocked entry and stored the new membership at the same log index.
         state.crash_guard.unblock_entry();
+        recoveries.inc();
     }
-    state.metrics.recoveries.store(is_recovered.into(), Ordering::Relaxed);
     claim_identity(recovered, log, applied, config, environment).await
 }
 

@@ -91,6 +91,16 @@ pub struct NodeStatus {
     pub round_trips: Vec<(String, Duration)>,
 }
 
+impl NodeStatus {
+    /// Reads the size of the database file, or of the file whose name has an additional `suffix` such as `-wal`. Returns
+    /// 0 if the file does not exist. May block.
+    pub fn database_file_bytes(&self, suffix: &str) -> u64 {
+        let mut path = self.database.clone().into_os_string();
+        path.push(suffix);
+        std::fs::metadata(path).map_or(0, |metadata| metadata.len())
+    }
+}
+
 impl Node {
     /// Measures the disk space that transfers, backups and slow reads are using, and may use. Blocks if the file system
     /// hangs, and is therefore not part of [`Self::status`].

@@ -16,7 +16,6 @@
 //! is behind.
 
 use std::io;
-use std::sync::atomic::Ordering;
 
 use tracing::warn;
 
@@ -77,8 +76,7 @@ impl LargeEntryFilter {
                 "a log entry is too large for the memory of a peer; the peer will receive the whole database once \
                  the other voters have committed the entry; give the peer more memory to avoid this"
             );
-            let metrics = &self.client.state.metrics;
-            metrics.entries_withheld.fetch_add(1, Ordering::Relaxed);
+            self.client.outgoing.withheld_entries.inc();
             self.send_database(&request, last).await?;
         }
         Ok(request)

@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
 use memory::{Reservation, Share};
+use metrics::Registry;
 use net::BoxFuture;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
@@ -30,9 +31,9 @@ use tokio::time::Instant;
 use crate::apply::LastApplied;
 use crate::apply::thread::Executor;
 use crate::member::NodeId;
-use crate::metrics::StoreMetrics;
 use crate::raft::ClusterMembership;
 use crate::raft::codec::{self, VoteMessage};
+use crate::raft::latency::WriteLatency;
 use crate::raft::proposal::{EntryPayload, LogId, RaftEntry, StoredMembership, TypeConfig, Vote, log_id, position};
 
 /// Maximum size of the entries in one append request. It is large enough to amortize a system call, and small enough
@@ -59,7 +60,7 @@ pub(crate) struct LogStorage {
     database: Arc<dyn DatabaseSync>,
     /// Set if some committed entries could not be applied at startup. See [`Self::withhold_commit_index`].
     is_commit_withheld: Arc<AtomicBool>,
-    metrics: Arc<StoreMetrics>,
+    pub(super) latency: Arc<WriteLatency>,
     last_vote: Arc<Mutex<Option<SavedVote>>>,
     /// Signals that entries have been appended or fsynced.
     progress: watch::Sender<()>,
@@ -78,13 +79,13 @@ pub(crate) struct SavedVote {
 }
 
 impl LogStorage {
-    pub(crate) fn new(log: Log, database: Arc<dyn DatabaseSync>, metrics: Arc<StoreMetrics>) -> Self {
+    pub(crate) fn new(log: Log, database: Arc<dyn DatabaseSync>, registry: &Registry) -> Self {
         Self {
             is_commit_withheld: Arc::default(),
             log,
             entry_cache: Arc::new(EntryCache::default()),
             database,
-            metrics,
+            latency: Arc::new(WriteLatency::register(registry)),
             last_vote: Arc::default(),
             progress: watch::Sender::default(),
             #[cfg(all(debug_assertions, feature = "mutations"))]
@@ -313,15 +314,15 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
             .collect();
         let appended = Instant::now();
         for age in entries.iter().filter_map(proposal_age) {
-            self.metrics.queue.observe(age);
+            self.latency.queue.observe(age);
         }
         let index = |entry: Option<&RaftEntry>| entry.map_or(0, |entry| entry.log_id.index);
         let first = index(entries.first());
         let last = index(entries.last());
-        let metrics = self.metrics.clone();
+        let latency = self.latency.clone();
         let progress = self.progress.clone();
         let done = Box::new(move |result: Result<(), raft_log::Error>| {
-            metrics.record_flush(first, last, appended);
+            latency.record_flush(first, last, appended);
             callback.io_completed(result.map_err(io::Error::other));
             progress.send_replace(());
         });

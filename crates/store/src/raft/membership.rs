@@ -12,9 +12,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use metrics::{Counter, Registry};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::type_config::alias::ChangeMembershipErrorOf;
@@ -348,16 +348,34 @@ impl RaftNode {
             Ok(()) => self.remove_member_by_id(id).await,
             Err(error) => Err(error),
         };
-        let metrics = &self.state.metrics;
         match removed {
             Ok(()) => {
-                metrics.nodes_reaped.fetch_add(1, Ordering::Relaxed);
+                self.reaps.ok.inc();
                 info!(node = %name, "removed unreachable member");
             }
             Err(error) => {
-                metrics.reaps_failed.fetch_add(1, Ordering::Relaxed);
+                self.reaps.failed.inc();
                 warn!(node = %name, %error, "could not remove unreachable member, will retry");
             }
+        }
+    }
+}
+
+/// Counts the attempts to remove an unreachable member.
+pub(super) struct ReapMetrics {
+    ok: Counter,
+    failed: Counter,
+}
+
+impl ReapMetrics {
+    pub(super) fn register(registry: &Registry) -> Self {
+        let reaps = registry.counter_family(
+            "quorlite_member_reaps_total",
+            "Total number of attempts by this node to remove an unreachable member automatically, by outcome.",
+        );
+        Self {
+            ok: reaps.with_labels(&[("outcome", "ok")]),
+            failed: reaps.with_labels(&[("outcome", "failed")]),
         }
     }
 }

@@ -75,7 +75,7 @@ pub(crate) struct RaftPeerClient {
     channel: Channel,
     pub(super) state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
-    outgoing: Arc<OutgoingTransfers>,
+    pub(super) outgoing: Arc<OutgoingTransfers>,
     databases: Arc<Databases>,
 }
 

@@ -60,12 +60,12 @@ impl RaftNode {
             random: environment.random.clone(),
             state: state.clone(),
             health: health.clone(),
-            outgoing: Arc::default(),
+            outgoing: Arc::new(OutgoingTransfers::new(&environment.metrics)),
             databases: databases.clone(),
         };
         let log_check =
             LogConsistencyCheck::new(log.clone()).map_err(Error::io("could not read the persisted vote"))?;
-        let storage = LogStorage::new(log.clone(), Arc::new(executor.clone()), state.metrics.clone());
+        let storage = LogStorage::new(log.clone(), Arc::new(executor.clone()), &environment.metrics);
         let mut state_machine = build_state_machine(&parts, storage.clone(), network.outgoing.clone());
         state_machine
             .replay_committed()
@@ -80,7 +80,7 @@ impl RaftNode {
         )
         .await
         .map_err(|error| Error::Stopped(format!("could not start Raft: {}", error_chain(&error))))?;
-        let raft_node = Self::new(raft, network, storage, log_check);
+        let raft_node = Self::new(raft, network, storage, log_check, &environment.metrics);
         // Raft's metrics are empty until its core task has run once. Without this wait, a node that is already a cluster
         // member would briefly appear to be uninitialized.
         let last = log.status().last.map(|at| at.index);
@@ -110,6 +110,7 @@ fn build_state_machine(parts: &RaftParts<'_>, log: LogStorage, outgoing: Arc<Out
         id: parts.id,
         log,
         runner: parts.environment.runner,
+        metrics: parts.environment.metrics.clone(),
     };
     StateMachine::new(
         parts.executor.clone(),

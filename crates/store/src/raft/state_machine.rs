@@ -25,6 +25,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
+use metrics::{Counter, Registry};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use protocol::Position;
@@ -44,6 +45,7 @@ use crate::health::ReplicaHealth;
 use crate::health::verification::scan;
 use crate::member::NodeId;
 use crate::raft::codec;
+use crate::raft::latency::WriteLatency;
 use crate::raft::log_storage::LogStorage;
 use crate::raft::proposal::{
     LogId, ProposalReply, RaftEntry, Responder, SnapshotMeta, StoredMembership, TypeConfig, log_id, position,
@@ -75,6 +77,46 @@ pub(super) struct StateMachine {
     resynced: Option<Position>,
     /// Delivered entries that are waiting for the rest of their pending commit; see [`Remainder::Incomplete`].
     incomplete: Batch,
+    metrics: Arc<StateMachineMetrics>,
+}
+
+struct StateMachineMetrics {
+    latency: Arc<WriteLatency>,
+    applied_entries: Counter,
+    applied_batches: Counter,
+    snapshots_taken: Counter,
+    snapshots_installed: Counter,
+}
+
+impl StateMachineMetrics {
+    fn register(registry: &Registry, latency: Arc<WriteLatency>) -> Self {
+        Self {
+            latency,
+            applied_entries: registry.counter("quorlite_applied_entries_total", "Total number of applied log entries."),
+            applied_batches: registry.counter(
+                "quorlite_applied_batches_total",
+                "Total number of apply batches (SQLite transactions).",
+            ),
+            snapshots_taken: registry.counter(
+                "quorlite_snapshots_total",
+                "Total number of Raft snapshots taken by this node.",
+            ),
+            snapshots_installed: registry.counter(
+                "quorlite_snapshots_installed_total",
+                "Total number of snapshots installed.",
+            ),
+        }
+    }
+
+    /// Records that a batch of `entries` entries was applied. `committed` is the time at which Raft delivered them.
+    fn record_batch(&self, entries: usize, committed: Instant) {
+        let elapsed = committed.elapsed();
+        for _ in 0..entries {
+            self.latency.apply.observe(elapsed);
+        }
+        self.applied_entries.inc_by(entries as u64);
+        self.applied_batches.inc();
+    }
 }
 
 /// The log and other dependencies that the state machine uses to apply entries after Raft has already delivered them,
@@ -85,6 +127,7 @@ pub(crate) struct EntrySource {
     pub log: LogStorage,
     /// Whether long-running operations such as verification run on threads or inline.
     pub runner: Runner,
+    pub metrics: Registry,
 }
 
 impl StateMachine {
@@ -97,6 +140,7 @@ impl StateMachine {
         flags: FlagSettings,
         entry_source: EntrySource,
     ) -> Self {
+        let metrics = StateMachineMetrics::register(&entry_source.metrics, entry_source.log.latency.clone());
         Self {
             executor,
             databases,
@@ -108,6 +152,7 @@ impl StateMachine {
             last_delivered: None,
             resynced: None,
             incomplete: Batch::default(),
+            metrics: Arc::new(metrics),
         }
     }
 
@@ -123,12 +168,13 @@ impl StateMachine {
         if self.executor.publisher.last_pending_index().is_some() {
             let publisher = self.executor.publisher.clone();
             let state = self.state.clone();
+            let metrics = self.metrics.clone();
             let mut taken = std::mem::take(batch);
             // Publishing writes to the WAL. A stalled disk must not block the threads that send heartbeats.
             let published = self.entry_source.runner.run_blocking(move || {
                 let (replies, remainder) = publisher.publish_committed(&taken.entries);
-                taken.record_commits(replies.len(), &state);
-                taken.reply_to_clients(replies, &state, committed);
+                taken.record_commits(replies.len(), &metrics.latency);
+                taken.reply_to_clients(replies, &state, &metrics, committed);
                 (taken, remainder)
             });
             (*batch, remainder) = published.await.map_err(io::Error::other)?;
@@ -136,7 +182,7 @@ impl StateMachine {
         if remainder == Remainder::Incomplete {
             return Ok(());
         }
-        batch.record_commits(batch.entries.len(), &self.state);
+        batch.record_commits(batch.entries.len(), &self.metrics.latency);
         let lag = self.state.clocks.simulated_apply_lag();
         if !lag.is_zero() && !batch.entries.is_empty() {
             tokio::time::sleep(lag).await;
@@ -166,6 +212,12 @@ impl StateMachine {
         }
         self.set_received_index(index);
         Ok(())
+    }
+
+    /// Records that another node's database has replaced this node's database.
+    fn record_install(&self) {
+        self.health.installs.fetch_add(1, Ordering::Relaxed);
+        self.metrics.snapshots_installed.inc();
     }
 
     fn set_received_index(&mut self, index: u64) {
@@ -269,11 +321,12 @@ impl StateMachine {
         committed: Instant,
     ) -> io::Result<Result<Batch, Box<FailedBatch>>> {
         let state = self.state.clone();
+        let metrics = self.metrics.clone();
         let applied = self.executor.run(move |applier| {
             let mut replies = Vec::with_capacity(batch.entries.len());
             let applied = applier.apply_prefix(&batch.entries, &mut replies);
             if applied.as_ref().err().is_none_or(sqlite::Error::is_retryable) {
-                batch.reply_to_clients(replies, &state, committed);
+                batch.reply_to_clients(replies, &state, &metrics, committed);
             }
             match applied {
                 Ok(()) => Ok(batch),
@@ -336,7 +389,7 @@ impl StateMachine {
         self.state.apply_wait.record_resume();
         self.resynced = Some(at);
         self.health.resyncs.fetch_add(1, Ordering::Relaxed);
-        self.state.metrics.snapshots_installed.fetch_add(1, Ordering::Relaxed);
+        self.record_install();
         self.state.applied.send_replace(at.index);
         let last = self.last_delivered.unwrap_or(0);
         self.apply_from_log(at.index + 1, last).await.inspect_err(|error| {
@@ -463,6 +516,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             executor: self.executor.clone(),
             databases: self.databases.clone(),
             state: self.state.clone(),
+            snapshots_taken: self.metrics.snapshots_taken.clone(),
         }
     }
 
@@ -488,7 +542,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         }
         self.replace_database(received).await?;
         self.record_snapshot_received(last).await?;
-        self.state.metrics.snapshots_installed.fetch_add(1, Ordering::Relaxed);
+        self.record_install();
         self.state.record_snapshot(last);
         self.state.applied.send_replace(last.map_or(0, |at| at.index));
         Ok(())
@@ -519,6 +573,7 @@ pub(crate) struct SnapshotBuilder {
     executor: Executor,
     databases: Arc<Databases>,
     state: Arc<NodeState>,
+    snapshots_taken: Counter,
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
@@ -537,7 +592,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
                 snapshot: SnapshotData::Local(self.databases.clone()),
             });
         }
-        self.state.metrics.snapshots_taken.fetch_add(1, Ordering::Relaxed);
+        self.snapshots_taken.inc();
         self.state.record_snapshot(durable);
         let meta = SnapshotMeta {
             last_log_id: durable.map(log_id),
@@ -613,20 +668,26 @@ impl Batch {
     }
 
     /// Updates the latency metrics for the first `count` entries, which Raft has committed.
-    fn record_commits(&self, count: usize, state: &NodeState) {
+    fn record_commits(&self, count: usize, latency: &WriteLatency) {
         for entry in &self.entries[..count] {
-            state.metrics.record_commit(entry.position.index);
+            latency.record_commit(entry.position.index);
         }
     }
 
     /// Sends `replies`, which belong to the first entries, and removes those entries. They must have been published.
-    fn reply_to_clients(&mut self, replies: Vec<WriteReply>, state: &NodeState, committed: Instant) {
+    fn reply_to_clients(
+        &mut self,
+        replies: Vec<WriteReply>,
+        state: &NodeState,
+        metrics: &StateMachineMetrics,
+        committed: Instant,
+    ) {
         let done = replies.len();
         let Some(last) = self.entries.drain(..done).next_back() else {
             return;
         };
         self.bytes = 0;
-        state.metrics.record_apply(done, committed);
+        metrics.record_batch(done, committed);
         state.applied.send_replace(last.position.index);
         let applied_at = Some(Instant::now());
         for (responder, mut reply) in self.responders.drain(..done).zip(replies) {

@@ -1,7 +1,6 @@
 //! Tests that the leader overlaps the replication of writes and transactions, and never reveals an unreplicated write.
 #![expect(clippy::unwrap_used, reason = "test helpers may panic")]
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -81,7 +80,13 @@ async fn concurrent_writes_take_one_round_trip_for_every_schema_and_size() {
         assert!(round_trips < 1.3, "{schema}, {} bytes: {round_trips}", sql.len());
     }
     cluster.assert_converged(leader.applied()).await;
-    assert_eq!(leader.metrics().mispredicted_batches.load(Ordering::Relaxed), 0);
+    assert_eq!(
+        leader
+            .metrics()
+            .value("quorlite_mispredicted_batches_total", &[])
+            .unwrap(),
+        0
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -164,5 +169,8 @@ async fn write_that_a_failover_loses_is_never_visible() {
     cluster.assert_converged(last.index).await;
     assert!(lost.await.unwrap().is_err());
     assert_eq!(read().await, ["11"]);
-    assert_eq!(old.metrics().mispredicted_batches.load(Ordering::Relaxed), 1);
+    assert_eq!(
+        old.metrics().value("quorlite_mispredicted_batches_total", &[]).unwrap(),
+        1
+    );
 }

@@ -1,6 +1,5 @@
 //! Tests that a write that cannot finish fails on the leader, and never reaches the log.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -72,7 +71,13 @@ async fn timeout_fails_only_the_slow_write_of_a_batch() {
     assert_eq!(after.await.expect("no panic").expect("a reply").index, start + 2);
     cluster.assert_converged(start + 2).await;
     assert_eq!(read_table(&cluster.follower().await).await, ["1", "2"]);
-    assert_eq!(leader.metrics().mispredicted_batches.load(Ordering::Relaxed), 0);
+    assert_eq!(
+        leader
+            .metrics()
+            .value("quorlite_mispredicted_batches_total", &[])
+            .unwrap(),
+        0
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -328,7 +333,13 @@ async fn follower_receives_the_database_instead_of_an_entry_that_exceeds_its_mem
         assert_eq!(read_table(node).await, ["1", "2", "3"]);
         assert_eq!(installed_snapshots(node) > 0, node.peer().name == "c");
     }
-    assert!(leader.metrics().entries_withheld.load(Ordering::Relaxed) > 0);
+    assert!(
+        leader
+            .metrics()
+            .value("quorlite_raft_entries_withheld_total", &[])
+            .unwrap()
+            > 0
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -61,7 +61,9 @@ async fn concurrent_writes_are_batched_into_few_appends() {
     let cluster = Cluster::form(&["a"]).await;
     let node = cluster.leader().await;
     execute_ok(&node, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
-    let appends = |node: &store::Node| node.metrics().flush.snapshot().counts.iter().sum::<u64>();
+    let appends = |node: &store::Node| {
+        node.metrics().samples()[r#"quorlite_write_stage_duration_seconds_count{stage="flush"}"#] as u64
+    };
     let before = appends(&node);
     let writer = node.clone();
     let written = tokio::spawn(async move {

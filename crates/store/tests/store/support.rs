@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use metrics::Registry;
 use parking_lot::Mutex;
 use protocol::request::ReadLevel;
 use protocol::request::{OutcomeKind, RequestKind, Statement, WriteReply};
@@ -208,6 +209,7 @@ pub async fn open_with_runner(runner: Runner, config: Config, network: &Arc<Test
         runner,
         machine: HostMachine::default(),
         crash_guard: Arc::default(),
+        metrics: Registry::default(),
     };
     let node = Node::open(config, environment).await?;
     network.register(&node);
@@ -511,7 +513,9 @@ pub async fn reopen_with_runner(runner: Runner, config: Config, network: &Arc<Te
 
 /// Returns the number of databases from other nodes that `node` has installed since it was opened.
 pub fn installed_snapshots(node: &Node) -> u64 {
-    node.metrics().snapshots_installed.load(Ordering::Relaxed)
+    node.metrics()
+        .value("quorlite_snapshots_installed_total", &[])
+        .expect("a registered counter")
 }
 
 /// Returns the affected node and the name of each problem that `node` lists.

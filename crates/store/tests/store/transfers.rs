@@ -2,7 +2,6 @@
 #![expect(clippy::expect_used, reason = "test helpers may panic")]
 
 use std::ops::ControlFlow;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use sqlite::{JournalMode, QueryCancelToken};
@@ -94,11 +93,17 @@ async fn write_steadily(leader: &Node, sql: &str, count: usize, pause: Duration)
 }
 
 fn sent_bytes(leader: &Node) -> u64 {
-    leader.metrics().transfer_sent_bytes.load(Ordering::Relaxed)
+    leader
+        .metrics()
+        .value("quorlite_transfer_sent_bytes_total", &[])
+        .expect("a registered counter")
 }
 
 fn resumed_transfers(replica: &Node) -> u64 {
-    replica.metrics().transfers_resumed.load(Ordering::Relaxed)
+    replica
+        .metrics()
+        .value("quorlite_transfers_resumed_total", &[])
+        .expect("a registered counter")
 }
 
 async fn wait_until_released(leader: &Node) {

@@ -16,6 +16,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cluster::SecretFile;
+use metrics::Registry;
 use raft_log::testing::MemDisk;
 use store::Node;
 use store::environment::{Environment, Runner};
@@ -174,6 +175,7 @@ async fn open_clone_node(
             boot_id: "copy".to_owned(),
         },
         crash_guard: Arc::default(),
+        metrics: Registry::default(),
     };
     let mut config = machine.config(world, cloned.dir);
     CLONE_ADDRESS.clone_into(&mut config.address);

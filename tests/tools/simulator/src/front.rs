@@ -18,7 +18,7 @@ use cluster::{Bootstrap, PeerClient, PeerServer, SecretFile};
 use http_api::server::{self, ShutdownHandle, ShutdownSignal};
 use http_api::{ApiOptions, ApiState};
 use net::{Channel, Duplex};
-use service::{Service, queue, read};
+use service::{AccessControl, Service, queue, read};
 use store::Node;
 use store::config::Config;
 use tokio::io::DuplexStream;
@@ -60,9 +60,9 @@ impl Frontend {
         secret: SecretFile,
         boot_id: u64,
     ) -> Result<Frontend, cluster::Error> {
-        let service = Service::new(service_options(config));
-        let counters = Arc::new(cluster::RpcCounters::new(Arc::new(net::ListenerCounters::default())));
-        let client = PeerClient::new(transport, counters);
+        let access = Arc::new(AccessControl::disabled());
+        let service = Service::with_access(service_options(config), access, node.metrics().clone());
+        let client = PeerClient::new(transport, node.metrics());
         let bootstrap = Arc::new(Bootstrap::open(
             &config.dir,
             node.peer().clone(),

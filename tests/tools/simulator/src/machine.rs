@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::SecretFile;
+use metrics::Registry;
 use mutation::Mutation;
 use parking_lot::Mutex;
 use raft_log::testing::MemDisk;
@@ -136,6 +137,16 @@ pub struct RunningNode {
     /// The process's crash guard, which lets the node detect that its previous process crashed. Call `expect_exit` on
     /// it before a graceful shutdown, so that the exit does not count as a crash.
     pub crash_guard: Arc<CrashGuard>,
+}
+
+impl RunningNode {
+    /// Returns the value of the node's counter `name`, which has no labels.
+    pub fn read_counter(&self, name: &str) -> u64 {
+        self.node
+            .metrics()
+            .value(name, &[])
+            .expect("an open node has registered its counters")
+    }
 }
 
 async fn open_node(config: Config, environment: Environment) -> Result<Node, String> {
@@ -460,6 +471,7 @@ impl Machine {
                 boot_id: boots.to_string(),
             },
             crash_guard: guard.clone(),
+            metrics: Registry::default(),
         };
         let config = self.config(world, dir.clone());
         let secret = match SecretFile::open(&dir, process.secrets().clone()) {

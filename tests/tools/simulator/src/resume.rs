@@ -5,7 +5,6 @@
 //! copy when the transfer resumes. The checks at the end of the run detect a database that mixes two versions, and a
 //! follower that skips the entries after the copy.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use store::jobs::{JobKind, JobPhase, JobStatus};
@@ -53,7 +52,7 @@ pub async fn interrupt_transfer(world: &World, leader: MachineId, machine: Machi
         Some(crash) => receiver.process.crash_now(crash),
         None => network.reset_streams(leader, machine),
     }
-    let resumed = |running: &RunningNode| running.node.metrics().transfers_resumed.load(Ordering::Relaxed);
+    let resumed = |running: &RunningNode| running.read_counter("quorlite_transfers_resumed_total");
     let resumed_before = resumed(&receiver);
     let has_resumed = |running: RunningNode| {
         if running.process.name == receiver.process.name {

@@ -673,14 +673,13 @@ async fn run_auditor(world: Arc<World>) {
             polls % QUIET_POLLS_PER_HASH == 0 || world.plan.bursts.is_in_burst(world.fault_phase_elapsed());
         for machine in &world.machines {
             let Some(running) = machine.running() else { continue };
-            let metrics = running.node.metrics();
             world.counts.record_max(
                 "max snapshots per process",
-                metrics.snapshots_taken.load(Ordering::Relaxed),
+                running.read_counter("quorlite_snapshots_total"),
             );
             world.counts.record_max(
                 "max snapshot restores per process",
-                metrics.snapshots_installed.load(Ordering::Relaxed),
+                running.read_counter("quorlite_snapshots_installed_total"),
             );
             if machine.is_suspect() || !is_hashing {
                 continue;

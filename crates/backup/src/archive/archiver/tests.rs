@@ -914,10 +914,11 @@ async fn auto_restore_rejects_a_named_history_whose_descendant_has_stored_data()
         let SingleNode { node, service, .. } = &fixture.node;
         let uploader = Uploader::new(config, node.clone(), service.clone(), std::time::UNIX_EPOCH);
         let running = StoppableTask::start(|stop| uploader.run(stop));
-        let uploads = &service.counters().uploader.num_uploads_ok;
-        fixture
-            .wait_until(|_| uploads.load(std::sync::atomic::Ordering::Relaxed) > 0)
-            .await;
+        let uploads = || {
+            node.metrics()
+                .value("quorlite_auto_backup_uploads_total", &[("outcome", "ok")])
+        };
+        fixture.wait_until(|_| uploads() > Some(0)).await;
         running.stop().await;
     };
     let parent = Fixture::new("").await;
@@ -931,7 +932,7 @@ async fn auto_restore_rejects_a_named_history_whose_descendant_has_stored_data()
         );
         std::fs::write(file.path(), text).unwrap();
         let config = AutoRestore::read(file.path()).unwrap();
-        Restore::fetch(&config, &std::env::temp_dir(), &empty.node, &empty.service).await
+        Restore::fetch(&config, &std::env::temp_dir(), &empty.node).await
     };
     store_data(&parent).await;
     for is_archive in [true, false] {

@@ -4,11 +4,13 @@ use std::time::{Duration, SystemTime};
 
 use fake_bucket::{Fault, Object, StoppableTask, TestBucket};
 use futures_util::{StreamExt, stream};
+use metrics::Counter;
 use protocol::request::{RequestKind, Statement};
 use service::Service;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 
 use crate::config::AutoBackup;
+use crate::uploader::UploaderMetrics;
 use crate::uploader::{Uploader, fail_if_leadership_lost};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -53,16 +55,15 @@ impl Fixture {
         StoppableTask::start(|stop| uploader.run(stop))
     }
 
-    fn read_counter(&self, name: &str) -> u64 {
-        let all = self.node.service.counters().uploader.all();
-        all.into_iter().find(|(known, _)| *known == name).unwrap().1
+    /// Waits until `counter` has increased twice, which guarantees that the uploader has run one complete check for
+    /// changes.
+    async fn wait_for_tick(&self, counter: &Counter) {
+        let before = counter.get();
+        self.wait_until(|| counter.get() > before + 1).await;
     }
 
-    /// Waits until the counter `name` has increased twice, which guarantees that the uploader has run one complete
-    /// check for changes.
-    async fn wait_for_tick(&self, name: &str) {
-        let before = self.read_counter(name);
-        self.wait_until(|| self.read_counter(name) > before + 1).await;
+    fn metrics(&self) -> UploaderMetrics {
+        UploaderMetrics::register(self.node.node.metrics())
     }
 
     async fn wait_until(&self, condition: impl Fn() -> bool) {
@@ -72,7 +73,7 @@ impl Fixture {
                 ticks.tick().await;
             }
         });
-        let uploader = self.node.service.counters().uploader.all();
+        let uploader = self.metrics();
         waited
             .await
             .unwrap_or_else(|_| panic!("{uploader:?} {:?}", self.node.service.auto_backup().current_state()));
@@ -88,9 +89,9 @@ impl Fixture {
         let before = self.stored_backup();
         // Let the first part succeed, so that the fault hits in the middle of the upload.
         self.bucket.fail_uploads(Some(fault), 1);
-        let failed = self.read_counter("num_uploads_fail");
+        let failed = self.metrics().uploads_failed.get();
         self.execute_write("INSERT INTO t VALUES(randomblob(20000000))").await;
-        self.wait_until(|| self.read_counter("num_uploads_fail") > failed).await;
+        self.wait_until(|| self.metrics().uploads_failed.get() > failed).await;
         let error = || self.node.service.auto_backup().current_state().unwrap().error;
         self.wait_until(|| error().is_some_and(|error| error.contains(expected)))
             .await;
@@ -123,7 +124,7 @@ fn make_foreign_backup() -> Object {
 async fn unchanged_content_is_uploaded_once_across_restarts() {
     let fixture = Fixture::new().await;
     let running = fixture.start_uploader(r#""no_compress": true,"#);
-    fixture.wait_for_tick("num_uploads_skipped").await;
+    fixture.wait_for_tick(&fixture.metrics().skipped_unchanged).await;
     assert!(
         fixture.stored_backup().is_none(),
         "a blank database must not be backed up"
@@ -131,9 +132,9 @@ async fn unchanged_content_is_uploaded_once_across_restarts() {
 
     fixture.execute_write("CREATE TABLE t(v)").await;
     fixture.wait_until(|| fixture.stored_backup().is_some()).await;
-    fixture.wait_for_tick("num_uploads_skipped").await;
+    fixture.wait_for_tick(&fixture.metrics().skipped_unchanged).await;
     assert!(fixture.stored_backup().unwrap().bytes.starts_with(b"SQLite format 3\0"));
-    assert_eq!(fixture.read_counter("num_uploads_ok"), 1);
+    assert_eq!(fixture.metrics().uploads_ok.get(), 1);
     let status = fixture.node.service.auto_backup().current_state().unwrap();
     assert_eq!(status.last.unwrap().index, fixture.node.node.applied());
     running.stop().await;
@@ -141,13 +142,13 @@ async fn unchanged_content_is_uploaded_once_across_restarts() {
     // Simulate a restart or failover. The stored backup still counts as up to date, even after log entries that do not
     // change the content.
     let running = fixture.start_uploader(r#""no_compress": true,"#);
-    fixture.wait_for_tick("num_uploads_skipped_id").await;
+    fixture.wait_for_tick(&fixture.metrics().skipped_already_stored).await;
     fixture.node.node.verify(TEST_TIMEOUT).await.unwrap();
-    fixture.wait_for_tick("num_uploads_skipped_id").await;
-    assert_eq!(fixture.read_counter("num_uploads_ok"), 1);
+    fixture.wait_for_tick(&fixture.metrics().skipped_already_stored).await;
+    assert_eq!(fixture.metrics().uploads_ok.get(), 1);
 
     fixture.execute_write("INSERT INTO t VALUES(1)").await;
-    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 2).await;
+    fixture.wait_until(|| fixture.metrics().uploads_ok.get() == 2).await;
     running.stop().await;
 }
 
@@ -156,14 +157,14 @@ async fn enabling_encryption_replaces_an_unencrypted_backup() {
     let fixture = Fixture::new().await;
     fixture.execute_write("CREATE TABLE t(v)").await;
     let running = fixture.start_uploader("");
-    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
+    fixture.wait_until(|| fixture.metrics().uploads_ok.get() == 1).await;
     running.stop().await;
     let keys = tempfile::tempdir().unwrap();
     let key = keys.path().join("backup.key");
     crate::create_key_file(&key).unwrap();
     let field = format!(r#""key_file": "{}","#, key.display());
     let running = fixture.start_uploader(&field);
-    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 2).await;
+    fixture.wait_until(|| fixture.metrics().uploads_ok.get() == 2).await;
     assert!(
         fixture
             .stored_backup()
@@ -173,8 +174,8 @@ async fn enabling_encryption_replaces_an_unencrypted_backup() {
     );
     running.stop().await;
     let running = fixture.start_uploader(&field);
-    fixture.wait_for_tick("num_uploads_skipped_id").await;
-    assert_eq!(fixture.read_counter("num_uploads_ok"), 2);
+    fixture.wait_for_tick(&fixture.metrics().skipped_already_stored).await;
+    assert_eq!(fixture.metrics().uploads_ok.get(), 2);
     running.stop().await;
 }
 
@@ -189,7 +190,7 @@ async fn rqlite_backup_with_the_same_index_is_replaced() {
     };
     fixture.bucket.put("db/main.sqlite", rqlite_backup);
     let running = fixture.start_uploader("");
-    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
+    fixture.wait_until(|| fixture.metrics().uploads_ok.get() == 1).await;
     assert!(fixture.stored_backup().unwrap().bytes.starts_with(&[0x1f, 0x8b]));
     running.stop().await;
 }
@@ -206,7 +207,7 @@ async fn clusters_that_share_a_name_keep_each_others_backups_and_both_report_it(
         for fixture in [&first, &second] {
             fixture.execute_write("CREATE TABLE t(v)").await;
             running.push(fixture.start_uploader(fields));
-            fixture.wait_until(|| fixture.read_counter("num_uploads_ok") > 0).await;
+            fixture.wait_until(|| fixture.metrics().uploads_ok.get() > 0).await;
         }
         // Neither cluster is written to any more.
         for fixture in [&first, &second] {
@@ -268,7 +269,7 @@ async fn upload_that_times_out_is_aborted_and_retried() {
     let fixture = Fixture::new().await;
     fixture.execute_write("CREATE TABLE t(v)").await;
     let running = fixture.start_uploader(r#""no_compress": true, "timeout": "1s","#);
-    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
+    fixture.wait_until(|| fixture.metrics().uploads_ok.get() == 1).await;
     fixture.assert_upload_recovers_from(Fault::Hang, "timed out").await;
     running.stop().await;
     // On a busy machine, other requests can time out too. The client may then never receive the ID of an upload, or
@@ -283,7 +284,7 @@ async fn timestamped_backups_follow_the_retention_policy() {
     let fixture = Fixture::new().await;
     fixture.execute_write("CREATE TABLE t(v)").await;
     let running = fixture.start_uploader("");
-    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
+    fixture.wait_until(|| fixture.metrics().uploads_ok.get() == 1).await;
     running.stop().await;
     let own = fixture.stored_backup().unwrap();
     fixture.bucket.remove("db/main.sqlite");
@@ -296,14 +297,14 @@ async fn timestamped_backups_follow_the_retention_policy() {
     }
     fixture.execute_write("INSERT INTO t VALUES(1)").await;
     let running = fixture.start_uploader(r#""timestamp": true, "keep_last": 2, "vacuum": true,"#);
-    fixture.wait_until(|| fixture.read_counter("num_removed") == 1).await;
+    fixture.wait_until(|| fixture.metrics().deletions_ok.get() == 1).await;
     running.stop().await;
     let names = fixture.bucket.object_names();
     assert_eq!(names[..2], ["db/20200101000000_mine", "db/20200102000000_main.sqlite"]);
     assert!(names.len() == 3 && names[2].ends_with("_main.sqlite"), "{names:?}");
 
     let running = fixture.start_uploader(r#""timestamp": true,"#);
-    fixture.wait_for_tick("num_uploads_skipped_id").await;
+    fixture.wait_for_tick(&fixture.metrics().skipped_already_stored).await;
     running.stop().await;
     assert_eq!(fixture.bucket.object_names(), names);
 }
@@ -317,18 +318,18 @@ async fn retention_keeps_backups_of_other_clusters() {
     }
     fixture.execute_write("CREATE TABLE t(v)").await;
     let running = fixture.start_uploader(r#""timestamp": true, "keep_last": 1,"#);
-    fixture.wait_for_tick("num_uploads_skipped").await;
-    assert_eq!(fixture.read_counter("num_removed"), 0);
+    fixture.wait_for_tick(&fixture.metrics().skipped_unchanged).await;
+    assert_eq!(fixture.metrics().deletions_ok.get(), 0);
     // The timestamps in backup names have a resolution of one second, so keep writing until a new name appears.
     let first = fixture.bucket.object_names().pop().unwrap();
     while fixture.bucket.object_names().last() == Some(&first) {
-        let uploads = fixture.read_counter("num_uploads_ok");
+        let uploads = fixture.metrics().uploads_ok.get();
         fixture.execute_write("INSERT INTO t VALUES(1)").await;
         fixture
-            .wait_until(|| fixture.read_counter("num_uploads_ok") > uploads)
+            .wait_until(|| fixture.metrics().uploads_ok.get() > uploads)
             .await;
     }
-    fixture.wait_until(|| fixture.read_counter("num_removed") == 1).await;
+    fixture.wait_until(|| fixture.metrics().deletions_ok.get() == 1).await;
     running.stop().await;
     let names = fixture.bucket.object_names();
     assert!(names[..2] == foreign && names.len() == 3, "{names:?}");
@@ -367,7 +368,7 @@ async fn first_backup_preserves_the_backup_of_a_lost_cluster() {
     fixture.bucket.put("db/main.sqlite", make_foreign_backup());
     fixture.execute_write("CREATE TABLE migrations(v)").await;
     let running = fixture.start_uploader("");
-    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
+    fixture.wait_until(|| fixture.metrics().uploads_ok.get() == 1).await;
     running.stop().await;
     let kept = fixture.bucket.object("db/main.sqlite.replaced-7").unwrap();
     assert_eq!(kept.bytes, make_foreign_backup().bytes);
@@ -386,7 +387,7 @@ async fn backups_of_a_corrupt_database_do_not_replace_or_expire_other_backups() 
         let schema = r#"CREATE TABLE t(v); CREATE INDEX i ON t(v) WHERE v <> "w"; INSERT INTO t VALUES('w')"#;
         fixture.execute_write(schema).await;
         let running = fixture.start_uploader(fields);
-        fixture.wait_for_tick("num_uploads_skipped").await;
+        fixture.wait_for_tick(&fixture.metrics().skipped_unchanged).await;
         running.stop().await;
         let intact = read_bucket();
         assert_eq!(intact.len(), 1);
@@ -396,9 +397,9 @@ async fn backups_of_a_corrupt_database_do_not_replace_or_expire_other_backups() 
         node.verify(TEST_TIMEOUT).await.unwrap();
         fixture.wait_until(|| node.status().health.corruption.is_some()).await;
         let running = fixture.start_uploader(fields);
-        fixture.wait_for_tick("num_uploads_skipped").await;
+        fixture.wait_for_tick(&fixture.metrics().skipped_unchanged).await;
         fixture.execute_write("INSERT INTO t(v) VALUES(1)").await;
-        fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 3).await;
+        fixture.wait_until(|| fixture.metrics().uploads_ok.get() == 3).await;
         let (corrupt, regular): (Vec<_>, Vec<_>) = read_bucket()
             .into_iter()
             .partition(|(_, name)| name.contains("main.sqlite.corrupt-"));
@@ -418,23 +419,21 @@ async fn restart_does_not_postpone_a_backup_and_an_overdue_backup_is_reported() 
     let daily = r#""interval": "24h","#;
     fixture.execute_write("CREATE TABLE t(v)").await;
     let running = fixture.start_uploader_with(daily, SystemTime::now() - Duration::from_secs(300));
-    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
+    fixture.wait_until(|| fixture.metrics().uploads_ok.get() == 1).await;
     running.stop().await;
 
     // The test bucket reports that every object was stored in 2024, so each new uploader finds an old backup.
     fixture.execute_write("INSERT INTO t VALUES(1)").await;
     fixture.bucket.fail_uploads(Some(Fault::Status(403)), 0);
     let running = fixture.start_uploader_with(daily, SystemTime::now());
-    fixture
-        .wait_until(|| fixture.read_counter("num_uploads_fail") == 1)
-        .await;
+    fixture.wait_until(|| fixture.metrics().uploads_failed.get() == 1).await;
     assert!(status().is_overdue(SystemTime::now()));
     running.stop().await;
 
     fixture.bucket.fail_uploads(None, 0);
     let running = fixture.start_uploader_with(daily, SystemTime::now());
     fixture.wait_until(|| !status().is_overdue(SystemTime::now())).await;
-    assert_eq!(fixture.read_counter("num_uploads_ok"), 2);
+    assert_eq!(fixture.metrics().uploads_ok.get(), 2);
     running.stop().await;
 }
 
@@ -445,7 +444,7 @@ async fn timelines_without_a_backup_do_not_break_the_link_to_the_stored_backup()
     let fetch_lineage = async || node.fetch_revision().await.unwrap().lineage;
     fixture.execute_write("CREATE TABLE t(v)").await;
     let running = fixture.start_uploader("");
-    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 1).await;
+    fixture.wait_until(|| fixture.metrics().uploads_ok.get() == 1).await;
     running.stop().await;
     let file = tempfile::NamedTempFile::new().unwrap();
     let sub = fixture.bucket.s3_sub_config("db/main.sqlite");
@@ -470,7 +469,7 @@ async fn timelines_without_a_backup_do_not_break_the_link_to_the_stored_backup()
     }
     fixture.execute_write("INSERT INTO t VALUES(1)").await;
     let running = fixture.start_uploader("");
-    fixture.wait_until(|| fixture.read_counter("num_uploads_ok") == 2).await;
+    fixture.wait_until(|| fixture.metrics().uploads_ok.get() == 2).await;
     running.stop().await;
     let names = fixture.bucket.object_names();
     assert!(!names.iter().any(|name| name.contains(".replaced-")), "{names:?}");

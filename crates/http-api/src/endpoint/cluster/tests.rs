@@ -203,6 +203,6 @@ async fn status_includes_the_fields_that_rqlite_tools_read() {
     assert_eq!(server.get("/status?key=nothing").await.body, "{}");
     let metrics = server.get("/metrics").await.body;
     assert!(metrics.contains("\nquorlite_raft_is_leader 1\n"), "{metrics}");
-    let vars: serde_json::Value = serde_json::from_str(&server.get("/debug/vars").await.body).unwrap();
-    assert_eq!(vars["http"]["num_status"], 3);
+    let line = "\nquorlite_http_requests_total{path=\"/status\"} 3\n";
+    assert!(metrics.contains(line), "{metrics}");
 }

@@ -249,7 +249,7 @@ async fn a_resend_does_not_report_the_results_of_a_transaction_that_did_not_comm
         assert_eq!(result_codes(&resent), ["ok", "RESPONSE_TOO_LARGE", "ok"], "{key}");
     }
     assert_eq!(read_values(&server).await.as_str().unwrap().split(',').count(), 2);
-    assert_eq!(server.service().transactions().counts().open, 0);
+    assert_eq!(server.service().transactions().open_count(), 0);
 }
 
 #[tokio::test]
@@ -327,7 +327,7 @@ async fn a_resent_begin_aborts_earlier_attempts_but_not_later_ones() {
     for attempt in ["first", "resend 1", "resend 3"] {
         let (_, response) = send_pipeline(&server, "a", attempt, &body).await;
         assert_eq!(result_codes(&response), ["ok", "ok"], "{attempt}");
-        assert_eq!(server.service().transactions().counts().open, 1, "{attempt}");
+        assert_eq!(server.service().transactions().open_count(), 1, "{attempt}");
         batons.push(response["baton"].clone());
     }
     for attempt in ["first", "resend 2"] {

@@ -342,11 +342,9 @@ async fn protected_routes_reject_anonymous_clients() {
     }
     let auth_failures = server
         .service()
-        .counters()
-        .requests
-        .auth_fail
-        .load(std::sync::atomic::Ordering::Relaxed);
-    assert_eq!(auth_failures, rejections);
+        .metrics()
+        .value("quorlite_http_authorizations_total", &[("outcome", "denied")]);
+    assert_eq!(auth_failures, Some(rejections));
 }
 
 #[tokio::test]

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use hyper::{Method, Request};
+use metrics::Registry;
 use service::{AccessControl, Permission, Service, testing};
 
 use crate::route::{CrossSiteError, allow_origin_header, check_cross_site};
@@ -25,7 +26,7 @@ fn api_with_users(file: &str) -> ApiState {
     let access = AccessControl::from_file(&path, "").unwrap();
     ApiState::new(
         test_api_options(),
-        Service::with_access(testing::test_options(), Arc::new(access)),
+        Service::with_access(testing::test_options(), Arc::new(access), Registry::default()),
     )
 }
 

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
+use metrics::Registry;
 use net::{BoxFuture, Channel, Duplex};
 use protocol::entry::{Command, CommandAction};
 use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, Statement, WriteRequest};
@@ -64,6 +65,7 @@ impl Fixture {
                     boot_id: "first".to_owned(),
                 },
                 crash_guard: Arc::default(),
+                metrics: Registry::default(),
             },
         }
     }

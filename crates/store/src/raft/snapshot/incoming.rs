@@ -8,10 +8,10 @@
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use metrics::{Counter, Registry};
 use net::Duplex;
 use protocol::Position;
 use sqlite::transfer::staging::LoadFiles;
@@ -49,20 +49,23 @@ pub(crate) struct IncomingTransfers {
     push: Mutex<()>,
     /// Changes whenever a transfer from the leader begins.
     latest_push: watch::Sender<()>,
+    resumed: Counter,
 }
 
-impl Default for IncomingTransfers {
-    fn default() -> Self {
+impl IncomingTransfers {
+    pub(crate) fn new(registry: &Registry) -> Self {
         Self {
             // The previous process may have left a partial database.
             partial: Arc::new(Mutex::new(Some(Instant::now()))),
             push: Mutex::default(),
             latest_push: watch::Sender::new(()),
+            resumed: registry.counter(
+                "quorlite_transfers_resumed_total",
+                "Total number of interrupted database transfers to this node that continued where they had stopped.",
+            ),
         }
     }
-}
 
-impl IncomingTransfers {
     /// Supersedes any earlier transfer from the leader, whose connection is probably dead, and waits until it has
     /// ended.
     pub(super) async fn begin_push(&self) -> PushGuard<'_> {
@@ -298,10 +301,9 @@ impl Download {
             index = header.last.map(|at| at.index),
             "receiving database"
         );
-        let metrics = &raft_node.state.metrics;
-        metrics
-            .transfers_resumed
-            .fetch_add((offset > 0).into(), Ordering::Relaxed);
+        if offset > 0 {
+            raft_node.incoming.resumed.inc();
+        }
         let changes_from = if raft_node.health.is_quarantined() {
             // A quarantined node's captured row changes may be incorrect too, so request all of the sender's changes.
             0

@@ -26,6 +26,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use metrics::{Counter, Registry};
 use parking_lot::Mutex;
 use protocol::Position;
 use sqlite::QueryCancelToken;
@@ -66,11 +67,13 @@ pub(super) struct CopyRequest {
 }
 
 /// The transfers of one node to other nodes.
-#[derive(Default)]
 pub(crate) struct OutgoingTransfers {
     /// Locked while a copy is chosen or pinned, so that concurrent transfers do not pin one copy each.
     choosing: tokio::sync::Mutex<()>,
     state: Mutex<TransferState>,
+    pub(super) sent_bytes: Counter,
+    /// Counts the transfers that replace a log entry; see [`crate::raft::large_entries`].
+    pub(in crate::raft) withheld_entries: Counter,
 }
 
 #[derive(Default)]
@@ -114,6 +117,21 @@ struct CatchUp {
 }
 
 impl OutgoingTransfers {
+    pub(crate) fn new(registry: &Registry) -> Self {
+        Self {
+            choosing: tokio::sync::Mutex::default(),
+            state: Mutex::default(),
+            sent_bytes: registry.counter(
+                "quorlite_transfer_sent_bytes_total",
+                "Total number of database bytes sent to other nodes, before compression.",
+            ),
+            withheld_entries: registry.counter(
+                "quorlite_raft_entries_withheld_total",
+                "Total number of times that a log entry was too large for a follower's memory and was not sent to it.",
+            ),
+        }
+    }
+
     /// Returns the position of the oldest copy from which a follower can continue with the log.
     pub(crate) fn oldest_position(&self) -> Option<Position> {
         let state = self.state.lock();

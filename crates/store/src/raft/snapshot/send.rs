@@ -2,7 +2,6 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -162,10 +161,7 @@ impl DatabaseSender<'_> {
                 }
             });
             send_frame(tx, frame.await.map_err(io::Error::other)?).await?;
-            self.state
-                .metrics
-                .transfer_sent_bytes
-                .fetch_add(bytes, Ordering::Relaxed);
+            self.outgoing.sent_bytes.inc_by(bytes);
             offset += bytes;
         }
         Ok(())

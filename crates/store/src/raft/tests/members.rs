@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use metrics::Registry;
 use net::{BoxFuture, Channel, Duplex};
 use openraft::ServerState;
 use protocol::Position;
@@ -61,6 +62,7 @@ pub(super) async fn start_single_node() -> (TempDir, Node) {
         runner: Runner::Threads,
         machine: HostMachine::default(),
         crash_guard: Arc::default(),
+        metrics: Registry::default(),
     };
     let node = Node::open(config, environment).await.expect("a new node");
     node.initialize(vec![node.peer().clone()]).await.expect("a new cluster");

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt, stream};
+use metrics::Registry;
 use net::BoxFuture;
 use openraft::storage::{EntryResponder, RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};
@@ -21,6 +22,7 @@ use crate::health::ReplicaHealth;
 use crate::member::NodeId;
 use crate::raft::log_storage::{DatabaseSync, LogStorage};
 use crate::raft::proposal::{LogId, RaftEntry, SnapshotMeta, StoredMembership, TypeConfig, log_id, position};
+use crate::raft::snapshot::outgoing::OutgoingTransfers;
 use crate::raft::snapshot::{Snapshot, SnapshotData};
 use crate::raft::state_machine::{EntrySource, StateMachine, to_apply_entry};
 use crate::state::NodeState;
@@ -121,11 +123,13 @@ impl Fixture {
         let executor = Executor::start(applier, Runner::Threads).expect("a thread");
         let state = Arc::new(NodeState::new(Arc::new(tests::FrozenClock), Arc::default()));
         let health = Arc::<ReplicaHealth>::default();
-        let log = LogStorage::new(log, Arc::new(NoopSync), Arc::default());
+        let metrics = Registry::default();
+        let log = LogStorage::new(log, Arc::new(NoopSync), &metrics);
         let entry_source = EntrySource {
             id: NodeId(1),
             log: log.clone(),
             runner: Runner::Threads,
+            metrics: metrics.clone(),
         };
         let flags = FlagSettings::new(&config);
         let state_machine = StateMachine::new(
@@ -133,7 +137,7 @@ impl Fixture {
             databases.clone(),
             state.clone(),
             health.clone(),
-            Arc::default(),
+            Arc::new(OutgoingTransfers::new(&metrics)),
             flags,
             entry_source,
         );
