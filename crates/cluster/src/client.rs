@@ -70,6 +70,7 @@ struct Inner {
     access: Arc<AccessControl>,
 }
 
+#[derive(Debug)]
 struct ClientMetrics {
     retries: Counter,
     timeouts: Counter,

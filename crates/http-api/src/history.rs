@@ -1,4 +1,5 @@
-//! Samples some of a node's metrics every few seconds, and keeps the last 15 minutes of samples for the console's charts.
+//! Samples some of a node's metrics every few seconds, and keeps the last 15 minutes of samples for the console's
+//! charts.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;

@@ -41,7 +41,6 @@ use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, Secre
 use discovery::DiscoveryBackend;
 use http_api::server::{self, ShutdownHandle};
 use http_api::{ApiOptions, ApiState};
-use metrics::Registry;
 use net::{Channel, ClusterId, ClusterSecret, Duplex, NodeSecrets, TcpTransport, tls};
 use service::{Service, VERSION};
 use store::environment::crash_guard::CrashGuard;
@@ -133,7 +132,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let secrets = NodeSecrets::new(read_cluster_secret(&config)?);
     let access = Arc::new(load_access_control(&config, secrets.clone())?);
     let secret_file = SecretFile::open(&config.store.dir, secrets.clone()).map_err(error_with_causes)?;
-    let metrics = Registry::default();
+    let metrics = metrics::Registry::default();
     let listeners = Listeners::bind(&mut config, &cluster_id, &secrets, fd_budget, &metrics).await?;
     process_metrics::register(
         &metrics,
@@ -547,7 +546,7 @@ impl Listeners {
         cluster: &ClusterId,
         secrets: &NodeSecrets,
         fd_budget: FileDescriptorBudget,
-        metrics: &Registry,
+        metrics: &metrics::Registry,
     ) -> Result<Self> {
         let https = config
             .http
@@ -631,7 +630,7 @@ fn build_environment(
     transport: TcpTransport,
     random: &Arc<SecureRandom>,
     crash_guard: &Arc<CrashGuard>,
-    metrics: Registry,
+    metrics: metrics::Registry,
 ) -> Result<Environment> {
     Ok(Environment {
         transport: Arc::new(transport),

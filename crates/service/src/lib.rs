@@ -83,4 +83,5 @@ pub mod node {
     pub use store::node::proposal_queue::ActiveWrite;
     pub use store::node::status::{KnownKeys, NodeStatus};
     pub use store::register_write_stage;
+    pub use store::supervisor::{PanicCounts, panic_counts};
 }

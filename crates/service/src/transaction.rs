@@ -50,7 +50,7 @@ use crate::service::{Backend, Service};
 pub use crate::message::transaction::{
     BeginAttempt, BeginTransaction, EndTransaction, TransactionReply, TransactionStatements, TransactionToken,
 };
-pub use crate::open_transactions::{TransactionCounts, Transactions};
+pub use crate::open_transactions::Transactions;
 pub use store::node::transaction::TransactionMode;
 
 #[cfg(test)]

@@ -28,14 +28,14 @@ const DISTANT_DIAL: Duration = Duration::from_millis(1200);
 async fn distant_node_joins_at_the_first_attempt() {
     let leader = TestNode::start_leader("n1").await;
     let joiner = TestNode::start("n2").await;
-    *joiner.dial_delay.lock().unwrap() = DISTANT_DIAL;
+    *joiner.dial_delay.lock() = DISTANT_DIAL;
     join_ok(&joiner, &leader).await;
 }
 
 #[tokio::test]
 async fn distant_member_is_not_replaced() {
     let (leader, _followers) = start_cluster(2).await;
-    *leader.dial_delay.lock().unwrap() = DISTANT_DIAL;
+    *leader.dial_delay.lock() = DISTANT_DIAL;
     let twin = TestNode::start("n2").await;
     let error = run_join(&twin, &join_options(&[&leader])).await.unwrap_err();
     assert!(error.to_string().contains("in use by a live node"), "{error}");
@@ -47,7 +47,7 @@ async fn distant_member_prevents_a_bootstrap() {
     let voters = vec![survivor.peer().clone(), make_peer(2, "n2", "127.0.0.1:1")];
     survivor.node.initialize(voters).await.unwrap();
     let empty = TestNode::start_with_bootstrap_expect("n2", 1).await;
-    *empty.dial_delay.lock().unwrap() = DISTANT_DIAL;
+    *empty.dial_delay.lock() = DISTANT_DIAL;
     let error = run_bootstrap(&empty, true, &[&survivor], Duration::ZERO)
         .await
         .unwrap_err();

@@ -1,7 +1,6 @@
 //! Tests frames over TLS, certificate handling, and connections where only one side uses TLS.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use metrics::Registry;
@@ -273,7 +272,7 @@ async fn ca_bundles_are_reloaded_on_both_sides() {
         make_shared_secrets(),
     )
     .await;
-    let port = TestListener::from_listener(listener.unwrap().with_tls(Some(acceptor)), Arc::default());
+    let port = TestListener::from_listener(listener.unwrap().with_tls(Some(acceptor)), Registry::default());
     let transport = make_transport().with_tls(Some(connector));
     let both = format!("{server_pem}{client_pem}");
     for (step, (changed, bundle, is_accepted)) in [

@@ -207,7 +207,7 @@ async fn last_select_returns_rows_despite_trailing_comment() {
 /// Makes a transaction look as if it had been idle for `idle_time`.
 fn set_idle_time(client: &Client, token: TransactionToken, idle_time: Duration) {
     let open = client.service().transactions().find(token.id()).unwrap();
-    *open.last_used.lock().unwrap() = tokio::time::Instant::now() - idle_time;
+    *open.last_used.lock() = tokio::time::Instant::now() - idle_time;
 }
 
 fn is_open(client: &Client, token: TransactionToken) -> bool {

@@ -104,7 +104,7 @@ impl Transport for TestHost {
             let (from_there, back) = mpsc::channel(QUEUED_FRAMES_MAX);
             match fault {
                 Some(Fault::Hangs) => std::future::pending().await,
-                Some(Fault::Slow(delay)) => delay(delay).await,
+                Some(Fault::Slow(duration)) => delay(duration).await,
                 Some(Fault::Unresponsive) => {
                     // Keep the peer's ends of the channels open, without reading from them, until the connecting node
                     // drops its ends.
