@@ -1,6 +1,6 @@
 """The systems that tests/performance/benchmark compares: Quorlite or rqlite, PostgreSQL, and the bare servers.
 
-Each system starts with the same tables, and is driven by the same load generator, `quorlite-bench load`.
+Each system starts with the same tables, and is driven by the same load generator, `loadgen load`.
 """
 
 import contextlib
@@ -14,7 +14,7 @@ import subprocess
 
 from cluster import Cluster, Connection, Failed, Violation, check, die_with_parent, free_ports, output, wait_for
 
-# These constants must match the load generator in tests/tools/bench.
+# These constants must match the load generator in tests/tools/loadgen.
 READ_ROWS = 10_000
 ACCOUNTS = 100_000
 ROWS_PER_OPERATION = {"write": 1, "bulk": 1_000}
@@ -25,7 +25,7 @@ OVERRUN_S_MAX = 120
 
 
 def run_tool(tool, *args, seconds):
-    """Runs `quorlite-bench` for about `seconds`, and returns its JSON report."""
+    """Runs `loadgen` for about `seconds`, and returns its JSON report."""
     line = [str(word) for word in (tool, *args)]
     try:
         done = subprocess.run(line, capture_output=True, text=True, timeout=seconds + OVERRUN_S_MAX)
@@ -53,7 +53,7 @@ class System(contextlib.ExitStack):
         self.callback(shutil.rmtree, directory, ignore_errors=True)
 
     def serve(self, *args):
-        """Starts `quorlite-bench serve`, and returns the address on which it listens."""
+        """Starts `loadgen serve`, and returns the address on which it listens."""
         process = self.enter_context(
             subprocess.Popen(
                 [self.tool, "serve", *map(str, args)],
@@ -65,7 +65,7 @@ class System(contextlib.ExitStack):
         )
         self.callback(process.kill)
         line = process.stdout.readline()
-        check(line.startswith("listening "), f"could not start quorlite-bench serve {args[0]}")
+        check(line.startswith("listening "), f"could not start loadgen serve {args[0]}")
         return line.split()[1]
 
     def delayed(self, address):
@@ -273,7 +273,7 @@ class Postgres(SqlSystem):
 
 
 class BareServers(System):
-    """The minimal servers in tests/tools/bench: one for reads, and one for writes with zero or two followers."""
+    """The minimal servers in tests/tools/loadgen: one for reads, and one for writes with zero or two followers."""
 
     def start(self, nodes):
         self.reader = self.serve("read", self.directory)

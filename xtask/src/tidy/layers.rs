@@ -52,7 +52,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("http-wire", &[]),
     ("fake-bucket", &["http-wire"]),
     ("launcher", &["http-wire"]),
-    ("bench", &["patched-sqlite"]),
+    ("loadgen", &["patched-sqlite"]),
     ("checkers", &["protocol"]),
     ("chaos", &["protocol", "checkers", "launcher", "http-wire"]),
     (
@@ -91,9 +91,9 @@ const LAYERS: &[(&str, &[&str])] = &[
 const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("openraft", &["store"]),
     ("prometheus-client", &["metrics"]),
-    ("rusqlite", &["sqlite", "bench", "simulator", "fuzz-targets"]),
-    ("anyhow", &["quorlited", "quorlite", "bench", "simulator", "chaos"]),
-    ("hyper", &["http-api", "client", "quorlite", "bench"]),
+    ("rusqlite", &["sqlite", "loadgen", "simulator", "fuzz-targets"]),
+    ("anyhow", &["quorlited", "quorlite", "loadgen", "simulator", "chaos"]),
+    ("hyper", &["http-api", "client", "quorlite", "loadgen"]),
 ];
 
 /// An entry in one of a manifest's dependency tables.
@@ -177,7 +177,7 @@ fn crate_manifests(tree: &Tree) -> impl Iterator<Item = (&File, &str)> {
     })
 }
 
-/// Returns the name and directory of each package. For example, `quorlite-bench` is in `bench`.
+/// Returns the name and directory of each package. For example, `quorlite-chaos` is in `chaos`.
 fn list_packages(tree: &Tree) -> Vec<(&str, &str)> {
     let name_of = |text| {
         let mut values = manifest_entries(text).filter(|(_, section, _)| *section == "package");

@@ -1,4 +1,4 @@
-//! Tests the `quorlite-bench` binary: the bare servers, the load generator and the delaying proxy.
+//! Tests the `loadgen` binary: the bare servers, the load generator and the delaying proxy.
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a test reports failure")]
 

@@ -7,7 +7,7 @@ use http_wire::Request;
 use patched_sqlite as _;
 use rusqlite::Connection;
 
-/// A `quorlite-bench serve` process that is killed when dropped.
+/// A `loadgen serve` process that is killed when dropped.
 pub struct BenchServer {
     child: Child,
     pub address: String,
@@ -15,7 +15,7 @@ pub struct BenchServer {
 
 impl BenchServer {
     pub fn start(args: &[&str]) -> BenchServer {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite-bench"));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_loadgen"));
         let mut child = command.arg("serve").args(args).stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
         BufReader::new(child.stdout.take().unwrap())

@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::bare::BenchServer;
 
 fn run_load(server: &BenchServer, group: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite-bench"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_loadgen"));
     command.args(["load", &server.address, group, "--seconds", "0.05", "--warmup", "0.01"]);
     command.output().unwrap()
 }
@@ -65,7 +65,7 @@ fn proxy_delays_both_directions() {
 fn pauses_are_detected() {
     let dir = tempfile::tempdir().unwrap();
     let server = BenchServer::start(&["read", dir.path().to_str().unwrap()]);
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite-bench"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_loadgen"));
     command.args(["load", &server.address, "read:1", "--detect-pauses"]);
     command.args(["--seconds", "2", "--warmup", "0.01"]);
     let load = command.stdout(std::process::Stdio::piped()).spawn().unwrap();

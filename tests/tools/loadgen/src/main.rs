@@ -19,7 +19,7 @@ use patched_sqlite as _;
 
 /// Tools for tests/performance/benchmark. To run the benchmark, use that command instead.
 #[derive(Parser)]
-#[command(name = "quorlite-bench")]
+#[command(name = "loadgen")]
 enum Command {
     /// Generate load, and print the throughput and latency of each group of clients as JSON.
     Load(load::LoadOptions),
