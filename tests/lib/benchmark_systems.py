@@ -4,7 +4,6 @@ Each system starts with the same tables, and is driven by the same load generato
 """
 
 import contextlib
-import json
 import os
 import pathlib
 import pwd
@@ -12,27 +11,8 @@ import shutil
 import signal
 import subprocess
 
-from cluster import Cluster, Connection, Failed, Violation, check, die_with_parent, free_ports, output, wait_for
-
-# These constants must match the load generator in tests/tools/loadgen.
-READ_ROWS = 10_000
-ACCOUNTS = 100_000
-ROWS_PER_OPERATION = {"write": 1, "bulk": 1_000}
-
-BALANCE = 1_000
-# How much longer than planned a run may take before the server is considered stuck.
-OVERRUN_S_MAX = 120
-
-
-def run_tool(tool, *args, seconds):
-    """Runs `loadgen` for about `seconds`, and returns its JSON report."""
-    line = [str(word) for word in (tool, *args)]
-    try:
-        done = subprocess.run(line, capture_output=True, text=True, timeout=seconds + OVERRUN_S_MAX)
-    except subprocess.TimeoutExpired:
-        raise Failed(f"{' '.join(line)} timed out") from None
-    check(done.returncode == 0, f"{' '.join(line)} failed: {done.stderr.strip()[:1000]}")
-    return json.loads(done.stdout)
+from cluster import Cluster, Connection, Violation, check, die_with_parent, free_ports, output, wait_for
+from loadgen import ACCOUNTS, BALANCE, ROWS_PER_OPERATION, LoadRun, create_tables
 
 
 class System(contextlib.ExitStack):
@@ -45,9 +25,9 @@ class System(contextlib.ExitStack):
     # Set before `start`.
     has_deferred_key = False
 
-    def __init__(self, tool, directory, delay_ms):
+    def __init__(self, loadgen, directory, delay_ms):
         super().__init__()
-        self.tool, self.directory, self.delay_ms = tool, directory, delay_ms
+        self.loadgen, self.directory, self.delay_ms = loadgen, directory, delay_ms
         self.acknowledged_rows = 0
         directory.mkdir()
         self.callback(shutil.rmtree, directory, ignore_errors=True)
@@ -56,7 +36,7 @@ class System(contextlib.ExitStack):
         """Starts `loadgen serve`, and returns the address on which it listens."""
         process = self.enter_context(
             subprocess.Popen(
-                [self.tool, "serve", *map(str, args)],
+                [self.loadgen, "serve", *map(str, args)],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 text=True,
@@ -74,20 +54,8 @@ class System(contextlib.ExitStack):
 
     def measure(self, groups, seconds, load_flags):
         """Runs groups of clients concurrently, e.g. [("read", 8), ("write", 8)]. Returns one report per group."""
-        reports = run_tool(
-            self.tool,
-            "load",
-            self.address(groups[0][0]),
-            *(f"{workload}:{clients}" for workload, clients in groups),
-            "--protocol",
-            self.protocol,
-            "--seconds",
-            seconds,
-            "--warmup",
-            min(0.2, seconds),
-            *load_flags,
-            seconds=seconds,
-        )
+        flags = ["--protocol", self.protocol, "--seconds", seconds, "--warmup", min(0.2, seconds), *load_flags]
+        reports = LoadRun(self.loadgen, self.address(groups[0][0]), groups, *flags).reports()
         for (workload, _), report in zip(groups, reports):
             self.acknowledged_rows += report["completed"] * ROWS_PER_OPERATION.get(workload, 0)
             report["per_s"] *= ROWS_PER_OPERATION.get(workload, 1)
@@ -109,14 +77,8 @@ class System(contextlib.ExitStack):
 class SqlSystem(System):
     """A system that executes arbitrary SQL. A subclass also implements `execute(sql)` and `query_integer(sql)`."""
 
-    def create_tables(self, generated_key, padded_key):
-        """Creates the tables. The arguments are the SQL for the two things that differ between the dialects."""
-        numbers = "WITH RECURSIVE number(k) AS (SELECT 1 UNION ALL SELECT k + 1 FROM number WHERE k < {})".format
-        self.execute(f"CREATE TABLE bench_write (k {generated_key} PRIMARY KEY, v TEXT NOT NULL)")
-        self.execute("CREATE TABLE bench_read (k INTEGER PRIMARY KEY, v TEXT NOT NULL)")
-        self.execute(f"INSERT INTO bench_read {numbers(READ_ROWS)} SELECT k, {padded_key} FROM number")
-        self.execute("CREATE TABLE account (id INTEGER PRIMARY KEY, balance INTEGER NOT NULL)")
-        self.execute(f"INSERT INTO account {numbers(ACCOUNTS)} SELECT k, {BALANCE} FROM number")
+    def create_schema(self, **dialect):
+        create_tables(self, **dialect)
         if self.has_deferred_key:
             self.execute("CREATE TABLE card (account INTEGER REFERENCES account DEFERRABLE INITIALLY DEFERRED)")
 
@@ -147,7 +109,7 @@ class RaftCluster(SqlSystem):
             for node in self.cluster.nodes:
                 node.flags = [*node.flags, "-fk"]
         self.cluster.start(timeout_s=60)
-        self.create_tables("INTEGER", "printf('%040d', k)")
+        self.create_schema()
         self.wait_idle()
 
     def address(self, _workload):
@@ -224,7 +186,7 @@ class Postgres(SqlSystem):
             wait_for(
                 lambda: self.execute("SELECT sync_state FROM pg_stat_replication") == "sync", "the synchronous standby"
             )
-        self.create_tables("BIGSERIAL", "lpad(k::text, 40, '0')")
+        self.create_schema(generated_key="BIGSERIAL", padded_key="lpad(k::text, 40, '0')")
         self.execute("VACUUM ANALYZE bench_read, account")
 
     def start_server(self, name, port, *settings):

@@ -1,15 +1,17 @@
-//! The load generator for all systems in the benchmark.
+//! Runs groups of clients against one server, and measures their throughput and latency.
 //!
 //! The generator shares its CPUs with the servers, so its own cost affects the results. To keep that cost low and equal
 //! for all systems, one thread drives every client, and writes HTTP and PostgreSQL messages directly to the sockets.
-//! Each client has one connection, and starts its next operation as soon as the previous operation completes.
+//! Each client has one connection, and runs one operation at a time.
 
 mod client;
 mod http;
 mod pauses;
 mod postgres;
+mod schedule;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
+use std::num::{NonZeroU16, NonZeroU32, NonZeroU64};
 use std::ops::Range;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
@@ -20,6 +22,7 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
 use self::client::{LoadClient, Protocol, Workload};
+use self::schedule::{PreciseTimer, Schedule};
 
 /// Command-line options of the load generator.
 #[derive(clap::Args)]
@@ -38,9 +41,25 @@ pub struct LoadOptions {
     /// Seconds of load before the measurement.
     #[arg(long, default_value = "0.2", value_parser = parse_seconds)]
     warmup: Duration,
+    /// Start N operations per second in each group regardless of latency (open loop).
+    #[arg(long, value_name = "N")]
+    rate: Option<NonZeroU32>,
+    /// Measure N operations in each group, without a warmup, instead of running for a fixed duration.
+    #[arg(long, value_name = "N", conflicts_with_all = ["seconds", "warmup", "rate", "detect_pauses"])]
+    operations: Option<NonZeroU64>,
     /// Also report pauses of the whole machine. This wakes a thread every millisecond, and requires Linux.
     #[arg(long)]
     detect_pauses: bool,
+}
+
+impl LoadOptions {
+    /// Returns the planned period of the measurement. With `--operations`, it is empty until operations extend it.
+    fn measured_period(&self, began: Instant) -> Range<Instant> {
+        match self.operations {
+            Some(_) => began..began,
+            None => began + self.warmup..began + self.warmup + self.seconds,
+        }
+    }
 }
 
 /// Parses a number of seconds, e.g. `0.25`.
@@ -51,7 +70,58 @@ pub fn parse_seconds(text: &str) -> anyhow::Result<Duration> {
 fn parse_group(text: &str) -> anyhow::Result<(Workload, u16)> {
     let (workload, clients) = text.split_once(':').context("expected WORKLOAD:CLIENTS")?;
     let workload = Workload::from_str(workload, false).map_err(|error| anyhow!(error))?;
-    Ok((workload, clients.parse::<std::num::NonZeroU16>()?.get()))
+    Ok((workload, clients.parse::<NonZeroU16>()?.get()))
+}
+
+/// The schedule and the measurements of one group of clients.
+struct Group {
+    schedule: Schedule,
+    recorder: RefCell<GroupRecorder>,
+}
+
+impl Group {
+    /// Creates a group whose load begins at `began`, and whose clients have each completed one operation.
+    fn new(options: &LoadOptions, clients: u16, began: Instant) -> Group {
+        let Range { start, end } = options.measured_period(began);
+        let schedule = match (options.operations, options.rate) {
+            (Some(count), _) => Schedule::Counted {
+                remaining: Cell::new(count.get()),
+            },
+            (None, Some(rate)) => Schedule::FixedRate {
+                next_due: Cell::new(began),
+                interval: Duration::from_secs(1) / rate.get(),
+                end,
+                timer: PreciseTimer::start(),
+            },
+            (None, None) => Schedule::Timed { end },
+        };
+        let recorder = RefCell::new(GroupRecorder {
+            start,
+            end,
+            operations: Vec::new(),
+            completed: u64::from(clients),
+            retries: 0,
+        });
+        Group { schedule, recorder }
+    }
+
+    fn record(&self, operation: Range<Instant>, retries: u64) {
+        let mut recorder = self.recorder.borrow_mut();
+        recorder.completed += 1;
+        recorder.retries += retries;
+        let extends_measurement = match self.schedule {
+            // A short measurement of a slow server is extended until it contains one operation.
+            Schedule::Timed { .. } => recorder.operations.is_empty(),
+            // Omitting late operations would hide a stall at the end of the run.
+            Schedule::Counted { .. } | Schedule::FixedRate { .. } => true,
+        };
+        if extends_measurement {
+            recorder.end = recorder.end.max(operation.end);
+        }
+        if (recorder.start..=recorder.end).contains(&operation.end) {
+            recorder.operations.push(operation);
+        }
+    }
 }
 
 /// The measurements of one group of clients.
@@ -66,17 +136,6 @@ struct GroupRecorder {
 }
 
 impl GroupRecorder {
-    fn record(&mut self, started_at: Instant, completed_at: Instant) {
-        self.completed += 1;
-        // A short measurement of a slow server is extended until it contains one operation.
-        if self.operations.is_empty() {
-            self.end = self.end.max(completed_at);
-        }
-        if (self.start..=self.end).contains(&completed_at) {
-            self.operations.push(started_at..completed_at);
-        }
-    }
-
     fn report(&self, pauses: Option<&[Range<Instant>]>) -> Value {
         let seconds = (self.end - self.start).as_secs_f64();
         let latencies = sort_durations(self.operations.iter());
@@ -85,6 +144,7 @@ impl GroupRecorder {
             "p50_ms": percentile_ms(&latencies, 500),
             "p99_ms": percentile_ms(&latencies, 990),
             "p999_ms": percentile_ms(&latencies, 999),
+            "max_ms": latencies.last().map(|latency| latency.as_secs_f64() * 1e3),
             "completed": self.completed,
             "retries": self.retries,
         });
@@ -114,7 +174,7 @@ fn percentile_ms(sorted: &[Duration], per_mille: usize) -> Option<f64> {
 ///
 /// # Errors
 ///
-/// Fails at the first error or incorrect result, except for transaction conflicts, which are retried.
+/// Fails at the first error, timeout or incorrect result, except for transaction conflicts, which are retried.
 pub fn run(options: &LoadOptions) -> anyhow::Result<Value> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     tokio::task::LocalSet::new().block_on(&runtime, run_groups(options))
@@ -138,23 +198,16 @@ async fn run_groups(options: &LoadOptions) -> anyhow::Result<Value> {
     while let Some(outcome) = starting.join_next().await {
         clients.push(outcome??);
     }
-    let start = Instant::now() + options.warmup;
-    let end = start + options.seconds;
-    let recorders = Vec::from_iter(options.groups.iter().map(|&(_, count)| {
-        Rc::new(RefCell::new(GroupRecorder {
-            start,
-            end,
-            operations: Vec::new(),
-            completed: u64::from(count),
-            retries: 0,
-        }))
-    }));
+    let began = Instant::now();
+    let sizes = options.groups.iter().map(|&(_, count)| count);
+    let groups = Vec::from_iter(sizes.map(|count| Rc::new(Group::new(options, count, began))));
+    let period = options.measured_period(began);
     let watcher = options
         .detect_pauses
-        .then(|| tokio::task::spawn_blocking(move || pauses::watch(start..end)));
+        .then(|| tokio::task::spawn_blocking(move || pauses::watch(period)));
     let mut running = JoinSet::new();
     for (group, client) in clients {
-        running.spawn_local(run_client(client, Rc::clone(&recorders[group]), end));
+        running.spawn_local(run_client(client, Rc::clone(&groups[group]), began));
     }
     while let Some(outcome) = running.join_next().await {
         outcome??;
@@ -163,22 +216,18 @@ async fn run_groups(options: &LoadOptions) -> anyhow::Result<Value> {
         Some(watcher) => Some(watcher.await??),
         None => None,
     };
-    let reports = recorders
+    let reports = groups
         .iter()
-        .map(|recorder| recorder.borrow().report(pauses.as_deref()));
+        .map(|group| group.recorder.borrow().report(pauses.as_deref()));
     Ok(Value::from_iter(reports))
 }
 
-async fn run_client(mut client: LoadClient, recorder: Rc<RefCell<GroupRecorder>>, end: Instant) -> anyhow::Result<()> {
-    loop {
-        let started_at = Instant::now();
+async fn run_client(mut client: LoadClient, group: Rc<Group>, began: Instant) -> anyhow::Result<()> {
+    let mut idle_since = began;
+    while let Some(started_at) = group.schedule.wait_for_next(idle_since).await? {
         let retries = client.run_operation().await?;
-        let completed_at = Instant::now();
-        let mut recorder = recorder.borrow_mut();
-        recorder.record(started_at, completed_at);
-        recorder.retries += retries;
-        if completed_at >= end {
-            return Ok(());
-        }
+        idle_since = Instant::now();
+        group.record(started_at..idle_since, retries);
     }
+    Ok(())
 }

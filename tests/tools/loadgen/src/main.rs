@@ -1,8 +1,10 @@
-//! The compiled parts of `tests/performance/benchmark`, which starts the servers and reports the results.
+//! The load generator for all of our own measurements: the benchmark, the system tests, and the training run of
+//! `scripts/release`. They start it through `tests/lib/loadgen.py`. For example, `loadgen load 127.0.0.1:4001 write:64`
+//! inserts rows over 64 connections. Operators use `quorlite bench` instead.
 //!
-//! Absolute numbers depend mostly on the hardware, so Quorlite is compared with other systems on the same machine. This
-//! program provides the load generator that drives all of them, a proxy that adds network delay, and the baselines: the
-//! disk, plain SQLite, and minimal ("bare") servers that do only the unavoidable work.
+//! Absolute numbers depend mostly on the hardware, so `tests/performance/benchmark` compares Quorlite with other
+//! systems on the same machine. For that purpose, this program also provides a proxy that adds network delay, and the
+//! baselines: the disk, plain SQLite, and minimal ("bare") servers that do only the unavoidable work.
 
 mod baselines;
 mod delay;
@@ -17,7 +19,7 @@ use std::time::Duration;
 use clap::{Parser, Subcommand};
 use patched_sqlite as _;
 
-/// Tools for tests/performance/benchmark. To run the benchmark, use that command instead.
+/// Generate load for tests and benchmarks. To run the whole benchmark, use tests/performance/benchmark.
 #[derive(Parser)]
 #[command(name = "loadgen")]
 enum Command {

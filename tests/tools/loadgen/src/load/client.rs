@@ -1,13 +1,15 @@
 //! The workloads, and the statements that they send to each system.
 //!
-//! `tests/lib/benchmark_systems.py` creates the tables. After the runs, it checks that `bench_write` contains every
+//! `tests/lib/loadgen.py` creates the tables. After its runs, the benchmark checks that `bench_write` contains every
 //! acknowledged row and that the total balance in `account` has not changed.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::mem;
+use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use serde_json::Value;
+use tokio::time::timeout;
 
 use super::http::HttpConnection;
 use super::postgres::PostgresConnection;
@@ -16,10 +18,13 @@ use crate::baselines::sqlite::{BULK_ROWS, INSERTED_VALUE, READ_TABLE_ROWS};
 /// Number of rows in `account`. It is large enough that transfers rarely conflict.
 const ACCOUNTS: u64 = 100_000;
 
+/// A server that takes longer than this to accept a client or to complete one operation is considered stuck.
+const SERVER_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// The protocol of a server.
 #[derive(Clone, Copy, clap::ValueEnum)]
 pub enum Protocol {
-    /// libSQL's HTTP protocol for interactive transactions, and rqlite's HTTP API for everything else.
+    /// libSQL's HTTP protocol for interactive transactions and `libsql-read`, and otherwise rqlite's HTTP API.
     Http,
     /// PostgreSQL's extended query protocol, with prepared statements.
     Postgres,
@@ -32,10 +37,18 @@ pub enum Workload {
     Write,
     /// Insert 1,000 rows in one request. Requires HTTP.
     Bulk,
+    /// Insert one row through the write queue, without waiting until it is applied. Requires HTTP.
+    QueuedWrite,
     /// Select one row by a random key, at the default consistency level.
     Read,
     /// Like `read`, at the `linearizable` level. The two are the same in PostgreSQL.
     LinearizableRead,
+    /// Like `read`, at the `none` level. The two are the same in PostgreSQL.
+    LocalRead,
+    /// Like `read`, over libSQL's protocol. Requires HTTP.
+    LibsqlRead,
+    /// Select 10,000 rows with five columns. Requires HTTP.
+    Scan,
     /// Move one unit between two random accounts in four requests, as drivers do: BEGIN IMMEDIATE together with a read,
     /// two updates and COMMIT. PostgreSQL uses a plain BEGIN and locks the row that it reads.
     Transfer,
@@ -61,6 +74,24 @@ enum ServerConnection {
     Postgres(PostgresConnection),
 }
 
+impl ServerConnection {
+    async fn open(address: &str, protocol: Protocol) -> anyhow::Result<ServerConnection> {
+        let stream = tokio::net::TcpStream::connect(address).await?;
+        stream.set_nodelay(true)?;
+        Ok(match protocol {
+            Protocol::Http => ServerConnection::Http(HttpConnection::new(stream, address)),
+            Protocol::Postgres => ServerConnection::Postgres(PostgresConnection::start(stream).await?),
+        })
+    }
+
+    fn require_http(&mut self) -> anyhow::Result<&mut HttpConnection> {
+        match self {
+            ServerConnection::Http(http) => Ok(http),
+            ServerConnection::Postgres(_) => bail!("this workload requires --protocol http"),
+        }
+    }
+}
+
 /// A connection that runs one workload.
 pub struct LoadClient {
     connection: ServerConnection,
@@ -73,12 +104,7 @@ pub struct LoadClient {
 impl LoadClient {
     /// Connects to the server at `address`.
     pub async fn connect(address: &str, protocol: Protocol, workload: Workload) -> anyhow::Result<Self> {
-        let stream = tokio::net::TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
-        let connection = match protocol {
-            Protocol::Http => ServerConnection::Http(HttpConnection::new(stream, address)),
-            Protocol::Postgres => ServerConnection::Postgres(PostgresConnection::start(stream).await?),
-        };
+        let connection = timeout(SERVER_TIMEOUT, ServerConnection::open(address, protocol)).await??;
         Ok(Self {
             connection,
             workload,
@@ -89,11 +115,20 @@ impl LoadClient {
 
     /// Runs one operation until it succeeds, and returns how often a conflict made it retry.
     pub async fn run_operation(&mut self) -> anyhow::Result<u64> {
+        let outcome = timeout(SERVER_TIMEOUT, self.run_workload()).await;
+        outcome.with_context(|| format!("operation timed out after {SERVER_TIMEOUT:?}"))?
+    }
+
+    async fn run_workload(&mut self) -> anyhow::Result<u64> {
         match self.workload {
             Workload::Write => self.insert(1).await?,
             Workload::Bulk => self.insert(BULK_ROWS).await?,
+            Workload::QueuedWrite => self.queue_insert().await?,
             Workload::Read => self.read("/db/query?level=weak").await?,
             Workload::LinearizableRead => self.read("/db/query?level=linearizable").await?,
+            Workload::LocalRead => self.read("/db/query?level=none").await?,
+            Workload::LibsqlRead => self.read_in_libsql().await?,
+            Workload::Scan => self.scan().await?,
             Workload::Transfer => return self.transfer(Begin::WithFirstStatement("BEGIN IMMEDIATE")).await,
             Workload::ConcurrentTransfer => return self.transfer(Begin::WithFirstStatement("BEGIN CONCURRENT")).await,
             Workload::FiveRequestTransfer => return self.transfer(Begin::Alone("BEGIN IMMEDIATE")).await,
@@ -131,6 +166,14 @@ impl LoadClient {
         Ok(())
     }
 
+    async fn queue_insert(&mut self) -> anyhow::Result<()> {
+        let body = format!(r#"[["INSERT INTO bench_write(v) VALUES(?)","{INSERTED_VALUE}"]]"#);
+        let response = self.connection.require_http()?.post("/db/execute?queue", &body).await?;
+        let is_queued = response.contains(r#""sequence_number""#) && !response.contains(r#""error""#);
+        ensure!(is_queued, "could not queue a write: {response}");
+        Ok(())
+    }
+
     async fn read(&mut self, path: &str) -> anyhow::Result<()> {
         let key = self.random_key(READ_TABLE_ROWS);
         let response = match &mut self.connection {
@@ -143,9 +186,29 @@ impl LoadClient {
                 postgres.execute(sql, &[&key.to_string()]).await?
             }
         };
+        check_point_read(response, key)
+    }
+
+    async fn read_in_libsql(&mut self) -> anyhow::Result<()> {
+        let key = self.random_key(READ_TABLE_ROWS);
+        let select = execute_request("SELECT v FROM bench_read WHERE k=?", &[&key.to_string()]);
+        let body = format!(r#"{{"baton":null,"requests":[{select},{CLOSE_REQUEST}]}}"#);
+        check_point_read(self.connection.require_http()?.post("/v2/pipeline", &body).await?, key)
+    }
+
+    async fn scan(&mut self) -> anyhow::Result<()> {
+        // The columns are integers, text and floating-point numbers, because each type has its own encoding.
+        let body = r#"["SELECT k, substr(v, 25), k + 0.25, k + 1700000000, substr(v, 29) FROM bench_read"]"#;
+        let response = self
+            .connection
+            .require_http()?
+            .post("/db/query?level=weak", body)
+            .await?;
+        // Each row is an array, and so are `results`, `columns`, `types` and `values`.
+        let rows = response.matches('[').count().saturating_sub(4) as u64;
         ensure!(
-            response.contains(&format!("{key:040}")),
-            "incorrect result for key {key}: {response}"
+            rows == READ_TABLE_ROWS,
+            "the scan returned {rows} rows: {response:.200}"
         );
         Ok(())
     }
@@ -188,6 +251,14 @@ impl LoadClient {
             }
         }
     }
+}
+
+fn check_point_read(response: &str, key: u64) -> anyhow::Result<()> {
+    ensure!(
+        response.contains(&format!("{key:040}")),
+        "incorrect result for key {key}: {response}"
+    );
+    Ok(())
 }
 
 /// A transaction conflicted with another transaction, and has been rolled back.

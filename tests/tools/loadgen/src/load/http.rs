@@ -26,8 +26,8 @@ impl HttpConnection {
 
     /// Sends a JSON request and returns the response body. Fails unless the status is 200.
     ///
-    /// The chunk sizes are not removed from a chunked body. Only responses to bulk writes are large enough to be
-    /// chunked, and they are searched rather than parsed.
+    /// The chunk sizes are not removed from a chunked body. Only responses to bulk writes and scans are large enough
+    /// to be chunked, and they are searched rather than parsed.
     pub async fn post(&mut self, path: &str, body: &str) -> anyhow::Result<&str> {
         let host = &self.host;
         let length = body.len();
