@@ -14,6 +14,7 @@ mod output;
 mod proxy;
 mod recovery;
 mod results;
+mod rqbench;
 mod shell;
 mod syntax;
 
@@ -42,8 +43,8 @@ fn main() -> ExitCode {
         &args[..],
     ) {
         (Some("rqlite"), _) => return shell::main(ProgramName::Rqlite, ShellArguments::command(), &args),
-        (Some("rqbench"), _) => bench::run_rqbench(&args),
-        (_, [command, flag, rest @ ..]) if command == "bench" && flag == "--rqbench" => bench::run_rqbench(rest),
+        (Some("rqbench"), _) => rqbench::main(&args),
+        (_, [command, flag, rest @ ..]) if command == "bench" && flag == "--rqbench" => rqbench::main(rest),
         (_, [command, ..]) if Command::has_subcommand(command) => run_subcommand(&args, None),
         (_, [url, command, ..]) if is_url(url) && Command::has_subcommand(command) => {
             run_subcommand(&args[1..], Some(url))

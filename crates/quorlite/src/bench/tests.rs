@@ -1,5 +1,7 @@
 //! Tests command-line parsing.
 
+use clap::Parser as _;
+
 use super::*;
 use crate::bench::options::{ConsistencyLevel, RunLength};
 
