@@ -6,14 +6,12 @@
 //!                        └─ fail over ◄─ Retry: decides whether another attempt is safe, and when to make it
 //! ```
 
-mod connection;
 mod hint;
 mod nodes;
 mod retry;
 mod settings;
 mod timeout;
 
-pub use crate::connection::Connection;
 pub use crate::hint::{CREDENTIALS_HINT, add_connection_hint, is_tls_error};
 pub use crate::nodes::{MEMBERS_PATH, Member, NodePool, parse_members};
 pub use crate::retry::{

@@ -79,7 +79,7 @@ impl NodePool {
             http: settings.build_http_client(timeouts)?,
             slow_http: OnceLock::new(),
             connect_timeout: timeouts.connect,
-            nodes: watch::Sender::new(NodeList::new(&settings.endpoints.hosts, 0)),
+            nodes: watch::Sender::new(NodeList::new(&settings.endpoints.hosts)),
             settings,
         })
     }
@@ -555,11 +555,11 @@ struct KeySince {
 }
 
 /// The nodes in failover order, and their health.
-pub(crate) struct NodeList {
+struct NodeList {
     /// All known nodes, in failover order. The list is never empty.
     all: Vec<Node>,
     /// Index in `all` of the node that receives requests.
-    pub current: usize,
+    current: usize,
     /// The hosts of the cluster's voters, by node ID.
     voter_hosts: HashMap<String, String>,
     /// When each node was last slow to connect or respond, by the authority of its URL.
@@ -572,10 +572,10 @@ pub(crate) struct NodeList {
 }
 
 impl NodeList {
-    pub fn new(hosts: &[String], current: usize) -> NodeList {
+    fn new(hosts: &[String]) -> NodeList {
         NodeList {
             all: hosts.iter().cloned().map(Node::new).collect(),
-            current,
+            current: 0,
             voter_hosts: HashMap::new(),
             slow_hosts: HashMap::new(),
             is_quorlite: false,
@@ -584,7 +584,7 @@ impl NodeList {
         }
     }
 
-    pub fn current_host(&self) -> &str {
+    fn current_host(&self) -> &str {
         &self.all[self.current].host
     }
 
@@ -608,7 +608,7 @@ impl NodeList {
 
     /// Switches to the next node in the list that is ready. If no node is ready, switches to the next node whose health
     /// check did not time out, because that node may become ready once a leader has been elected.
-    pub fn switch_to_next(&mut self) {
+    fn switch_to_next(&mut self) {
         let count = self.all.len();
         let others = (1..count).map(|step| (self.current + step) % count);
         let next = others.min_by_key(|at| self.all[*at].health);

@@ -37,7 +37,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, &'static str> {
 }
 
 /// Parses the value of `--prefix`.
-pub fn parse_prefix(text: &str) -> Result<String, &'static str> {
+fn parse_prefix(text: &str) -> Result<String, &'static str> {
     if !text.starts_with('/') || !text.ends_with('/') {
         return Err("must begin and end with a slash");
     }
@@ -154,7 +154,7 @@ impl ConnectionArguments {
 }
 
 /// Returns the node addresses for a command line that has none. `env_var` looks up an environment variable.
-pub fn default_endpoints(env_var: impl Fn(&str) -> Option<String>) -> Result<Endpoints, UsageError> {
+fn default_endpoints(env_var: impl Fn(&str) -> Option<String>) -> Result<Endpoints, UsageError> {
     for name in ["QUORLITE_URL", "RQLITE_HOST"] {
         if let Some(text) = env_var(name) {
             return parse_endpoints(name, &text);
@@ -165,7 +165,7 @@ pub fn default_endpoints(env_var: impl Fn(&str) -> Option<String>) -> Result<End
 
 /// Selects HTTPS if `QUORLITE_URL` does, unless `addresses` name a scheme. Otherwise, choosing another node on the
 /// command line would send the credentials from the environment unencrypted.
-pub fn inherit_https(endpoints: &mut Endpoints, addresses: &str, env_var: impl Fn(&str) -> Option<String>) {
+fn inherit_https(endpoints: &mut Endpoints, addresses: &str, env_var: impl Fn(&str) -> Option<String>) {
     let default = env_var("QUORLITE_URL").and_then(|url| Endpoints::parse(&url).ok());
     if !addresses.contains("://") && default.is_some_and(|default| default.scheme == Scheme::Https) {
         endpoints.scheme = Scheme::Https;
@@ -186,7 +186,7 @@ pub fn leaks_environment_credentials(url: &str, env_var: impl Fn(&str) -> Option
 }
 
 /// Returns the path of the CA certificate for a command line that has none.
-pub fn ca_cert_from_environment() -> Option<PathBuf> {
+fn ca_cert_from_environment() -> Option<PathBuf> {
     env_var("QUORLITE_CA_CERT").map(PathBuf::from)
 }
 
@@ -210,8 +210,8 @@ fn invalid_hosts_error(source: &str, text: &str, reason: &str) -> UsageError {
 }
 
 /// A user name and password, or an API token. It has no `Debug` implementation, because `user` may contain a password.
-#[derive(Args, Clone)]
-pub struct CredentialArguments {
+#[derive(Args)]
+struct CredentialArguments {
     /// User name, optionally with a password; a password on the command line is visible to other users in ps output,
     /// so prefer --password-file, QUORLITE_PASSWORD or the password prompt.
     #[arg(short, long, value_name = "NAME[:PASSWORD]")]
@@ -233,7 +233,7 @@ impl CredentialArguments {
     /// # Errors
     ///
     /// Fails if a secret is missing, cannot be read, or is given twice.
-    pub fn resolve(&self) -> Result<Option<Credentials>, UsageError> {
+    fn resolve(&self) -> Result<Option<Credentials>, UsageError> {
         self.resolve_with_env_and_prompt(env_var, prompt_password)
             .map_err(UsageError)
     }

@@ -1,175 +1,177 @@
-//! The load generator behind `quorlite bench`.
+//! `quorlite bench`, with which operators measure the throughput and latency of their own cluster.
 //!
-//! It sends a workload to a node or a cluster over HTTP and reports throughput and latency. For example, `quorlite
-//! bench write -c 64 -d 10s --verify` inserts rows over 64 connections for ten seconds, and then checks that every
-//! acknowledged row is in the database.
+//! For example, `quorlite bench write --clients 64 --duration 10s` inserts rows over 64 connections for ten seconds.
+//! The first failed request ends the run, so that errors never count toward throughput.
 //!
-//! ```text
-//!  BenchOptions ──► prepare tables ──► open connections ──► run ──► drain the queue ──► verify rows ──► Report
-//!                                                            ├─ run: request scheduling
-//!                                                            ├─ workload: requests, keys and response validation
-//!                                                            └─ report: latencies and failures
-//! ```
-//!
-//! `quorlite bench` validates every measured response, e.g. its row count and the value returned by a point read, so
-//! that incorrect results do not count toward throughput.
+//! The project's own benchmarks and tests use `tests/tools/loadgen` instead.
 
-mod connection;
-mod options;
 mod report;
 mod run;
 mod workload;
 
 use std::io::{self, Write as _};
+use std::num::{NonZeroU16, NonZeroU32};
 use std::process::ExitCode;
-use std::time::{Duration, Instant, SystemTime};
+use std::sync::Arc;
+use std::time::Duration;
 
-use client::{AttemptFailure, ClientSettings, Retry, RetryPolicy, SettingsError};
+use anyhow::Context as _;
+use bytes::Bytes;
+use client::{ConnectionTimeouts, NodePool};
+use futures_util::future::try_join_all;
+use reqwest::header::CONTENT_TYPE;
+use reqwest::{Method, RequestBuilder, StatusCode};
+use serde::Deserialize;
 
-use crate::bench::connection::{BenchConnection, BenchFailure};
-use crate::bench::options::BenchWorkload;
+use crate::arguments::{ConnectionArguments, parse_duration};
 use crate::bench::report::Report;
-use crate::bench::workload::WorkloadGenerator;
+use crate::bench::run::LoadPlan;
+use crate::bench::workload::{BuiltInWorkload, SqlRequest, Workload};
+use crate::client::ClientError;
 
-pub use crate::bench::options::BenchOptions;
+/// Generate load and report throughput and latency.
+#[derive(clap::Args)]
+#[command(
+    override_usage = "quorlite bench [OPTIONS] <WORKLOAD>\n       quorlite bench [OPTIONS] --execute <SQL>",
+    after_help = "If you name several nodes, the clients are distributed across them and do not fail over.
 
-#[cfg(test)]
-mod tests;
-
-/// Timeout for setup, queue drain and verification requests, which are not measured.
-const UNMEASURED_REQUEST_TIMEOUT: Duration = Duration::from_secs(660);
-/// How long to retry setup and verification when `--keep-going` is set, e.g. while the cluster has no leader.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// An error that ends `quorlite bench` without a report.
-#[derive(Debug, thiserror::Error)]
-enum Error {
-    #[error("could not prepare the benchmark tables at {address}: {failure}")]
-    Setup { address: String, failure: BenchFailure },
-    #[error("could not count the acknowledged writes for --verify: {0}")]
-    Verify(BenchFailure),
-    #[error(transparent)]
-    Settings(#[from] SettingsError),
+Exit code: 0 on success; 1 after a failed request, which ends the run; 2 for an invalid command line."
+)]
+pub struct BenchArguments {
+    /// The built-in workload to run; it creates its table if necessary, and leaves it in the database.
+    #[arg(required_unless_present = "execute")]
+    workload: Option<BuiltInWorkload>,
+    /// Run this statement instead of a built-in workload; requires the query and execute permissions.
+    #[arg(short, long, value_name = "SQL", conflicts_with = "workload")]
+    execute: Option<String>,
+    /// Number of clients, each with one request in flight.
+    #[arg(long, value_name = "N", default_value = "1")]
+    clients: NonZeroU16,
+    /// How long to send requests, e.g. 30s or 2m.
+    #[arg(long, default_value = "5s", value_parser = parse_duration)]
+    duration: Duration,
+    /// Send N requests per second in total, and measure latency from the scheduled time (default: as many as possible).
+    #[arg(long, value_name = "N")]
+    rate: Option<NonZeroU32>,
+    /// Number of statements per request; they run in one transaction.
+    #[arg(long, value_name = "N", default_value = "1")]
+    batch: NonZeroU16,
+    #[command(flatten)]
+    connection: ConnectionArguments,
 }
 
 /// Runs `quorlite bench`.
 ///
 /// # Errors
 ///
-/// Fails if the options are invalid, or if setup or verification cannot be completed.
-pub fn main(options: &BenchOptions) -> anyhow::Result<ExitCode> {
-    options.validate()?;
-    let settings = options.client_settings()?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(tokio::task::LocalSet::new().run_until(run_benchmark(options, &settings)))
+/// Fails if the connection options are invalid, or if any request or statement fails.
+pub fn main(arguments: &BenchArguments) -> anyhow::Result<ExitCode> {
+    let settings = arguments.connection.resolve()?;
+    let timeouts = ConnectionTimeouts {
+        connect: settings.timeout,
+        dead_peer: ConnectionTimeouts::DEAD_PEER_TOLERANT,
+    };
+    let nodes = Arc::new(NodePool::new(settings, timeouts)?);
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let report = runtime.block_on(measure(arguments, nodes))?;
+    write!(io::stdout(), "{report}")?;
+    Ok(ExitCode::SUCCESS)
 }
 
-/// Prepares the tables, runs the workload, and then drains the write queues and verifies the rows if required.
-/// Prints the report.
-async fn run_benchmark(options: &BenchOptions, settings: &ClientSettings) -> anyhow::Result<ExitCode> {
-    let mut control = BenchConnection::new(settings, 0, UNMEASURED_REQUEST_TIMEOUT)?;
-    let first_key = if options.setup {
-        with_retry(options, async || workload::prepare_tables(&mut control, options).await)
-            .await
-            .map_err(|failure| setup_error(settings, failure))?
-    } else {
-        1
+async fn measure(arguments: &BenchArguments, nodes: Arc<NodePool>) -> anyhow::Result<Report> {
+    let workload = match (arguments.workload, &arguments.execute) {
+        (Some(workload), _) => Workload::BuiltIn(workload),
+        (None, Some(sql)) => Workload::Statement(sql.as_str().into()),
+        (None, None) => unreachable!("clap requires a workload or --execute"),
     };
-    let connections = open_connections(options, settings).await?;
-    let workload = WorkloadGenerator::new(options, first_key);
-    let started = SystemTime::now();
-    let (workload, recorder) = run::run(
-        run::LoadPlan::new(options),
-        workload,
-        connections,
-        run::spawn_pacer_thread,
-    )
-    .await;
-    let drain = match options.kind {
-        BenchWorkload::Queued if options.setup => Some(drain_queues(settings).await?),
-        _ => None,
-    };
-    let verified = if options.verify {
-        Some(
-            with_retry(options, async || workload::verify_rows(&mut control, &workload).await)
-                .await
-                .map_err(Error::Verify)?,
-        )
-    } else {
-        None
-    };
-    let acknowledged = workload
-        .acknowledged_ranges()
-        .iter()
-        .map(|(first, last)| last - first + 1)
-        .sum();
-    let report = Report {
-        options,
-        addresses: &settings.endpoints.hosts,
-        recorder: &recorder,
-        started,
-        acknowledged,
-        drain,
-        verified,
-    };
-    if options.json {
-        writeln!(io::stdout(), "{}", report.to_json())?;
-    } else {
-        io::stdout().write_all(report.to_table().as_bytes())?;
+    let hosts = nodes.hosts().into_iter().cycle().take(arguments.clients.get().into());
+    let clients = Vec::from_iter(hosts.map(|host| BenchClient {
+        nodes: Arc::clone(&nodes),
+        host: host.into(),
+    }));
+    try_join_all(clients.iter().map(BenchClient::connect)).await?;
+    if let Some(setup) = workload.build_setup_request() {
+        let created = clients[0].execute(setup).await;
+        created.context("could not create the workload's table")?;
     }
-    Ok(if report.is_valid() {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::FAILURE
-    })
-}
 
-/// Opens all connections in advance, so that connection setup is not measured.
-async fn open_connections(options: &BenchOptions, settings: &ClientSettings) -> Result<Vec<BenchConnection>, Error> {
-    let mut connections = Vec::with_capacity(options.clients);
-    for client in 0..options.clients {
-        let mut connection = BenchConnection::new(settings, client, options.timeout)?;
-        let opened = workload::open_connection(&mut connection).await;
-        if let Err(failure) = opened
-            && !options.keep_going
-        {
-            return Err(setup_error(settings, failure));
+    let batch = arguments.batch.get();
+    let senders = clients.into_iter().map(|client| {
+        let workload = workload.clone();
+        move |number| {
+            let client = client.clone();
+            let request = workload.build_request(number, batch);
+            async move { client.execute(request).await }
         }
-        connections.push(connection);
-    }
-    Ok(connections)
+    });
+    let plan = LoadPlan {
+        duration: arguments.duration,
+        rate: arguments.rate,
+    };
+    let measurement = run::run(plan, senders).await.context("request failed")?;
+    Ok(Report { measurement, batch })
 }
 
-/// Waits until the write queues of all nodes are empty, and returns how long that took.
-async fn drain_queues(settings: &ClientSettings) -> Result<Duration, Error> {
-    let start = Instant::now();
-    for node in 0..settings.endpoints.hosts.len() {
-        let mut connection = BenchConnection::new(settings, node, UNMEASURED_REQUEST_TIMEOUT)?;
-        workload::drain_queue(&mut connection).await.map_err(Error::Verify)?;
-    }
-    Ok(start.elapsed())
+/// Sends requests to one node, and never retries them.
+#[derive(Clone)]
+struct BenchClient {
+    nodes: Arc<NodePool>,
+    host: Arc<str>,
 }
 
-/// Runs a step of setup or verification. If `--keep-going` is set, a failed attempt is retried, because the node may be
-/// down or have no leader.
-async fn with_retry<T>(
-    options: &BenchOptions,
-    mut step: impl AsyncFnMut() -> Result<T, BenchFailure>,
-) -> Result<T, BenchFailure> {
-    let mut retry = Retry::new(RetryPolicy::Always, RETRY_TIMEOUT);
-    loop {
-        match step().await {
-            Err(failure) if options.keep_going => {
-                tokio::time::sleep(retry.next_delay(AttemptFailure::Timeout).ok_or(failure)?).await;
+/// The errors in a response from a data endpoint. Rows are skipped.
+#[derive(Deserialize)]
+struct ResponseErrors {
+    error: Option<String>,
+    #[serde(default)]
+    results: Vec<StatementError>,
+}
+
+#[derive(Deserialize)]
+struct StatementError {
+    error: Option<String>,
+}
+
+impl BenchClient {
+    /// Adds a connection to the pool, so that the TCP and TLS handshakes are not measured.
+    async fn connect(&self) -> Result<(), ClientError> {
+        // This endpoint requires no permission.
+        let request = self.nodes.request(Method::GET, &self.nodes.url(&self.host, "version"));
+        match self.fetch(request).await {
+            // Any response will do. For example, rqlite does not have this endpoint.
+            Ok(_) | Err(ClientError::Status { .. }) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Sends `request`. Fails if the request or any of its statements reports an error.
+    async fn execute(&self, request: SqlRequest) -> Result<(), ClientError> {
+        let builder = self
+            .nodes
+            .request(Method::POST, &self.nodes.url(&self.host, &request.path));
+        let builder = builder.header(CONTENT_TYPE, "application/json").body(request.body);
+        let body = self.fetch(builder).await?;
+        let response: ResponseErrors = serde_json::from_slice(&body).map_err(ClientError::Json)?;
+        let statement_error = response.results.into_iter().find_map(|result| result.error);
+        match response.error.or(statement_error) {
+            Some(error) => Err(ClientError::Request(error)),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the body of the response. Fails unless the status is 200.
+    async fn fetch(&self, request: RequestBuilder) -> Result<Bytes, ClientError> {
+        let exchange = async {
+            let response = self.nodes.send(request).await?;
+            let status = response.status();
+            let body = response.bytes().await?;
+            match status {
+                StatusCode::OK => Ok(body),
+                _ => Err(ClientError::from_response(status, &body)),
             }
-            result => return result,
-        }
-    }
-}
-
-fn setup_error(settings: &ClientSettings, failure: BenchFailure) -> Error {
-    Error::Setup {
-        address: settings.endpoints.hosts.join(","),
-        failure,
+        };
+        let timeout = self.nodes.settings().timeout;
+        let outcome = tokio::time::timeout(timeout, exchange).await;
+        outcome.map_err(|_| ClientError::Timeout(timeout))?
     }
 }

@@ -438,15 +438,7 @@ impl<'c> StreamedResponse<'c> {
                 let mut body = Vec::new();
                 // Ignore read errors, because a partial message is still useful.
                 let _ = self.take(ERROR_BYTES_MAX).read_to_end(&mut body);
-                let body = String::from_utf8_lossy(&body).trim().to_owned();
-                Err(match status {
-                    StatusCode::UNAUTHORIZED => ClientError::Unauthorized(body),
-                    StatusCode::BAD_REQUEST => ClientError::Status {
-                        status,
-                        body: add_connection_hint(&body),
-                    },
-                    _ => ClientError::Status { status, body },
-                })
+                Err(ClientError::from_response(status, &body))
             }
         }
     }

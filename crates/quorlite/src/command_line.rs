@@ -30,7 +30,7 @@ pub struct CommandLine {
 #[derive(Subcommand)]
 pub enum Command {
     Backup(recovery::BackupArguments),
-    Bench(bench::BenchOptions),
+    Bench(bench::BenchArguments),
     Doctor(doctor::DoctorArguments),
     Generate(common::cli_docs::GenerateArguments),
     History(recovery::HistoryArguments),
@@ -56,7 +56,7 @@ pub fn run_subcommand(args: &[String], url: Option<&str>) -> anyhow::Result<Exit
     };
     match command_line.command {
         Some(Command::Backup(arguments)) => recovery::run_backup_command(&arguments),
-        Some(Command::Bench(options)) => bench::main(&options),
+        Some(Command::Bench(arguments)) => bench::main(&arguments),
         Some(Command::Doctor(arguments)) => Ok(doctor::main(&arguments)),
         Some(Command::Generate(arguments)) => {
             let script = arguments.run(CommandLine::command().after_long_help(shell::manual_text()))?;

@@ -93,7 +93,7 @@ const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("prometheus-client", &["metrics"]),
     ("rusqlite", &["sqlite", "loadgen", "simulator", "fuzz-targets"]),
     ("anyhow", &["quorlited", "quorlite", "loadgen", "simulator", "chaos"]),
-    ("hyper", &["http-api", "client", "quorlite", "loadgen"]),
+    ("hyper", &["http-api", "quorlite", "loadgen"]),
 ];
 
 /// An entry in one of a manifest's dependency tables.

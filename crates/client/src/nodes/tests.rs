@@ -8,7 +8,7 @@ use super::*;
 use crate::settings::{ClientTlsOptions, Endpoints};
 
 fn make_node_list(names: &[&str]) -> NodeList {
-    NodeList::new(&names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>(), 0)
+    NodeList::new(&names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>())
 }
 
 fn make_pool(hosts: &str) -> NodePool {

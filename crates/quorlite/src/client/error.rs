@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use client::{CREDENTIALS_HINT, SettingsError, TransportError};
+use client::{CREDENTIALS_HINT, SettingsError, TransportError, add_connection_hint};
 use reqwest::StatusCode;
 
 /// An error from a request or a shell command. The messages are shown to users.
@@ -85,6 +85,19 @@ pub enum ClientError {
 }
 
 impl ClientError {
+    /// Returns the error for a response whose status is not 200.
+    pub fn from_response(status: StatusCode, body: &[u8]) -> ClientError {
+        let body = String::from_utf8_lossy(body).trim().to_owned();
+        match status {
+            StatusCode::UNAUTHORIZED => ClientError::Unauthorized(body),
+            StatusCode::BAD_REQUEST => ClientError::Status {
+                status,
+                body: add_connection_hint(&body),
+            },
+            _ => ClientError::Status { status, body },
+        }
+    }
+
     /// Returns a function for `map_err` that attaches `path` to an I/O error.
     pub fn file(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> ClientError {
         let path = path.into();

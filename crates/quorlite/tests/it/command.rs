@@ -22,7 +22,7 @@ fn usage_errors_exit_with_2_and_help_with_0() {
     assert!(String::from_utf8_lossy(&output.stderr).contains("invalid value 'wrote'"));
     let output = run_quorlite("bench --help");
     assert_eq!(output.status.code(), Some(0));
-    assert!(String::from_utf8_lossy(&output.stdout).contains("--failover-trace"));
+    assert!(String::from_utf8_lossy(&output.stdout).contains("--clients"));
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn rejects_arguments_that_are_not_utf8() {
 #[test]
 fn reports_an_unreachable_node() {
     let port = free_port();
-    let output = run_quorlite(&format!("bench write -n 1 -a 127.0.0.1:{port}"));
+    let output = run_quorlite(&format!("bench write -H 127.0.0.1:{port}"));
     assert_eq!(output.status.code(), Some(1));
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(text.contains(&port.to_string()) && text.contains("refused"), "{text}");
@@ -160,6 +160,13 @@ fn subcommands_reject_invalid_command_lines() {
         ),
         ("rolling-restart -c ca.pem", "not provided:\n  --command"),
         ("rolling-restart -c ca.pem --command true", "ca.pem: No such file"),
+        ("bench", "<WORKLOAD>"),
+        ("bench write read", "unexpected argument 'read'"),
+        ("bench write -e VACUUM", "cannot be used with"),
+        ("bench write --clients 0", "'0' for '--clients"),
+        ("bench write --duration 5x", "'5x' for '--duration"),
+        ("bench write --rate 0", "'0' for '--rate"),
+        ("bench write --batch 0", "'0' for '--batch"),
         ("settings -H a -H b", "cannot be used multiple times"),
         ("settings set", "NAME=on|off"),
         ("settings set changes=maybe", "followed by =on or =off"),

@@ -13,7 +13,6 @@ mod migrate;
 mod node;
 mod rqbench;
 mod scripts;
-mod server;
 mod terminal;
 mod tls;
 mod transactions;

@@ -202,7 +202,7 @@ fn every_command_accepts_the_url_as_an_argument_or_from_the_environment() {
         "settings",
         "migrate migrations",
         "backup download a.db",
-        "bench write -n 2",
+        "bench write --duration 10ms",
     ] {
         for output in [
             create_command(line).env("QUORLITE_URL", &url).output(),

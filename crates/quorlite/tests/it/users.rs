@@ -56,7 +56,7 @@ fn passwords_need_not_be_on_the_command_line() {
     for line in [
         vec!["-p", &port, "-u", "ada", "-e", "SELECT 1"],
         vec!["settings", "-p", &port, "-u", "ada"],
-        vec!["bench", "write", "-n", "1", "-a", &address, "-u", "ada"],
+        vec!["bench", "write", "--duration", "10ms", "-H", &address, "-u", "ada"],
     ] {
         let run = |args: &[&str], password: &str| {
             let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));

@@ -423,7 +423,7 @@ fn commands_work_behind_a_gateway_and_do_not_trust_its_errors() {
             "--prefix",
             "/ql/",
         ],
-        &["bench", "write", "-n", "3", "-a", &host, "--prefix", "/ql/"],
+        &["bench", "write", "--duration", "10ms", "-H", &host, "--prefix", "/ql/"],
     ] {
         let output = run(args);
         assert!(output.status.success(), "{args:?}: {output:?}");
