@@ -43,7 +43,7 @@ impl StoredBackups {
     async fn list_backups(&self) -> Result<BackupListing, Error> {
         let inventory = self.inventory.read(|_| true).await?;
         // Read the revision last, so that it includes the timeline of every backup of this cluster.
-        let revision = self.node.fetch_revision().await?;
+        let revision = self.node.backups().fetch_revision().await?;
         let inventory = self.inventory.relate(inventory, &revision).await?;
         let describe = |backup: &InventoryEntry| ListedBackup {
             name: backup.object.name.clone(),
@@ -74,8 +74,8 @@ impl StoredBackups {
         // The size after decompression is unknown, so assume that it is similar to the size of the current database.
         let database = std::fs::metadata(self.node.status().database);
         let needed = backup.bytes.max(database.map_or(0, |metadata| metadata.len()));
-        let available = self.node.disk_headroom_bytes();
-        let parent = self.node.database_dir();
+        let available = self.node.storage().disk_headroom_bytes();
+        let parent = self.node.storage().database_dir();
         let what = format!("download {} to {}", backup.name, parent.display());
         if needed > available {
             let reason = format!("not enough disk space: about {needed} bytes needed, {available} available");

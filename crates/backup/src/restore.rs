@@ -9,7 +9,8 @@
 //!
 //! Invariants:
 //! * A database that has ever been written to is never replaced.
-//! * This node rejects writes until the load is complete, because they would be lost ([`Node::set_restoring`]).
+//! * This node rejects writes until the load is complete, because they would be lost
+//!   ([`store::node::writer::Writer::set_restoring`]).
 //! * No node is ready until it has applied the load ([`Service::finish_restore`]).
 //! * If several nodes start loading, only one load takes effect. A restore entry is rejected once anything has been
 //!   written ([`LoadFormat::Restore`]).
@@ -36,8 +37,8 @@ use store::jobs::{Job, JobKind, JobPhase};
 use store::member::Leadership;
 use store::node::ReadRequest;
 use store::node::archive::RecoveryTarget;
+use store::node::archive::timeline::RestoreSource;
 use store::node::load::{INVALID_FILE_CODE, LoadRequest};
-use store::node::timeline::RestoreSource;
 use store::problems::{ProblemKind, Watchdog};
 use tracing::{info, warn};
 
@@ -151,6 +152,7 @@ impl Restore {
     pub async fn fetch(config: &AutoRestore, dir: &Path, node: &Node) -> Result<Option<Self>, Error> {
         let source = config.source.describe();
         let revision = node
+            .backups()
             .fetch_revision()
             .await
             .map_err(|error| Error::Copy(error.to_string()))?;
@@ -195,6 +197,7 @@ impl Restore {
         let initial_backoff = Backoff::new(POLL_INTERVAL * 2, BACKOFF_MAX);
         let mut backoff = initial_backoff;
         let watchdog = node
+            .monitor()
             .problems()
             .add_watchdog(ProblemKind::RestoreStalled, "restoring the backup");
         loop {
@@ -253,8 +256,8 @@ impl Restore {
         let barrier = ReadRequest::new(ReadLevel::Strong, LOG_ENTRY_TIMEOUT);
         // Wait until this node has applied all committed entries, because a previous leader may already have restored
         // the backup.
-        node.confirm_read(barrier).await?;
-        if !node.fetch_revision().await?.is_pristine {
+        node.reader().confirm_read(barrier).await?;
+        if !node.backups().fetch_revision().await?.is_pristine {
             info!("skipping restore because the cluster already has data");
             return Ok(());
         }
@@ -286,7 +289,7 @@ impl Restore {
         let bytes = load_through_log(file, node).await?;
         // Without this entry, the cluster merely counts as unrelated to its source.
         if let Some(source) = source
-            && let Err(error) = node.record_restore(source).await
+            && let Err(error) = node.archive().record_restore(source).await
         {
             warn!(%error, "could not record which backup the cluster was restored from");
         }
@@ -301,19 +304,22 @@ impl Restore {
 
 /// Disables automatic backups for the cluster, unless they are already disabled.
 async fn suspend_auto_backups(node: &Node) -> Result<(), store::Error> {
-    let settings = node.cluster_settings().await?;
+    let settings = node.writer().cluster_settings().await?;
     if settings.is_none_or(|settings| !settings.auto_backups_off) {
         let change = SettingsChange {
             auto_backups: Some(false),
             ..SettingsChange::default()
         };
-        node.change_settings(change, LOG_ENTRY_TIMEOUT).await?;
+        node.writer().change_settings(change, LOG_ENTRY_TIMEOUT).await?;
     }
     Ok(())
 }
 
 async fn is_pristine(node: &Node) -> bool {
-    node.fetch_revision().await.is_ok_and(|revision| revision.is_pristine)
+    node.backups()
+        .fetch_revision()
+        .await
+        .is_ok_and(|revision| revision.is_pristine)
 }
 
 fn read_error(error: io::Error) -> AttemptError {
@@ -331,8 +337,9 @@ async fn download_database(config: &AutoRestore, dir: &Path, node: &Node) -> Res
     let source = config.source.describe();
     info!(%source, archive = config.is_archive, "downloading backup to restore");
     let metrics = RestoreMetrics::register(node.metrics());
-    let job = node.begin_job(JobKind::Restore);
+    let job = node.monitor().begin_job(JobKind::Restore);
     let watchdog = node
+        .monitor()
         .problems()
         .add_watchdog(ProblemKind::RestoreStalled, format!("downloading {source}"));
     let downloading = async {
@@ -459,11 +466,11 @@ async fn build_from_archive(
     // The scratch directory and its contents are deleted when `scratch` is dropped.
     let scratch = tempfile::Builder::new()
         .prefix(SCRATCH_PREFIX)
-        .tempdir_in(node.database_dir());
+        .tempdir_in(node.storage().database_dir());
     let scratch = scratch.map_err(Error::file(what.clone()))?;
     let mut file = tempfile::tempfile_in(dir).map_err(Error::file(what.clone()))?;
     let mut progress = |_, _| watchdog.record_progress();
-    let extensions = node.extensions();
+    let extensions = node.storage().extensions();
     let replay = recovery
         .build(RecoveryTarget::End, scratch.path(), extensions, &mut progress)
         .await?;
@@ -489,12 +496,13 @@ async fn build_from_archive(
 
 /// Loads a database file on every node through the Raft log, and returns its size.
 async fn load_through_log(mut file: File, node: &Node) -> Result<u64, AttemptError> {
-    let load_id = node.generate_random_id();
+    let load_id = node.writer().generate_random_id();
     let mut offset = 0;
-    let job = node.begin_job(JobKind::Restore);
+    let job = node.monitor().begin_job(JobKind::Restore);
     let total_bytes = file.metadata().map_err(read_error)?.len();
     file.rewind().map_err(read_error)?;
     let watchdog = node
+        .monitor()
         .problems()
         .add_watchdog(ProblemKind::RestoreStalled, "replicating the backup");
     loop {
@@ -524,7 +532,7 @@ async fn load_through_log(mut file: File, node: &Node) -> Result<u64, AttemptErr
         key: None,
         execution_time_max: None,
     };
-    match node.finish_load(request, LOG_ENTRY_TIMEOUT).await?.error {
+    match node.loader().finish_load(request, LOG_ENTRY_TIMEOUT).await?.error {
         None => Ok(offset),
         Some(failure) if failure.code == INVALID_FILE_CODE => Err(AttemptError::Permanent(Error::Invalid(format!(
             "could not restore the backup: {}; nothing was written, and the backup will be downloaded again at the \
@@ -539,7 +547,7 @@ async fn load_through_log(mut file: File, node: &Node) -> Result<u64, AttemptErr
 async fn append_chunk(node: &Node, chunk: LoadChunk) -> Result<(), AttemptError> {
     let mut backoff = Backoff::new(POLL_INTERVAL, BACKOFF_MAX);
     loop {
-        let error = match node.append_chunk(chunk.clone(), LOG_ENTRY_TIMEOUT).await {
+        let error = match node.loader().append_chunk(chunk.clone(), LOG_ENTRY_TIMEOUT).await {
             Ok(reply) => match reply.error {
                 None => return Ok(()),
                 // The load was aborted, so the caller must start over.

@@ -263,7 +263,7 @@ impl Uploader {
             archive: previous.and_then(|status| status.archive),
         });
         let destination = config.destination.describe();
-        let add_watchdog = |task| node.problems().add_watchdog(ProblemKind::BackupFailing, task);
+        let add_watchdog = |task| node.monitor().problems().add_watchdog(ProblemKind::BackupFailing, task);
         Self {
             backup_watchdog: add_watchdog(format!("the backup to {destination}")),
             read_watchdog: add_watchdog(format!("reading the backups at {destination}")),
@@ -499,13 +499,13 @@ impl Uploader {
         if kind == BackupKind::Regular && inventory.is_some_and(RelatedInventory::is_displaced) {
             // A backup on a new timeline shows that this cluster is still running, even if it is idle.
             self.preserve_lineage(&revision.lineage).await?;
-            self.node.begin_timeline(&revision.lineage).await?;
+            self.node.archive().begin_timeline(&revision.lineage).await?;
         } else if trigger == Trigger::Schedule && self.skip_if_unchanged(&revision, term, kind, inventory) {
             return Ok(None);
         } else if revision.lineage.open_timeline().is_none_or(|open| open.term != term) {
             self.preserve_lineage(&revision.lineage).await?;
         }
-        self.node.ensure_timeline().await?;
+        self.node.archive().ensure_timeline().await?;
         let revision = self.service.revision().await.map_err(copy_error)?;
         let target = self.prepare_target(kind, &revision).await?;
         let revision = self.upload_and_record(stop, term, kind, &target).await?;

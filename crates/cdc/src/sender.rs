@@ -154,7 +154,11 @@ impl CdcSender {
             last_error: None,
         });
         let origin = config.endpoint.origin();
-        let add_watchdog = |task| node.problems().add_watchdog(ProblemKind::CdcDeliveryFailing, task);
+        let add_watchdog = |task| {
+            node.monitor()
+                .problems()
+                .add_watchdog(ProblemKind::CdcDeliveryFailing, task)
+        };
         Self {
             delivery_watchdog: add_watchdog(format!("delivering row changes to {origin}")),
             capture_watchdog: add_watchdog(format!("capturing row changes for {origin}")),
@@ -354,7 +358,7 @@ impl CdcSender {
         let origin = self.config.endpoint.origin();
         let description = format!("row changes for {origin} were dropped after the last attempt failed: {error}");
         let finding = Finding::new(ProblemKind::CdcChangesDropped, description);
-        self.node.problems().report_incident(finding);
+        self.node.monitor().problems().report_incident(finding);
     }
 
     /// Sleeps before a retry. Returns false if this node loses leadership or is shutting down.

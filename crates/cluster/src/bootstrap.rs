@@ -101,7 +101,7 @@ impl Bootstrap {
     /// Stores the secret of a cluster that is admitting this node. If this node is already a member and has a secret,
     /// the existing secret is kept.
     pub fn store_secret(&self, node: &Node, secret: &SecretRecord) -> Result<(), Error> {
-        if node.is_initialized() && self.secret().is_some() {
+        if node.membership().is_initialized() && self.secret().is_some() {
             return Ok(());
         }
         self.secret.store(secret)
@@ -111,7 +111,7 @@ impl Bootstrap {
     /// its secret file was lost. A single-node cluster generates a new secret. A member of a larger cluster must fetch
     /// the secret from its peers, so in that case this function only logs a warning.
     pub fn ensure_secret(&self, node: &Node) -> Result<(), Error> {
-        if !node.is_initialized() || self.secret().is_some() {
+        if !node.membership().is_initialized() || self.secret().is_some() {
             return Ok(());
         }
         if is_single_node(node) {
@@ -150,7 +150,7 @@ impl Bootstrap {
         let Some(record) = notify.peer.filter(|peer| peer.id != 0) else {
             return Err("bootstrap announcement does not identify the node that sent it".to_owned());
         };
-        if self.expect == 0 || node.is_initialized() || node.leader().is_some() {
+        if self.expect == 0 || node.membership().is_initialized() || node.leader().is_some() {
             return Ok(());
         }
         if notify.expect != self.expect as u64 {
@@ -192,7 +192,7 @@ impl Bootstrap {
         if let Some(member) = self.existing_member() {
             return Err(format!("the node has found an existing cluster at {member}"));
         }
-        let initialized = || node.is_initialized();
+        let initialized = || node.membership().is_initialized();
         let rule = |reservation: &BootstrapReservation, released: Option<&BootstrapAttempt>| {
             reservation.decide_reservation(&attempt, initialized(), released)
         };
@@ -202,7 +202,7 @@ impl Bootstrap {
     /// Handles a request to abandon a bootstrap attempt that this node coordinates. May block on an fsync.
     pub fn handle_release(&self, node: &Node, release: ReleaseRequest) -> ReleaseResponse {
         let mut reservation = self.lock_reservation();
-        let (is_abandoned, record) = reservation.decide_release(release, node.is_initialized());
+        let (is_abandoned, record) = reservation.decide_release(release, node.membership().is_initialized());
         let written = record.is_none_or(|record| self.persist_record(&mut reservation, record).is_ok());
         ReleaseResponse {
             responder: self.me.id.0,
@@ -218,7 +218,7 @@ impl Bootstrap {
     /// Returns [`Error::Reserved`] if this node is reserved for an attempt that may still succeed, and [`Error::Io`] once
     /// a write of the reservation file has failed.
     pub async fn begin_join(&self, node: &Node) -> Result<(), Error> {
-        if node.is_initialized() {
+        if node.membership().is_initialized() {
             return Ok(());
         }
         let result = self
@@ -261,7 +261,7 @@ impl Bootstrap {
     pub async fn initialize_single_node(&self, node: &Node) -> Result<(), Error> {
         self.check_can_form_cluster().await?;
         self.secret.store(&SecretRecord::generate()?)?;
-        Ok(node.initialize(vec![self.me.clone()]).await?)
+        Ok(node.membership().initialize(vec![self.me.clone()]).await?)
     }
 
     /// Initializes the cluster for `attempt`. This node must be the attempt's coordinator, and every voter must have
@@ -271,8 +271,8 @@ impl Bootstrap {
             return Ok(false);
         }
         let voters = attempt.voters.iter().map(Peer::from).collect();
-        let initialized = node.initialize(voters).await;
-        if initialized.is_err() && !node.is_initialized() {
+        let initialized = node.membership().initialize(voters).await;
+        if initialized.is_err() && !node.membership().is_initialized() {
             self.lock_reservation().abort_initialize();
         }
         initialized?;

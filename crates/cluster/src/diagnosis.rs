@@ -66,12 +66,12 @@ struct Diagnosis {
 impl LeaderWatch {
     /// Runs until it is dropped.
     pub async fn run(&self, phase: FormationPhase) -> Infallible {
-        let reporter = self.node.problems().add_reporter();
+        let reporter = self.node.monitor().problems().add_reporter();
         let search = self.service.cluster_search();
         let mut last_check = Instant::now();
         let mut has_set_reason = false;
         loop {
-            if !self.node.is_initialized() {
+            if !self.node.membership().is_initialized() {
                 reporter.report(self.describe_wait(phase));
             } else if let Some(leader) = self.node.leader() {
                 if std::mem::take(&mut has_set_reason) {
@@ -105,7 +105,7 @@ impl LeaderWatch {
 
     /// Describes what a node without any data is waiting for. Returns `None` while it is receiving a database.
     fn describe_wait(&self, phase: FormationPhase) -> Option<Finding> {
-        if self.node.is_receiving_database() {
+        if self.node.monitor().is_receiving_database() {
             return None;
         }
         let location = &self.location;
@@ -124,13 +124,13 @@ impl LeaderWatch {
     /// Returns `None` if no cause was found, e.g. because a quorum is reachable and an election is in progress. A voter
     /// counts as unreachable if it does not respond within the progress timeout.
     async fn diagnose(&self, phase: FormationPhase) -> Option<Diagnosis> {
-        let voters = select_voters(self.node.members());
+        let voters = select_voters(self.node.membership().members());
         // During the search, a node that was removed is about to rejoin, and the search reports the other causes.
         let described = match phase {
             FormationPhase::Searching => &[],
             FormationPhase::Finished => voters.as_slice(),
         };
-        let timeout = self.node.progress_timeout();
+        let timeout = self.node.membership().progress_timeout();
         let requests = described
             .iter()
             .map(|voter| describe_voter(&self.service, voter.clone(), timeout));
@@ -154,7 +154,7 @@ impl LeaderWatch {
     /// The two differ if an empty node asked to rejoin before the leader noticed that it had lost its quorum. The leader
     /// has then appended the removal of the node's old identity, which can never be committed.
     async fn find_data_loss(&self, latest_voters: &[Peer]) -> Option<String> {
-        let committed_voters = select_voters(self.node.committed_members());
+        let committed_voters = select_voters(self.node.membership().committed_members());
         match self.describe_data_loss(&committed_voters).await {
             None if committed_voters != latest_voters => self.describe_data_loss(latest_voters).await,
             reason => reason,
@@ -180,10 +180,15 @@ impl LeaderWatch {
 
     /// Returns whether the node at the address of `voter` is empty, or belongs to another cluster.
     async fn has_lost_data(&self, voter: &Peer) -> bool {
-        match self.client.probe(&voter.address, self.node.progress_timeout()).await {
+        match self
+            .client
+            .probe(&voter.address, self.node.membership().progress_timeout())
+            .await
+        {
             // An initial voter is empty until the first leader contacts it, but already has its identity.
             Ok(other) => {
-                other.peer.is_some_and(|peer| peer.id != voter.id.0) && other.cluster != self.node.cluster_id()
+                other.peer.is_some_and(|peer| peer.id != voter.id.0)
+                    && other.cluster != self.node.membership().cluster_id()
             }
             Err(error) => error.foreign_cluster_id().is_some(),
         }

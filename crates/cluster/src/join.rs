@@ -194,7 +194,7 @@ pub(crate) async fn confirm_membership(formation: &Formation) {
     let peers = node
         .leader()
         .into_iter()
-        .chain(node.members().into_iter().map(|member| member.peer));
+        .chain(node.membership().members().into_iter().map(|member| member.peer));
     let options = JoinOptions {
         targets: peers.map(|peer| peer.address).collect(),
         passes: CONFIRMATION_PASSES,
@@ -219,14 +219,16 @@ pub(crate) async fn confirm_membership(formation: &Formation) {
 pub(crate) async fn probe_other_cluster(node: &Node, client: &PeerClient, target: &str) -> Option<OtherCluster> {
     let cluster = match client.probe(target, client.request_timeout()).await {
         // A clone has this node's identity and may even advertise its address, so only the process ID tells them apart.
-        Ok(other) if other.standing() == Standing::NotMember || other.process_id == node.process_id() => return None,
-        Ok(other) if other.cluster == node.cluster_id() => {
+        Ok(other) if other.standing() == Standing::NotMember || other.process_id == node.membership().process_id() => {
+            return None;
+        }
+        Ok(other) if other.cluster == node.membership().cluster_id() => {
             return (other.standing() == Standing::OnlyMember).then_some(OtherCluster::Clone);
         }
         Ok(other) => other.cluster,
         Err(error) => error.foreign_cluster_id()?,
     };
-    (!node.former_cluster_ids().contains(&cluster)).then_some(OtherCluster::Unrelated(cluster))
+    (!node.membership().former_cluster_ids().contains(&cluster)).then_some(OtherCluster::Unrelated(cluster))
 }
 
 /// Returns a message that explains why a node may not find a leader after its address changed. `former` is the
@@ -244,8 +246,8 @@ pub fn make_join_request(node: &Node, voter: bool) -> JoinRequest {
     JoinRequest {
         peer: Some(node.peer().into()),
         voter,
-        settings: node.flag_settings().clone(),
-        former: node.former_member().map(Into::into),
+        settings: node.writer().initial_settings().clone(),
+        former: node.membership().former_member().map(Into::into),
     }
 }
 
@@ -355,7 +357,10 @@ pub async fn handle_join_request(node: &Node, client: &PeerClient, join: JoinReq
     };
     // The store replaces members with the same name or address, but a renamed member must be removed explicitly.
     if let Some(renamed) = renamed
-        && let Err(error) = node.remove_member(&renamed.name, RemovalPolicy::PreserveQuorum).await
+        && let Err(error) = node
+            .membership()
+            .remove_member(&renamed.name, RemovalPolicy::PreserveQuorum)
+            .await
     {
         return outcome_from_error(&peer, error);
     }
@@ -384,8 +389,8 @@ pub async fn validate_join(node: &Node, client: &PeerClient, join: &JoinRequest)
         return Err(JoinOutcome::Redirect(leader));
     }
     // A member may be restarted with different flags, which is how the cluster's extensions are changed.
-    let is_member = node.members().iter().any(|member| member.peer == peer);
-    if !is_member && let Err(error) = node.check_joiner(&join.settings) {
+    let is_member = node.membership().members().iter().any(|member| member.peer == peer);
+    if !is_member && let Err(error) = node.membership().check_joiner(&join.settings) {
         warn!(name = %peer.name, address = %peer.address, %error, "join rejected");
         return Err(JoinOutcome::Rejected(error.to_string()));
     }
@@ -426,7 +431,7 @@ async fn check_replaced_members(
 }
 
 async fn add_member(node: &Node, peer: Peer, voter: bool) -> JoinOutcome {
-    match node.add_member(peer.clone(), voter).await {
+    match node.membership().add_member(peer.clone(), voter).await {
         Ok(joined) => {
             let replaced = joined == AddMemberOutcome::Replaced;
             info!(node = %peer, voter, replaced, "node joined");
@@ -454,7 +459,7 @@ fn conflicting_members(node: &Node, peer: &Peer, former: Option<NodeId>) -> Vec<
         let is_same = rival.name == peer.name || rival.address == peer.address || Some(rival.id) == former;
         rival.id != peer.id && is_same
     };
-    let members = node.members().into_iter().map(|member| member.peer);
+    let members = node.membership().members().into_iter().map(|member| member.peer);
     members.filter(is_conflicting).collect()
 }
 
@@ -502,7 +507,7 @@ pub async fn leave(node: &Node, service: &Service, progress_timeout: Duration) -
         return Err(Error::NoLeader);
     }
     remove_with_retries(service, &me.name, 2 * progress_timeout).await?;
-    let gone = || node.members().iter().all(|member| member.peer.id != me.id);
+    let gone = || node.membership().members().iter().all(|member| member.peer.id != me.id);
     if !wait_until(REMOVAL_APPLY_TIMEOUT, gone).await {
         debug!("left the cluster, but timed out waiting for this node to apply the membership change");
     }

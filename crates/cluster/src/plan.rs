@@ -50,7 +50,7 @@ impl Formation {
     /// [`Error::JoinOutcomeUnknown`] and [`Error::AddressChanged`].
     pub async fn run(self, plan: FormationPlan) -> Result<(), Error> {
         self.bootstrap.ensure_secret(&self.node)?;
-        if let Some(former) = self.node.former_member() {
+        if let Some(former) = self.node.membership().former_member() {
             warn!(
                 reason = join::address_change_reason(former),
                 "node address changed; waiting for a leader to admit this node"
@@ -64,10 +64,12 @@ impl Formation {
 
     async fn execute_plan(self, plan: FormationPlan) -> Result<(), Error> {
         match plan {
-            FormationPlan::Resume if self.node.is_initialized() => match self.node.former_member() {
-                Some(former) => Err(Error::AddressChanged(former.clone())),
-                None => Ok(()),
-            },
+            FormationPlan::Resume if self.node.membership().is_initialized() => {
+                match self.node.membership().former_member() {
+                    Some(former) => Err(Error::AddressChanged(former.clone())),
+                    None => Ok(()),
+                }
+            }
             FormationPlan::Resume if self.is_voter => self.bootstrap.initialize_single_node(&self.node).await,
             FormationPlan::Resume => Err(Error::ReplicaWithoutCluster),
             FormationPlan::Join(options) => {

@@ -95,7 +95,7 @@ impl RegistrySearch<'_> {
     /// Runs until a leader is known. There is no timeout, so only disk and store errors end the search.
     pub async fn run(&self) -> Result<(), Error> {
         let node = &self.formation.node;
-        let was_member = node.is_initialized();
+        let was_member = node.membership().is_initialized();
         if was_member {
             self.wait_for_leader(LEADER_WAIT_AFTER_RESTART).await;
         }
@@ -123,7 +123,7 @@ impl RegistrySearch<'_> {
     async fn try_create_leader_key(&self) -> Result<String, Error> {
         let formation = self.formation;
         let location = self.registry.location();
-        if formation.node.is_initialized() {
+        if formation.node.membership().is_initialized() {
             return Ok(format!(
                 "{location} does not exist, and the other nodes are not responding"
             ));
@@ -159,10 +159,10 @@ impl RegistrySearch<'_> {
         let is_mine = record.incarnation == me.id.to_string();
         // If this node created the key but has not formed the cluster, form it now. This happens if the response to the
         // create request was lost, or if the node restarted before it could form the cluster.
-        if is_mine && record.is_forming && !node.is_initialized() && formation.is_voter {
+        if is_mine && record.is_forming && !node.membership().is_initialized() && formation.is_voter {
             return self.form_cluster().await;
         }
-        if node.is_initialized() && is_single_node(node) {
+        if node.membership().is_initialized() && is_single_node(node) {
             return Ok("this node is a single-node cluster and has not become leader yet".to_owned());
         }
         if is_mine {

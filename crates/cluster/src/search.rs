@@ -82,7 +82,9 @@ impl TargetSource for Vec<String> {
 /// Creates the watchdog for the requests to the discovery service at `location`.
 pub(crate) fn add_discovery_watchdog(node: &Node, location: &str) -> Watchdog {
     let task = format!("discovery through {location}");
-    node.problems().add_watchdog(ProblemKind::DiscoveryFailing, task)
+    node.monitor()
+        .problems()
+        .add_watchdog(ProblemKind::DiscoveryFailing, task)
 }
 
 /// Looks up `targets` before the search has begun. Returns no addresses after an error or after `timeout`.
@@ -152,7 +154,7 @@ impl ClusterSearch<'_> {
                  node if they start with empty data directories"
             );
         }
-        let was_member = self.formation.node.is_initialized();
+        let was_member = self.formation.node.membership().is_initialized();
         let mut deadline = Instant::now() + self.timeout;
         let mut was_rejected = false;
         let watchdog = add_discovery_watchdog(&self.formation.node, &self.targets.location());
@@ -178,8 +180,8 @@ impl ClusterSearch<'_> {
             else {
                 return Ok(());
             };
-            let has_cluster =
-                self.formation.node.is_initialized() || self.formation.bootstrap.existing_member().is_some();
+            let has_cluster = self.formation.node.membership().is_initialized()
+                || self.formation.bootstrap.existing_member().is_some();
             if self.formation.is_voter && !targets.is_empty() && !has_cluster {
                 self.announce_to_targets(&responders).await;
                 reasons.extend(self.run_bootstrap_round(targets.len()).await?);
@@ -217,10 +219,12 @@ impl ClusterSearch<'_> {
                 self.targets.location()
             ),
             Ok(targets) if targets.is_empty() => "no node addresses are known yet".to_owned(),
-            Ok(_) if self.formation.node.is_initialized() => match self.formation.node.former_member() {
-                Some(former) => join::address_change_reason(former),
-                None => "the cluster has not elected a leader yet".to_owned(),
-            },
+            Ok(_) if self.formation.node.membership().is_initialized() => {
+                match self.formation.node.membership().former_member() {
+                    Some(former) => join::address_change_reason(former),
+                    None => "the cluster has not elected a leader yet".to_owned(),
+                }
+            }
             Ok(_) if !self.formation.is_voter => "no leader is available yet".to_owned(),
             Ok(targets) => match self.formation.bootstrap.existing_member() {
                 Some(member) => format!(

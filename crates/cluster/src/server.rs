@@ -340,7 +340,7 @@ impl PeerServer {
         if let Some(PeerRequestKind::Describe(_)) = kind {
             return self.handle_probe();
         }
-        if self.node.is_initialized() && self.is_open.clone().wait_for(|is_open| *is_open).await.is_err() {
+        if self.node.membership().is_initialized() && self.is_open.clone().wait_for(|is_open| *is_open).await.is_err() {
             return PeerResponseKind::NoLeader(Done {});
         }
         let Some(PeerRequestKind::Join(join)) = kind else {
@@ -361,17 +361,17 @@ impl PeerServer {
     fn handle_probe(&self) -> PeerResponseKind {
         let node = &self.node;
         self.metrics.describes.inc();
-        if !node.is_initialized() && !*self.is_open.borrow() {
+        if !node.membership().is_initialized() && !*self.is_open.borrow() {
             // The node may be downloading a backup, and must not take part in a bootstrap yet.
             return PeerResponseKind::rejected(Error::from(FailureKind::NotOpen).to_string());
         }
         PeerResponseKind::Description(Box::new(NodeDescription {
             peer: Some(node.peer().into()),
             leader: node.leader().map(|_| PeerRecord::default()),
-            initialized: node.is_initialized(),
-            cluster: node.cluster_id(),
+            initialized: node.membership().is_initialized(),
+            cluster: node.membership().cluster_id(),
             standing: standing(node).into(),
-            process_id: node.process_id(),
+            process_id: node.membership().process_id(),
             ..NodeDescription::default()
         }))
     }

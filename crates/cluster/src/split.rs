@@ -80,7 +80,7 @@ async fn check_targets(
     node: &Node,
     client: &PeerClient,
 ) -> Result<(), Error> {
-    let deadline = Instant::now() + node.progress_timeout();
+    let deadline = Instant::now() + node.membership().progress_timeout();
     loop {
         let addresses = look_up_once(node, targets, lookup_timeout).await;
         let is_last_round = targets.is_fixed() || Instant::now() >= deadline;
@@ -110,7 +110,7 @@ async fn check_addresses(node: &Node, client: &PeerClient, addresses: &[String])
         Ok(())
     };
     // The node is not serving yet, so a frozen peer must not delay it for longer than necessary.
-    tokio::time::timeout(node.progress_timeout(), found)
+    tokio::time::timeout(node.membership().progress_timeout(), found)
         .await
         .unwrap_or(Ok(()))
 }
@@ -159,7 +159,7 @@ async fn check_leader_key(
 pub async fn watch_other_clusters(node: Node, client: PeerClient, service: Service, targets: Arc<dyn TargetSource>) {
     // A node that has just joined learns its cluster ID only with the first membership that it receives. Until then, its
     // own cluster would look like another one.
-    while node.cluster_id() == 0 {
+    while node.membership().cluster_id() == 0 {
         tokio::time::sleep(CLUSTER_ID_POLL_INTERVAL).await;
     }
     let watchdog = add_discovery_watchdog(&node, &targets.location());

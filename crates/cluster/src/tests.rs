@@ -266,9 +266,22 @@ async fn start_cluster(followers: usize) -> (TestNode, Vec<TestNode>) {
         let other = TestNode::start(&format!("n{}", n + 2)).await;
         let secret = leader.bootstrap.secret().unwrap();
         other.bootstrap.store_secret(&other.node, &secret).unwrap();
-        leader.node.add_member(other.peer().clone(), true).await.unwrap();
+        leader
+            .node
+            .membership()
+            .add_member(other.peer().clone(), true)
+            .await
+            .unwrap();
         wait_until(|| other.node.leader().is_some() && other.node.is_ready()).await;
-        wait_until(|| leader.node.members().iter().all(|member| !member.catching_up)).await;
+        wait_until(|| {
+            leader
+                .node
+                .membership()
+                .members()
+                .iter()
+                .all(|member| !member.catching_up)
+        })
+        .await;
         others.push(other);
     }
     (leader, others)

@@ -206,7 +206,7 @@ async fn open_single_node(dir: &std::path::Path, pace: Pace) -> Result<Node> {
         metrics: Registry::default(),
     };
     let node = Node::open(store_config(dir), environment).await?;
-    node.initialize(vec![node.peer().clone()]).await?;
+    node.membership().initialize(vec![node.peer().clone()]).await?;
     node.wait_ready(TIMEOUT).await?;
     Ok(node)
 }

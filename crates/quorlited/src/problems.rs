@@ -35,7 +35,7 @@ impl ProcessChecks {
     }
 
     async fn run(self: Arc<Self>) {
-        let problems = self.node.problems();
+        let problems = self.node.monitor().problems();
         let reporter = problems.add_reporter();
         let mut panic_count = 0;
         loop {
@@ -57,7 +57,7 @@ impl ProcessChecks {
     }
 
     fn check_host_names(&self) -> Vec<Finding> {
-        let members = self.node.members();
+        let members = self.node.membership().members();
         // A node without a leader also dials its join addresses.
         let is_searching = self.node.leader().is_none();
         let is_needed = |address: &str| is_searching || members.iter().any(|member| member.peer.address == address);

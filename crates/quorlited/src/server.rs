@@ -390,7 +390,7 @@ impl RunningServer {
         info!(signal = name, "stopping");
         process::notify_systemd(ServiceState::Stopping);
         self.api.announce_stop();
-        self.node.announce_shutdown();
+        self.node.membership().announce_shutdown();
         let queue = self.service.queue();
         let dropped_earlier = queue.dropped_count();
         queue.begin_drain();
@@ -519,11 +519,15 @@ async fn wait_for_restore_failure(restore_task: Option<JoinHandle<Result<(), bac
 /// nothing unless this node is the leader and the cluster has other voters. A failure is only logged.
 async fn transfer_leadership_before_shutdown(node: &Node, timeout: Duration) {
     let me = node.peer().id;
-    let has_others = node.members().iter().any(|member| member.voter && member.peer.id != me);
+    let has_others = node
+        .membership()
+        .members()
+        .iter()
+        .any(|member| member.voter && member.peer.id != me);
     if !node.is_leader(Leadership::Elected) || !has_others {
         return;
     }
-    match node.hand_over_leadership(timeout).await {
+    match node.membership().hand_over_leadership(timeout).await {
         Ok(()) => info!("transferred leadership"),
         Err(error) => warn!(%error, ?timeout, "could not transfer leadership"),
     }
@@ -781,7 +785,7 @@ impl JoinMethod {
     /// Looks for an existing cluster, and returns the address of one of its members. Returns `None` without searching
     /// if this node already belongs to a cluster.
     async fn find_cluster(&self, node: &Node, client: &PeerClient) -> Option<String> {
-        if node.is_initialized() {
+        if node.membership().is_initialized() {
             None
         } else {
             self.plan.find_cluster(node, client).await
@@ -800,7 +804,9 @@ impl JoinMethod {
         let targets = match &self.plan {
             FormationPlan::Bootstrap { targets, .. } => Some(Arc::clone(targets)),
             // A new node is about to join the cluster at these addresses.
-            FormationPlan::Join(options) if node.is_initialized() => Some(Arc::new(options.targets.clone()) as _),
+            FormationPlan::Join(options) if node.membership().is_initialized() => {
+                Some(Arc::new(options.targets.clone()) as _)
+            }
             FormationPlan::Resume | FormationPlan::Join(_) | FormationPlan::DiscoverLeader(_) => None,
         };
         formation.run(self.plan).await?;
@@ -872,7 +878,7 @@ impl BackupConfigs {
             }
             None => Restore::fetch(config, dir, node).await?,
         };
-        node.set_restoring(restore.is_some());
+        node.writer().set_restoring(restore.is_some());
         Ok(restore)
     }
 

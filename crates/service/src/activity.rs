@@ -98,7 +98,7 @@ impl Service {
         let node = || self.0.local_node.get().ok_or_else(|| Error::from(FailureKind::NotOpen));
         let mut activity = NodeActivity::default();
         if request.resets_statistics {
-            node()?.statement_statistics().reset();
+            node()?.reader().statement_statistics().reset();
         }
         if let Some(id) = request.cancels_query {
             activity.has_canceled_query = self.cancel_query(id);
@@ -114,7 +114,7 @@ impl Service {
             activity.queries = queries;
         }
         if request.wants_statistics {
-            activity.statistics = Some(node()?.statement_statistics().snapshot());
+            activity.statistics = Some(node()?.reader().statement_statistics().snapshot());
         }
         if request.wants_events {
             activity.events = node()?.events().list();
@@ -166,7 +166,7 @@ impl Service {
             if request.wants_problems
                 && let Some(error) = &error
             {
-                let now_us = backend.node.problems().now_us();
+                let now_us = backend.node.monitor().problems().now_us();
                 let problem = Problem::new(ProblemKind::NodeUnreachable, &name, now_us, error);
                 // This report comes first, because the members' own reports do not include the error.
                 problems.insert(0, (me.name.clone(), problem));

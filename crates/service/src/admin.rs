@@ -51,7 +51,11 @@ impl Operation for RemoveNodeRequest {
         } else {
             RemovalPolicy::PreserveQuorum
         };
-        Ok(backend.require_leader()?.remove_member(&self.name, policy).await?)
+        Ok(backend
+            .require_leader()?
+            .membership()
+            .remove_member(&self.name, policy)
+            .await?)
     }
 
     fn take_message(&mut self) -> OperationMessage {
@@ -100,7 +104,12 @@ impl Operation for VerifyRequest {
     }
 
     async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<u64, RouteError> {
-        Ok(backend.require_leader()?.verify(caller.timeout).await?.index)
+        Ok(backend
+            .require_leader()?
+            .integrity()
+            .verify(caller.timeout)
+            .await?
+            .index)
     }
 
     fn take_message(&mut self) -> OperationMessage {
@@ -122,6 +131,7 @@ impl Operation for SettingsChange {
     async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
         Ok(backend
             .require_leader()?
+            .writer()
             .change_settings(self.clone(), caller.timeout)
             .await?)
     }
@@ -145,7 +155,10 @@ impl Operation for ExpediteRequest {
 
     async fn run(&mut self, _: &Service, backend: &Backend, _: &Caller) -> Result<(), RouteError> {
         let time_max = self.execution_time_max_us.map_or(Duration::MAX, Duration::from_micros);
-        backend.require_leader()?.expedite_writes(self.series_id, time_max);
+        backend
+            .require_leader()?
+            .proposal_queue()
+            .expedite_writes(self.series_id, time_max);
         Ok(())
     }
 
@@ -182,13 +195,13 @@ async fn step_down(node: &Node, request: &StepDownRequest, timeout: Duration) ->
     if !request.wait {
         let node = node.clone();
         tokio::spawn(async move {
-            if let Err(error) = node.transfer_leadership(target.as_deref(), timeout).await {
+            if let Err(error) = node.membership().transfer_leadership(target.as_deref(), timeout).await {
                 info!(%error, "could not transfer leadership");
             }
         });
         return Ok(());
     }
-    match node.transfer_leadership(target.as_deref(), timeout).await {
+    match node.membership().transfer_leadership(target.as_deref(), timeout).await {
         // Another node became the leader in the meantime, which is what the caller wanted.
         Err(store::Error::NotLeader { leader: Some(leader) }) if leader.id != node.peer().id => Ok(()),
         result => Ok(result?),
@@ -201,7 +214,12 @@ fn check_transfer_target(node: &Node, target: &str) -> Result<(), Error> {
     if node.peer().name == target {
         return Err(store::Error::AlreadyLeader.into());
     }
-    match node.members().iter().find(|member| member.peer.name == target) {
+    match node
+        .membership()
+        .members()
+        .iter()
+        .find(|member| member.peer.name == target)
+    {
         None => Err(store::Error::UnknownNode.into()),
         Some(member) if !member.voter => Err(Error::new(
             FailureKind::Rejected,

@@ -72,13 +72,16 @@ impl Service {
         authorize(caller, Permission::Query)?;
         let node = &self.backend()?.node;
         self.enable_change_capture(caller.timeout).await?;
-        let is_known =
-            |id: &EventId| id.cluster.is_none_or(|cluster| cluster == node.cluster_id()) && id.index <= node.applied();
+        let is_known = |id: &EventId| {
+            id.cluster
+                .is_none_or(|cluster| cluster == node.membership().cluster_id())
+                && id.index <= node.applied()
+        };
         if let Some(after) = after.filter(|after| !is_known(after)) {
             // This node may only be lagging, possibly even behind the recovery that changed the cluster ID. Catch up
             // with the leader and check again.
             let linearizable_read = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
-            node.confirm_read(linearizable_read).await.map_err(|error| {
+            node.reader().confirm_read(linearizable_read).await.map_err(|error| {
                 Error::new(
                     FailureKind::Busy,
                     format!("could not catch up with the leader: {error}; try again later"),
@@ -93,7 +96,7 @@ impl Service {
             }
         }
         let index = after.map_or_else(|| node.applied(), |after| after.index);
-        Ok((node.changes().read_after(index), node.cluster_id()))
+        Ok((node.changes().read_after(index), node.membership().cluster_id()))
     }
 
     /// Enables change capture for the cluster, and waits until it is active on this node.

@@ -15,7 +15,8 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// Fails if the real request would be rejected, or as described for [`store::Node::dry_run`].
+    /// Fails if the real request would be rejected, or as described for
+    /// [`store::node::transaction::Transactions::dry_run`].
     pub async fn dry_run(&self, caller: &Caller, kind: RequestKind, sql: SqlRequest) -> Result<WriteReply, Error> {
         let permission = match kind {
             RequestKind::Execute => Permission::Execute,
@@ -28,7 +29,10 @@ impl Service {
         }
         let node = &self.backend()?.node;
         let execution_time_max = sql.execution_time_max(node);
-        let request = node.stamp(sql.statements, kind, sql.atomic);
-        Ok(node.dry_run(request, caller.timeout, execution_time_max).await?)
+        let request = node.writer().stamp(sql.statements, kind, sql.atomic);
+        Ok(node
+            .transactions()
+            .dry_run(request, caller.timeout, execution_time_max)
+            .await?)
     }
 }

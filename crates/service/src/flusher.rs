@@ -144,6 +144,7 @@ fn record_batch_result(service: &Service, result: &QueueResult, requests: &[Batc
         let description = format!("writes that had been acknowledged failed with the code {code}");
         backend
             .node
+            .monitor()
             .problems()
             .report_incident(Finding::new(ProblemKind::QueuedWritesDropped, description));
     }

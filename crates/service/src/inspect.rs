@@ -47,7 +47,7 @@ impl Service {
     /// the statements, and one result for each of them.
     pub async fn check_syntax(&self, statements: Vec<Statement>) -> Result<(Vec<Statement>, Vec<SyntaxCheck>), Error> {
         let node = self.backend()?.node.clone();
-        let checked = node.runner().run_blocking(move || {
+        let checked = node.storage().runner().run_blocking(move || {
             let syntaxes = check_syntax_of_each(&node, &statements)?;
             Ok((statements, syntaxes))
         });
@@ -67,10 +67,10 @@ impl Service {
         self.wait_and_check_leadership(caller).await?;
         let node = self.backend()?.node.clone();
         let linearizable = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
-        node.confirm_read(linearizable).await?;
+        node.reader().confirm_read(linearizable).await?;
         let sql = sql.to_owned();
-        let described = node.runner().run_blocking(move || {
-            let reader = node.readers().check_out(Duration::MAX).map_err(read_error)?;
+        let described = node.storage().runner().run_blocking(move || {
+            let reader = node.reader().pool().check_out(Duration::MAX).map_err(read_error)?;
             reader.describe(&sql).map_err(Error::from)
         });
         described.await.map_err(|_| thread_exited_error())?
@@ -78,7 +78,7 @@ impl Service {
 
     /// Returns the number of open read connections and the configured maximum. A maximum of 0 means no limit.
     pub fn read_connection_counts(&self) -> Result<(usize, usize), Error> {
-        let readers = self.backend()?.node.readers();
+        let readers = self.backend()?.node.reader().pool();
         Ok((readers.open_count(), readers.options().connections_max))
     }
 }
@@ -95,7 +95,7 @@ pub enum SyntaxCheck {
 }
 
 fn check_syntax_of_each(node: &Node, statements: &[Statement]) -> Result<Vec<SyntaxCheck>, sqlite::Error> {
-    let readers = node.readers();
+    let readers = node.reader().pool();
     let reader = readers.check_out(Duration::MAX)?;
     let syntax = |statement: &Statement| match reader.classify(&statement.sql) {
         SqlClass::Empty => SyntaxCheck::Empty,

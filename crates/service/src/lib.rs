@@ -80,7 +80,7 @@ pub mod node {
     pub use store::jobs::JobStatus;
     pub use store::member::{ClusterMember, NodeId, Peer};
     pub use store::member::{Leadership, Role};
-    pub use store::node::proposal_queue::ActiveWrite;
+    pub use store::node::active_write::ActiveWrite;
     pub use store::node::status::{KnownKeys, NodeStatus};
     pub use store::register_write_stage;
     pub use store::supervisor::{PanicCounts, panic_counts};

@@ -4,7 +4,7 @@
 //! Three measures keep slow writes that are not in the log yet from delaying the shutdown:
 //!
 //! * If the queue does not empty promptly, the leader runs this node's batches before all other writes; see
-//!   [`store::Node::expedite_writes`].
+//!   [`store::node::proposal_queue::ProposalQueue::expedite_writes`].
 //! * A slow write in the queue is canceled, so that the writes behind it are not lost too.
 //! * Shortly before the timeout, the other writes on this node are canceled, so that their clients learn that the
 //!   writes had no effect.
@@ -44,6 +44,7 @@ impl Service {
     pub fn open(&self, node: Node, peers: Arc<dyn Peers>, boot_id: u64) {
         self.attach_node(&node);
         let watchdog = node
+            .monitor()
             .problems()
             .add_watchdog(ProblemKind::QueuedWritesStalled, "submitting a batch of queued writes");
         let backend = Backend {

@@ -159,7 +159,7 @@ impl SqlRequest {
     /// Returns how long the request may execute as a write on `node`.
     pub(crate) fn execution_time_max(&self, node: &Node) -> Duration {
         let requested = (self.db_timeout_us > 0).then(|| Duration::from_micros(self.db_timeout_us));
-        node.execution_time_max(&self.statements, requested)
+        node.writer().execution_time_max(&self.statements, requested)
     }
 }
 
@@ -267,7 +267,8 @@ pub struct VerifyRequest {}
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct TakeBackupRequest {}
 
-/// The arguments of [`Node::expedite_writes`]; see [`OperationMessage::Expedite`].
+/// The arguments of [`store::node::proposal_queue::ProposalQueue::expedite_writes`]; see
+/// [`OperationMessage::Expedite`].
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct ExpediteRequest {
     /// The series of the idempotency keys that the node attaches to its queued writes.

@@ -62,6 +62,7 @@ impl Operation for AbortTransaction {
     async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
         Ok(backend
             .require_leader()?
+            .writer()
             .resolve_write_outcome(self.clone(), caller.timeout)
             .await?)
     }

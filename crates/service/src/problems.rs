@@ -21,7 +21,7 @@ impl Service {
     /// Returns the problems that this node observes. Needs no leader, and never waits for the writer or the disk.
     pub fn list_problems(&self) -> Vec<Problem> {
         let node = self.0.local_node.get();
-        let mut problems = node.map(store::Node::list_problems).unwrap_or_default();
+        let mut problems = node.map(|node| node.monitor().list_problems()).unwrap_or_default();
         if self.check_open().is_err() {
             let description = match node {
                 Some(_) => "the node is looking for its cluster or downloading the -auto-restore backup",

@@ -59,7 +59,8 @@ pub(crate) async fn run<E: ResultEncoder>(
         has_stopped: false,
     };
     let is_done = node
-        .readers()
+        .reader()
+        .pool()
         .query_inline(&query.statements, &query.options, &mut inline_sink);
     if !is_done || inline_sink.has_stopped {
         // Box the future for a threaded read, so that it does not enlarge this function's future in the common, inline

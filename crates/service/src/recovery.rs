@@ -269,7 +269,9 @@ impl Service {
         let past = archive.build(&request.at, &request.options, progress).await?;
         let revision = past.replay.revision();
         progress.set(Stage::Comparing);
-        let confirmed = node.confirm_read(ReadRequest::new(ReadLevel::Linearizable, caller.timeout));
+        let confirmed = node
+            .reader()
+            .confirm_read(ReadRequest::new(ReadLevel::Linearizable, caller.timeout));
         confirmed.await.map_err(|error| to_failed_error(error.into()))?;
         let memory = reserve_backup_memory()?;
         let cancel = CancelOnDrop(QueryCancelToken::new());
@@ -280,7 +282,7 @@ impl Service {
             // Move all of `past`, so that its directory is removed on this thread, and only afterward.
             let past: RecoveredDatabase = past;
             let _memory = memory;
-            let restore = node.prepare_table_restore(&past.replay, &tables, &token)?;
+            let restore = node.archive().prepare_table_restore(&past.replay, &tables, &token)?;
             let script = (!is_preview).then(|| restore.write_script(&past.replay, &token));
             Ok((restore.plan().clone(), script.transpose()?))
         });
@@ -367,7 +369,9 @@ impl Operation for TakeBackupRequest {
         let node = backend.require_leader()?;
         service.backup_catalog()?;
         // A new leader may not have applied all acknowledged writes yet.
-        let confirmed = node.confirm_read(ReadRequest::new(ReadLevel::Linearizable, caller.timeout));
+        let confirmed = node
+            .reader()
+            .confirm_read(ReadRequest::new(ReadLevel::Linearizable, caller.timeout));
         confirmed.await.map_err(Error::from)?;
         Ok(service.backup_requests().submit().await?)
     }
@@ -384,7 +388,7 @@ impl Operation for TakeBackupRequest {
 /// Runs the checks that precede a load on the SQLite file at `path`. Dropping the future cancels them.
 pub async fn validate_database_file(node: &Node, path: PathBuf) -> Result<(), store::Error> {
     let cancel = CancelOnDrop(QueryCancelToken::new());
-    node.validate_database_file(path, cancel.0.clone()).await
+    node.loader().validate_database_file(path, cancel.0.clone()).await
 }
 
 /// Returns an error unless `reply` shows that a load took effect.

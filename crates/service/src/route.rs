@@ -266,7 +266,13 @@ impl Backend {
         operation: &mut O,
         id: NodeId,
     ) -> Result<Served<O::Response>, Error> {
-        let Some(owner) = self.node.members().into_iter().find(|member| member.peer.id == id) else {
+        let Some(owner) = self
+            .node
+            .membership()
+            .members()
+            .into_iter()
+            .find(|member| member.peer.id == id)
+        else {
             let text = "the node that owns the transaction is no longer a cluster member";
             return Err(Error::new(FailureKind::Unknown, text));
         };
@@ -295,7 +301,7 @@ impl Backend {
         // The peer receives a request as a whole before it can reject it, and may have less memory than this node.
         let bytes = outgoing.request.size();
         if bytes > store::SMALL_COMMAND_BYTES_MAX {
-            let limit = Box::pin(self.node.fetch_command_bytes_max(peer)).await;
+            let limit = Box::pin(self.node.writer().fetch_command_bytes_max(peer)).await;
             let limit = limit.map_err(|cause| PeerError::Unreachable {
                 address: peer.address.clone(),
                 cause,
@@ -343,7 +349,7 @@ impl Backend {
     /// Returns whether a probe of `peer` ends in time. `can_run_elsewhere` is true if the waiting operation can be
     /// resent to a new leader.
     async fn responds_to_probe(&self, peer: &Peer, can_run_elsewhere: bool) -> bool {
-        let latency = self.node.latency_to(peer);
+        let latency = self.node.membership().latency_to(peer);
         let timeout = PROBE_TIMEOUT + PROBE_ROUND_TRIPS * latency;
         let deadline = Instant::now() + timeout;
         let mut probe = self.peers.describe(&peer.address, 2 * timeout);
@@ -501,7 +507,7 @@ impl<'s> RetryState<'s> {
             }
             RouteError::Transferring => {
                 self.transfer_deadline
-                    .get_or_insert(Instant::now() + self.backend.node.progress_timeout());
+                    .get_or_insert(Instant::now() + self.backend.node.membership().progress_timeout());
             }
             RouteError::Failed(_) => {}
         }

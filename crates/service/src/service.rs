@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use protocol::entry::ClusterSettings;
 use store::Node;
 use store::member::{ClusterMember, Leadership, Peer};
-use store::node::proposal_queue::ActiveWrite;
+use store::node::active_write::ActiveWrite;
 use store::node::status::{DiskBudgetStatus, NodeStatus};
 
 use crate::backup_storage::{BackupCatalog, BackupRequests, LogArchiveReader};
@@ -153,13 +153,16 @@ impl Service {
     /// Returns the writes that are waiting or executing on this node. Only the leader has any.
     pub fn active_writes(&self) -> Vec<ActiveWrite> {
         self.backend()
-            .map(|backend| backend.node.active_writes())
+            .map(|backend| backend.node.proposal_queue().active_writes())
             .unwrap_or_default()
     }
 
     /// Cancels the read or write with this ID. Returns false if it has finished or can no longer be canceled.
     pub fn cancel_query(&self, id: u64) -> bool {
-        self.reads().queries.cancel(id) || self.backend().is_ok_and(|backend| backend.node.cancel_write(id))
+        self.reads().queries.cancel(id)
+            || self
+                .backend()
+                .is_ok_and(|backend| backend.node.proposal_queue().cancel_write(id))
     }
 
     /// Returns the write queue.
@@ -180,7 +183,7 @@ impl Service {
     pub fn is_restoring(&self) -> bool {
         let is_pending = self
             .backend()
-            .is_ok_and(|backend| backend.node.check_not_restoring().is_err());
+            .is_ok_and(|backend| backend.node.writer().check_not_restoring().is_err());
         is_pending && self.is_leader(Leadership::Active)
     }
 
@@ -189,7 +192,7 @@ impl Service {
         if let Ok(Backend { node, .. }) = self.backend() {
             let index = node.committed().max(node.applied());
             self.0.restore_index.store(index, Ordering::Release);
-            node.set_restoring(false);
+            node.writer().set_restoring(false);
         }
     }
 
@@ -198,14 +201,15 @@ impl Service {
     pub async fn cluster_settings(&self) -> Result<ClusterSettings, Error> {
         let node = &self.backend()?.node;
         Ok(node
+            .writer()
             .cluster_settings()
             .await?
-            .unwrap_or_else(|| node.initial_settings()))
+            .unwrap_or_else(|| node.writer().initial_settings().clone()))
     }
 
     /// Returns whether automatic backups are enabled for the cluster.
     pub async fn auto_backups_enabled(&self) -> Result<bool, Error> {
-        let settings = self.backend()?.node.cluster_settings().await?;
+        let settings = self.backend()?.node.writer().cluster_settings().await?;
         Ok(settings.is_none_or(|settings| !settings.auto_backups_off))
     }
 
@@ -214,9 +218,9 @@ impl Service {
         &self.0.cluster_search
     }
 
-    /// See [`Node::measure_disk_budget`], which may block.
+    /// See [`store::node::storage::Storage::measure_disk_budget`], which may block.
     pub fn measure_disk_budget(&self) -> Result<DiskBudgetStatus, Error> {
-        Ok(self.backend()?.node.measure_disk_budget())
+        Ok(self.backend()?.node.storage().measure_disk_budget())
     }
 
     /// Returns this node's full status. Does not block.
@@ -237,7 +241,9 @@ impl Service {
 
     /// Returns the cluster members, or an empty list if the store is not open.
     pub fn members(&self) -> Vec<ClusterMember> {
-        self.backend().map(|backend| backend.node.members()).unwrap_or_default()
+        self.backend()
+            .map(|backend| backend.node.membership().members())
+            .unwrap_or_default()
     }
 
     /// Returns the leader, if one is known.
@@ -250,7 +256,7 @@ impl Service {
     pub fn queued_write_bytes_max(&self) -> usize {
         let command_bytes_max = self
             .backend()
-            .map_or(usize::MAX, |backend| backend.node.command_bytes_max());
+            .map_or(usize::MAX, |backend| backend.node.proposal_queue().command_bytes_max());
         command_bytes_max.min(queue::BODY_BYTES_MAX)
     }
 
@@ -267,14 +273,14 @@ impl Service {
     /// Computes the content hash of the local database, along with the applied index that it reflects. This reads the
     /// whole database.
     pub async fn compute_content_hash(&self) -> Result<sqlite::SnapshotHash, Error> {
-        Ok(self.backend()?.node.content_hash().await?)
+        Ok(self.backend()?.node.integrity().content_hash().await?)
     }
 
     /// Takes a Raft snapshot: makes all applied entries durable in SQLite, and compacts the log. If `trailing` is
     /// `Some(n)`, the log keeps `n` trailing entries instead of the configured number. Returns false if there was no
     /// need to take a snapshot.
     pub async fn take_snapshot(&self, trailing: Option<u64>) -> Result<bool, Error> {
-        Ok(self.backend()?.node.take_snapshot(trailing).await?)
+        Ok(self.backend()?.node.snapshots().take(trailing).await?)
     }
 
     /// Starts a resync, in which this node discards its database and downloads a fresh copy from the leader.
@@ -283,7 +289,7 @@ impl Service {
     ///
     /// Returns [`FailureKind::Conflict`] if no other node can provide a database.
     pub fn resync(&self, caller: &Caller) -> Result<(), Error> {
-        let result = match self.backend()?.node.request_resync() {
+        let result = match self.backend()?.node.integrity().request_resync() {
             Ok(()) => Ok(()),
             Err(store::Error::Membership(reason)) => Err(Error::new(FailureKind::Conflict, reason)),
             Err(error) => Err(error.into()),
@@ -303,12 +309,12 @@ impl Service {
             version: VERSION.to_owned(),
             commit_index: status.committed,
             leader: leader.map(Into::into),
-            initialized: self.backend()?.node.is_initialized(),
+            initialized: self.backend()?.node.membership().is_initialized(),
             quarantine: status.health.quarantine.unwrap_or_default(),
             applied_index: status.applied.index,
             members: status.members.iter().map(|member| member.peer.id.0).collect(),
             cluster: status.cluster_id,
-            restore_index: match self.backend()?.node.check_not_restoring() {
+            restore_index: match self.backend()?.node.writer().check_not_restoring() {
                 Ok(()) => self.0.restore_index.load(Ordering::Acquire),
                 Err(_) => u64::MAX,
             },

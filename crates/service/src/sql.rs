@@ -376,7 +376,7 @@ impl Service {
     /// Fails with [`FailureKind::NoLeader`] if the level requires a leader and none can confirm the read.
     pub async fn confirm_local_read(&self, caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
         let request = make_read_request(caller, sql);
-        self.backend()?.node.confirm_read(request).await?;
+        self.backend()?.node.reader().confirm_read(request).await?;
         Ok(())
     }
 
@@ -398,9 +398,16 @@ impl Service {
         let write = WriteRequest {
             key: sql.key.take(),
             session: sql.session,
-            ..backend.node.stamp(mem::take(&mut sql.statements), kind, sql.atomic)
+            ..backend
+                .node
+                .writer()
+                .stamp(mem::take(&mut sql.statements), kind, sql.atomic)
         };
-        let (result, submitted) = backend.node.write_with_options(write, options, caller.timeout).await;
+        let (result, submitted) = backend
+            .node
+            .writer()
+            .write_with_options(write, options, caller.timeout)
+            .await;
         match result {
             Ok(reply) => {
                 let ns = reply.outcomes.iter().map(|outcome| outcome.elapsed_ns).sum();
@@ -432,11 +439,15 @@ impl Service {
         sql: &mut SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<ResponseBody, RouteError> {
-        let confirmed = backend.node.confirm_read(make_read_request(caller, sql)).await?;
+        let confirmed = backend
+            .node
+            .reader()
+            .confirm_read(make_read_request(caller, sql))
+            .await?;
         let mut session = sql.session.unwrap_or_default();
         let bit = sql_syntax::Setting::ForeignKeys.bit();
         if session.setting(bit).is_none() {
-            session.set(bit, backend.node.enforces_foreign_keys());
+            session.set(bit, backend.node.transactions().enforces_foreign_keys());
         }
         let query = ConfirmedRead {
             options: QueryOptions {
@@ -459,7 +470,7 @@ impl Service {
         if is_obvious_write(&sql.statements) {
             return Ok(ExecutionPath::Log);
         }
-        if backend.node.readers().are_all_short(&sql.statements) {
+        if backend.node.reader().pool().are_all_short(&sql.statements) {
             return Ok(ExecutionPath::Readers);
         }
         // Classifying prepares each statement, which needs a read connection and may block.
@@ -467,6 +478,7 @@ impl Service {
         let node = backend.node.clone();
         let statements = mem::take(&mut sql.statements);
         let classified = node
+            .storage()
             .runner()
             .run_blocking(move || (classify_execution_path(&node, &statements), statements));
         let (execution_path, statements) = classified.await.map_err(|_| thread_exited_error())?;

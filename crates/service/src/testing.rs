@@ -47,6 +47,7 @@ impl SingleNode {
     pub async fn bootstrap(&self) {
         let local_peer = self.node.peer().clone();
         self.node
+            .membership()
             .initialize(vec![local_peer])
             .await
             .expect("could not initialize the cluster");

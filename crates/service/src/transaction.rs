@@ -256,17 +256,19 @@ impl Service {
         if let Some(attempt) = begin.attempt {
             self.0.transactions.start_attempt(attempt, caller).await?;
         }
-        self.0.transactions.check_capacity(caller, node.transactions_max())?;
+        self.0
+            .transactions
+            .check_capacity(caller, node.transactions().open_max())?;
         let counters = begin.counters.unwrap_or_default();
         let busy_timeout = begin.busy_timeout_ms.map(|ms| Duration::from_millis(ms.into()));
         let lock_timeout = caller.timeout.min(busy_timeout.unwrap_or(Duration::MAX));
-        let mut transaction = node.begin_transaction(begin.mode(), counters, lock_timeout).await?;
+        let mut transaction = node.transactions().begin(begin.mode(), counters, lock_timeout).await?;
         self.check_not_draining(caller)?;
         if let Some(on) = begin.foreign_keys {
             transaction.enforce_foreign_keys(on);
         }
-        let high = node.generate_random_id();
-        let low = node.generate_random_id();
+        let high = node.writer().generate_random_id();
+        let low = node.writer().generate_random_id();
         let token = TransactionToken {
             node: node.peer().id.0,
             high,
@@ -276,7 +278,13 @@ impl Service {
             since_index: node.applied(),
         };
         let transactions = &self.0.transactions;
-        if transactions.admit(caller, node.transactions_max(), token.id(), transaction, begin.attempt)? {
+        if transactions.admit(
+            caller,
+            node.transactions().open_max(),
+            token.id(),
+            transaction,
+            begin.attempt,
+        )? {
             let idle_timeout = self.0.options.transaction_idle_timeout;
             tokio::spawn(expire_idle_transactions(Arc::downgrade(transactions), idle_timeout));
         }
@@ -532,7 +540,8 @@ impl Operation for TransactionStatements {
     }
 
     fn execution_time_max(&self, node: &Node) -> Duration {
-        node.execution_time_max(&self.statements, self.execution_timeout())
+        node.writer()
+            .execution_time_max(&self.statements, self.execution_timeout())
     }
 }
 
@@ -576,7 +585,7 @@ impl Operation for TransactionCommit {
 
     async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<u64, RouteError> {
         authorize_transaction(caller, Permission::Request)?;
-        let outcome = backend.node.commit_transaction(self.clone(), caller.timeout).await?;
+        let outcome = backend.node.transactions().commit(self.clone(), caller.timeout).await?;
         Ok(commit_outcome_to_reply(outcome)?.index)
     }
 

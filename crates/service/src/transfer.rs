@@ -118,7 +118,10 @@ impl Service {
     /// Fails if there is no quorum, or if this node does not catch up within the progress timeout.
     pub async fn confirm_backup(&self) -> Result<(), Error> {
         let node = &self.backend()?.node;
-        Ok(node.confirm_backup(node.progress_timeout()).await?)
+        Ok(node
+            .reader()
+            .confirm_backup(node.membership().progress_timeout())
+            .await?)
     }
 
     /// Starts a backup of the local database. Returns the backup's byte stream together with its revision, which
@@ -141,7 +144,7 @@ impl Service {
 
     /// Returns the revision of the local database, which identifies the version of its content.
     pub async fn revision(&self) -> Result<Revision, Error> {
-        Ok(self.backend()?.node.fetch_revision().await?)
+        Ok(self.backend()?.node.backups().fetch_revision().await?)
     }
 }
 
@@ -200,7 +203,7 @@ async fn try_backup_on_follower(
     let catch_up_timeout = CATCH_UP_TIMEOUT.min(timeout / 2);
     // `confirm_backup` may wait several times, and applies its timeout to each wait separately. Limit the total time as
     // well.
-    let confirmed = tokio::time::timeout(catch_up_timeout, node.confirm_backup(catch_up_timeout)).await;
+    let confirmed = tokio::time::timeout(catch_up_timeout, node.reader().confirm_backup(catch_up_timeout)).await;
     confirmed.ok()?.ok()?;
     match start_local_backup(node, backup).await {
         Ok(result) => Some(Ok((result.body, result.revision.index))),
@@ -223,7 +226,7 @@ async fn start_confirmed_backup(
     backup: &BackupRequest,
     timeout: Duration,
 ) -> Result<BackupStream, store::Error> {
-    node.confirm_backup(timeout).await?;
+    node.reader().confirm_backup(timeout).await?;
     start_local_backup(node, backup).await
 }
 
@@ -249,7 +252,7 @@ fn check_vacuum_space(node: &Node, backup: &BackupRequest) -> Result<(), store::
     }
     let database_bytes = std::fs::metadata(node.status().database).map_or(0, |metadata| metadata.len());
     let needed = VACUUM_SPACE_FACTOR * database_bytes;
-    let available = node.disk_headroom_bytes();
+    let available = node.storage().disk_headroom_bytes();
     if needed > available {
         return Err(store::Error::ApplyPaused(format!(
             "not enough disk space for a vacuumed backup: {needed} bytes needed, {available} available; retry \
@@ -326,7 +329,7 @@ trait BackupOrigin: Send + 'static {
 
 impl BackupOrigin for Node {
     fn begin(&self, kind: &BackupKind, cancel: &QueryCancelToken) -> Result<BackupSnapshot, sqlite::Error> {
-        self.begin_backup(kind, cancel)
+        self.backups().begin_backup(kind, cancel)
     }
 }
 
@@ -503,9 +506,9 @@ impl Service {
                 non_leader_policy: NonLeaderPolicy::Forward,
                 ..caller.clone()
             },
-            load_id: self.backend()?.node.generate_random_id(),
+            load_id: self.backend()?.node.writer().generate_random_id(),
             bytes: 0,
-            job: self.backend()?.node.begin_job(JobKind::Restore),
+            job: self.backend()?.node.monitor().begin_job(JobKind::Restore),
             expected_bytes: 0,
             timings: false,
             db_timeout_us: 0,
@@ -519,12 +522,12 @@ impl Service {
     /// Returns [`FailureKind::Rejected`] if the cluster has other nodes.
     pub fn begin_boot(&self, caller: &Caller) -> Result<BootUpload, Error> {
         authorize(caller, Permission::Load)?;
-        let boot = self.backend()?.node.begin_boot()?;
+        let boot = self.backend()?.node.loader().begin_boot()?;
         Ok(BootUpload {
             service: self.clone(),
             caller: caller.clone(),
             boot,
-            job: self.backend()?.node.begin_job(JobKind::Restore),
+            job: self.backend()?.node.monitor().begin_job(JobKind::Restore),
             expected_bytes: 0,
         })
     }
@@ -532,7 +535,7 @@ impl Service {
     /// Fails with [`FailureKind::DiskFull`] unless the database's disk can store `bytes` more bytes without using the
     /// space that is reserved for writes.
     pub fn check_disk_space(&self, bytes: u64) -> Result<(), Error> {
-        let available = self.backend()?.node.disk_headroom_bytes();
+        let available = self.backend()?.node.storage().disk_headroom_bytes();
         if bytes <= available {
             return Ok(());
         }
@@ -663,8 +666,8 @@ impl Operation for entry::LoadChunk {
     async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
         let node = backend.require_leader()?;
         // The chunks of a client's load could evict the chunks of a pending restore.
-        node.check_not_restoring()?;
-        Ok(node.append_chunk(self.clone(), caller.timeout).await?)
+        node.writer().check_not_restoring()?;
+        Ok(node.loader().append_chunk(self.clone(), caller.timeout).await?)
     }
 
     fn take_message(&mut self) -> OperationMessage {
@@ -689,6 +692,7 @@ impl Operation for FinishLoadRequest {
     async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
         Ok(backend
             .require_leader()?
+            .loader()
             .finish_load((&*self).into(), caller.timeout)
             .await?)
     }
@@ -744,7 +748,13 @@ impl BootUpload {
     /// Returns [`FailureKind::InvalidDatabase`] if the file is not a database that this node can use.
     pub async fn finish(self) -> Result<(), Error> {
         self.job.set_progress(JobPhase::Installing, 0, 0);
-        let booted = self.service.backend()?.node.boot(self.boot, self.caller.timeout).await;
+        let booted = self
+            .service
+            .backend()?
+            .node
+            .loader()
+            .boot(self.boot, self.caller.timeout)
+            .await;
         let booted = booted.map_err(Error::from);
         self.service.audit(&self.caller, "boot", &booted);
         booted

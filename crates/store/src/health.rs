@@ -232,6 +232,14 @@ impl ReplicaHealth {
         self.quarantine.is_active()
     }
 
+    /// Fails with [`Error::Quarantined`] if this node must not serve reads or accept writes.
+    pub(crate) fn check_quarantine(&self) -> Result<(), Error> {
+        match self.quarantine.reason() {
+            Some(reason) => Err(Error::Quarantined(reason)),
+            None => Ok(()),
+        }
+    }
+
     /// Handles a failure of the write connection. Enters quarantine if the database is corrupt and another voter can
     /// supply a copy. Ignores an interrupt if the node is already in quarantine.
     ///

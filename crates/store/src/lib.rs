@@ -28,6 +28,7 @@ pub mod node;
 pub mod problems;
 mod raft;
 pub mod recovery;
+mod restored_cluster;
 mod state;
 pub mod supervisor;
 #[cfg(test)]

@@ -317,7 +317,7 @@ impl RaftNode {
         })
     }
 
-    /// Bootstraps a new cluster. See [`crate::node::Node::initialize`].
+    /// Bootstraps a new cluster. See [`crate::node::membership::Membership::initialize`].
     pub(crate) async fn initialize(&self, voters: Vec<Peer>, cluster: u64) -> Result<(), Error> {
         let members = membership::initial_members(voters, cluster);
         self.raft.initialize(members).await.map_err(convert_initialize_error)?;

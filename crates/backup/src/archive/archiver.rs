@@ -154,7 +154,10 @@ impl Archiver {
         let archive = Archive::new(config.destination.clone());
         let task = format!("archiving the log to {}", archive.describe());
         Self {
-            watchdog: node.problems().add_watchdog(ProblemKind::ArchiveFailing, task),
+            watchdog: node
+                .monitor()
+                .problems()
+                .add_watchdog(ProblemKind::ArchiveFailing, task),
             archive,
             delay,
             retention: config.retention,
@@ -235,10 +238,13 @@ impl Archiver {
             self.service.auto_backup().update(|backup| backup.archive = None);
             return Ok(());
         }
-        let revision = self.watchdog.suspend_during(self.node.fetch_revision()).await?;
+        let revision = self
+            .watchdog
+            .suspend_during(self.node.backups().fetch_revision())
+            .await?;
         // Archive nothing until the first write. Otherwise, restores would select this cluster's empty database instead
         // of the data that an earlier cluster archived to the same location.
-        if revision.is_pristine || self.node.check_not_restoring().is_err() {
+        if revision.is_pristine || self.node.writer().check_not_restoring().is_err() {
             return self.check_access().await;
         }
         let term = self.node.status().term;
@@ -278,7 +284,10 @@ impl Archiver {
     /// that is due.
     async fn archive_pending_entries(&mut self, state: &mut ArchiveState) -> Result<(), Error> {
         self.poll_base_backup(state).await;
-        let revision = self.watchdog.suspend_during(self.node.fetch_revision()).await?;
+        let revision = self
+            .watchdog
+            .suspend_during(self.node.backups().fetch_revision())
+            .await?;
         store_missing_records(&self.archive, &revision.lineage, &mut state.records).await?;
         state.histories.add_lineage(&revision.lineage);
         if state.needs_initial_backup {
@@ -290,7 +299,7 @@ impl Archiver {
                 return Ok(());
             }
             let now = SystemTime::now();
-            let reading = self.node.read_segment_after(state.last, SEGMENT_TARGET_BYTES);
+            let reading = self.node.archive().read_segment_after(state.last, SEGMENT_TARGET_BYTES);
             let next_segment = self.watchdog.suspend_during(reading).await?;
             let is_caught_up = match next_segment {
                 NextSegment::UpToDate => true,
@@ -348,10 +357,14 @@ impl Archiver {
     /// Returns that base backup, or `None` if the log is incomplete because of compaction or a `/boot` import. On
     /// `None`, the caller falls back to a base backup of the live database.
     async fn archive_from_start(&self, state: &mut ArchiveState, applied: u64) -> Result<Option<BaseBackup>, Error> {
-        let parent = self.node.database_dir();
+        let parent = self.node.storage().database_dir();
         let scratch = tempfile::Builder::new().prefix(SCRATCH_PREFIX).tempdir_in(&parent);
         let scratch = scratch.map_err(Error::file(format!("create a directory in {}", parent.display())))?;
-        let database = self.node.build_initial_backup(scratch.path().to_owned()).await;
+        let database = self
+            .node
+            .archive()
+            .build_initial_backup(scratch.path().to_owned())
+            .await;
         let Some(database) = database? else {
             return Ok(None);
         };
@@ -362,7 +375,12 @@ impl Archiver {
         // crash before the segments would leave an empty database as the latest restorable state, even for a cluster
         // that began with `-auto-restore`.
         while state.last < applied {
-            match self.node.read_segment_after(state.last, SEGMENT_TARGET_BYTES).await? {
+            match self
+                .node
+                .archive()
+                .read_segment_after(state.last, SEGMENT_TARGET_BYTES)
+                .await?
+            {
                 NextSegment::Segment(segment) => self.upload_segment(state, segment).await?,
                 NextSegment::UpToDate | NextSegment::Gap => return Ok(None),
             }
@@ -384,7 +402,12 @@ impl Archiver {
     /// there is no such entry, or if the log has a gap before it.
     async fn find_first_write_time_us(&self) -> Result<Option<i64>, Error> {
         let mut last = 0;
-        while let NextSegment::Segment(segment) = self.node.read_segment_after(last, SEGMENT_TARGET_BYTES).await? {
+        while let NextSegment::Segment(segment) = self
+            .node
+            .archive()
+            .read_segment_after(last, SEGMENT_TARGET_BYTES)
+            .await?
+        {
             for entry in &segment.entries {
                 if let Some(time_us) = entry.describe()?.time_us {
                     return Ok(Some(time_us));
@@ -437,7 +460,7 @@ impl Archiver {
             // An idle cluster leaves no trace, so a clone or a new cluster looks like its successor. A new timeline
             // proves otherwise. A leader that really has been replaced cannot commit one.
             self.check_due = Instant::now() + self.reassert_backoff.next_delay();
-            self.node.begin_timeline(lineage).await?;
+            self.node.archive().begin_timeline(lineage).await?;
             return Ok(());
         };
         others.remove(position);
@@ -459,7 +482,7 @@ impl Archiver {
         let mut records = contents.records.iter().map(|record| record.object).collect();
         store_missing_records(&self.archive, previous, &mut records).await?;
         contents.histories.add_lineage(previous);
-        let lineage = self.node.ensure_timeline().await?;
+        let lineage = self.node.archive().ensure_timeline().await?;
         contents.histories.add_lineage(&lineage);
         let (timeline, head) = lineage.open_timeline().zip(lineage.head()).ok_or(Error::Stopped)?;
         let log = contents.histories.log(head);
@@ -630,7 +653,11 @@ impl Archiver {
                 let (since, index) = *self.blocked_since.get_or_insert((Instant::now(), self.node.applied()));
                 if since.elapsed() > LOAD_IDLE_TIMEOUT {
                     self.blocked_since = None;
-                    let aborted = self.node.discard_abandoned_loads(index, BASE_BACKUP_RETRY_DELAY).await;
+                    let aborted = self
+                        .node
+                        .loader()
+                        .discard_abandoned_loads(index, BASE_BACKUP_RETRY_DELAY)
+                        .await;
                     aborted?;
                 }
                 return Ok(false);
@@ -670,7 +697,11 @@ impl Archiver {
         let archive = self.archive.clone();
         let bytes = database_bytes(&self.service);
         let task = format!("uploading a base backup to {}", archive.describe());
-        let watchdog = self.node.problems().add_watchdog(ProblemKind::ArchiveFailing, task);
+        let watchdog = self
+            .node
+            .monitor()
+            .problems()
+            .add_watchdog(ProblemKind::ArchiveFailing, task);
         let task = tokio::spawn(async move {
             let progress = |sent| watchdog.begin_step(archive.destination.upload_pause_max(sent));
             let upload = archive.put_base_backup(&base, abort_on_stop(stop, body), bytes, &progress);

@@ -729,7 +729,7 @@ impl PastStateBuilder {
     async fn reserve_scratch_dir(&self) -> Result<(SemaphorePermit<'_>, TempDir), Error> {
         let permit = self.build_lock.acquire().await.map_err(|_| Error::Stopped)?;
         let needed = RECOVERY_DISK_SPACE_FACTOR * self.database_bytes();
-        let available = self.node.disk_headroom_bytes();
+        let available = self.node.storage().disk_headroom_bytes();
         if needed > available {
             let message = format!(
                 "not enough disk space for point-in-time recovery: about {needed} bytes needed, {available} \
@@ -737,7 +737,7 @@ impl PastStateBuilder {
             );
             return Err(Error::Invalid(message));
         }
-        let parent = self.node.database_dir();
+        let parent = self.node.storage().database_dir();
         let dir = tempfile::Builder::new().prefix(SCRATCH_PREFIX).tempdir_in(&parent);
         let dir = dir.map_err(Error::file(format!("create a directory in {}", parent.display())))?;
         Ok((permit, dir))
@@ -750,13 +750,13 @@ impl PastStateBuilder {
         progress: &Progress,
     ) -> Result<RecoveredDatabase, Error> {
         let (_permit, dir) = self.reserve_scratch_dir().await?;
-        let current = self.node.fetch_revision().await?;
+        let current = self.node.backups().fetch_revision().await?;
         let mut recovery = self.open_recovery(&current, &options.cluster).await?;
         if options.is_forced {
             recovery.skip_verification();
         }
         let mut report = |index, _| progress.set(Stage::Replaying { index });
-        let extensions = self.node.extensions();
+        let extensions = self.node.storage().extensions();
         let replay = recovery.build(until, dir.path(), extensions, &mut report).await?;
         // A replay stops at the end of the archive. Restoring that state in place of a later one would lose writes.
         let reached = replay.revision();
@@ -789,7 +789,7 @@ impl PastStateBuilder {
     async fn rehearse(&self, current: &Revision, dir: &Path, progress: &Progress) -> Result<ArchiveRehearsal, Error> {
         let recovery = self.open_recovery(current, "").await?;
         let mut report = |index, _| progress.set(Stage::Replaying { index });
-        let extensions = self.node.extensions();
+        let extensions = self.node.storage().extensions();
         let replay = recovery
             .build(RecoveryTarget::End, dir, extensions, &mut report)
             .await?;
@@ -831,13 +831,13 @@ impl PastStateBuilder {
             tokio::time::sleep(ARCHIVE_POLL_INTERVAL).await;
         }
         // The leader may have begun a timeline in the meantime.
-        Recovery::for_database(destination, &self.node.fetch_revision().await?).await
+        Recovery::for_database(destination, &self.node.backups().fetch_revision().await?).await
     }
 
     async fn is_archived(&self, index: u64) -> Result<bool, Error> {
         let archive = Archive::new(Arc::clone(&self.destination));
         let mut contents = ArchiveContents::read(&archive).await?;
-        let lineage = self.node.fetch_revision().await?.lineage;
+        let lineage = self.node.backups().fetch_revision().await?.lineage;
         contents.histories.add_lineage(&lineage);
         let log = contents.histories.log(lineage.head().unwrap_or_default());
         let Some(base) = contents.base_backups_in(&log).pop() else {
@@ -853,7 +853,7 @@ impl PastStateBuilder {
         filter: ArchiveFilter<'_>,
     ) -> Result<ArchiveListing, Error> {
         let _permit = self.list_lock.acquire().await.map_err(|_| Error::Stopped)?;
-        let current = self.node.fetch_revision().await?;
+        let current = self.node.backups().fetch_revision().await?;
         let recovery = self.open_recovery(&current, filter.cluster).await?;
         let since_us = match since_us {
             Some(since_us) => since_us,
@@ -920,7 +920,7 @@ impl LogArchiveReader for PastStateBuilder {
     fn rehearse<'a>(&'a self, progress: &'a Progress) -> BoxFuture<'a, Result<ArchiveRehearsal, service::Error>> {
         Box::pin(async move {
             let (_permit, dir) = self.reserve_scratch_dir().await.map_err(to_rejected_error)?;
-            let current = self.node.fetch_revision().await?;
+            let current = self.node.backups().fetch_revision().await?;
             Ok(self.rehearse(&current, dir.path(), progress).await?)
         })
     }

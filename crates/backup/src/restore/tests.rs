@@ -18,8 +18,11 @@ use crate::error::Error;
 
 /// Executes a write and returns its error message, if any.
 async fn execute_write(node: &SingleNode, sql: &str) -> Option<String> {
-    let write = node.node.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
-    let reply = node.node.write(write, TEST_TIMEOUT).await.unwrap();
+    let write = node
+        .node
+        .writer()
+        .stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
+    let reply = node.node.writer().write(write, TEST_TIMEOUT).await.unwrap();
     reply.error.map(|error| error.message)
 }
 
@@ -43,7 +46,7 @@ async fn make_backup() -> (Vec<u8>, u64) {
 }
 
 async fn content_hash(node: &SingleNode) -> u64 {
-    node.node.content_hash().await.unwrap().hash
+    node.node.integrity().content_hash().await.unwrap().hash
 }
 
 fn make_restore_config(bucket: &TestBucket, fields: &str) -> AutoRestore {
@@ -94,7 +97,7 @@ async fn new_node_restores_plain_or_gzipped_backup_before_accepting_writes() {
             .await
             .unwrap()
             .unwrap();
-        node.node.set_restoring(true);
+        node.node.writer().set_restoring(true);
         node.bootstrap().await;
         let caller = service::Caller::internal(TEST_TIMEOUT);
         let sql = service::SqlRequest {
@@ -179,26 +182,26 @@ async fn suspended_backups_resume_only_when_the_restore_takes_effect() {
 #[tokio::test(flavor = "multi_thread")]
 async fn pending_restore_rejects_a_write_that_was_routed_before_the_election() {
     let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
-    node.node.set_restoring(true);
-    let write = node.node.stamp(
+    node.node.writer().set_restoring(true);
+    let write = node.node.writer().stamp(
         vec![Statement::new("CREATE TABLE early(v)")],
         RequestKind::Execute,
         true,
     );
     node.bootstrap().await;
-    let error = node.node.write(write, TEST_TIMEOUT).await.unwrap_err();
+    let error = node.node.writer().write(write, TEST_TIMEOUT).await.unwrap_err();
     assert!(error.to_string().contains("being restored"), "{error}");
     assert!(
         node.service
             .begin_boot(&service::Caller::internal(TEST_TIMEOUT))
             .is_err()
     );
-    assert!(node.node.fetch_revision().await.unwrap().is_pristine);
+    assert!(node.node.backups().fetch_revision().await.unwrap().is_pristine);
 }
 
 /// Runs a deferred restore on `node`, after making it the leader of an empty cluster.
 async fn install_deferred(config: &AutoRestore, node: &SingleNode) -> Result<(), Error> {
-    node.node.set_restoring(true);
+    node.node.writer().set_restoring(true);
     node.bootstrap().await;
     let install = Restore::deferred(config, &std::env::temp_dir()).install(node.node.clone(), node.service.clone());
     let result = tokio::time::timeout(TEST_TIMEOUT, install).await;

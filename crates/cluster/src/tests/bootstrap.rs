@@ -39,14 +39,14 @@ async fn three_nodes_form_one_cluster_and_a_fourth_joins_it() {
     let (r1, r2, r3) = tokio::join!(form(n1), form(n2), form(n3));
     r1.and(r2).and(r3).unwrap();
     for node in all {
-        wait_until(|| node.node.members().len() == 3 && node.node.leader() == n1.node.leader()).await;
+        wait_until(|| node.node.membership().members().len() == 3 && node.node.leader() == n1.node.leader()).await;
         assert_eq!(node.bootstrap.secret(), n1.bootstrap.secret());
     }
     let late = TestNode::start_with_bootstrap_expect("n4", 3).await;
     run_bootstrap(&late, true, &[n1, n2, n3, &late], TEST_TIMEOUT)
         .await
         .unwrap();
-    wait_until(|| n1.node.members().len() == 4).await;
+    wait_until(|| n1.node.membership().members().len() == 4).await;
 }
 
 #[tokio::test]
@@ -66,7 +66,7 @@ async fn bootstrap_times_out_with_two_of_three_nodes() {
     let (first, second) = tokio::join!(form(&n1), form(&n2));
     let error = first.unwrap_err().to_string();
     assert!(error.contains("2 of 3 nodes announced themselves"), "{error}");
-    assert!(second.is_err() && !n1.node.is_initialized());
+    assert!(second.is_err() && !n1.node.membership().is_initialized());
 }
 
 #[tokio::test]
@@ -77,7 +77,7 @@ async fn empty_nodes_do_not_bootstrap_next_to_a_cluster_without_a_leader() {
         make_peer(2, "n2", "127.0.0.1:1"),
         make_peer(3, "n3", "127.0.0.1:2"),
     ];
-    survivor.node.initialize(voters).await.unwrap();
+    survivor.node.membership().initialize(voters).await.unwrap();
     let n2 = TestNode::start_with_bootstrap_expect("n2", 2).await;
     let n3 = TestNode::start_with_bootstrap_expect("n3", 2).await;
     let all = [&survivor, &n2, &n3];
@@ -99,7 +99,7 @@ async fn empty_nodes_do_not_bootstrap_next_to_a_cluster_without_a_leader() {
         .await
         .unwrap_err();
     assert!(error.contains("existing cluster"), "{error}");
-    assert!(!n2.node.is_initialized() && !n3.node.is_initialized());
+    assert!(!n2.node.membership().is_initialized() && !n3.node.membership().is_initialized());
 }
 
 #[tokio::test]
@@ -163,7 +163,7 @@ async fn reservation_survives_restart() {
     // is therefore still reserved after a restart.
     coordinator.bootstrap.reserve(&coordinator.node, first).await.unwrap();
     let me = coordinator.peer().clone();
-    coordinator.node.initialize(vec![me]).await.unwrap();
+    coordinator.node.membership().initialize(vec![me]).await.unwrap();
     let dir = reserved.dir.path();
     let secret = SecretFile::open(dir, NodeSecrets::default()).unwrap();
     let restarted = Bootstrap::open(dir, reserved.peer().clone(), 3, reserved.client.clone(), secret).unwrap();
@@ -219,7 +219,7 @@ async fn reserved_node_cannot_form_or_join_another_cluster() {
     assert!(error.contains(&address) && error.contains(&file), "{error}");
     let joining = reserved.bootstrap.begin_join(&reserved.node).await;
     assert!(matches!(joining, Err(Error::Reserved { .. })));
-    assert!(!reserved.node.is_initialized());
+    assert!(!reserved.node.membership().is_initialized());
 }
 
 #[tokio::test]

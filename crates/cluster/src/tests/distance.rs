@@ -45,7 +45,7 @@ async fn distant_member_is_not_replaced() {
 async fn distant_member_prevents_a_bootstrap() {
     let survivor = TestNode::start("n1").await;
     let voters = vec![survivor.peer().clone(), make_peer(2, "n2", "127.0.0.1:1")];
-    survivor.node.initialize(voters).await.unwrap();
+    survivor.node.membership().initialize(voters).await.unwrap();
     let empty = TestNode::start_with_bootstrap_expect("n2", 1).await;
     *empty.dial_delay.lock() = DISTANT_DIAL;
     let error = run_bootstrap(&empty, true, &[&survivor], Duration::ZERO)

@@ -56,7 +56,12 @@ fn make_voter_join_request(peer: &Peer) -> JoinRequest {
 }
 
 fn member_names(node: &TestNode) -> Vec<String> {
-    node.node.members().into_iter().map(|member| member.peer.name).collect()
+    node.node
+        .membership()
+        .members()
+        .into_iter()
+        .map(|member| member.peer.name)
+        .collect()
 }
 
 /// Reports the node's cluster ID at each address lookup.
@@ -68,7 +73,7 @@ impl TargetSource for ReportingTargets {
     }
 
     fn resolve_addresses(&self) -> BoxFuture<'_, io::Result<Vec<String>>> {
-        self.1.send(self.0.cluster_id()).unwrap();
+        self.1.send(self.0.membership().cluster_id()).unwrap();
         Box::pin(async { Ok(Vec::new()) })
     }
 }
@@ -84,7 +89,10 @@ async fn check_for_other_clusters_waits_until_the_node_knows_its_own_cluster() {
     let service = joiner.service.clone();
     let watching = tokio::spawn(split::watch_other_clusters(node, client, service, targets));
     join_ok(&joiner, &leader).await;
-    assert_eq!(with_timeout(lookups.recv()).await, Some(leader.node.cluster_id()));
+    assert_eq!(
+        with_timeout(lookups.recv()).await,
+        Some(leader.node.membership().cluster_id())
+    );
     watching.abort();
 }
 
@@ -104,7 +112,7 @@ async fn join_is_redirected_to_leader() {
 async fn node_with_different_settings_is_rejected() {
     let leader = TestNode::start_leader("n1").await;
     let joiner = TestNode::start("n2").await;
-    let mut settings = joiner.node.flag_settings().clone();
+    let mut settings = joiner.node.writer().initial_settings().clone();
     settings.extensions = vec![ExtensionId {
         name: "other.so".to_owned(),
         ..ExtensionId::default()
@@ -205,7 +213,7 @@ async fn node_id_can_be_reused_only_after_the_old_node_stops() {
     }
     followers.remove(0).stop().await;
     join_ok(&twin, &leader).await;
-    let members = leader.node.members();
+    let members = leader.node.membership().members();
     assert!(members.iter().any(|member| member.peer == *twin.peer()), "{members:?}");
 }
 
@@ -281,7 +289,7 @@ async fn read_replica_requires_cluster_and_joins_as_non_voter() {
         .run(make_plan(&[&leader], 0))
         .await
         .unwrap();
-    let members = leader.node.members();
+    let members = leader.node.membership().members();
     assert!(
         members
             .iter()
@@ -293,7 +301,12 @@ async fn read_replica_requires_cluster_and_joins_as_non_voter() {
 async fn node_that_knows_a_leader_at_startup_rejoins_if_it_was_removed() {
     let (leader, followers) = start_cluster(1).await;
     let removed = &followers[0];
-    leader.node.remove_member("n2", RemovalPolicy::Force).await.unwrap();
+    leader
+        .node
+        .membership()
+        .remove_member("n2", RemovalPolicy::Force)
+        .await
+        .unwrap();
     // The node was in contact with the leader a moment ago, so its search for a leader ends immediately.
     let plan = FormationPlan::from_flags(join_options(&[&leader]), 2, TEST_TIMEOUT);
     removed.make_formation(true).run(plan).await.unwrap();

@@ -127,6 +127,6 @@ async fn node_serves_if_the_lookup_keeps_failing() {
     tokio::time::pause();
     let started_at = Instant::now();
     check(&node, &make_dns_plan(Vec::new())).await.unwrap();
-    let timeout = node.node.progress_timeout();
+    let timeout = node.node.membership().progress_timeout();
     assert!((timeout..2 * timeout).contains(&started_at.elapsed()));
 }

@@ -41,7 +41,7 @@ async fn start_node(dir: &TempDir) -> (Node, Service) {
     let node = open_node(dir, "a", "a:4002", NoPeers).await;
     let service = Service::new(options);
     service.open(node.clone(), Arc::new(NoPeers), 1);
-    node.initialize(vec![node.peer().clone()]).await.unwrap();
+    node.membership().initialize(vec![node.peer().clone()]).await.unwrap();
     node.wait_ready(TEST_TIMEOUT).await.unwrap();
     let create = SqlRequest {
         statements: vec![Statement::new("CREATE TABLE t(a)")],
@@ -87,8 +87,11 @@ async fn canceling_a_batch_drops_only_the_request_that_is_canceled_again() {
     let mut cancellations = 0;
     while cancellations < 2 {
         poll.tick().await;
-        let active = node.active_writes();
-        cancellations += active.iter().filter(|write| node.cancel_write(write.id)).count();
+        let active = node.proposal_queue().active_writes();
+        cancellations += active
+            .iter()
+            .filter(|write| node.proposal_queue().cancel_write(write.id))
+            .count();
     }
     let result = endless.done.await.unwrap();
     assert!(

@@ -89,7 +89,7 @@ impl QueryRegistry {
 /// A registered read.
 #[derive(Debug)]
 pub struct RunningQuery {
-    /// Query ID, from [`store::Node::next_query_id`].
+    /// Query ID, from [`store::node::proposal_queue::ProposalQueue::next_query_id`].
     pub id: u64,
     /// The read's statements.
     pub statements: Vec<Statement>,

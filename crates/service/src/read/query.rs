@@ -33,7 +33,7 @@ pub(crate) enum ExecutionPath {
 /// Determines from the local schema whether `statements` can run on read connections or must go through the Raft log.
 /// Blocks the calling thread.
 pub(crate) fn classify_execution_path(node: &Node, statements: &[Statement]) -> Result<ExecutionPath, sqlite::Error> {
-    let readers = node.readers();
+    let readers = node.reader().pool();
     let reader = readers.check_out(Duration::MAX)?;
     let is_read = |statement: &Statement| match reader.classify(&statement.sql) {
         // A forbidden statement fails with the same error on a read connection as it would through the log, so treat it
@@ -61,7 +61,10 @@ pub(crate) fn run_query(
     let wait = options
         .deadline
         .map_or(Duration::MAX, |deadline| deadline.saturating_duration_since(now()));
-    node.readers().check_out(wait)?.query(statements, options, sink, cancel)
+    node.reader()
+        .pool()
+        .check_out(wait)?
+        .query(statements, options, sink, cancel)
 }
 
 /// Converts the SQLite error of a read that could not run into a service [`Error`], and logs unexpected errors.

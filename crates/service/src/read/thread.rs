@@ -59,7 +59,7 @@ pub(super) async fn run<E: ResultEncoder>(
     encoder: E,
 ) -> Result<ResponseBody, Error> {
     let cancel = CancelOnDrop(QueryCancelToken::new());
-    let id = node.next_query_id();
+    let id = node.proposal_queue().next_query_id();
     let registered = reads
         .queries
         .register(id, query.statements, query.caller, cancel.0.clone());
@@ -88,7 +88,7 @@ pub(super) async fn run<E: ResultEncoder>(
     let options = query.options;
     let index = query.index;
     let client = query.caller.client;
-    node.runner().start_low_priority(move || {
+    node.storage().runner().start_low_priority(move || {
         let started_at = Instant::now();
         execute_read(&node, &running, &options, sink, index, &cancel_token);
         if slow_queries.is_slow(started_at.elapsed()) {
@@ -324,7 +324,7 @@ impl BodySender {
 
     /// Starts streaming the response with its first chunk.
     fn start_streaming(&self, start: oneshot::Sender<ResponseStart>, first: Bytes) -> SenderState {
-        let (tx, rx) = mpsc::channel(match self.node.runner() {
+        let (tx, rx) = mpsc::channel(match self.node.storage().runner() {
             // One extra slot is reserved for the final chunk or an error.
             Runner::Threads => CHUNKS_MAX + 1,
             // The client runs on this thread too, so the read must never wait for it.
@@ -472,7 +472,7 @@ impl SpilledChunks {
     /// Creates an empty buffer. The file may grow beyond `bytes_max` by at most one chunk.
     fn new(node: &Node, bytes_max: u64) -> io::Result<Self> {
         Ok(Self {
-            file: node.create_spill_file()?,
+            file: node.storage().create_spill_file()?,
             end: 0,
             bytes_max,
             overflow: None,

@@ -314,7 +314,7 @@ impl KeyedRequest {
             // The later entries have no key. If the client resends the request without marking it, that attempt must
             // stop at its first entry.
             key.is_single_attempt = true;
-            key.attempt_id = service.backend()?.node.generate_random_id();
+            key.attempt_id = service.backend()?.node.writer().generate_random_id();
         }
         Ok(key)
     }

@@ -225,7 +225,7 @@ async fn try_begin(client: &Client, caller: &Caller, mode: TransactionMode) -> R
 async fn longest_idle_transaction_is_evicted_at_the_limit() {
     let client = Client::start(test_options()).await;
     let mut tokens = Vec::new();
-    for _ in 0..client.node.node.transactions_max() {
+    for _ in 0..client.node.node.transactions().open_max() {
         let token = client.begin(TransactionMode::Concurrent).await;
         client.run_statement(token, INSERT_SQL).await.unwrap();
         tokens.push(token);
@@ -316,7 +316,7 @@ async fn run_pipeline(client: &Client, begin: &str) -> [Option<FailureKind>; 2] 
 async fn statements_after_a_failed_begin_are_not_committed() {
     let client = Client::start(test_options()).await;
     let mut tokens = Vec::new();
-    for _ in 0..client.node.node.transactions_max() {
+    for _ in 0..client.node.node.transactions().open_max() {
         tokens.push(client.begin(TransactionMode::Concurrent).await);
     }
     for token in &tokens {

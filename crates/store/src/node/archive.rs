@@ -15,13 +15,15 @@
 //!
 //! * Only applied entries are exported, so every archived entry is committed.
 
+pub mod restore;
+pub mod timeline;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use net::BoxFuture;
@@ -38,15 +40,16 @@ use crate::apply::state_hash::HashKind;
 use crate::apply::{Applier, ApplierParts, Entry, EntryBody, ReplicaDatabase};
 use crate::config::Config;
 use crate::database::Databases;
-use crate::environment::{Environment, Runner};
+use crate::environment::{Clock, Runner};
 use crate::error::Error;
+use crate::health::ReplicaHealth;
 use crate::health::verification::scan;
 use crate::history::Point;
-use crate::node::Node;
-use crate::node::backup::{self, BackupSnapshot, Revision};
-use crate::node::timeline::RestoreSource;
-use crate::raft::codec;
+use crate::node::backup::{self, BackupSnapshot, BackupSource, Revision};
+use crate::node::components::Components;
+use crate::node::writer::Writer;
 use crate::raft::state_machine::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, decode_apply_entry};
+use crate::raft::{RaftNode, codec};
 
 /// The segment format version that this release writes, and the newest that it can read.
 pub const SEGMENT_FORMAT_VERSION: u32 = 1;
@@ -57,25 +60,44 @@ const CLOCK_REGRESSIONS_MAX: usize = 100;
 /// No real log gets this long, so a higher index in a base backup is corrupt. The limit keeps indexes from overflowing.
 const INDEX_MAX: u64 = u64::MAX / 2;
 
-impl Node {
+/// Exports the log in segments, begins [timelines](timeline), and prepares [table restores](restore).
+#[derive(Clone)]
+pub struct Archive {
+    writer: Writer,
+    backups: BackupSource,
+    raft_node: Arc<RaftNode>,
+    log: Log,
+    databases: Arc<Databases>,
+    health: Arc<ReplicaHealth>,
+    clock: Arc<dyn Clock>,
+    runner: Runner,
+}
+
+impl Archive {
+    pub(super) fn new(components: &Components, writer: Writer) -> Self {
+        Self {
+            writer,
+            backups: BackupSource::new(components),
+            raft_node: components.raft_node.clone(),
+            log: components.log.clone(),
+            databases: components.databases.clone(),
+            health: components.health.clone(),
+            clock: components.environment.clock.clone(),
+            runner: components.environment.runner,
+        }
+    }
+
     /// Returns the next archive segment: about `bytes_max` bytes of the applied entries after `index`. Does not block
     /// writes or apply.
     pub fn read_segment_after(&self, index: u64, bytes_max: usize) -> BoxFuture<'_, Result<NextSegment, Error>> {
         Box::pin(async move {
-            let generation = self.inner.databases.current().number();
-            let known = self
-                .inner
-                .executor
-                .run(move |applier| Revision::from_applied(&applier.applied(), generation));
-            let revision = known.await.map_err(|error| Error::Stopped(error.to_string()))?;
+            let revision = self.backups.fetch_revision().await?;
             if revision.index <= index {
                 return Ok(NextSegment::UpToDate);
             }
-            let log = self.inner.log.clone();
+            let log = self.log.clone();
             let range = index + 1..revision.index + 1;
             let read = self
-                .inner
-                .environment
                 .runner
                 .run_low_priority(move || read_entries(&log, range, bytes_max));
             let entries = read.await??;
@@ -83,7 +105,7 @@ impl Node {
                 return Ok(NextSegment::Gap);
             };
             let is_latest = last.index == revision.index;
-            let state_hashes = self.inner.health.state_hashes.all();
+            let state_hashes = self.health.state_hashes.all();
             let content_hashes = state_hashes
                 .iter()
                 .filter(|state_hash| state_hash.kind == HashKind::Range);
@@ -115,9 +137,9 @@ impl Node {
     /// was recovered.
     pub fn build_initial_backup(&self, scratch: PathBuf) -> BoxFuture<'_, Result<Option<Vec<u8>>, Error>> {
         Box::pin(async move {
-            let log = self.inner.log.clone();
-            let runner = self.inner.environment.runner;
-            let current = self.fetch_revision().await?;
+            let log = self.log.clone();
+            let runner = self.runner;
+            let current = self.backups.fetch_revision().await?;
             let build = move || -> Result<Option<Vec<u8>>, Error> {
                 let Some(first_entry) = read_entries(&log, 0..1, 0)?.pop() else {
                     return Ok(None);
@@ -143,7 +165,7 @@ impl Node {
     }
 }
 
-/// The result of [`Node::read_segment_after`].
+/// The result of [`Archive::read_segment_after`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum NextSegment {
     /// No later entry has been applied.
@@ -510,19 +532,6 @@ pub fn release_versions() -> String {
     format!("quorlite {}, SQLite {}", env!("CARGO_PKG_VERSION"), sqlite::version())
 }
 
-/// Placeholder name of a restored node, which is used until the operator starts the node with its real name.
-const RESTORED_NAME: &str = "restored";
-
-/// Placeholder address of a restored node. Nothing may listen at this address, because a single-node cluster can
-/// restart at a new address only if no node responds at the old address.
-const RESTORED_ADDRESS: &str = "127.0.0.1:1";
-
-/// Timeout for the restored node to become the leader.
-const READY_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Timeout for the restored node to validate and import the replayed database, as for a `/boot` request.
-const BOOT_TIMEOUT: Duration = Duration::from_secs(3600);
-
 /// Performs point-in-time recovery by applying archived entries to a base backup, without Raft.
 ///
 /// Invariants:
@@ -731,10 +740,6 @@ impl ArchiveReplay {
         self.matched_hashes
     }
 
-    pub(crate) fn databases(&self) -> &Databases {
-        &self.databases
-    }
-
     /// Returns the revision of the current content.
     pub fn revision(&self) -> Revision {
         Revision::from_applied(&self.applier.applied(), self.databases.current().number())
@@ -756,53 +761,6 @@ impl ArchiveReplay {
         Ok(scan::hash_database(&self.databases)?)
     }
 
-    /// Creates a single-node cluster with the replayed content in the empty directory `dir`, and returns the content
-    /// hash. The node can then be started with any name and address. `opened_us` is when the restore began to read
-    /// the archive, in microseconds since the Unix epoch.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::Archive`] if the new node's content does not match the replay.
-    pub async fn create_cluster(self, dir: &Path, environment: Environment, opened_us: i64) -> Result<u64, Error> {
-        let config = Config {
-            foreign_keys: self.enforces_foreign_keys(),
-            extensions: self.extensions(),
-            ..Config::new(dir.to_owned(), RESTORED_NAME.to_owned(), RESTORED_ADDRESS.to_owned())
-        };
-        let node = Node::open(config, environment).await?;
-        let source = RestoreSource {
-            point: self.point(),
-            time_us: opened_us,
-        };
-        let result = self.boot_node(&node, source).await;
-        node.shutdown().await;
-        result
-    }
-
-    async fn boot_node(self, node: &Node, source: RestoreSource) -> Result<u64, Error> {
-        node.initialize(vec![node.peer().clone()]).await?;
-        node.wait_ready(READY_TIMEOUT).await?;
-        let mut boot = node.begin_boot()?;
-        let runner = node.inner.environment.runner;
-        let written = runner.run_blocking(move || {
-            let hash = self.content_hash()?;
-            self.stream_database(&mut |chunk| boot.upload.write(chunk))?;
-            Ok::<_, Error>((hash, boot))
-        });
-        let (hash, boot) = written.await??;
-        node.boot(boot, BOOT_TIMEOUT).await?;
-        node.record_restore(source).await?;
-        let actual = node.content_hash().await?.hash;
-        if actual == hash {
-            Ok(hash)
-        } else {
-            Err(Error::Archive(format!(
-                "restored database does not match the log archive: content hash is {actual:016x}, expected \
-                 {hash:016x}"
-            )))
-        }
-    }
-
     /// Writes the replayed content to `file` as a SQLite database without Quorlite's internal tables, and returns the
     /// number of bytes written. This call blocks.
     pub fn save_database(&self, file: &mut File) -> Result<u64, Error> {
@@ -815,7 +773,7 @@ impl ArchiveReplay {
         Ok(bytes)
     }
 
-    /// Opens a snapshot of the replayed database for a backup, like [`Node::begin_backup`]. This call blocks.
+    /// Opens a snapshot of the replayed database for a backup, like [`BackupSource::begin_backup`]. This call blocks.
     pub fn begin_backup(
         &self,
         kind: &backup::BackupKind,
@@ -825,7 +783,10 @@ impl ArchiveReplay {
     }
 
     /// Streams the content to `sink` as a SQLite database without Quorlite's internal tables.
-    fn stream_database(&self, sink: &mut dyn FnMut(&[u8]) -> Result<(), sqlite::Error>) -> Result<(), Error> {
+    pub(crate) fn stream_database(
+        &self,
+        sink: &mut dyn FnMut(&[u8]) -> Result<(), sqlite::Error>,
+    ) -> Result<(), Error> {
         let snapshot = self.begin_backup(&backup::BackupKind::File(JournalMode::Wal), &QueryCancelToken::new())?;
         let mut failure = None;
         let written = snapshot.write(&mut |chunk| match sink(chunk.as_ref()) {

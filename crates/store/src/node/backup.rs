@@ -8,7 +8,6 @@
 
 use std::fmt::Write;
 use std::ops::ControlFlow;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,13 +21,15 @@ use tokio::time::Instant;
 use tracing::debug;
 
 use crate::apply::LastApplied;
+use crate::apply::thread::Executor;
 use crate::database::Databases;
 use crate::database::budget::DiskClaim;
 use crate::database::spill::SpillFile;
 use crate::error::Error;
+use crate::health::ReplicaHealth;
 use crate::history::{Lineage, Point};
 use crate::jobs::{Job, JobKind, JobPhase};
-use crate::node::Node;
+use crate::node::components::Components;
 use crate::raft::ClusterMembership;
 
 /// Maximum chunk size for a backup in SQLite file format. Chunks are large because each chunk costs a few thread
@@ -45,7 +46,23 @@ const SPILLED_CHUNK_BYTES: usize = 64 * 1024;
 /// While a backup is being spilled, the client receives one chunk per interval, so that it does not time out.
 const TRICKLE_INTERVAL: Duration = Duration::from_secs(1);
 
-impl Node {
+/// Takes backups of the local database.
+#[derive(Clone)]
+pub struct BackupSource {
+    executor: Executor,
+    databases: Arc<Databases>,
+    health: Arc<ReplicaHealth>,
+}
+
+impl BackupSource {
+    pub(super) fn new(components: &Components) -> Self {
+        Self {
+            executor: components.executor.clone(),
+            databases: components.databases.clone(),
+            health: components.health.clone(),
+        }
+    }
+
     /// Streams a backup of the local database to `sink`. This call blocks, so do not make it on an async worker thread.
     ///
     /// # Errors
@@ -72,29 +89,24 @@ impl Node {
     ///
     /// See [`Self::backup`].
     pub fn begin_backup(&self, kind: &BackupKind, cancel: &QueryCancelToken) -> Result<BackupSnapshot, sqlite::Error> {
-        self.check_quarantine()
+        self.health
+            .check_quarantine()
             .map_err(|error| sqlite::Error::CorruptDatabase {
                 what: "back up the database".to_owned(),
                 message: error.to_string(),
             })?;
-        open_snapshot(&self.inner.databases, kind, cancel)
+        open_snapshot(&self.databases, kind, cancel)
     }
 
     /// Returns the revision of the local database. Waits for the entries that are already queued for the apply thread.
     pub fn fetch_revision(&self) -> BoxFuture<'_, Result<Revision, Error>> {
         Box::pin(async move {
-            let databases = Arc::clone(&self.inner.databases);
+            let databases = Arc::clone(&self.databases);
             let revision = self
-                .inner
                 .executor
                 .run(move |applier| Revision::from_applied(&applier.applied(), databases.current().number()));
             revision.await.map_err(|error| Error::Stopped(error.to_string()))
         })
-    }
-
-    /// Returns the database directory. It also contains the temporary files that buffer data for slow clients.
-    pub fn database_dir(&self) -> PathBuf {
-        self.inner.databases.current().db_dir().to_owned()
     }
 }
 
@@ -143,7 +155,7 @@ pub struct BackupSnapshot {
 }
 
 impl BackupSnapshot {
-    /// Streams the backup to `sink`. This call blocks. See [`Node::backup`] for errors.
+    /// Streams the backup to `sink`. This call blocks. See [`BackupSource::backup`] for errors.
     pub fn write(self, sink: BackupSink<'_>) -> Result<(), sqlite::Error> {
         let mut output = BackupOutput {
             sink,

@@ -41,7 +41,7 @@ impl Node {
     pub fn enable_change_capture(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             // The initial settings of a new cluster may already enable capture.
-            let initialized = tokio::time::timeout(timeout, self.initialize_settings()).await;
+            let initialized = tokio::time::timeout(timeout, self.writer().initialize_settings()).await;
             initialized.map_err(|_| Error::EnqueueTimeout)??;
             if self.captures_changes() {
                 return Ok(());
@@ -50,7 +50,7 @@ impl Node {
                 captures_changes: Some(true),
                 ..SettingsChange::default()
             };
-            self.change_settings(change, timeout).await?;
+            self.writer().change_settings(change, timeout).await?;
             info!("change capture enabled");
             Ok(())
         })

@@ -37,7 +37,7 @@ use crate::member::{ClusterMember, Leadership, NodeId, Peer};
 use crate::node::consistency_check::coordinator::{Participant, PassAction, PassCoordinator};
 use crate::node::consistency_check::corruption::CorruptionMonitor;
 use crate::node::sqlite_versions::UpgradeMonitor;
-use crate::node::{Inner, Node, changes, extensions};
+use crate::node::{Inner, changes, extensions};
 use crate::problems::{Finding, ProblemKind, Reporter};
 use crate::raft::{RaftNode, control, snapshot};
 
@@ -181,7 +181,7 @@ impl HealthMonitor {
     fn resync_if_needed(&mut self, inner: &Arc<Inner>) {
         let raft_node = &inner.raft_node;
         let quarantine = &raft_node.health.quarantine;
-        if !quarantine.is_active() && !inner.should_step_down() {
+        if !quarantine.is_active() && !inner.admission.should_step_down() {
             return;
         }
         quarantine.persist(inner.databases.current().number());
@@ -231,9 +231,8 @@ impl HealthMonitor {
             },
             PassAction::Idle | PassAction::Wait => return,
         };
-        let node = Node { inner: inner.clone() };
         let command = Command::new(Some(CommandAction::Verify(entry)));
-        match node.propose(command, inner.config.progress_timeout()).await {
+        match inner.writer.propose(command, inner.config.progress_timeout()).await {
             Ok(reply) => self.coordinator.record_entry(reply.index),
             Err(error) => warn!(%error, "could not propose the next range of a verification; will retry"),
         }

@@ -21,11 +21,13 @@ use sqlite::Extensions;
 use sqlite::extensions::display_name;
 use tracing::{info, warn};
 
-use crate::config::EXTENSIONS_DIR;
+use crate::config::{Config, EXTENSIONS_DIR};
+use crate::database::Databases;
 use crate::error::Error;
 use crate::health::HealthReport;
 use crate::member::{ClusterMember, Leadership, NodeId};
-use crate::node::{Inner, Node};
+use crate::node::Inner;
+use crate::state::NodeState;
 
 #[cfg(test)]
 mod tests;
@@ -75,8 +77,11 @@ pub(crate) async fn enable_if_agreed(
         }),
         ..SettingsChange::default()
     };
-    let node = Node { inner: inner.clone() };
-    match node.change_settings(change, inner.config.progress_timeout()).await {
+    match inner
+        .writer
+        .change_settings(change, inner.config.progress_timeout())
+        .await
+    {
         Ok(_) => info!(
             extensions = format_names(&agreed),
             "enabled the extensions that are available on all nodes"
@@ -88,7 +93,7 @@ pub(crate) async fn enable_if_agreed(
 /// Calls [`enable_if_agreed`] in a single-node cluster, so that the extensions are enabled by the time the node is
 /// ready.
 pub(crate) async fn enable_if_single_node(inner: &Arc<Inner>) {
-    let members = Node { inner: inner.clone() }.members();
+    let members = inner.membership.members();
     if members.iter().all(|member| member.peer.id == inner.peer.id) {
         enable_if_agreed(inner, &members, &BTreeMap::new()).await;
     }
@@ -216,15 +221,15 @@ pub struct ExtensionStatus {
 }
 
 /// Returns the status of this node's extensions.
-pub(crate) fn status(inner: &Inner) -> ExtensionStatus {
-    let extensions = inner.databases.extensions();
+pub(crate) fn status(config: &Config, databases: &Databases, state: &NodeState) -> ExtensionStatus {
+    let extensions = databases.extensions();
     let names = |extensions: Vec<ExtensionId>| extensions.into_iter().map(|extension| extension.name).collect();
     ExtensionStatus {
-        dir: inner.config.dir.join(EXTENSIONS_DIR),
+        dir: config.dir.join(EXTENSIONS_DIR),
         enabled: names(extensions.enabled()),
         available: names(extensions.available()),
-        paths: inner.config.extensions.iter().filter_map(library_path).collect(),
-        waiting: inner.state.extensions_pending_reason.lock().clone(),
+        paths: config.extensions.iter().filter_map(library_path).collect(),
+        waiting: state.extensions_pending_reason.lock().clone(),
     }
 }
 

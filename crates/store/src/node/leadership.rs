@@ -16,7 +16,6 @@
 //! leader afterward, so every voter that has seen such a failure backs off before the next attempt.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use common::Backoff;
@@ -27,8 +26,8 @@ use tracing::{info, warn};
 use crate::error::Error;
 use crate::health::Fitness;
 use crate::member::{Leadership, NodeId};
+use crate::node::Inner;
 use crate::node::progress::LocalCondition;
-use crate::node::{Inner, Node};
 use crate::raft::RaftStatus;
 use crate::raft::election::RELUCTANT_ELECTION_TIMEOUTS;
 use crate::raft::successor::{PROBATION_TIME, Problem, TransferReason};
@@ -126,7 +125,7 @@ impl LeadershipRule {
         let is_healthy = problem.is_none()
             && !condition.is_fsync_slow
             && self.on_probation_since.is_none()
-            && !inner.is_leaving.load(Ordering::Relaxed);
+            && !inner.membership.is_leaving();
         let has_responded = |id| id == inner.peer.id.0 || health.peer_fitness(NodeId(id)).is_some();
         let reaches_quorum = status.membership.is_quorum(has_responded);
         self.healthy_since =
@@ -237,52 +236,36 @@ fn election_delay(inner: &Inner, status: &RaftStatus, is_healthy: bool) -> Durat
         .filter(|rival| rival.is_healthy)
         .map(|rival| rival.priority)
         .max();
-    let timeouts = if health.is_quarantined() || inner.should_step_down() || !is_healthy && best_priority.is_some() {
-        RELUCTANT_ELECTION_TIMEOUTS
-    } else if best_priority > Some(inner.config.leader_priority) {
-        LOW_PRIORITY_ELECTION_TIMEOUTS
-    } else {
-        return Duration::ZERO;
-    };
+    let timeouts =
+        if health.is_quarantined() || inner.admission.should_step_down() || !is_healthy && best_priority.is_some() {
+            RELUCTANT_ELECTION_TIMEOUTS
+        } else if best_priority > Some(inner.config.leader_priority) {
+            LOW_PRIORITY_ELECTION_TIMEOUTS
+        } else {
+            return Duration::ZERO;
+        };
     timeouts * raft_node.timeouts.lease(raft_node.voter_latency())
-}
-
-/// Transfers leadership between two transactions. The write lock is paused only once a successor is ready, so that a
-/// lagging or missing successor does not delay any transaction.
-pub(super) async fn run_planned_transfer(
-    inner: &Inner,
-    target: Option<&str>,
-    reason: TransferReason,
-    timeout: Duration,
-) -> Result<(), Error> {
-    let raft_node = &inner.raft_node;
-    let started_at = Instant::now();
-    raft_node
-        .wait_for_successor(target, reason, started_at + timeout)
-        .await?;
-    let remaining = timeout.saturating_sub(started_at.elapsed());
-    let transfer = raft_node.transfer_leadership(target, reason, remaining);
-    inner.write_lock.pause_during(transfer).await
 }
 
 /// Transfers leadership to the best successor, and logs a failure.
 async fn give_way(inner: Arc<Inner>, reason: TransferReason) {
-    let node = Node { inner };
-    let timeout = node.progress_timeout();
+    let timeout = inner.config.progress_timeout();
     let transfer = async {
         if reason.kind() == TransferKind::Optional {
             // The successor must then fsync and apply this entry. On an idle cluster, a disk that hangs is otherwise
             // indistinguishable from a healthy one.
-            node.propose(Command::new(None), timeout).await?;
-            run_planned_transfer(&node.inner, None, reason, timeout).await
+            inner.writer.propose(Command::new(None), timeout).await?;
+            inner.membership.run_planned_transfer(None, reason, timeout).await
         } else {
             warn!(reason = reason.describe(), "giving up leadership");
-            node.inner.raft_node.transfer_leadership(None, reason, timeout).await
+            inner.raft_node.transfer_leadership(None, reason, timeout).await
         }
     };
     match transfer.await {
         Err(Error::NoPeer) => info!("no voter is ready to take over leadership, will retry"),
-        Err(error) if node.is_leader(Leadership::Active) => warn!(%error, "could not transfer leadership, will retry"),
+        Err(error) if inner.raft_node.is_leader(Leadership::Active) => {
+            warn!(%error, "could not transfer leadership, will retry")
+        }
         Ok(()) | Err(_) => {}
     }
 }

@@ -17,23 +17,29 @@ use parking_lot::Mutex;
 use protocol::entry::{Command, CommandAction, LoadChunk, LoadEntry, LoadFormat};
 use protocol::request::{IdempotencyKey, WriteReply};
 use raft_log::Log;
-use sqlite::PendingGeneration;
 use sqlite::transfer::load::{self, DatabaseUpload};
 use sqlite::transfer::staging::{self, LoadFileGuard};
+use sqlite::{PendingGeneration, QueryCancelToken};
 use tokio::time::Instant;
 use tracing::info;
 
 use crate::apply::load::Generations;
 use crate::apply::load::staging::Loads;
+use crate::apply::thread::Executor;
 use crate::apply::{EntryBody, GenerationSwitch, ReplicaDatabase};
 use crate::database::Databases;
+use crate::environment::{Clock, Random, Runner};
 use crate::error::Error;
 use crate::member::Leadership;
+use crate::node::admission::Admission;
+use crate::node::components::Components;
+use crate::node::disk_space::DiskSpace;
 use crate::node::proposal_queue::WriteOptions;
+use crate::node::snapshots::Snapshots;
 use crate::node::write_lock::WriteAccess;
-use crate::node::{Node, maintenance};
-use crate::raft::ClusterMembership;
+use crate::node::writer::Writer;
 use crate::raft::state_machine::decode_apply_entry;
+use crate::raft::{ClusterMembership, RaftNode};
 
 /// Maximum number of bytes to read at a time when the log is scanned at startup.
 const LOG_SCAN_BYTES: usize = 4 * 1024 * 1024;
@@ -63,19 +69,36 @@ pub const INVALID_FILE_CODE: &str = "load_invalid";
 /// How often a long-running validation logs its progress.
 const VALIDATION_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-impl Node {
-    /// Sets whether a restore from backup is pending. Until it is cleared, this node proposes no command that writes to
-    /// the database, except for a [`LoadFormat::Restore`].
-    pub fn set_restoring(&self, is_restoring: bool) {
-        self.inner.is_restoring.store(is_restoring, Ordering::Release);
-    }
+/// Imports databases through loads and boots.
+#[derive(Clone)]
+pub struct Loader {
+    writer: Writer,
+    snapshots: Snapshots,
+    admission: Admission,
+    raft_node: Arc<RaftNode>,
+    executor: Executor,
+    databases: Arc<Databases>,
+    disk_space: Arc<DiskSpace>,
+    clock: Arc<dyn Clock>,
+    random: Arc<dyn Random>,
+    runner: Runner,
+    load_checks: Arc<LoadChecks>,
+}
 
-    /// Fails with [`Error::Restoring`] if a restore from backup is pending.
-    pub fn check_not_restoring(&self) -> Result<(), Error> {
-        if self.inner.is_restoring.load(Ordering::Acquire) {
-            Err(Error::Restoring)
-        } else {
-            Ok(())
+impl Loader {
+    pub(super) fn new(components: &Components, writer: Writer, load_checks: Arc<LoadChecks>) -> Self {
+        Self {
+            writer,
+            snapshots: Snapshots::new(components),
+            admission: components.admission.clone(),
+            raft_node: components.raft_node.clone(),
+            executor: components.executor.clone(),
+            databases: components.databases.clone(),
+            disk_space: components.disk_space.clone(),
+            clock: components.environment.clock.clone(),
+            random: components.environment.random.clone(),
+            runner: components.environment.runner,
+            load_checks,
         }
     }
 
@@ -83,18 +106,19 @@ impl Node {
     /// call pauses before it returns, so that the load does not starve their writes.
     pub fn append_chunk(&self, chunk: LoadChunk, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
-            if self.inner.disk_space.is_full() {
-                return Err(self.inner.disk_space.full_error());
+            if self.disk_space.is_full() {
+                return Err(self.disk_space.full_error());
             }
-            self.inner.check_not_paused()?;
+            self.admission.check_not_paused()?;
             let started = Instant::now();
-            let proposals_before = self.inner.proposal_queue.submitted_count();
+            let proposals_before = self.writer.proposal_queue().submitted_count();
             let reply = self
+                .writer
                 .propose(Command::new(Some(CommandAction::Chunk(chunk))), timeout)
                 .await?;
             // This chunk accounts for one of the proposals made since the call began. Any others came from concurrent
             // writes.
-            if self.inner.proposal_queue.submitted_count() > proposals_before + 1 {
+            if self.writer.proposal_queue().submitted_count() > proposals_before + 1 {
                 tokio::time::sleep((started.elapsed() * CHUNK_PAUSE_FACTOR).min(CHUNK_PAUSE_MAX)).await;
             }
             Ok(reply)
@@ -108,14 +132,14 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// See [`Node::write`]. An invalid file is reported in the reply.
+    /// See [`Writer::write`]. An invalid file is reported in the reply.
     pub fn finish_load(&self, request: LoadRequest, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
-            self.inner.raft_node.require_leadership(Leadership::Elected)?;
+            self.raft_node.require_leadership(Leadership::Elected)?;
             if let LoadFormat::File | LoadFormat::Restore = request.form {
                 // This empty entry is a barrier. It ensures that chunks staged under a previous leader have been
                 // applied on this node.
-                self.propose(Command::new(None), timeout).await?;
+                self.writer.propose(Command::new(None), timeout).await?;
                 if let Some(reason) = self.validate_staged_file(&request).await? {
                     // Discard the load without the client's idempotency key. Otherwise, a retry of the request would
                     // receive the stored reply of the successful discard, and the load would appear to have succeeded.
@@ -135,14 +159,14 @@ impl Node {
     /// Validates the staged file. Returns the reason if the file is invalid, and `None` otherwise. Also returns `None`
     /// if chunks are missing, because the reply to the load's final entry reports that error.
     async fn validate_staged_file(&self, request: &LoadRequest) -> Result<Option<String>, Error> {
-        let guard = self.inner.load_checks.begin(request.bytes).await;
+        let guard = self.load_checks.begin(request.bytes).await;
         if !self.is_fully_staged(request).await? {
             return Ok(None);
         }
-        let databases = self.inner.databases.clone();
+        let databases = self.databases.clone();
         let load = request.load_id;
         let progress_callback = guard.progress_callback();
-        let checked = self.inner.environment.runner.run_low_priority(move || {
+        let checked = self.runner.run_low_priority(move || {
             let path = staging::staging_path(&databases.generations_dir(), load);
             let _use = LoadFileGuard::acquire(&path);
             load::validate(&path, databases.options(), progress_callback)
@@ -160,7 +184,6 @@ impl Node {
     async fn is_fully_staged(&self, request: &LoadRequest) -> Result<bool, Error> {
         let load = request.load_id;
         let staged = self
-            .inner
             .executor
             .run(move |applier| applier.database().staged_bytes(load))
             .await;
@@ -168,13 +191,13 @@ impl Node {
     }
 
     async fn propose_load(&self, mut request: LoadRequest, timeout: Duration) -> Result<WriteReply, Error> {
-        self.set_key_limits(request.key.as_mut());
+        self.writer.set_key_limits(request.key.as_mut());
         let load = LoadEntry {
             load_id: request.load_id,
             bytes: request.bytes,
             form: request.form.into(),
-            clock_us: self.inner.environment.clock.now_us(),
-            seed: self.inner.environment.random.next(),
+            clock_us: self.clock.now_us(),
+            seed: self.random.next(),
             key: request.key,
         };
         let options = WriteOptions {
@@ -182,7 +205,8 @@ impl Node {
             ..WriteOptions::default()
         };
         let command = Arc::new(Command::new(Some(CommandAction::Load(load))));
-        self.submit(command, options, Instant::now() + timeout, WriteAccess::default())
+        self.writer
+            .submit(command, options, Instant::now() + timeout, WriteAccess::default())
             .await
             .0
     }
@@ -192,7 +216,6 @@ impl Node {
     pub fn discard_abandoned_loads(&self, index: u64, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let abandoned = self
-                .inner
                 .executor
                 .run(move |applier| applier.database().loads_idle_since(index))
                 .await;
@@ -211,7 +234,20 @@ impl Node {
         })
     }
 
-    /// Starts an upload for [`Node::boot`].
+    /// Runs the checks that precede a load on the SQLite file at `path`, which may change the file's journal mode.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`sqlite::Error::InvalidDatabase`] if a load would reject the file.
+    pub fn validate_database_file(&self, path: PathBuf, cancel: QueryCancelToken) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let databases = self.databases.clone();
+            let validate = move || load::validate(&path, databases.options(), move || !cancel.is_cancelled());
+            Ok(self.runner.run_low_priority(validate).await??)
+        })
+    }
+
+    /// Starts an upload for [`Self::boot`].
     ///
     /// # Errors
     ///
@@ -219,9 +255,9 @@ impl Node {
     /// and [`Error::Restoring`] if a restore from backup is pending.
     pub fn begin_boot(&self) -> Result<PendingBoot, Error> {
         self.ensure_single_node_leader()?;
-        self.check_not_restoring()?;
-        let load = self.generate_random_id();
-        let upload = DatabaseUpload::new(staging::staging_path(&self.inner.databases.generations_dir(), load))?;
+        self.writer.check_not_restoring()?;
+        let load = self.random.next();
+        let upload = DatabaseUpload::new(staging::staging_path(&self.databases.generations_dir(), load))?;
         Ok(PendingBoot { upload, load_id: load })
     }
 
@@ -230,18 +266,16 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// Like [`Node::begin_boot`] and [`Node::write`]. Returns [`sqlite::Error::InvalidDatabase`] if the file is
+    /// Like [`Self::begin_boot`] and [`Writer::write`]. Returns [`sqlite::Error::InvalidDatabase`] if the file is
     /// invalid.
     pub fn boot(&self, boot: PendingBoot, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             self.ensure_single_node_leader()?;
-            let databases = self.inner.databases.clone();
+            let databases = self.databases.clone();
             let bytes = boot.upload.bytes();
-            let guard = self.inner.load_checks.begin(bytes).await;
+            let guard = self.load_checks.begin(bytes).await;
             let progress_callback = guard.progress_callback();
             let checked = self
-                .inner
-                .environment
                 .runner
                 .run_low_priority(move || boot.upload.finish(databases.options(), progress_callback));
             checked.await??;
@@ -262,8 +296,8 @@ impl Node {
                 index = reply.index,
                 "replaced the database with the file uploaded to /boot"
             );
-            maintenance::purge_through(&self.inner, reply.index).await?;
-            let purged = self.inner.raft_node.wait_for_purge(reply.index);
+            self.snapshots.purge_through(reply.index).await?;
+            let purged = self.raft_node.wait_for_purge(reply.index);
             // A timeout is harmless. If a new node replays the log before the purge, the new node cannot apply the
             // `/boot` entry, because the uploaded file is not in the log. That node then receives a snapshot.
             let _ = tokio::time::timeout(PURGE_TIMEOUT, purged).await;
@@ -272,8 +306,8 @@ impl Node {
     }
 
     fn ensure_single_node_leader(&self) -> Result<(), Error> {
-        self.inner.raft_node.require_leadership(Leadership::Active)?;
-        if self.members().len() > 1 {
+        self.raft_node.require_leadership(Leadership::Active)?;
+        if self.raft_node.membership().members().len() > 1 {
             return Err(Error::Membership(NOT_SINGLE_NODE_MESSAGE.to_owned()));
         }
         Ok(())

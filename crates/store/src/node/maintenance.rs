@@ -1,10 +1,7 @@
 //! Periodic background work: snapshots, checkpoints, promotion of new voters, scheduled statements, and the
 //! [checks for problems](super::problem_checks).
-//!
-//! Invariant: a snapshot only makes the applied index durable. It copies no data and never blocks writes.
 
 use std::future::Future;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -12,11 +9,8 @@ use metrics::{Counter, Registry};
 use protocol::request::{OutcomeKind, RequestKind, Statement, WriteReply};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
-use tracing::{debug, info, warn};
+use tracing::{info, warn};
 
-use crate::apply::Applier;
-use crate::config::Config;
-use crate::error::{Error, error_chain};
 use crate::member::Leadership;
 use crate::node::consistency_check::PersistentSchedule;
 use crate::node::downtime::Downtimes;
@@ -25,7 +19,7 @@ use crate::node::maintenance::disk::DiskWorker;
 use crate::node::observer::EventObserver;
 use crate::node::problem_checks::{Observation, ProblemChecks};
 use crate::node::progress::ProgressMonitor;
-use crate::node::{Inner, Node, changes, retention};
+use crate::node::{Inner, changes, retention};
 use crate::problems::Reporter;
 use crate::raft::{RaftNode, RaftStatus};
 use crate::state::MaintenanceTimes;
@@ -42,13 +36,6 @@ const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 /// that other programs are filling the disk.
 const IDLE_INTERVAL_MAX: Duration = Duration::from_millis(500);
 
-/// When free disk space is less than this many bytes above the watermark, even short transactions are aborted if they
-/// keep an oversized WAL from restarting.
-const WAL_HEADROOM_BYTES: u64 = 16 * 1024 * 1024;
-
-/// How often a checkpoint is attempted while it delays new transactions.
-const PAUSE_POLL_INTERVAL: Duration = Duration::from_millis(2);
-
 /// Minimum time between snapshots. Under full load, the entry count threshold alone would trigger several snapshots per
 /// second, and each snapshot fsyncs everything that SQLite has written.
 const SNAPSHOT_INTERVAL_MIN: Duration = Duration::from_secs(1);
@@ -56,12 +43,6 @@ const SNAPSHOT_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// How often unused connections are closed in the pool of forks. A fork is the private view of the database in which an
 /// interactive transaction runs.
 const FORKS_TRIM_INTERVAL: Duration = Duration::from_secs(10);
-
-/// Timeout for taking a snapshot, which at worst requires one fdatasync on a slow disk.
-const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Delay before a snapshot is requested again, in case Raft dropped the previous request.
-const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Runs the maintenance loop until the node stops or is dropped.
 ///
@@ -263,10 +244,6 @@ async fn finish_membership_changes(inner: Arc<Inner>) {
     inner.raft_node.run_pending_change(&inner.peer).await;
 }
 
-/// Size limit for the trailing entries, which are kept in the log after a snapshot so that followers that lag slightly
-/// can catch up. `Config::retained_log_bytes` can raise this limit.
-const TRAILING_BYTES_MAX: u64 = 256 * 1024 * 1024;
-
 /// Advances WAL checkpoints, and takes a snapshot if `can_snapshot` is true and a snapshot is due. Both steps first
 /// wait for the batch that is being applied.
 async fn checkpoint_and_snapshot(inner: Arc<Inner>, can_snapshot: bool) {
@@ -275,176 +252,13 @@ async fn checkpoint_and_snapshot(inner: Arc<Inner>, can_snapshot: bool) {
         // transaction.
         return;
     }
-    finish_checkpoints(&inner).await;
+    inner.checkpoints.finish().await;
     if can_snapshot
-        && is_snapshot_due(&inner)
-        && let Err(error) = snapshot_and_purge_log(&inner, None).await
+        && inner.snapshots.is_due()
+        && let Err(error) = inner.snapshots.take(None).await
     {
         warn!(%error, "could not take a Raft snapshot");
     }
-}
-
-/// Delays a transaction that is about to take its snapshot, if a checkpoint is waiting for the open transactions to
-/// finish. See [`crate::apply::transaction_pause`].
-pub(super) async fn wait_for_transaction_pause(inner: &Arc<Inner>) {
-    let pause = inner.databases.transaction_pause();
-    if !pause.is_active() {
-        return;
-    }
-    if pause.add_waiter() {
-        // The last open transaction may end without a write, in which case nothing wakes the apply thread. Use a task,
-        // because the error of a checkpoint must not be lost if this request is canceled (invariant D5).
-        let inner = inner.clone();
-        tokio::spawn(async move {
-            let databases = &inner.databases;
-            let quarantine = &inner.health.quarantine;
-            while databases.transaction_pause().is_active() && !quarantine.is_active() {
-                if !databases.forks().has_open_snapshots() {
-                    finish_checkpoints(&inner).await;
-                }
-                tokio::time::sleep(PAUSE_POLL_INTERVAL).await;
-            }
-        });
-    }
-    pause.wait().await;
-}
-
-/// Lets the apply thread finish checkpoints and delete obsolete staging files between batches.
-async fn finish_checkpoints(inner: &Inner) {
-    let is_disk_space_low = inner.disk_space.headroom_bytes() < WAL_HEADROOM_BYTES;
-    let state = inner.state.clone();
-    let advance = move |applier: &mut Applier| {
-        state
-            .is_wal_pinned
-            .store(applier.check_outside_readers(), Ordering::Relaxed);
-        applier.set_disk_space_low(is_disk_space_low);
-        applier.remove_obsolete_loads()?;
-        applier.advance_checkpoint()
-    };
-    match inner.executor.run(advance).await {
-        Ok(Ok(())) => {}
-        Ok(Err(error)) => {
-            inner.state.stop(format!("checkpoint failed: {}", error_chain(&error)));
-        }
-        // Outside of shutdown, an executor error means that the apply thread has crashed and no further entries can be
-        // applied.
-        Err(error) if !*inner.closing.borrow() => inner.state.stop(error_chain(&error)),
-        Err(_) => {}
-    }
-}
-
-/// Returns whether enough entries have been applied since the last snapshot to take a new one.
-fn is_snapshot_due(inner: &Inner) -> bool {
-    let last = inner.state.last_snapshot.borrow().index;
-    let entries = inner.state.applied.borrow().saturating_sub(last);
-    let bytes_max = (2 * TRAILING_BYTES_MAX).saturating_add(inner.config.retained_log_bytes);
-    // Large entries make the log big long before the entry threshold is reached, so snapshot earlier.
-    let is_log_large = inner.log.status().disk_bytes > bytes_max;
-    let entries_min = if is_log_large {
-        inner.config.snapshot_entries / 32
-    } else {
-        inner.config.snapshot_entries
-    };
-    entries >= entries_min
-}
-
-/// See [`crate::node::Node::take_snapshot`].
-pub(crate) async fn snapshot_and_purge_log(inner: &Arc<Inner>, trailing: Option<u64>) -> Result<bool, Error> {
-    let applied = *inner.state.applied.borrow();
-    if applied == 0 || inner.state.last_snapshot.borrow().index >= applied {
-        return Ok(false);
-    }
-    let index = take_snapshot(inner, applied).await?;
-    debug!(index, "took snapshot");
-    let retained_entries = trailing.unwrap_or_else(|| trailing_entry_count(&inner.config, &inner.log.status()));
-    let outgoing = &inner.raft_node.outgoing;
-    if trailing.is_some() {
-        outgoing.stop_retaining_for_catch_up();
-    }
-    outgoing.request_purge(index.saturating_sub(retained_entries));
-    retention::purge_log(inner).await?;
-    Ok(true)
-}
-
-/// Returns the number of trailing entries to retain after a snapshot.
-fn trailing_entry_count(config: &Config, log: &raft_log::LogStatus) -> u64 {
-    // A follower that lags slightly can catch up from these entries without a snapshot.
-    let default_count = config.snapshot_entries.saturating_mul(5) / 4;
-    let index = |at: Option<protocol::Position>| at.map_or(0, |at| at.index);
-    let log_entries = u128::from(index(log.last).saturating_sub(index(log.purged)));
-    // Estimates how many entries fit in `bytes`, based on their average size. If the log is smaller than `bytes`, all
-    // entries fit.
-    let fitting = |bytes: u64| {
-        let entries = log_entries * u128::from(bytes) / u128::from(log.disk_bytes.max(bytes).max(1));
-        u64::try_from(entries).unwrap_or(u64::MAX)
-    };
-    let trailing = if log.disk_bytes > TRAILING_BYTES_MAX {
-        default_count.min(fitting(TRAILING_BYTES_MAX))
-    } else {
-        default_count
-    };
-    trailing.max(fitting(config.retained_log_bytes))
-}
-
-/// Purges the log through `index`, retaining no trailing entries.
-pub(crate) async fn purge_through(inner: &Arc<Inner>, index: u64) -> Result<(), Error> {
-    take_snapshot(inner, index).await?;
-    inner.raft_node.trigger_purge(index).await
-}
-
-/// Ensures that a snapshot exists at index `applied` or later, and returns the snapshot's index.
-async fn take_snapshot(inner: &Arc<Inner>, applied: u64) -> Result<u64, Error> {
-    match tokio::time::timeout(SNAPSHOT_TIMEOUT, request_snapshot(inner, applied)).await {
-        Ok(result) => result,
-        Err(_) => Err(Error::Stopped(format!(
-            "could not take a Raft snapshot at index {applied} within {SNAPSHOT_TIMEOUT:?}"
-        ))),
-    }
-}
-
-/// Requests snapshots until one covers `applied`.
-///
-/// Raft drops a request that arrives while another snapshot is in progress, and the snapshot in progress may not cover
-/// `applied`.
-async fn request_snapshot(inner: &Arc<Inner>, applied: u64) -> Result<u64, Error> {
-    loop {
-        let before = inner.raft_node.snapshot_index();
-        if before >= applied {
-            return Ok(before);
-        }
-        inner.raft_node.trigger_snapshot().await?;
-        // Raft can purge the log only after it has learned of the snapshot.
-        let published = inner.raft_node.wait_for_snapshot_after(before);
-        if let Ok(result) = tokio::time::timeout(SNAPSHOT_RETRY_INTERVAL, published).await {
-            result?;
-        }
-    }
-}
-
-/// Returns whether this node knows a leader and has applied everything that it knew to be committed at startup.
-///
-/// A leader is ready once it is [`Leadership::Current`]. A follower is ready once it has applied the first
-/// commit index that the leader reported. A follower that joins as a voter must also have been promoted. Once ready, a
-/// node is unready only while it has no leader. Replication lag does not make the node unready.
-pub(crate) fn is_ready(inner: &Inner) -> bool {
-    let Some(leader) = inner.raft_node.leader_id() else {
-        return false;
-    };
-    if inner.has_been_ready.load(Ordering::Acquire) {
-        return true;
-    }
-    let applied = *inner.state.applied.borrow();
-    let caught_up = if leader == inner.peer.id.0 {
-        inner.raft_node.is_leader(Leadership::Current)
-    } else {
-        let contact = inner.raft_node.last_leader_contact();
-        contact.committed > 0 && applied >= contact.first_committed
-    };
-    let ready = caught_up && applied >= inner.committed_at_start && inner.raft_node.has_joined();
-    if ready {
-        inner.has_been_ready.store(true, Ordering::Release);
-    }
-    ready
 }
 
 /// Stops the node if Raft exits unexpectedly.
@@ -454,32 +268,6 @@ pub(crate) async fn stop_on_raft_exit(raft_node: Arc<RaftNode>) {
         // openraft.
         raft_node.shutdown().await;
         raft_node.state.stop(reason);
-    }
-}
-
-impl Inner {
-    /// Checks that this node has not paused applying entries.
-    ///
-    /// # Errors
-    ///
-    /// If this node has paused, returns [`Error::TransferInProgress`] if it is about to transfer leadership to another
-    /// voter, and [`Error::ApplyPaused`] otherwise.
-    pub(crate) fn check_not_paused(&self) -> Result<(), Error> {
-        match self.state.apply_wait.reason() {
-            Some(_) if self.should_step_down() => Err(Error::TransferInProgress),
-            Some(reason) => Err(Error::ApplyPaused(reason)),
-            None => Ok(()),
-        }
-    }
-
-    /// Returns whether this node should give up leadership. It should do so if it is blocked on an entry that it cannot
-    /// apply, while another voter is applying entries normally.
-    pub(crate) fn should_step_down(&self) -> bool {
-        if self.state.apply_wait.blocked_index().is_none() {
-            return false;
-        }
-        let voters = self.raft_node.other_voters().into_iter().map(|peer| peer.id);
-        self.health.can_any_apply_entries(voters)
     }
 }
 
@@ -546,9 +334,10 @@ impl ScheduledStatement {
             return;
         }
         info!(statement = self.statement, "running scheduled statement");
-        let node = Node { inner: inner.clone() };
-        let write = node.stamp(vec![Statement::new(self.statement)], RequestKind::Execute, true);
-        let failure = match node.write(write, SCHEDULED_STATEMENT_TIMEOUT).await {
+        let write = inner
+            .writer
+            .stamp(vec![Statement::new(self.statement)], RequestKind::Execute, true);
+        let failure = match inner.writer.write(write, SCHEDULED_STATEMENT_TIMEOUT).await {
             Ok(reply) => error_message(reply),
             Err(error) => Some(error.to_string()),
         };

@@ -5,19 +5,17 @@
 //! 3. Open the database, read its applied index and resume unfinished loads.
 //! 4. Compare the cluster settings with this node's flags.
 //! 5. Reconcile the log with the database, and install a new membership if the operator requested one.
-//! 6. Apply the committed entries, then start Raft and the background tasks.
+//! 6. Apply the committed entries, then start Raft.
 //!
 //! Restart time depends on the number of entries after the applied index, not on the size of the database.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::thread::{self, JoinHandle};
 
-use net::BoxFuture;
-use parking_lot::Mutex;
+use protocol::entry::ClusterSettings;
 use protocol::fault;
 use raft_log::{FlushStep, Flusher, Log};
-use tokio::sync::{Notify, OnceCell, watch};
+use tokio::sync::{Notify, watch};
 use tracing::info;
 
 use crate::apply::changes::{self, ChangeLimits, ChangeLog, ChangeWriter};
@@ -31,127 +29,119 @@ use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
 use crate::environment::{Clock, Environment, Random, Runner};
 use crate::error::{Error, error_chain};
-use crate::events::{Event, EventKind};
 use crate::health::ReplicaHealth;
 use crate::member::Peer;
+use crate::node::admission::Admission;
+use crate::node::components::Components;
 use crate::node::disk_space::DiskSpace;
-use crate::node::load::{self, LoadChecks};
-use crate::node::maintenance;
-use crate::node::proposal_queue::{ProposalQueue, proposer};
-use crate::node::read_metrics::ReadMetrics;
+use crate::node::load;
+use crate::node::proposal_queue::ProposalQueue;
+use crate::node::storage::Resources;
 use crate::node::write_lock::WriteLock;
-use crate::node::{Inner, Node, consistency_check, extensions};
 use crate::problems::ProblemList;
-use crate::raft::{ClusterMembership, RaftNode, RaftParts, election, log_storage};
+use crate::raft::{ClusterMembership, RaftNode, RaftParts, log_storage};
 use crate::recovery::identity::{self, NodeIdentity};
 use crate::recovery::{self, DatabaseRecovery, new_membership};
 use crate::state::NodeState;
-use crate::supervisor::{restart_on_panic, stop_on_panic};
 
 /// Size of a SQLite WAL frame: a page of the default size plus the frame header.
 const WAL_FRAME_BYTES: u64 = 4096 + 24;
 
-impl Node {
-    /// Opens the data directory, replays the tail of the log and starts Raft. Does not join a cluster.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::DataDirLocked`] if another process is using the directory, and [`Error::InvalidDataDir`] if
-    /// this node cannot use its contents.
-    pub fn open(config: Config, environment: Environment) -> BoxFuture<'static, Result<Self, Error>> {
-        // Boxed so that the generic Raft code is compiled once, here, instead of in every crate that opens a node.
-        Box::pin(Self::open_and_start(config, environment))
-    }
+/// A node whose Raft instance is running, but whose background tasks are not.
+pub(super) struct OpenedNode {
+    pub components: Components,
+    pub resources: Resources,
+    pub identity: NodeIdentity,
+    /// The state of the database when it was opened.
+    pub applied: LastApplied,
+    /// The settings that a new cluster would get from this node's flags.
+    pub initial_settings: ClusterSettings,
+    /// The sender of [`Components::closing`].
+    pub closing: watch::Sender<bool>,
+}
 
-    async fn open_and_start(config: Config, environment: Environment) -> Result<Self, Error> {
-        let lock = identity::lock_data_dir(&config.dir)?;
-        let identity = open_identity(&config, &environment)?;
-        let databases = Arc::new(Databases::open(&config, environment.runner)?);
-        let health = Arc::new(ReplicaHealth::open(&config, &databases.current())?);
-        let clock = environment.clock.clone();
-        let crash_guard = environment.crash_guard.clone();
-        let state = Arc::new(NodeState::new(clock, crash_guard));
-        let (log, flush_thread) = open_log(&config, &environment, identity.salt, &state)?;
-        let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &health);
-        let recovery_hints = RecoveryHints::open(&config.dir)?;
-        let database = open_database(&database_recovery, &recovery_hints)?;
-        databases.current().update_link();
-        let loads = resume_loads(&database, &database_recovery, &databases)?;
-        let flags = FlagSettings::new(&config);
-        fault!(ApplyTwice, let database = rewind_last_applied_entry(&log, database)?);
-        let applied = database.applied();
-        if let Some(settings) = &applied.settings {
-            flags.warn_if_ignored(settings);
-        }
-        let identity = claim_identity_unless_recovering(identity, &log, &applied, &config, &environment).await?;
-
-        let (changes, change_writer) = open_change_log(&applied, &config, &state);
-        let parts = ApplierParts {
-            checkpoints: checkpoint_options(&config, &databases, environment.runner),
-            changes: Some(change_writer),
-            mispredicted_batches: environment.metrics.counter(
-                "quorlite_mispredicted_batches_total",
-                "Total number of times that this node discarded writes that it had executed as the leader, because \
-                 Raft did not commit exactly those entries.",
-            ),
-            loads,
-            hashes: EffectHashes::new(config.effect_hash_entries, health.state_hashes.clone()),
-            node_state: Some(state.clone()),
-            recovery_hints: Some(recovery_hints),
-            crash_guard: environment.crash_guard.clone(),
-        };
-        let executor = start_executor(Applier::new(database, parts), &config, &environment, &state)?;
-        recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
-        let identity = recover_cluster(identity, &log, &applied, &config, &environment, &state, &health).await?;
-        let committed_at_start = log.status().committed.map_or(0, |at| at.index);
-        let raft_node = RaftNode::start(RaftParts {
-            config: &config,
-            environment: &environment,
-            id: identity.id(),
-            log: &log,
-            executor: &executor,
-            databases: &databases,
-            state: &state,
-            health: &health,
-            flags: &flags,
-        })
-        .await?;
-        let inner = Arc::new(Inner {
-            disk_space: Arc::new(DiskSpace::new(&config)),
-            problems: ProblemList::new(&config.name, state.clone()),
-            is_leaving: AtomicBool::new(false),
-            settings_initialized: OnceCell::new_with(applied.settings.is_some().then_some(())),
-            proposal_queue: Arc::new(ProposalQueue::new()),
-            write_lock: WriteLock::new(config.transactions),
-            load_checks: LoadChecks::default(),
-            read_metrics: ReadMetrics::register(&environment.metrics),
-            is_restoring: AtomicBool::new(false),
-            has_been_ready: AtomicBool::new(false),
-            snapshot_at_start: applied.position.unwrap_or_default(),
-            committed_at_start,
-            peer: local_peer(&config, &identity),
-            former_member: identity.former.map(Peer::from),
-            former_cluster_ids: identity.former_clusters,
-            config,
-            environment,
-            state,
-            health,
-            raft_node,
-            executor,
-            log,
-            databases,
-            changes,
-            flags,
-            closing: watch::Sender::new(false),
-            flush_thread: Mutex::new(flush_thread),
-            lock: Mutex::new(Some(lock)),
-        });
-        inner.raft_node.elect_if_only_voter().await;
-        start_background_tasks(&inner).await;
-        let node = Self { inner };
-        node.register_status_metrics();
-        Ok(node)
+/// Opens the data directory, replays the tail of the log and starts Raft.
+pub(super) async fn open_node(config: Config, environment: Environment) -> Result<OpenedNode, Error> {
+    let lock = identity::lock_data_dir(&config.dir)?;
+    let identity = open_identity(&config, &environment)?;
+    let databases = Arc::new(Databases::open(&config, environment.runner)?);
+    let health = Arc::new(ReplicaHealth::open(&config, &databases.current())?);
+    let clock = environment.clock.clone();
+    let crash_guard = environment.crash_guard.clone();
+    let state = Arc::new(NodeState::new(clock, crash_guard));
+    let (log, flush_thread) = open_log(&config, &environment, identity.salt, &state)?;
+    let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &health);
+    let recovery_hints = RecoveryHints::open(&config.dir)?;
+    let database = open_database(&database_recovery, &recovery_hints)?;
+    databases.current().update_link();
+    let loads = resume_loads(&database, &database_recovery, &databases)?;
+    let flags = FlagSettings::new(&config);
+    fault!(ApplyTwice, let database = rewind_last_applied_entry(&log, database)?);
+    let applied = database.applied();
+    if let Some(settings) = &applied.settings {
+        flags.warn_if_ignored(settings);
     }
+    let identity = claim_identity_unless_recovering(identity, &log, &applied, &config, &environment).await?;
+
+    let (changes, change_writer) = open_change_log(&applied, &config, &state);
+    let parts = ApplierParts {
+        checkpoints: checkpoint_options(&config, &databases, environment.runner),
+        changes: Some(change_writer),
+        mispredicted_batches: environment.metrics.counter(
+            "quorlite_mispredicted_batches_total",
+            "Total number of times that this node discarded writes that it had executed as the leader, because Raft \
+             did not commit exactly those entries.",
+        ),
+        loads,
+        hashes: EffectHashes::new(config.effect_hash_entries, health.state_hashes.clone()),
+        node_state: Some(state.clone()),
+        recovery_hints: Some(recovery_hints),
+        crash_guard: environment.crash_guard.clone(),
+    };
+    let executor = start_executor(Applier::new(database, parts), &config, &environment, &state)?;
+    recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
+    let identity = recover_cluster(identity, &log, &applied, &config, &environment, &state, &health).await?;
+    let committed_at_start = log.status().committed.map_or(0, |at| at.index);
+    let raft_node = RaftNode::start(RaftParts {
+        config: &config,
+        environment: &environment,
+        id: identity.id(),
+        log: &log,
+        executor: &executor,
+        databases: &databases,
+        state: &state,
+        health: &health,
+        flags: &flags,
+    })
+    .await?;
+    let closing = watch::Sender::new(false);
+    let components = Components {
+        admission: Admission::new(raft_node.clone(), state.clone(), health.clone()),
+        disk_space: Arc::new(DiskSpace::new(&config)),
+        problems: ProblemList::new(&config.name, state.clone()),
+        proposal_queue: Arc::new(ProposalQueue::new()),
+        write_lock: WriteLock::new(config.transactions),
+        peer: local_peer(&config, &identity),
+        config: Arc::new(config),
+        environment,
+        state,
+        health,
+        raft_node,
+        executor,
+        log,
+        databases,
+        changes,
+        committed_at_start,
+        closing: closing.subscribe(),
+    };
+    Ok(OpenedNode {
+        components,
+        resources: Resources { flush_thread, lock },
+        identity,
+        applied,
+        initial_settings: flags.settings().clone(),
+        closing,
+    })
 }
 
 fn local_peer(config: &Config, identity: &NodeIdentity) -> Peer {
@@ -171,16 +161,13 @@ fn open_identity(config: &Config, environment: &Environment) -> Result<NodeIdent
     identity::read_or_generate(&config.dir, &config.address, environment.random.as_ref())
 }
 
-/// The flush thread, or `None` in the simulator.
-pub(crate) type FlushThread = Option<JoinHandle<()>>;
-
-/// Opens the log and starts its flush loop.
+/// Opens the log and starts its flush loop. Returns the flush thread, except in the simulator.
 fn open_log(
     config: &Config,
     environment: &Environment,
     salt: u64,
     state: &Arc<NodeState>,
-) -> Result<(Log, FlushThread), Error> {
+) -> Result<(Log, Option<JoinHandle<()>>), Error> {
     let mut options = raft_log::LogOptions {
         salt,
         ..config.log.clone()
@@ -401,31 +388,4 @@ async fn recover_cluster(
         recoveries.inc();
     }
     claim_identity(recovered, log, applied, config, environment).await
-}
-
-/// Starts the background tasks of a node.
-async fn start_background_tasks(inner: &Arc<Inner>) {
-    let started = Event::info(EventKind::Startup, format!("{} started", inner.peer.name));
-    inner.state.events.record(started);
-    let raft_node = inner.raft_node.clone();
-    tokio::spawn(restart_on_panic("raft-monitor", move || {
-        maintenance::stop_on_raft_exit(raft_node.clone())
-    }));
-    tokio::spawn(inner.raft_node.clone().stop_if_identity_in_use());
-    let raft_node = inner.raft_node.clone();
-    tokio::spawn(restart_on_panic("heartbeats", move || {
-        election::run_timer(raft_node.clone())
-    }));
-    let node = Arc::downgrade(inner);
-    tokio::spawn(restart_on_panic("maintenance", move || maintenance::run(node.clone())));
-    let node = Arc::downgrade(inner);
-    tokio::spawn(restart_on_panic("consistency-check", move || {
-        consistency_check::run(node.clone())
-    }));
-    let node = Arc::downgrade(inner);
-    tokio::spawn(restart_on_panic("scheduled-statements", move || {
-        maintenance::run_scheduled_statements(node.clone())
-    }));
-    tokio::spawn(stop_on_panic("write-queue", proposer::run(Arc::downgrade(inner))));
-    extensions::enable_if_single_node(inner).await;
 }

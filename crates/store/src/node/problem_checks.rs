@@ -130,7 +130,7 @@ impl ProblemChecks {
         {
             return None;
         }
-        if !super::maintenance::is_ready(inner) {
+        if !inner.readiness.is_ready() {
             let describe = || format!("catching up with the leader, {leader}, makes no progress");
             return (!has_advanced).then(|| Finding::new(ProblemKind::NotReady, describe()));
         }

@@ -31,60 +31,44 @@ mod expedite;
 pub(super) mod proposer;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::io;
-use std::mem;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
 use memory::{Reservation, Share};
 use parking_lot::Mutex;
-use protocol::entry::{Command, CommandAction, LoadFormat};
-use protocol::request::{KeyOrigin, Statement, WriteReply};
+use protocol::entry::{Command, CommandAction};
+use protocol::request::{KeyOrigin, WriteReply};
 use sqlite::Interrupt;
 use tokio::sync::{Notify, oneshot, watch};
-use tokio::task::JoinError;
 use tokio::time::{Instant, timeout_at};
 
 use crate::error::Error;
-use crate::member::{Leadership, Peer};
-use crate::node::write_lock::{LOCK_TIMEOUT_ERROR, WriteAccess, WriteLockGuard, busy_deadline};
-use crate::node::{Inner, Node};
-use crate::raft::control;
-use crate::raft::large_entries::SMALL_COMMAND_BYTES_MAX;
-use crate::raft::proposal::{COMMAND_BYTES_MAX, command_size};
-
-pub use active::ActiveWrite;
-
-/// How often a request that is past its deadline checks whether its statements are still running. The request times out
-/// only while they are not running.
-const RUNNING_POLL_INTERVAL: Duration = Duration::from_millis(100);
+use crate::node::active_write::ActiveWrite;
+use crate::node::write_lock::WriteAccess;
+use crate::raft::proposal::COMMAND_BYTES_MAX;
 
 /// Maximum number of requests in the queue. The node can apply this many small writes in about 200 ms.
 const REQUESTS_MAX: usize = 16 * 1024;
 
-/// Approximate size of a task that waits for the write lock.
-const WAITING_TASK_BYTES: usize = 2048;
-
 /// A node accepts a command from a peer if its memory limit for a write is this many times the size of the command.
-const COMMAND_COPIES: usize = 8;
+pub(super) const COMMAND_COPIES: usize = 8;
 
 const QUEUE_FULL_ERROR: Error = Error::Overloaded("too many writes in progress; try again later");
 
 /// How the leader schedules a write.
 #[derive(Clone, Copy, Debug)]
 pub struct WriteOptions {
-    /// Maximum execution time of the whole request, over all attempts; see [`Node::execution_time_max`].
+    /// Maximum execution time of the whole request, over all attempts; see
+    /// [`Writer::execution_time_max`](super::writer::Writer::execution_time_max).
     pub execution_time_max: Duration,
     /// The client's limit on the wait for the write lock. When it expires, the write fails with
     /// [`Error::TransactionBusy`].
     pub busy_timeout_ms: Option<u32>,
     /// An arbitrary number that is the same for all requests of one client. Clients are served round-robin.
     pub client_id: u64,
-    /// The client's address, for [`Node::active_writes`].
+    /// The client's address, for [`ProposalQueue::active_writes`].
     pub client: Option<SocketAddr>,
 }
 
@@ -104,7 +88,7 @@ impl Default for WriteOptions {
 pub(super) type Completion = (Result<WriteReply, Error>, Arc<Command>);
 
 /// The requests that this node has accepted as the leader and has not responded to yet.
-pub(crate) struct ProposalQueue {
+pub struct ProposalQueue {
     state: Mutex<QueueState>,
     /// Wakes the proposer task.
     submitted: Notify,
@@ -132,7 +116,7 @@ struct QueueState {
     last_client_id: u64,
     running: Option<RunningRequest>,
     /// Writes that can be listed and canceled although they are not in the queue yet, by ID.
-    unqueued: BTreeMap<u64, active::UnqueuedWrite>,
+    unqueued: BTreeMap<u64, UnqueuedWrite>,
 }
 
 /// Identifies a request. Tickets are ordered by client and then by arrival.
@@ -167,6 +151,15 @@ enum Phase {
     },
 }
 
+/// A write that [`ProposalQueue::active_writes`] reports although it is not in the proposal queue, e.g. because it is waiting for
+/// the write lock.
+struct UnqueuedWrite {
+    write: ActiveWrite,
+    listed_at: Instant,
+    /// Dropping the sender cancels the write.
+    _cancel: oneshot::Sender<()>,
+}
+
 /// The request that the apply thread is executing.
 struct RunningRequest {
     ticket: Ticket,
@@ -175,17 +168,6 @@ struct RunningRequest {
     time_max: Duration,
     /// Whether the request runs again after an interrupt, as opposed to failing with a timeout.
     is_preemptible: bool,
-}
-
-/// Cancels a request when the future that waits for it is dropped, e.g. because the client has disconnected.
-struct CancelOnDrop<'q>(Option<(&'q ProposalQueue, Ticket)>);
-
-impl Drop for CancelOnDrop<'_> {
-    fn drop(&mut self) {
-        if let Some((queue, ticket)) = self.0 {
-            queue.state.lock().complete(ticket, Err(Error::WriteCanceled));
-        }
-    }
 }
 
 impl ProposalQueue {
@@ -225,7 +207,7 @@ impl ProposalQueue {
 
     /// Reserves memory for a command of `bytes` bytes. Twice that amount is reserved, because the command is kept both
     /// encoded and decoded.
-    fn reserve(&self, bytes: usize) -> Result<Reservation, Error> {
+    pub(super) fn reserve(&self, bytes: usize) -> Result<Reservation, Error> {
         // A follower receives, logs and decodes an entry as a whole, so a quorum of voters must have enough memory for
         // several copies of the entry.
         let quorum_bytes = usize::try_from(self.quorum_memory_bytes.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
@@ -238,55 +220,115 @@ impl ProposalQueue {
         Share::Writes.reserve(2 * bytes).map_err(|_| QUEUE_FULL_ERROR)
     }
 
-    fn next_id(&self) -> u64 {
-        self.last_id.fetch_add(1, Ordering::Relaxed) + 1
-    }
-}
-
-impl Node {
     /// Returns the size in bytes of the largest command that every known voter would accept as the leader.
     pub fn command_bytes_max(&self) -> usize {
-        // A node's memory limit for one write is half of its memory, and `ProposalQueue::reserve` accepts commands of up
+        // A node's memory limit for one write is half of its memory, and `reserve` accepts commands of up
         // to 3.5% of its memory. One sixteenth of the limit (about 3.1% of the memory) stays below that.
-        let smallest = self.inner.proposal_queue.smallest_memory_bytes.load(Ordering::Relaxed);
+        let smallest = self.smallest_memory_bytes.load(Ordering::Relaxed);
         COMMAND_BYTES_MAX.min(usize::try_from(smallest / 16).unwrap_or(usize::MAX))
     }
 
-    /// Asks `peer` for the size in bytes of the largest command that it has enough memory to receive. There is no need
-    /// to ask for a command of up to [`SMALL_COMMAND_BYTES_MAX`] bytes.
+    /// Returns a new ID for a read or a write. Both share one sequence of IDs, because they are listed together.
+    pub fn next_query_id(&self) -> u64 {
+        self.last_id.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
+    /// Adds a command of `bytes` bytes to the queue. `memory` must come from [`Self::reserve`].
     ///
     /// # Errors
     ///
-    /// Fails if the peer does not respond.
-    pub async fn fetch_command_bytes_max(&self, peer: &Peer) -> io::Result<usize> {
-        let write_bytes_max = if peer.id == self.peer().id {
-            usize::try_from(self.inner.config.limits.entry_memory_max).unwrap_or(usize::MAX)
-        } else {
-            control::fetch_write_memory_limit(&self.inner.raft_node.links.link_to(peer)).await?
+    /// Returns the request's completion if the queue is full.
+    pub(super) fn push(
+        &self,
+        command: Arc<Command>,
+        bytes: usize,
+        memory: Reservation,
+        options: WriteOptions,
+        deadline: Instant,
+        access: WriteAccess,
+    ) -> Result<QueuedRequest<'_>, Completion> {
+        let ticket = Ticket {
+            client_id: options.client_id,
+            id: self.next_query_id(),
         };
-        Ok(write_bytes_max / COMMAND_COPIES)
-    }
-
-    /// Rejects a command of `bytes` bytes if it could be committed only with a voter that has too little memory for it.
-    /// The command would block all later writes.
-    ///
-    /// The limits from [`ProposalQueue::set_voter_memory_limits`] are not enough, because they are unknown for the first
-    /// seconds after an election, and they include voters that are down.
-    async fn check_quorum_can_receive(&self, bytes: usize) -> Result<(), Error> {
-        let members = self.members();
-        let voters = members.iter().filter(|member| member.is_active_voter());
-        let mut limits: FuturesUnordered<_> = voters.map(|voter| self.fetch_command_bytes_max(&voter.peer)).collect();
-        let mut missing_voters = limits.len() / 2 + 1;
-        let mut exceeded_limit = None;
-        while let Some(limit) = limits.next().await {
-            match limit {
-                Ok(limit) if limit < bytes => exceeded_limit = exceeded_limit.max(Some(limit)),
-                Ok(_) if missing_voters == 1 => return Ok(()),
-                Ok(_) => missing_voters -= 1,
-                Err(_) => {}
+        let cancels_on_drop = !has_own_key(&command);
+        let (completion, completed) = oneshot::channel();
+        let is_expedited = self.is_expedited(&command);
+        let request = Request {
+            command,
+            options,
+            bytes,
+            submitted_at: Instant::now(),
+            deadline,
+            executed_for: Duration::ZERO,
+            phase: Phase::Waiting,
+            completion,
+            access,
+            _memory: memory,
+        };
+        {
+            let mut state = self.state.lock();
+            if state.requests.len() >= REQUESTS_MAX {
+                return Err((Err(QUEUE_FULL_ERROR), request.command));
+            }
+            state.requests.insert(ticket, Box::new(request));
+            state.waiting.insert(ticket);
+            if is_expedited {
+                self.expedite(&mut state, ticket);
             }
         }
-        exceeded_limit.map_or(Ok(()), |limit| Err(Error::TooLarge { bytes, limit }))
+        self.submitted_count.fetch_add(1, Ordering::Relaxed);
+        self.submitted.notify_one();
+        Ok(QueuedRequest {
+            queue: self,
+            ticket,
+            completed,
+            cancels_on_drop,
+        })
+    }
+}
+
+/// The submitter's end of a request in the queue. Dropping it cancels the request, e.g. because the client has
+/// disconnected, unless the command [has its own key](has_own_key).
+pub(super) struct QueuedRequest<'q> {
+    queue: &'q ProposalQueue,
+    ticket: Ticket,
+    completed: oneshot::Receiver<Completion>,
+    cancels_on_drop: bool,
+}
+
+impl QueuedRequest<'_> {
+    /// Waits until the request completes, or returns `None` at `deadline`.
+    pub(super) async fn wait_until(&mut self, deadline: Instant) -> Option<Completion> {
+        let completion = timeout_at(deadline, &mut self.completed).await.ok()?;
+        self.cancels_on_drop = false;
+        #[expect(clippy::expect_used, reason = "the queue outlives this future")]
+        Some(completion.expect("a request should leave the queue only through `complete`"))
+    }
+
+    /// Fails the request if it is past its deadline, unless its statements are running, or it has been proposed and
+    /// `is_progressing` returns true for its log index.
+    pub(super) fn expire_unless(&self, is_progressing: impl FnOnce(u64) -> bool) {
+        let mut state = self.queue.state.lock();
+        let expired = state
+            .requests
+            .get(&self.ticket)
+            .filter(|request| request.deadline <= Instant::now());
+        let error = match expired.map(|request| request.phase) {
+            None | Some(Phase::Running) => return,
+            Some(Phase::Waiting) => Error::EnqueueTimeout,
+            Some(Phase::Executed { index }) if is_progressing(index) => return,
+            Some(Phase::Executed { .. }) => Error::ApplyTimeout,
+        };
+        state.complete(self.ticket, Err(error));
+    }
+}
+
+impl Drop for QueuedRequest<'_> {
+    fn drop(&mut self) {
+        if self.cancels_on_drop {
+            self.queue.state.lock().complete(self.ticket, Err(Error::WriteCanceled));
+        }
     }
 }
 
@@ -383,239 +425,9 @@ impl Request {
     }
 }
 
-impl Node {
-    /// Returns how long a request with `statements` may execute, or [`Duration::MAX`] for no limit. `requested` is the
-    /// client's timeout, or `None` for the default.
-    pub fn execution_time_max(&self, statements: &[Statement], requested: Option<Duration>) -> Duration {
-        let config = &self.inner.config;
-        let zero_as_unlimited = |time: Duration| if time.is_zero() { Duration::MAX } else { time };
-        let time_max = requested.unwrap_or_else(|| match statements {
-            [only] if is_single_maintenance_statement(&only.sql) => Duration::MAX,
-            _ => zero_as_unlimited(config.write_timeout),
-        });
-        time_max.min(zero_as_unlimited(config.write_timeout_max))
-    }
-
-    /// Returns a new ID for a read. Reads and writes share one sequence of IDs, because they are listed together.
-    pub fn next_query_id(&self) -> u64 {
-        self.inner.proposal_queue.next_id()
-    }
-
-    /// Submits a write or COMMIT, and waits until it is applied. The write first waits for the write lock to be
-    /// released, unless the caller holds the lock through `lock_guard`.
-    pub(super) async fn submit_write(
-        &self,
-        command: Command,
-        options: WriteOptions,
-        lock_guard: Option<WriteLockGuard>,
-        timeout: Duration,
-    ) -> Completion {
-        let command = Arc::new(command);
-        let deadline = Instant::now() + timeout;
-        if let Err(error) = self.inner.check_not_paused() {
-            // A restore can itself fill the disk, so report the restore if there is one.
-            return (Err(self.check_not_restoring().err().unwrap_or(error)), command);
-        }
-        let permit = self.inner.write_lock.try_acquire_permit();
-        let access = WriteAccess { permit, lock_guard };
-        if access.is_granted() || !self.is_leader(Leadership::Active) {
-            return self.submit(command, options, deadline, access).await;
-        }
-        if !has_own_key(&command) {
-            // Box the future, so that it does not enlarge the future of every write.
-            return Box::pin(self.submit_after_lock(command, options, deadline, None)).await;
-        }
-        // This write must keep waiting if its client disconnects, so it needs its own task and its own memory.
-        let bytes = command_size(&command).max(WAITING_TASK_BYTES);
-        let memory = match self.inner.proposal_queue.reserve(bytes) {
-            Ok(memory) => Some(memory),
-            Err(error) => return (Err(error), command),
-        };
-        let node = self.clone();
-        let task = tokio::spawn(async move { node.submit_after_lock(command, options, deadline, memory).await });
-        match task.await.map_err(JoinError::try_into_panic) {
-            Ok(completion) => completion,
-            Err(Ok(panic)) => std::panic::resume_unwind(panic),
-            // The runtime is shutting down, and is about to drop this future too.
-            Err(Err(_canceled)) => std::future::pending().await,
-        }
-    }
-
-    /// Waits until no transaction holds the write lock, and then submits the command. The write can be listed and
-    /// canceled while it waits. `memory` is released after the wait, because the queue makes its own reservation.
-    async fn submit_after_lock(
-        &self,
-        command: Arc<Command>,
-        options: WriteOptions,
-        deadline: Instant,
-        memory: Option<Reservation>,
-    ) -> Completion {
-        let waiting = ActiveWrite {
-            client: options.client,
-            is_running: false,
-            ..self.make_active_write(command.statements())
-        };
-        // An expired busy timeout must not look like overload, because a proxy would resend the write and wait again.
-        let (lock_deadline, timeout_error) = match busy_deadline(options.busy_timeout_ms, deadline) {
-            Some(busy_deadline) => (busy_deadline, Error::TransactionBusy),
-            None => (deadline, LOCK_TIMEOUT_ERROR),
-        };
-        let acquiring = async {
-            tokio::select! {
-                biased;
-                permit = self.inner.write_lock.acquire_permit(lock_deadline) => permit.map(Some).ok_or(timeout_error),
-                // At worst, this makes the transaction that holds the lock fail with a conflict.
-                () = self.inner.proposal_queue.wait_until_expedited(&command) => Ok(None),
-            }
-        };
-        let acquired = self.run_as_active_write(waiting, acquiring).await.flatten();
-        drop(memory);
-        match acquired {
-            Ok(permit) => {
-                let access = WriteAccess {
-                    permit,
-                    lock_guard: None,
-                };
-                self.submit(command, options, deadline, access).await
-            }
-            Err(error) => (Err(error), command),
-        }
-    }
-
-    /// Submits a command, and waits until it is applied. The time that the command spends executing does not count
-    /// toward `deadline`.
-    ///
-    /// Dropping the future cancels the command, unless the command [has its own key](has_own_key).
-    pub(super) async fn submit(
-        &self,
-        command: Arc<Command>,
-        options: WriteOptions,
-        deadline: Instant,
-        access: WriteAccess,
-    ) -> Completion {
-        let queue = &*self.inner.proposal_queue;
-        let bytes = command_size(&command);
-        let memory = match self.admit(&command, bytes, deadline).await {
-            Ok(memory) => memory,
-            Err(error) => return (Err(error), command),
-        };
-        let ticket = Ticket {
-            client_id: options.client_id,
-            id: queue.next_id(),
-        };
-        let mut cancel = CancelOnDrop((!has_own_key(&command)).then_some((queue, ticket)));
-        let (completion, mut completed) = oneshot::channel();
-        let is_expedited = queue.is_expedited(&command);
-        let request = Request {
-            command,
-            options,
-            bytes,
-            submitted_at: Instant::now(),
-            deadline,
-            executed_for: Duration::ZERO,
-            phase: Phase::Waiting,
-            completion,
-            access,
-            _memory: memory,
-        };
-        {
-            let mut state = queue.state.lock();
-            if state.requests.len() >= REQUESTS_MAX {
-                return (Err(QUEUE_FULL_ERROR), request.command);
-            }
-            state.requests.insert(ticket, Box::new(request));
-            state.waiting.insert(ticket);
-            if is_expedited {
-                queue.expedite(&mut state, ticket);
-            }
-        }
-        queue.submitted_count.fetch_add(1, Ordering::Relaxed);
-        queue.submitted.notify_one();
-        let mut check_at = deadline;
-        loop {
-            if let Ok(completion) = timeout_at(check_at, &mut completed).await {
-                mem::take(&mut cancel.0);
-                #[expect(clippy::expect_used, reason = "the queue outlives this future")]
-                return completion.expect("a request should leave the queue only through `complete`");
-            }
-            self.inner.expire_unless_running(ticket);
-            check_at = Instant::now() + RUNNING_POLL_INTERVAL;
-        }
-    }
-
-    /// Checks that this node can accept `command`, and reserves memory for it.
-    async fn admit(&self, command: &Command, bytes: usize, deadline: Instant) -> Result<Reservation, Error> {
-        let memory = self.inner.proposal_queue.reserve(bytes)?;
-        self.inner.check_can_propose()?;
-        if bytes > SMALL_COMMAND_BYTES_MAX {
-            // Box the future, so that it does not enlarge the future of every write.
-            Box::pin(self.check_quorum_can_receive(bytes)).await?;
-        }
-        if conflicts_with_restore(command) {
-            self.check_not_restoring()?;
-        }
-        let is_settings = matches!(command.action, Some(CommandAction::Settings(_)));
-        if !is_settings && !self.inner.settings_initialized.initialized() {
-            // The cluster settings must precede every other command in the log.
-            let initialized = timeout_at(deadline, self.initialize_settings()).await;
-            initialized.map_err(|_| Error::EnqueueTimeout)??;
-        }
-        Ok(memory)
-    }
-}
-
-impl Inner {
-    /// Fails a request that is past its deadline, unless its statements are running or its own entry is being sent over
-    /// a slow link.
-    fn expire_unless_running(&self, ticket: Ticket) {
-        let applying = self.state.applying.lock().map(|(index, _)| index);
-        let is_paused = self.state.apply_wait.reason().is_some();
-        let applying = if is_paused { None } else { applying };
-        let being_sent = self.raft_node.entries_being_delivered();
-        let is_being_sent = |index| being_sent.iter().any(|entries| entries.contains(&index));
-        let mut state = self.proposal_queue.state.lock();
-        let expired = state
-            .requests
-            .get(&ticket)
-            .filter(|request| request.deadline <= Instant::now());
-        let error = match expired.map(|request| request.phase) {
-            None | Some(Phase::Running) => return,
-            Some(Phase::Waiting) => Error::EnqueueTimeout,
-            // The entry is being applied, which also counts as running. VACUUM, for example, runs only after it is
-            // committed.
-            Some(Phase::Executed { index }) if applying == Some(index) || is_being_sent(index) => return,
-            Some(Phase::Executed { .. }) => Error::ApplyTimeout,
-        };
-        state.complete(ticket, Err(error));
-    }
-}
-
-/// Returns whether `command` counts as a write to the database, after which a restore from backup is skipped.
-fn conflicts_with_restore(command: &Command) -> bool {
-    match &command.action {
-        Some(CommandAction::Write(_) | CommandAction::Transaction(_)) => true,
-        Some(CommandAction::Load(load)) => !matches!(load.form(), LoadFormat::Restore | LoadFormat::Cancel),
-        Some(_) | None => false,
-    }
-}
-
 /// Returns whether `command` has an idempotency key that the client chose, rather than one that the proxy added. Such a
 /// client is expected to retry after a disconnect, and then receives the stored reply.
-fn has_own_key(command: &Command) -> bool {
+pub(super) fn has_own_key(command: &Command) -> bool {
     let origin = command.key().and_then(|key| key.origin.as_ref());
     matches!(origin, Some(KeyOrigin::Client(key)) if !key.is_from_proxy)
-}
-
-/// Returns whether `text` is one statement whose duration depends on the size of the database and that cannot be split
-/// into smaller writes, such as CREATE INDEX. Such a statement has no default timeout.
-fn is_single_maintenance_statement(text: &str) -> bool {
-    let mut words = sql_syntax::tokenize(text);
-    let verb = words.next().unwrap_or_default();
-    let is_maintenance = if verb.eq_ignore_ascii_case("CREATE") {
-        words.accept("UNIQUE");
-        words.accept("INDEX")
-    } else {
-        sql_syntax::is_one_of(verb, &["ALTER", "DROP", "VACUUM", "REINDEX", "ANALYZE"])
-    };
-    is_maintenance && words.skip_while(|word| *word != ";").all(|word| word == ";")
 }

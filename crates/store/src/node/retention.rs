@@ -12,7 +12,6 @@ use std::sync::Arc;
 use raft_log::LogStatus;
 use tracing::{debug, warn};
 
-use crate::error::Error;
 use crate::node::Inner;
 use crate::raft::RaftStatus;
 
@@ -71,20 +70,12 @@ fn limit_retention_for_slow_followers(inner: &Inner, log: &LogStatus) {
     inner.state.set_retain_from(if is_too_slow { purge_target } else { 0 });
 }
 
-/// Purges the log as far as has been requested, except for the entries that the receivers of transfers need.
-pub(super) async fn purge_log(inner: &Inner) -> Result<(), Error> {
-    match inner.raft_node.outgoing.advance_purge() {
-        Some(through) => inner.raft_node.trigger_purge(through).await,
-        None => Ok(()),
-    }
-}
-
 /// Continues a purge that a transfer has delayed.
 pub(super) async fn catch_up_on_purges(inner: Arc<Inner>) {
     if inner.health.is_quarantined() {
         return;
     }
-    if let Err(error) = purge_log(&inner).await {
+    if let Err(error) = inner.snapshots.purge_log().await {
         // Raft has stopped, which `maintenance::stop_on_raft_exit` reports.
         debug!(%error, "could not purge the log");
     }

@@ -1,20 +1,30 @@
 //! A node's status report: plain data that is collected without blocking.
 //!
-//! [`Node::status`] reads each value from the component that owns it. The counters and histograms in [`crate::metrics`]
-//! do not pass through the report.
+//! [`Monitor`] reads each value from the component that owns it. Counters and histograms do not pass
+//! through the report.
 
 use std::cmp;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use metrics::Registry;
 use protocol::Position;
+use raft_log::Log;
 
-use crate::health::DatabaseHealth;
-use crate::jobs::JobStatus;
+use crate::config::Config;
+use crate::database::Databases;
+use crate::health::{DatabaseHealth, ReplicaHealth};
+use crate::jobs::{Job, JobKind, JobStatus};
 use crate::member::{ClusterMember, Peer, Role};
-use crate::node::load::LoadCheck;
-use crate::node::{Node, extensions};
+use crate::node::components::Components;
+use crate::node::extensions;
+use crate::node::load::{LoadCheck, LoadChecks};
+use crate::node::readiness::Readiness;
+use crate::problems::{Problem, ProblemKind, ProblemList};
+use crate::raft::RaftNode;
+use crate::state::NodeState;
 
 pub use crate::database::budget::DiskBudgetStatus;
 pub use crate::node::extensions::ExtensionStatus;
@@ -101,42 +111,69 @@ impl NodeStatus {
     }
 }
 
-impl Node {
-    /// Measures the disk space that transfers, backups and slow reads are using, and may use. Blocks if the file system
-    /// hangs, and is therefore not part of [`Self::status`].
-    pub fn measure_disk_budget(&self) -> DiskBudgetStatus {
-        self.inner.databases.budget.status()
+/// Collects a node's status, its problems and its running jobs.
+pub struct Monitor {
+    pub(super) peer: Peer,
+    pub(super) readiness: Readiness,
+    pub(super) registry: Registry,
+    config: Arc<Config>,
+    raft_node: Arc<RaftNode>,
+    log: Log,
+    databases: Arc<Databases>,
+    state: Arc<NodeState>,
+    health: Arc<ReplicaHealth>,
+    problems: ProblemList,
+    load_checks: Arc<LoadChecks>,
+    /// Position of the last applied entry at startup. Reported as the latest snapshot until a newer one is taken.
+    snapshot_at_start: Position,
+}
+
+impl Monitor {
+    pub(super) fn new(components: &Components, load_checks: Arc<LoadChecks>, snapshot_at_start: Position) -> Self {
+        Self {
+            peer: components.peer.clone(),
+            readiness: Readiness::new(components),
+            registry: components.environment.metrics.clone(),
+            config: components.config.clone(),
+            raft_node: components.raft_node.clone(),
+            log: components.log.clone(),
+            databases: components.databases.clone(),
+            state: components.state.clone(),
+            health: components.health.clone(),
+            problems: components.problems.clone(),
+            load_checks,
+            snapshot_at_start,
+        }
     }
 
     /// Returns this node's current status without blocking.
-    pub fn status(&self) -> NodeStatus {
-        let inner = &self.inner;
-        let raft = inner.raft_node.status();
-        let log = inner.log.status();
-        let voter = self.is_voter();
-        let snapshot = *inner.state.last_snapshot.borrow();
+    pub(super) fn status(&self) -> NodeStatus {
+        let raft = self.raft_node.status();
+        let log = self.log.status();
+        let voter = self.raft_node.membership().is_voter(self.peer.id.0);
+        let snapshot = *self.state.last_snapshot.borrow();
         let applied_term = raft.applied.map_or(0, |at| at.term);
         let members = raft.membership.members();
         let round_trip = |member: &ClusterMember| {
-            let link = inner.raft_node.links.find(member.peer.id.0)?;
+            let link = self.raft_node.links.find(member.peer.id.0)?;
             Some((member.peer.name.clone(), link.status.round_trip()?))
         };
         let named_match_index = |(id, index): (&u64, &Option<u64>)| Some((raft.membership.peer(*id)?.name, *index));
         NodeStatus {
-            peer: inner.peer.clone(),
-            leader: inner.raft_node.leader(),
-            role: inner.raft_node.role(),
+            peer: self.peer.clone(),
+            leader: self.raft_node.leader(),
+            role: self.raft_node.role(),
             voter,
-            ready: self.is_ready(),
+            ready: self.readiness.is_ready(),
             term: raft.term,
             last_log: log.last.or(log.purged).unwrap_or_default(),
             flushed: log.flushed.map_or(0, |at| at.index),
             committed: raft.committed.unwrap_or(0),
             applied: Position {
                 term: applied_term,
-                index: self.applied(),
+                index: *self.state.applied.borrow(),
             },
-            snapshot: cmp::max_by_key(snapshot, inner.snapshot_at_start, |at| at.index),
+            snapshot: cmp::max_by_key(snapshot, self.snapshot_at_start, |at| at.index),
             purged: log.purged.map_or(0, |at| at.index),
             round_trips: members.iter().filter_map(round_trip).collect(),
             members,
@@ -146,26 +183,54 @@ impl Node {
             last_contact: if raft.is_elected {
                 Some(Duration::ZERO)
             } else {
-                inner.raft_node.last_leader_contact().at.map(|at| at.elapsed())
+                self.raft_node.last_leader_contact().at.map(|at| at.elapsed())
             },
-            database: inner.databases.path(),
+            database: self.databases.path(),
             log_bytes: log.disk_bytes,
             log_flushes: log.flushes,
-            applying: inner
+            applying: self
                 .state
                 .applying
                 .lock()
                 .map(|(index, since)| (index, since.elapsed())),
-            apply_wait_reason: inner.state.apply_wait.reason(),
-            blocked_entry: inner.state.apply_wait.blocked_index(),
+            apply_wait_reason: self.state.apply_wait.reason(),
+            blocked_entry: self.state.apply_wait.blocked_index(),
             matched: raft.match_indexes.iter().filter_map(named_match_index).collect(),
-            health: inner.health.summary(inner.state.clocks.now_us()),
-            clock_skews_us: inner.state.clocks.skews_us(),
-            known_keys: *inner.state.known_keys.lock(),
-            jobs: inner.databases.jobs.list(),
-            load_check: inner.load_checks.running(),
-            extensions: extensions::status(inner),
-            enforces_foreign_keys: inner.state.enforces_foreign_keys.load(Ordering::Relaxed),
+            health: self.health.summary(self.state.clocks.now_us()),
+            clock_skews_us: self.state.clocks.skews_us(),
+            known_keys: *self.state.known_keys.lock(),
+            jobs: self.databases.jobs.list(),
+            load_check: self.load_checks.running(),
+            extensions: extensions::status(&self.config, &self.databases, &self.state),
+            enforces_foreign_keys: self.state.enforces_foreign_keys.load(Ordering::Relaxed),
         }
+    }
+
+    /// Returns the list to which components report their problems.
+    pub fn problems(&self) -> &ProblemList {
+        &self.problems
+    }
+
+    /// Returns the problems to display. Never waits for the writer or the disk.
+    ///
+    /// A missing leader is included without the delay that keeps ordinary elections out of the log, because a node
+    /// without a leader must never be shown as healthy.
+    pub fn list_problems(&self) -> Vec<Problem> {
+        let has_leader = self.raft_node.leader_id().is_some();
+        self.problems.select(|kind, is_due| match kind {
+            ProblemKind::NoLeader => !has_leader,
+            ProblemKind::NotJoined => is_due || !has_leader,
+            _ => is_due,
+        })
+    }
+
+    /// Lists long-running work in [`NodeStatus::jobs`] until the returned handle is dropped.
+    pub fn begin_job(&self, kind: JobKind) -> Job {
+        self.databases.jobs.begin(kind, None)
+    }
+
+    /// Returns whether this node is receiving another node's database, and the transfer makes progress.
+    pub fn is_receiving_database(&self) -> bool {
+        self.databases.jobs.is_receiving_database()
     }
 }

@@ -6,25 +6,24 @@ use metrics::Scrape;
 use sqlite::ReaderPool;
 
 use crate::apply::state_hash::StateHash;
+use crate::database::Databases;
 use crate::health::DatabaseHealth;
 use crate::member::Role;
-use crate::node::Node;
-use crate::node::status::NodeStatus;
+use crate::node::status::{Monitor, NodeStatus};
 
-impl Node {
-    /// Registers the collector, which does not keep the node alive.
-    pub(super) fn register_status_metrics(&self) {
-        let inner = Arc::downgrade(&self.inner);
-        self.metrics().collect(move |scrape| {
-            let Some(inner) = inner.upgrade() else { return };
-            let node = Self { inner };
-            let status = node.status();
-            report_cluster(&status, scrape);
-            report_log(&status, scrape);
-            report_health(&status.health, scrape);
-            report_database(&status, &node.readers(), scrape);
-        });
-    }
+/// Registers the collector, which does not keep the node alive.
+pub(super) fn register(monitor: &Arc<Monitor>, databases: &Arc<Databases>) {
+    let sources = (Arc::downgrade(monitor), Arc::downgrade(databases));
+    monitor.registry.collect(move |scrape| {
+        let Some((monitor, databases)) = sources.0.upgrade().zip(sources.1.upgrade()) else {
+            return;
+        };
+        let status = monitor.status();
+        report_cluster(&status, scrape);
+        report_log(&status, scrape);
+        report_health(&status.health, scrape);
+        report_database(&status, &databases.readers(), scrape);
+    });
 }
 
 fn report_cluster(status: &NodeStatus, scrape: &mut Scrape<'_>) {

@@ -36,18 +36,28 @@ use protocol::request::{
     IdempotencyKey, OutcomeKind, ReadLevel, ReplyOutcome, RequestKind, SessionCounters, Statement,
     StatementDescription, StatementResult, WriteReply,
 };
+use raft_log::Log;
 use sqlite::{
     CONFLICT_CODE, Fork, ForkError, ForkHandle, ForkOptions, ForkStatementResult, SqlError, unreserved_result_bytes,
 };
 use tokio::time::Instant;
 
+use crate::config::TransactionLimits;
+use crate::database::Databases;
+use crate::environment::{Clock, Random, Runner};
 use crate::error::{Error, WriteOutcome};
+use crate::health::ReplicaHealth;
 use crate::member::Leadership;
-use crate::node::maintenance::wait_for_transaction_pause;
-use crate::node::proposal_queue::{ActiveWrite, Completion, WriteOptions};
-use crate::node::write_lock::{RunningRequest, WriteLockGuard, busy_deadline};
-use crate::node::{Node, ReadRequest};
+use crate::node::active_write::ActiveWrite;
+use crate::node::checkpoints::Checkpoints;
+use crate::node::components::Components;
+use crate::node::proposal_queue::{Completion, ProposalQueue, WriteOptions};
+use crate::node::reader::{ReadRequest, Reader};
+use crate::node::write_lock::{RunningRequest, WriteLock, WriteLockGuard, busy_deadline};
+use crate::node::writer::Writer;
+use crate::raft::RaftNode;
 use crate::raft::proposal::COMMAND_BYTES_MAX;
+use crate::state::NodeState;
 
 // Reasons why a transaction has ended. Each follows "transaction aborted: " in the error message.
 const REQUEST_CANCELED_REASON: &str = "a request in the transaction was canceled";
@@ -102,7 +112,7 @@ pub enum CommitOutcome {
 
 /// An open transaction. Dropping it rolls it back.
 pub struct InteractiveTransaction {
-    node: Node,
+    transactions: Arc<Transactions>,
     /// The concurrency mode. A deferred transaction changes to [`TransactionMode::Write`] when it requests the write
     /// lock.
     mode: TransactionMode,
@@ -154,7 +164,44 @@ struct TransactionState {
 /// Cancels a fork's running statement if the request's future is dropped.
 struct CancelOnDrop(Option<ForkHandle>);
 
-impl Node {
+/// Begins interactive transactions, and commits or aborts the transactions of other nodes.
+pub struct Transactions {
+    writer: Writer,
+    reader: Reader,
+    checkpoints: Checkpoints,
+    proposal_queue: Arc<ProposalQueue>,
+    write_lock: Arc<WriteLock>,
+    raft_node: Arc<RaftNode>,
+    log: Log,
+    databases: Arc<Databases>,
+    state: Arc<NodeState>,
+    health: Arc<ReplicaHealth>,
+    clock: Arc<dyn Clock>,
+    random: Arc<dyn Random>,
+    runner: Runner,
+    limits: TransactionLimits,
+}
+
+impl Transactions {
+    pub(super) fn new(components: &Components, writer: Writer, reader: Reader) -> Self {
+        Self {
+            writer,
+            reader,
+            checkpoints: Checkpoints::new(components),
+            proposal_queue: components.proposal_queue.clone(),
+            write_lock: components.write_lock.clone(),
+            raft_node: components.raft_node.clone(),
+            log: components.log.clone(),
+            databases: components.databases.clone(),
+            state: components.state.clone(),
+            health: components.health.clone(),
+            clock: components.environment.clock.clone(),
+            random: components.environment.random.clone(),
+            runner: components.environment.runner,
+            limits: components.config.transactions,
+        }
+    }
+
     /// Begins a transaction on this node. If the transaction ends successfully, it has seen every write that was
     /// acknowledged before its first statement.
     ///
@@ -165,19 +212,19 @@ impl Node {
     ///
     /// Returns [`Error::NotLeader`] if the mode requires the leader and this node is not the leader, and
     /// [`Error::TransactionBusy`] if waiting for the write lock times out.
-    pub fn begin_transaction(
-        &self,
+    pub fn begin(
+        self: &Arc<Self>,
         mode: TransactionMode,
         counters: SessionCounters,
         timeout: Duration,
     ) -> BoxFuture<'_, Result<InteractiveTransaction, Error>> {
         Box::pin(async move {
-            self.check_quarantine()?;
+            self.health.check_quarantine()?;
             if matches!(mode, TransactionMode::Write | TransactionMode::Deferred) {
-                self.inner.raft_node.require_leadership(Leadership::Elected)?;
+                self.raft_node.require_leadership(Leadership::Elected)?;
             }
             let mut transaction = InteractiveTransaction {
-                node: self.clone(),
+                transactions: self.clone(),
                 mode,
                 counters,
                 foreign_keys: None,
@@ -192,7 +239,7 @@ impl Node {
             if mode == TransactionMode::Write {
                 transaction.acquire_write_lock(Instant::now() + timeout).await?;
                 // Leadership may have moved during the wait, and only the leader's lock excludes other writers.
-                self.inner.raft_node.require_leadership(Leadership::Elected)?;
+                self.raft_node.require_leadership(Leadership::Elected)?;
             }
             Ok(transaction)
         })
@@ -202,8 +249,8 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// See [`Node::write`]. Use [`Self::abort_transaction`] to resolve an unknown outcome.
-    pub fn commit_transaction(
+    /// See [`Writer::write`]. Use [`Self::abort`] to resolve an unknown outcome.
+    pub fn commit(
         &self,
         entry: entry::TransactionCommit,
         timeout: Duration,
@@ -216,48 +263,26 @@ impl Node {
 
     /// Aborts the transaction whose COMMIT has the idempotency key `key`, unless that transaction already has an
     /// outcome (leader only). Returns the final outcome in either case. This call is idempotent.
-    pub fn abort_transaction(
-        &self,
-        key: IdempotencyKey,
-        timeout: Duration,
-    ) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
+    pub fn abort(&self, key: IdempotencyKey, timeout: Duration) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
         let abort = AbortTransaction { key: Some(key) };
-        Box::pin(async move { to_commit_outcome(self.resolve_write_outcome(abort, timeout).await) })
-    }
-
-    /// Determines the outcome of the write whose idempotency key is in `abort` (leader only). Returns the write's
-    /// stored reply. If no reply is stored, ensures that the write never takes effect, and returns a reply with the
-    /// outcome [`ReplyOutcome::Aborted`].
-    pub fn resolve_write_outcome(
-        &self,
-        mut abort: AbortTransaction,
-        timeout: Duration,
-    ) -> BoxFuture<'_, Result<WriteReply, Error>> {
-        self.set_key_limits(abort.key.as_mut());
-        self.propose(Command::new(Some(CommandAction::Abort(abort))), timeout)
+        Box::pin(async move { to_commit_outcome(self.writer.resolve_write_outcome(abort, timeout).await) })
     }
 
     /// Returns the cluster's foreign key setting, which applies to sessions that do not override it.
     pub fn enforces_foreign_keys(&self) -> bool {
-        self.inner.state.enforces_foreign_keys.load(Ordering::Relaxed)
+        self.state.enforces_foreign_keys.load(Ordering::Relaxed)
     }
 
     /// Returns the maximum number of open transactions on this node.
-    pub fn transactions_max(&self) -> usize {
-        self.inner.config.transactions.open_max
+    pub fn open_max(&self) -> usize {
+        self.limits.open_max
     }
 
     async fn open_fork(&self, options: ForkOptions) -> Result<Fork, Error> {
-        let forks = self.inner.databases.forks();
+        let forks = self.databases.forks();
         let opened = match forks.open_inline(&options) {
             Some(opened) => opened,
-            None => {
-                self.inner
-                    .environment
-                    .runner
-                    .run_low_priority(move || forks.open(&options))
-                    .await?
-            }
+            None => self.runner.run_low_priority(move || forks.open(&options)).await?,
         };
         opened.map_err(|error| match error {
             sqlite::Error::Busy => {
@@ -275,14 +300,14 @@ impl Node {
         lock_guard: Option<WriteLockGuard>,
         timeout: Duration,
     ) -> Completion {
-        self.set_key_limits(entry.key.as_mut());
+        self.writer.set_key_limits(entry.key.as_mut());
         let options = WriteOptions {
             execution_time_max: replay_time_max(&entry),
             busy_timeout_ms: entry.busy_timeout_ms,
             ..WriteOptions::default()
         };
         let command = Command::new(Some(CommandAction::Transaction(entry)));
-        self.submit_write(command, options, lock_guard, timeout).await
+        self.writer.submit_write(command, options, lock_guard, timeout).await
     }
 }
 
@@ -332,7 +357,7 @@ impl InteractiveTransaction {
     }
 
     /// Sets the limit on the execution time of each later call to [`Self::run`]. `None` selects the default; see
-    /// [`Node::execution_time_max`]. A longer limit also raises the total time for which the transaction keeps the
+    /// [`Writer::execution_time_max`]. A longer limit also raises the total time for which the transaction keeps the
     /// write lock while other writers wait, so that a long migration can commit.
     pub fn set_execution_timeout(&mut self, timeout: Option<Duration>) {
         self.execution_timeout = timeout;
@@ -344,7 +369,7 @@ impl InteractiveTransaction {
         self.busy_timeout_ms = timeout_ms;
     }
 
-    /// Sets the client address that [`Node::active_writes`] reports for later calls to [`Self::run`].
+    /// Sets the client address that [`ProposalQueue::active_writes`] reports for later calls to [`Self::run`].
     pub fn set_client(&mut self, client: Option<SocketAddr>) {
         self.client = client;
     }
@@ -366,7 +391,7 @@ impl InteractiveTransaction {
         timeout: Duration,
     ) -> BoxFuture<'_, Result<Vec<StatementResult>, Error>> {
         Box::pin(async move {
-            self.node.check_quarantine()?;
+            self.transactions.health.check_quarantine()?;
             let deadline = Instant::now() + timeout;
             let mut _running = self.begin_request();
             // The write lock may have been revoked between BEGIN and the first statement. The transaction has not read
@@ -376,11 +401,11 @@ impl InteractiveTransaction {
                 self.acquire_write_lock(deadline).await?;
                 _running = self.begin_request();
             }
-            let node = self.node.clone();
+            let queue = self.transactions.proposal_queue.clone();
             let write = ActiveWrite {
                 client: self.client,
                 is_read_only: self.mode == TransactionMode::Read,
-                ..node.make_active_write(statements.iter())
+                ..queue.make_active_write(statements.iter())
             };
             self.last_request = Some(Arc::new(write.clone()));
             self.publish_last_request();
@@ -391,7 +416,7 @@ impl InteractiveTransaction {
                 self.counters = counters;
                 Ok(results)
             };
-            let listed = node.run_as_active_write(write, work).await;
+            let listed = queue.run_as_active_write(write, work).await;
             let executed = listed.unwrap_or_else(|_| Err(self.end_with_reason(REQUEST_CANCELED_REASON)));
             if matches!(self.phase, Phase::Ended(_)) {
                 self.lock_guard = None;
@@ -416,7 +441,7 @@ impl InteractiveTransaction {
                 }
             };
             let describe = move || (state.fork.describe(&statement), state);
-            let (described, state) = self.node.inner.environment.runner.run_low_priority(describe).await?;
+            let (described, state) = self.transactions.runner.run_low_priority(describe).await?;
             self.phase = Phase::Open(state);
             Ok(described)
         })
@@ -445,15 +470,18 @@ impl InteractiveTransaction {
         };
         state.requests_lock = false;
         let sent_count = state.entry.statements.len();
-        let time_max = self.node.execution_time_max(&statements, self.execution_timeout);
+        let time_max = self
+            .transactions
+            .writer
+            .execution_time_max(&statements, self.execution_timeout);
         let time_max_us = u64::try_from(time_max.as_micros()).unwrap_or(u64::MAX);
         state.entry.timeout_us = state.entry.timeout_us.saturating_add(time_max_us);
-        let environment = &self.node.inner.environment;
+        let transactions = &self.transactions;
         let stamp = |statement| TransactionStatement {
             statement: Some(statement),
             kind: kind.into(),
-            clock_us: environment.clock.now_us(),
-            seed: environment.random.next(),
+            clock_us: transactions.clock.now_us(),
+            seed: transactions.random.next(),
             ..TransactionStatement::default()
         };
         let mut statements: Vec<_> = statements.into_iter().map(stamp).collect();
@@ -501,7 +529,7 @@ impl InteractiveTransaction {
         let phase = mem::replace(&mut self.phase, Phase::Ended(REQUEST_CANCELED_REASON.to_owned()));
         let deadline = Instant::now() + timeout;
         while let Some(index) = fork.unpublished_read_index() {
-            if fork.is_discarded() || !self.node.is_leader(Leadership::Active) {
+            if fork.is_discarded() || !self.transactions.raft_node.is_leader(Leadership::Active) {
                 self.head_fork = None;
                 return Err(self.end_as_lost(UNREPLICATED_REASON));
             }
@@ -511,8 +539,7 @@ impl InteractiveTransaction {
             }
             // The loop handles every outcome.
             let _ = self
-                .node
-                .inner
+                .transactions
                 .raft_node
                 .wait_applied(index, PUBLISH_CHECK_INTERVAL)
                 .await;
@@ -539,7 +566,7 @@ impl InteractiveTransaction {
     fn begin_request(&self) -> Option<RunningRequest> {
         let hold_max = self
             .execution_timeout
-            .map(|requested| self.node.execution_time_max(&[], Some(requested)));
+            .map(|requested| self.transactions.writer.execution_time_max(&[], Some(requested)));
         Some(self.lock_guard.as_ref()?.begin_request(hold_max.unwrap_or_default()))
     }
 
@@ -554,10 +581,10 @@ impl InteractiveTransaction {
     /// lock is disabled or this node is no longer the leader.
     async fn acquire_write_lock(&mut self, deadline: Instant) -> Result<(), Error> {
         self.mode = TransactionMode::Write;
-        let inner = &self.node.inner;
-        if inner.config.transactions.uses_write_lock && self.node.is_leader(Leadership::Active) {
+        let transactions = &self.transactions;
+        if transactions.limits.uses_write_lock && transactions.raft_node.is_leader(Leadership::Active) {
             let deadline = busy_deadline(self.busy_timeout_ms, deadline).unwrap_or(deadline);
-            self.lock_guard = inner.write_lock.acquire(deadline).await;
+            self.lock_guard = transactions.write_lock.acquire(deadline).await;
             self.publish_last_request();
             if self.lock_guard.is_none() {
                 self.end_with_reason(LOCK_TIMEOUT_REASON);
@@ -573,23 +600,25 @@ impl InteractiveTransaction {
         counters: SessionCounters,
         deadline: Instant,
     ) -> Result<Box<TransactionState>, Error> {
-        let inner = &self.node.inner;
+        let transactions = &self.transactions;
         let options = ForkOptions {
             is_read_only: self.mode == TransactionMode::Read,
             starts_at_head: self.holds_write_lock(),
-            foreign_keys: self.foreign_keys.unwrap_or_else(|| self.node.enforces_foreign_keys()),
+            foreign_keys: self
+                .foreign_keys
+                .unwrap_or_else(|| transactions.enforces_foreign_keys()),
             counters,
         };
         // Followers may already show any entry in the log. Raft's metrics cannot report the end of the log, because
         // openraft can append and commit an entry between two updates of its metrics.
-        let log_end = inner.log.status().last.map_or(0, |last| last.index);
+        let log_end = transactions.log.status().last.map_or(0, |last| last.index);
         let mut unconfirmed_term = if options.starts_at_head {
-            inner.raft_node.leader_term(Leadership::Current)
+            transactions.raft_node.leader_term(Leadership::Current)
         } else {
             None
         };
         let at_head = match unconfirmed_term {
-            Some(_) => Some(self.node.open_fork(options).await?).filter(|fork| fork.head_index() >= log_end),
+            Some(_) => Some(transactions.open_fork(options).await?).filter(|fork| fork.head_index() >= log_end),
             None => None,
         };
         let fork = match at_head {
@@ -598,15 +627,15 @@ impl InteractiveTransaction {
                 unconfirmed_term = None;
                 let remaining = || deadline.saturating_duration_since(Instant::now());
                 let request = ReadRequest::new(ReadLevel::Linearizable, remaining());
-                self.node.confirm_read(request).await?;
+                transactions.reader.confirm_read(request).await?;
                 // The holder of the write lock is not paused. The transactions that the pause waits for may need the
                 // lock, and the holder's own snapshot is released before the next write is executed.
                 if options.starts_at_head {
-                    inner.raft_node.wait_applied(log_end, remaining()).await?
+                    transactions.raft_node.wait_applied(log_end, remaining()).await?
                 } else {
-                    wait_for_transaction_pause(inner).await
+                    transactions.checkpoints.wait_for_transaction_pause().await
                 }
-                self.node.open_fork(options).await?
+                transactions.open_fork(options).await?
             }
         };
         self.head_fork = (!fork.is_published()).then(|| fork.handle());
@@ -640,7 +669,7 @@ impl InteractiveTransaction {
     ) -> Result<(Box<TransactionState>, Vec<StatementResult>), Error> {
         // The current holder will probably commit, which makes this fork outdated. Release its snapshot before waiting,
         // so that a queue of waiting transactions does not prevent the WAL from restarting.
-        if self.node.inner.write_lock.is_taken() {
+        if self.transactions.write_lock.is_taken() {
             state.fork.close();
         }
         self.acquire_write_lock(deadline).await?;
@@ -694,7 +723,7 @@ impl InteractiveTransaction {
         work: impl FnOnce() -> Result<T, String> + Send + 'static,
     ) -> Result<T, Error> {
         let mut cancel = CancelOnDrop(Some(fork));
-        let running = self.node.inner.environment.runner.run_low_priority(work);
+        let running = self.transactions.runner.run_low_priority(work);
         let Ok(executed) = tokio::time::timeout(time_max, running).await else {
             return Err(self.end_with_reason(&Error::WriteTimeout.to_string()));
         };
@@ -730,9 +759,9 @@ impl InteractiveTransaction {
     ///
     /// # Errors
     ///
-    /// See [`Node::write`]. If nothing was appended to the log, e.g. after [`Error::NotLeader`], either retry or pass
-    /// the result of [`Self::take_entry`] to [`Node::commit_transaction`] on the leader. Use
-    /// [`Node::abort_transaction`] to resolve an unknown outcome.
+    /// See [`Writer::write`]. If nothing was appended to the log, e.g. after [`Error::NotLeader`], either retry or pass
+    /// the result of [`Self::take_entry`] to [`Transactions::commit`] on the leader. Use
+    /// [`Transactions::abort`] to resolve an unknown outcome.
     pub fn commit(&mut self, key: IdempotencyKey, timeout: Duration) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
         Box::pin(async move {
             let mut entry = match mem::replace(&mut self.phase, Phase::Ended(OUTCOME_UNKNOWN_REASON.to_owned())) {
@@ -753,7 +782,7 @@ impl InteractiveTransaction {
                 Phase::Unsent(entry) => *entry,
                 Phase::NotStarted => {
                     self.end_with_reason(ALREADY_ENDED_REASON);
-                    return Ok(CommitOutcome::Committed(*self.node.inner.state.applied.borrow()));
+                    return Ok(CommitOutcome::Committed(*self.transactions.state.applied.borrow()));
                 }
                 Phase::Ended(reason) => return Err(self.end_with_reason(&reason)),
             };
@@ -761,7 +790,7 @@ impl InteractiveTransaction {
             entry.busy_timeout_ms = self.busy_timeout_ms;
             let _running = self.begin_request();
             let lock_guard = self.lock_guard.take();
-            let (reply, command) = self.node.submit_commit(entry, lock_guard, timeout).await;
+            let (reply, command) = self.transactions.submit_commit(entry, lock_guard, timeout).await;
             let committed = to_commit_outcome(reply);
             match committed.as_ref().map_err(Error::outcome) {
                 Err(WriteOutcome::NotAppended) => {
@@ -815,10 +844,11 @@ impl InteractiveTransaction {
         }
         // If a quorum still accepts this node in the same term, no other leader can have committed a write.
         let confirmed = self
-            .node
+            .transactions
+            .reader
             .confirm_read(ReadRequest::new(ReadLevel::Linearizable, timeout))
             .await;
-        let raft_node = &self.node.inner.raft_node;
+        let raft_node = &self.transactions.raft_node;
         let term = raft_node.leader_term(Leadership::Elected);
         if confirmed.is_ok() && term == unconfirmed_term {
             Ok(())

@@ -37,7 +37,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::config::TransactionLimits;
 use crate::error::Error;
-use crate::node::proposal_queue::ActiveWrite;
+use crate::node::active_write::ActiveWrite;
 
 #[cfg(test)]
 mod tests;

@@ -52,7 +52,7 @@ const REAP_WAIT_MAX: Duration = Duration::from_secs(1);
 const JOIN_POSTPONED_ERROR: Error = Error::Overloaded("a write or another join is in progress; try again");
 
 impl RaftNode {
-    /// Adds a member. See [`crate::node::Node::add_member`].
+    /// Adds a member. See [`crate::node::membership::Membership::add_member`].
     pub(crate) async fn add_member(&self, peer: Peer, voter: bool) -> Result<AddMemberOutcome, Error> {
         self.rule_out_removal(peer.id.0).await?;
         let metrics = self.leader_metrics()?;
@@ -137,7 +137,7 @@ impl RaftNode {
         self.change_membership(ChangeMembers::SetNodes(nodes)).await
     }
 
-    /// Removes a member. See [`crate::node::Node::remove_member`].
+    /// Removes a member. See [`crate::node::membership::Membership::remove_member`].
     pub(crate) async fn remove_member(&self, name: &str, policy: RemovalPolicy) -> Result<(), Error> {
         let metrics = self.leader_metrics()?;
         let membership = metrics.membership_config.membership();

@@ -20,7 +20,7 @@ use crate::state::{LeadershipTransfer, TransferKind};
 
 impl RaftNode {
     /// Transfers leadership to the voter named `target`, or else to the best [successor](super::successor). See
-    /// [`crate::node::Node::transfer_leadership`].
+    /// [`crate::node::membership::Membership::transfer_leadership`].
     pub(crate) async fn transfer_leadership(
         &self,
         target: Option<&str>,

@@ -21,7 +21,7 @@ const SEGMENT_BYTES: usize = 20_000;
 fn take_base_backup(node: &Node) -> Result<(u64, Vec<u8>), sqlite::Error> {
     let mut bytes = Vec::new();
     let cancel = QueryCancelToken::new();
-    let snapshot = node.begin_backup(&backup::BackupKind::Archive, &cancel)?;
+    let snapshot = node.backups().begin_backup(&backup::BackupKind::Archive, &cancel)?;
     let index = snapshot.revision.index;
     snapshot.write(&mut |chunk| {
         bytes.extend_from_slice(chunk.as_ref());
@@ -34,7 +34,12 @@ fn take_base_backup(node: &Node) -> Result<(u64, Vec<u8>), sqlite::Error> {
 async fn read_segments_after(node: &Node, mut index: u64) -> Vec<ArchiveSegment> {
     let mut segments = Vec::new();
     loop {
-        match node.read_segment_after(index, SEGMENT_BYTES).await.expect("readable") {
+        match node
+            .archive()
+            .read_segment_after(index, SEGMENT_BYTES)
+            .await
+            .expect("readable")
+        {
             NextSegment::Segment(segment) => {
                 assert_eq!(segment.range().0, index + 1);
                 index = segment.range().1;
@@ -53,7 +58,7 @@ fn begin_replay(base_backup: &[u8]) -> (tempfile::TempDir, ArchiveReplay) {
 }
 
 async fn write_with_idempotency_key(node: &Node, key: &str) {
-    let mut write = node.stamp(
+    let mut write = node.writer().stamp(
         vec![Statement::new("INSERT INTO t(v) VALUES('once')")],
         RequestKind::Execute,
         true,
@@ -66,7 +71,7 @@ async fn write_with_idempotency_key(node: &Node, key: &str) {
     write.key = Some(IdempotencyKey {
         origin: Some(KeyOrigin::Client(client)),
     });
-    let reply = node.write(write, TIMEOUT).await.expect("write accepted");
+    let reply = node.writer().write(write, TIMEOUT).await.expect("write accepted");
     assert_eq!(reply.error, None);
 }
 
@@ -91,7 +96,7 @@ async fn replay_of_base_backup_and_segments_matches_cluster() {
         execute_ok(&leader, &["INSERT INTO t DEFAULT VALUES"]).await;
     }
     let before_load = leader.applied();
-    let content_before_load = leader.content_hash().await.expect("hashable").hash;
+    let content_before_load = leader.integrity().content_hash().await.expect("hashable").hash;
     let loaded = load_bytes(&leader, &make_database_file(1).await, LoadFormat::File).await;
     assert_eq!(loaded.error, None);
     execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
@@ -108,9 +113,12 @@ async fn replay_of_base_backup_and_segments_matches_cluster() {
             ReplayStop::EndOfSegment
         );
     }
-    let content = leader.content_hash().await.expect("hashable").hash;
+    let content = leader.integrity().content_hash().await.expect("hashable").hash;
     assert_eq!(replay.content_hash().expect("hashable"), content);
-    assert_eq!(replay.revision().id, leader.fetch_revision().await.expect("known").id);
+    assert_eq!(
+        replay.revision().id,
+        leader.backups().fetch_revision().await.expect("known").id
+    );
 
     let descriptions: Vec<String> = segments
         .iter()
@@ -184,7 +192,7 @@ async fn replay_is_checked_against_verified_content_hashes() {
     let mut verified = Vec::new();
     for _ in 0..2 {
         execute_ok(&node, &["INSERT INTO t VALUES(1)"]).await;
-        node.verify(TIMEOUT).await.expect("verification started");
+        node.integrity().verify(TIMEOUT).await.expect("verification started");
         let index = node.applied();
         let known = || node.status().health.content.filter(|mark| mark.index >= index);
         verified.push(wait_for("a verification", known).await.index);
@@ -227,7 +235,12 @@ async fn replay_is_checked_against_each_range_of_a_pass() {
     let mut passes = Vec::new();
     let mut segments = Vec::<ArchiveSegment>::new();
     for _ in 0..2 {
-        let index = node.verify(TIMEOUT).await.expect("verification started").index;
+        let index = node
+            .integrity()
+            .verify(TIMEOUT)
+            .await
+            .expect("verification started")
+            .index;
         wait_for_pass(&cluster, index).await;
         passes.push(index);
         execute_ok(&node, &["UPDATE t SET v=randomblob(1000)"]).await;
@@ -257,24 +270,30 @@ async fn boot_leaves_an_archive_gap_and_pending_load_blocks_base_backup() {
     assert!(matches!(take_base_backup(&node), Err(sqlite::Error::LoadInProgress)));
     // An unfinished load is discarded only if it has received no chunk after the given index. The first call therefore
     // keeps the load, and the second call discards it.
-    node.discard_abandoned_loads(first, TIMEOUT)
+    node.loader()
+        .discard_abandoned_loads(first, TIMEOUT)
         .await
         .expect("nothing to discard");
     assert!(matches!(take_base_backup(&node), Err(sqlite::Error::LoadInProgress)));
-    node.discard_abandoned_loads(node.applied(), TIMEOUT)
+    node.loader()
+        .discard_abandoned_loads(node.applied(), TIMEOUT)
         .await
         .expect("load discarded");
 
-    let mut boot = node.begin_boot().expect("a single-node leader");
+    let mut boot = node.loader().begin_boot().expect("a single-node leader");
     boot.upload.write(&file).expect("written");
-    node.boot(boot, TIMEOUT).await.expect("booted");
+    node.loader().boot(boot, TIMEOUT).await.expect("booted");
     let (base_index, _) = take_base_backup(&node).expect("a copy");
     assert_eq!(
-        node.read_segment_after(first, SEGMENT_BYTES).await.expect("readable"),
+        node.archive()
+            .read_segment_after(first, SEGMENT_BYTES)
+            .await
+            .expect("readable"),
         NextSegment::Gap
     );
     assert_eq!(
-        node.read_segment_after(base_index, SEGMENT_BYTES)
+        node.archive()
+            .read_segment_after(base_index, SEGMENT_BYTES)
             .await
             .expect("readable"),
         NextSegment::UpToDate

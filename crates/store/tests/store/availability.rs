@@ -33,7 +33,11 @@ async fn add_replica(cluster: &Cluster, leader: &Node) -> (Node, TempDir) {
     let dir = tempfile::tempdir().unwrap();
     let replica = open_with_runner(Runner::Inline, config(dir.path(), "r", false), &cluster.network);
     let replica = replica.await.unwrap();
-    leader.add_member(replica.peer().clone(), false).await.unwrap();
+    leader
+        .membership()
+        .add_member(replica.peer().clone(), false)
+        .await
+        .unwrap();
     replica.wait_ready(TIMEOUT).await.unwrap();
     (replica, dir)
 }
@@ -57,6 +61,7 @@ async fn failover_takes_a_second_plus_six_commits() {
     // A long log makes the new leader search for the end of each follower's log.
     for _ in 0..300 {
         leader
+            .reader()
             .confirm_read(ReadRequest::new(ReadLevel::Strong, TIMEOUT))
             .await
             .unwrap();
@@ -89,13 +94,14 @@ async fn leader_is_kept_when_the_network_and_the_disks_suddenly_become_slow() {
     for count in 1..=10 {
         execute(&leader, &["INSERT INTO t DEFAULT VALUES"]).await.unwrap();
         // openraft sends no heartbeats while it purges the log.
-        leader.take_snapshot(Some(1)).await.unwrap();
+        leader.snapshots().take(Some(1)).await.unwrap();
         let rows = query(&follower, "SELECT count(*) FROM t", ReadLevel::Linearizable).await;
         assert_eq!(rows.unwrap(), [count.to_string()]);
     }
     assert!(leader.is_leader(Leadership::Active) && leader.status().term == term);
-    assert_eq!(leader.list_problems(), []);
+    assert_eq!(leader.monitor().list_problems(), []);
     leader
+        .membership()
         .transfer_leadership(Some(&follower.peer().name), 10 * SECOND)
         .await
         .unwrap();
@@ -126,10 +132,10 @@ async fn distant_replica_is_not_reaped() {
     set_latencies(&cluster, 1_000, 0);
     let (replica, _dir) = add_replica(&cluster, &leader).await;
     sleep(30 * SECOND).await;
-    assert_eq!(leader.members().len(), 2);
+    assert_eq!(leader.membership().members().len(), 2);
     query(&replica, "SELECT 1", ReadLevel::Linearizable).await.unwrap();
     partition(&cluster, &[&replica]);
-    wait_for("a removal", || (leader.members().len() == 1).then_some(())).await;
+    wait_for("a removal", || (leader.membership().members().len() == 1).then_some(())).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -141,7 +147,7 @@ async fn leader_without_quorum_stops_keeping_a_replica_fresh() {
         freshness: Some(SECOND),
         ..ReadRequest::new(ReadLevel::None, TIMEOUT)
     };
-    replica.confirm_read(fresh_read).await.unwrap();
+    replica.reader().confirm_read(fresh_read).await.unwrap();
     partition(&cluster, &[&leader, &replica]);
     sleep(4 * SECOND).await;
     for node in [&leader, &replica] {
@@ -150,7 +156,10 @@ async fn leader_without_quorum_stops_keeping_a_replica_fresh() {
             (status.role, status.leader, status.ready),
             (Role::Follower, None, false)
         );
-        assert!(matches!(node.confirm_read(fresh_read).await, Err(Error::StaleRead)));
+        assert!(matches!(
+            node.reader().confirm_read(fresh_read).await,
+            Err(Error::StaleRead)
+        ));
     }
     sleep(10 * SECOND).await;
     let expected = ["a: no_leader", "b: node_unreachable", "c: node_unreachable"];
@@ -224,7 +233,11 @@ async fn transfer_to_a_lagging_voter_does_not_block_writes() {
     let hung_until = Instant::now() + 60 * SECOND;
     cluster.network.conditions.lock().hung_disks = [(name.clone(), hung_until)].into();
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
-    let error = leader.transfer_leadership(Some(&name), 5 * SECOND).await.unwrap_err();
+    let error = leader
+        .membership()
+        .transfer_leadership(Some(&name), 5 * SECOND)
+        .await
+        .unwrap_err();
     assert!(error.to_string().contains("did not catch up"), "{error}");
     execute_ok(&leader, &["INSERT INTO t DEFAULT VALUES"]).await;
 }

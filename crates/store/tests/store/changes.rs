@@ -32,7 +32,7 @@ async fn set_change_capture(node: &Node, enabled: bool) {
         captures_changes: Some(enabled),
         ..SettingsChange::default()
     };
-    node.change_settings(change, TIMEOUT).await.expect("changed");
+    node.writer().change_settings(change, TIMEOUT).await.expect("changed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -56,7 +56,7 @@ async fn snapshot_transfers_captured_changes_and_their_gaps() {
     let missed = execute_ok(&leader, &[insert]).await.index;
     set_change_capture(&leader, true).await;
     execute_ok(&leader, &[insert]).await;
-    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
     wait_for("a purged log", || {
         (leader.status().purged > created + 100).then_some(())
     })
@@ -129,7 +129,7 @@ async fn default_size_limit_keeps_undelivered_changes_and_reports_a_problem() {
     node.changes().set_delivered(node.applied());
     tokio::time::sleep(Duration::from_secs(5)).await;
     assert!(read_retained_changes(&node, created).0.len() < 16);
-    assert_eq!(node.list_problems(), []);
+    assert_eq!(node.monitor().list_problems(), []);
 }
 
 #[tokio::test(start_paused = true)]
@@ -143,6 +143,6 @@ async fn size_limit_deletes_changes_without_cdc_or_if_it_is_explicit() {
         .await;
         let (indexes, gaps) = read_retained_changes(&cluster.nodes[0], created);
         assert!(indexes.len() < 16 && gaps.len() == 1, "{indexes:?} {gaps:?}");
-        assert_eq!(cluster.nodes[0].list_problems(), []);
+        assert_eq!(cluster.nodes[0].monitor().list_problems(), []);
     }
 }

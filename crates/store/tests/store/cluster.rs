@@ -68,15 +68,24 @@ async fn new_node_joins_as_learner_and_is_promoted() {
         .await
         .expect("a new node");
     assert_eq!(
-        leader.add_member(node.peer().clone(), true).await.expect("added"),
+        leader
+            .membership()
+            .add_member(node.peer().clone(), true)
+            .await
+            .expect("added"),
         AddMemberOutcome::Added
     );
     assert_eq!(
-        leader.add_member(node.peer().clone(), true).await.expect("a member"),
+        leader
+            .membership()
+            .add_member(node.peer().clone(), true)
+            .await
+            .expect("a member"),
         AddMemberOutcome::Unchanged
     );
     wait_for("promotion", || {
         leader
+            .membership()
             .members()
             .iter()
             .any(|m| m.peer.name == "d" && m.voter && !m.catching_up)
@@ -97,7 +106,11 @@ async fn read_replica_does_not_vote_and_serves_auto_reads_locally() {
     let replica = open(config(dir.path(), "r", false), &cluster.network)
         .await
         .expect("a new node");
-    leader.add_member(replica.peer().clone(), false).await.expect("added");
+    leader
+        .membership()
+        .add_member(replica.peer().clone(), false)
+        .await
+        .expect("added");
     let index = execute_ok(
         &leader,
         &["CREATE TABLE t(id INTEGER PRIMARY KEY)", "INSERT INTO t VALUES(7)"],
@@ -112,7 +125,13 @@ async fn read_replica_does_not_vote_and_serves_auto_reads_locally() {
         ["7"]
     );
     assert!(!replica.status().voter);
-    assert!(leader.members().iter().any(|m| m.peer.name == "r" && !m.voter));
+    assert!(
+        leader
+            .membership()
+            .members()
+            .iter()
+            .any(|m| m.peer.name == "r" && !m.voter)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -120,6 +139,7 @@ async fn any_node_but_the_last_voter_can_be_removed() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     leader
+        .membership()
         .remove_member("nobody", RemovalPolicy::PreserveQuorum)
         .await
         .expect("removing an unknown node succeeds");
@@ -132,8 +152,9 @@ async fn any_node_but_the_last_voter_can_be_removed() {
     for name in others {
         remove_member_ok(&leader, &name).await;
     }
-    assert_eq!(leader.members().len(), 1);
+    assert_eq!(leader.membership().members().len(), 1);
     let error = leader
+        .membership()
         .remove_member(&leader.peer().name.clone(), RemovalPolicy::PreserveQuorum)
         .await
         .expect_err("the last voter");
@@ -149,11 +170,14 @@ async fn leadership_is_transferred_on_request() {
     // Wait until every follower has responded to the new leader.
     cluster.assert_converged(leader.applied()).await;
     assert!(matches!(
-        leader.transfer_leadership(Some("zz"), TIMEOUT).await,
+        leader.membership().transfer_leadership(Some("zz"), TIMEOUT).await,
         Err(Error::UnknownNode)
     ));
     assert!(matches!(
-        leader.transfer_leadership(Some(&leader.peer().name), TIMEOUT).await,
+        leader
+            .membership()
+            .transfer_leadership(Some(&leader.peer().name), TIMEOUT)
+            .await,
         Err(Error::AlreadyLeader)
     ));
     transfer_leadership_ok(&leader, &follower).await;
@@ -163,7 +187,12 @@ async fn leadership_is_transferred_on_request() {
     .await;
     let single = Cluster::form(&["x"]).await;
     assert!(matches!(
-        single.leader().await.transfer_leadership(None, TIMEOUT).await,
+        single
+            .leader()
+            .await
+            .membership()
+            .transfer_leadership(None, TIMEOUT)
+            .await,
         Err(Error::NoPeer)
     ));
 }
@@ -187,7 +216,7 @@ async fn follower_behind_purged_log_receives_snapshot() {
     for id in 1..=200 {
         execute_ok(&leader, &[&format!("INSERT INTO t VALUES({id}, randomblob(2000))")]).await;
     }
-    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
     wait_for("a purged log", || (leader.status().purged > 150).then_some(())).await;
 
     let restarted = reopen(config(cluster.dirs[lost].path(), &name, true), &cluster.network).await;

@@ -35,14 +35,14 @@ async fn copy_at_another_address_gets_a_new_id_and_keeps_the_data() {
     let original = reopen(stopped, &cluster.network).await;
     let copied_node = open(elsewhere.clone(), &cluster.network).await.expect("it starts");
     assert_ne!(copied_node.peer().id, original.peer().id);
-    assert_eq!(copied_node.former_member(), Some(original.peer()));
+    assert_eq!(copied_node.membership().former_member(), Some(original.peer()));
     assert_eq!(read_ids(&copied_node).await.len(), 0);
     // A request that claims the original node has moved to the copy's address is rejected.
     let moved = Peer {
         address: copied_node.peer().address.clone(),
         ..original.peer().clone()
     };
-    let rejected = leader.add_member(moved, true).await;
+    let rejected = leader.membership().add_member(moved, true).await;
     assert!(
         matches!(&rejected, Err(Error::Membership(message)) if message.contains("copy")),
         "{rejected:?}"
@@ -50,6 +50,7 @@ async fn copy_at_another_address_gets_a_new_id_and_keeps_the_data() {
     // Under its new ID, the copy can replace the original. It keeps that ID after a restart.
     assert_eq!(
         leader
+            .membership()
             .add_member(copied_node.peer().clone(), true)
             .await
             .expect("added"),
@@ -62,7 +63,10 @@ async fn copy_at_another_address_gets_a_new_id_and_keeps_the_data() {
     copied_node.shutdown().await;
     drop(copied_node);
     let copied_node = reopen(elsewhere, &cluster.network).await;
-    assert_eq!((copied_node.peer().id, copied_node.former_member()), (id, None));
+    assert_eq!(
+        (copied_node.peer().id, copied_node.membership().former_member()),
+        (id, None)
+    );
     copied_node.wait_ready(TIMEOUT).await.expect("ready");
 }
 
@@ -86,14 +90,18 @@ async fn single_node_can_change_address_unless_original_is_running() {
     let moved = open(elsewhere, &cluster.network).await.expect("it moves");
     assert_eq!(moved.peer().id, original.peer().id);
     wait_for("its new address", || {
-        let members = moved.members();
+        let members = moved.membership().members();
         (members.len() == 1 && members[0].peer == *moved.peer()).then_some(())
     })
     .await;
     let dir = tempfile::tempdir().expect("a directory");
     let network = &cluster.network;
     let joiner = open(config(dir.path(), "b", true), network).await.expect("a new node");
-    moved.add_member(joiner.peer().clone(), true).await.expect("added");
+    moved
+        .membership()
+        .add_member(joiner.peer().clone(), true)
+        .await
+        .expect("added");
     let index = execute_ok(&moved, &["INSERT INTO t VALUES(1)"]).await.index;
     joiner.wait_applied(index, TIMEOUT).await.expect("reached");
 }

@@ -40,7 +40,7 @@ async fn form_cluster_with_stopped_follower() -> (Cluster, Config) {
     let last = execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
     cluster.assert_converged(last).await;
     for node in &cluster.nodes {
-        node.take_snapshot(Some(0)).await.unwrap();
+        node.snapshots().take(Some(0)).await.unwrap();
         wait_for("a purge", || (node.status().purged > 0).then_some(())).await;
     }
     let last = execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await.index;
@@ -69,8 +69,12 @@ async fn unreadable_database_is_preserved_and_node_resyncs() {
     let count = query(&node, "SELECT count(*) FROM t", ReadLevel::None).await;
     assert_eq!(count.expect("served"), ["3"]);
     // The resynced node is a regular voter again.
-    assert_eq!(node.members().len(), 3);
-    leader.transfer_leadership(Some(&stopped.name), TIMEOUT).await.ok();
+    assert_eq!(node.membership().members().len(), 3);
+    leader
+        .membership()
+        .transfer_leadership(Some(&stopped.name), TIMEOUT)
+        .await
+        .ok();
     let last = execute_ok(&cluster.leader().await, &["INSERT INTO t VALUES(4)"])
         .await
         .index;
@@ -85,14 +89,14 @@ async fn placeholder_database_is_never_served() {
         cluster.network.unregister(&node.peer().address);
     }
     let node = reopen(stopped.clone(), &cluster.network).await;
-    assert!(node.check_quarantine().is_err());
+    assert!(node.integrity().check_quarantine().is_err());
     cluster.network.unregister(&node.peer().address);
     node.shutdown().await;
     drop(node);
     // Simulate an operator deleting the quarantine marker file, or the disk losing it.
     std::fs::remove_file(stopped.dir.join("quarantine")).unwrap();
     let node = reopen(stopped, &cluster.network).await;
-    assert!(node.check_quarantine().is_err());
+    assert!(node.integrity().check_quarantine().is_err());
     for other in &cluster.nodes {
         cluster.network.register(other);
     }
@@ -116,9 +120,12 @@ async fn startup_fails_if_database_and_recovery_hints_are_lost() {
 async fn single_node_with_corrupt_database_fails_with_hint() {
     let cluster = Cluster::form(&["a"]).await;
     let node = cluster.leader().await;
-    assert!(node.request_resync().is_err(), "there is no peer to resync from");
+    assert!(
+        node.integrity().request_resync().is_err(),
+        "there is no peer to resync from"
+    );
     execute_ok(&node, &["CREATE TABLE t(id)"]).await;
-    node.take_snapshot(Some(0)).await.expect("a snapshot");
+    node.snapshots().take(Some(0)).await.expect("a snapshot");
     wait_for("a purge", || (node.status().purged > 0).then_some(())).await;
     cluster.network.unregister(&node.peer().address);
     node.shutdown().await;
@@ -137,14 +144,14 @@ async fn corrupt_database_is_rebuilt_from_an_unpurged_log() {
     let cluster = Cluster::form(&["a"]).await;
     let node = cluster.leader().await;
     execute_ok(&node, &["CREATE TABLE t(id, r)", "INSERT INTO t VALUES(1, random())"]).await;
-    let before = node.content_hash().await.expect("hashable").hash;
+    let before = node.integrity().content_hash().await.expect("hashable").hash;
     cluster.network.unregister(&node.peer().address);
     node.shutdown().await;
     let dir = cluster.dirs[0].path();
     corrupt_database_file(dir);
     let node = reopen(config(dir, "a", true), &cluster.network).await;
     node.wait_ready(TIMEOUT).await.expect("ready");
-    assert_eq!(node.content_hash().await.expect("hashable").hash, before);
+    assert_eq!(node.integrity().content_hash().await.expect("hashable").hash, before);
     assert!(dir.join("db/corrupt-1/db.sqlite").is_file());
 }
 
@@ -193,7 +200,7 @@ async fn single_node_starts_after_another_program_opened_its_database() {
     let dir = cluster.dirs[0].path();
     execute_ok(&node, &["CREATE TABLE t(id)"]).await;
     let (_, count) = insert_until_checkpoint(&node, dir).await;
-    node.take_snapshot(Some(0)).await.unwrap();
+    node.snapshots().take(Some(0)).await.unwrap();
     wait_for("a purge", || (node.status().purged > 0).then_some(())).await;
     cluster.network.unregister(&node.peer().address);
     node.shutdown().await;
@@ -269,7 +276,7 @@ async fn database_without_its_wal_can_be_booted_on_a_new_node() {
     insert_until_checkpoint(&node, dir).await;
     // After the Raft log is purged, the only copy of this row is in SQLite's WAL.
     let last = execute_ok(&node, &["INSERT INTO t VALUES(1)"]).await.index;
-    node.take_snapshot(Some(0)).await.unwrap();
+    node.snapshots().take(Some(0)).await.unwrap();
     wait_for("a purge", || (node.status().purged >= last).then_some(())).await;
     cluster.network.unregister(&node.peer().address);
     node.shutdown().await;
@@ -305,9 +312,9 @@ async fn node_resyncs_if_log_cannot_rebuild_the_database() {
     // Make the `/boot` import time out, so that it never purges the log.
     cluster.network.stall.set_stalled(true);
     let unknown = loop {
-        let mut boot = node.begin_boot().unwrap();
+        let mut boot = node.loader().begin_boot().unwrap();
         boot.upload.write(&std::fs::read(&path).unwrap()).unwrap();
-        match node.boot(boot, Duration::from_millis(100)).await {
+        match node.loader().boot(boot, Duration::from_millis(100)).await {
             // On a busy machine, the request can time out before its entry is proposed.
             Err(Error::EnqueueTimeout) => {}
             result => break result,
@@ -326,12 +333,12 @@ async fn node_resyncs_if_log_cannot_rebuild_the_database() {
         let mut config = config(dir.path(), name, true);
         configure_frequent_consistency_checks(&mut config);
         let joiner = open(config, &cluster.network).await.unwrap();
-        node.add_member(joiner.peer().clone(), true).await.unwrap();
+        node.membership().add_member(joiner.peer().clone(), true).await.unwrap();
         cluster.nodes.push(joiner);
         cluster.dirs.push(dir);
     }
     wait_for("three voters", || {
-        let members = node.members();
+        let members = node.membership().members();
         (members.len() == 3 && members.iter().all(|member| !member.catching_up)).then_some(())
     })
     .await;

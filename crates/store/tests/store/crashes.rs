@@ -32,7 +32,10 @@ impl SingleNode {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let network = Arc::default();
         let node = open(config(dir.path(), "a", true), &network).await.expect("a new node");
-        node.initialize(vec![node.peer().clone()]).await.expect("a new cluster");
+        node.membership()
+            .initialize(vec![node.peer().clone()])
+            .await
+            .expect("a new cluster");
         node.wait_ready(TIMEOUT).await.expect("ready");
         let id = node.peer().id;
         let fixture = Self { dir, network, id };
@@ -132,6 +135,7 @@ async fn cluster_member_that_lost_its_vote_fails_to_start() {
     copy_dir(&config.dir.join("log"), &config.dir.join("old-log"));
     let restarted = reopen(config.clone(), &cluster.network).await;
     leader
+        .membership()
         .transfer_leadership(None, TIMEOUT)
         .await
         .expect("leadership transferred");
@@ -210,7 +214,7 @@ async fn log_with_later_term_at_applied_index_is_rejected() {
 async fn database_older_than_log_start_is_rejected() {
     let fixture = SingleNode::new().await;
     let node = fixture.start().await.expect("restarted");
-    assert!(node.take_snapshot(Some(0)).await.expect("a snapshot"));
+    assert!(node.snapshots().take(Some(0)).await.expect("a snapshot"));
     wait_for("a purged log", || (node.status().purged > 20).then_some(())).await;
     node.shutdown().await;
     fixture.restore_old_copy("db");

@@ -58,7 +58,7 @@ async fn follower_waits_for_disk_space_across_restart() {
     let (mut cluster, disk) = form_cluster_with_small_disk(&["a", "b", "c"], "c").await;
     let follower = cluster.nodes[2].clone();
     while cluster.leader().await.peer().name == "c" {
-        follower.transfer_leadership(None, TIMEOUT).await.ok();
+        follower.membership().transfer_leadership(None, TIMEOUT).await.ok();
     }
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(v)"]).await;
@@ -85,7 +85,7 @@ async fn recovery_discards_a_committed_entry_that_cannot_be_applied() {
     let (mut cluster, _disk) = form_cluster_with_small_disk(&["a", "b", "c"], "c").await;
     let survivor = cluster.nodes[2].clone();
     while cluster.leader().await.peer().name == "c" {
-        survivor.transfer_leadership(None, TIMEOUT).await.ok();
+        survivor.membership().transfer_leadership(None, TIMEOUT).await.ok();
     }
     let leader = cluster.leader().await;
     let kept = execute_ok(&leader, &["CREATE TABLE t(id)", "INSERT INTO t VALUES(1)"]).await;
@@ -94,7 +94,7 @@ async fn recovery_discards_a_committed_entry_that_cannot_be_applied() {
     let last = execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await.index;
     assert_eq!(wait_until_apply_pauses(&survivor).await, index);
     wait_for("the last entry", || (survivor.status().flushed >= last).then_some(())).await;
-    let old_cluster_id = survivor.cluster_id();
+    let old_cluster_id = survivor.membership().cluster_id();
     let mut config = cluster.stop(&survivor).await;
     drop(survivor);
 
@@ -113,7 +113,7 @@ async fn recovery_discards_a_committed_entry_that_cannot_be_applied() {
     for (id, expected) in [(3, &[1, 3][..]), (4, &[1, 3, 4])] {
         let node = reopen(config.clone(), &Arc::default()).await;
         node.wait_ready(TIMEOUT).await.expect("ready");
-        assert_ne!(node.cluster_id(), old_cluster_id);
+        assert_ne!(node.membership().cluster_id(), old_cluster_id);
         execute_ok(&node, &[&format!("INSERT INTO t VALUES({id})")]).await;
         assert_eq!(read_ids(&node).await, expected);
         node.shutdown().await;
@@ -169,7 +169,11 @@ async fn lock_holder_waits_for_a_write_that_only_a_replica_has_applied() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let replica = open(config(dir.path(), "r", false), &cluster.network).await;
     let replica = replica.expect("a new node");
-    leader.add_member(replica.peer().clone(), false).await.expect("added");
+    leader
+        .membership()
+        .add_member(replica.peer().clone(), false)
+        .await
+        .expect("added");
     execute_ok(&leader, &["CREATE TABLE t(v)"]).await;
 
     // Drop the write once it is committed, as a client that disconnects would. It then no longer delays the write lock.
@@ -183,7 +187,9 @@ async fn lock_holder_waits_for_a_write_that_only_a_replica_has_applied() {
     let rows = query(&replica, "SELECT v FROM t", ReadLevel::None).await;
     assert_eq!(rows.expect("readable"), [MARKER]);
 
-    let begun = leader.begin_transaction(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+    let begun = leader
+        .transactions()
+        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
     let mut transaction = begun.await.expect("the write lock");
     let delete = vec![Statement::new("DELETE FROM t")];
     let short = Duration::from_millis(50);

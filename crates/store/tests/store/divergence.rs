@@ -54,6 +54,7 @@ async fn elect_leader(cluster: &Cluster, elect_node_c: bool) -> Node {
         }
         // The transfer can time out on a busy machine. The loop retries it.
         leader
+            .membership()
             .transfer_leadership(elect_node_c.then_some("c"), TIMEOUT)
             .await
             .ok();
@@ -159,10 +160,10 @@ async fn quarantine_rejects_requests_and_survives_restart() {
     let node_c = node_named(&cluster, "c");
     let reason = wait_for("quarantine", || node_c.status().health.quarantine).await;
     assert!(reason.contains("differs from the majority (a, b)"), "{reason}");
-    let rejected = node_c.confirm_read(make_read_request(ReadLevel::None)).await;
+    let rejected = node_c.reader().confirm_read(make_read_request(ReadLevel::None)).await;
     assert!(matches!(rejected, Err(Error::Quarantined(_))), "{rejected:?}");
     for level in [ReadLevel::Weak, ReadLevel::Linearizable, ReadLevel::Strong] {
-        let redirected = node_c.confirm_read(make_read_request(level)).await;
+        let redirected = node_c.reader().confirm_read(make_read_request(level)).await;
         assert!(
             matches!(redirected, Err(Error::NotLeader { leader: Some(_) })),
             "{redirected:?}"
@@ -217,7 +218,12 @@ async fn all_nodes_verify_at_the_same_index_and_agree() {
     .await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id)", "INSERT INTO t VALUES(random())"]).await;
-    let index = leader.verify(TIMEOUT).await.expect("verification started").index;
+    let index = leader
+        .integrity()
+        .verify(TIMEOUT)
+        .await
+        .expect("verification started")
+        .index;
     execute_ok(&leader, &["INSERT INTO t VALUES(random())"]).await;
     let mut hashes = Vec::new();
     for node in &cluster.nodes {
@@ -230,7 +236,10 @@ async fn all_nodes_verify_at_the_same_index_and_agree() {
         hashes.push(state_hash.hash);
     }
     assert!(hashes.windows(2).all(|pair| pair[0] == pair[1]), "{hashes:x?}");
-    assert_ne!(leader.content_hash().await.expect("hashable").hash, hashes[0]);
+    assert_ne!(
+        leader.integrity().content_hash().await.expect("hashable").hash,
+        hashes[0]
+    );
     assert!(cluster.nodes.iter().all(|node| find_divergence_event(node).is_none()));
 }
 
@@ -275,7 +284,7 @@ async fn diverged_leader_and_its_copy_do_not_outvote_third_node() {
         execute_ok(&diverged, &[&format!("INSERT INTO t VALUES({id})")]).await;
     }
     let all = diverged.applied();
-    diverged.take_snapshot(Some(0)).await.expect("a snapshot");
+    diverged.snapshots().take(Some(0)).await.expect("a snapshot");
     wait_for("a purged log", || (diverged.status().purged >= all).then_some(())).await;
     let copy = reopen(restart_config, &cluster.network).await;
     cluster.nodes.push(copy.clone());
@@ -283,11 +292,15 @@ async fn diverged_leader_and_its_copy_do_not_outvote_third_node() {
 
     // Node a received its database from the leader, so their matching hashes count only once in the comparison. There
     // is no majority, and no node is quarantined, even after a verification.
-    diverged.verify(TIMEOUT).await.expect("verification started");
+    diverged
+        .integrity()
+        .verify(TIMEOUT)
+        .await
+        .expect("verification started");
     for node in &cluster.nodes {
         wait_for("a verification", || node.status().health.content).await;
         let is_tie = |problem: &Problem| problem.description.contains("a received its database from c");
-        let tie = wait_for("a tie", || node.list_problems().into_iter().find(is_tie)).await;
+        let tie = wait_for("a tie", || node.monitor().list_problems().into_iter().find(is_tie)).await;
         assert!(tie.description.contains("there is no majority"), "{tie:?}");
     }
     for node in &cluster.nodes {
@@ -296,7 +309,7 @@ async fn diverged_leader_and_its_copy_do_not_outvote_third_node() {
 
     // Resolve the tie as an operator would, by requesting a resync of both diverged nodes.
     for node in [&diverged, &copy] {
-        node.request_resync().expect("a peer to resync from");
+        node.integrity().request_resync().expect("a peer to resync from");
     }
     for node in [&diverged, &copy] {
         wait_for_resync(node).await;
@@ -375,7 +388,7 @@ async fn change_feed_is_reset_later_if_the_request_fails_during_a_resync() {
     let leader_address = format!("{}:4002", leader.peer().name);
     cluster.network.set_fault(&leader_address, Some(Fault::RejectsControl));
     let node_c = node_named(&cluster, "c");
-    node_c.request_resync().expect("a peer to resync from");
+    node_c.integrity().request_resync().expect("a peer to resync from");
     wait_for_resync(&node_c).await;
 
     cluster.network.set_fault(&leader_address, None);
@@ -399,11 +412,11 @@ async fn change_feed_is_reset_later_if_a_snapshot_ends_a_quarantine() {
     let leader_address = format!("{}:4002", leader.peer().name);
     cluster.network.set_fault(&leader_address, Some(Fault::Hangs));
     let node_c = node_named(&cluster, "c");
-    node_c.request_resync().expect("a peer to resync from");
+    node_c.integrity().request_resync().expect("a peer to resync from");
     let restart_config = cluster.stop(&node_c).await;
     drop(node_c);
     let last = write_past_next_state_hash(&cluster).await;
-    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
     wait_for("a purged log", || (leader.status().purged >= last).then_some(())).await;
 
     // The leader can still connect to node c, and sends it a snapshot.

@@ -37,12 +37,12 @@ async fn wait_for_event(node: &Node, kind: &str, text: &str) {
 async fn every_voter_knows_the_reason_for_an_election() {
     let (mut cluster, [a, b, c]) = form_cluster().await;
     wait_for_event(&a, "election", "a was elected leader in term 1 / no leader was known").await;
-    a.transfer_leadership(Some("b"), TIMEOUT).await.unwrap();
+    a.membership().transfer_leadership(Some("b"), TIMEOUT).await.unwrap();
     for node in [&a, &b, &c] {
         let text = "b was elected leader in term 2 / a transferred leadership because an operator requested it";
         wait_for_event(node, "election", text).await;
     }
-    b.hand_over_leadership(TIMEOUT).await.unwrap();
+    b.membership().hand_over_leadership(TIMEOUT).await.unwrap();
     for node in [&a, &b, &c] {
         let text = "term 3 / b transferred leadership because b is shutting down";
         wait_for_event(node, "election", text).await;
@@ -70,7 +70,7 @@ async fn restarted_node_reports_only_new_membership_changes() {
     let d = open_with_runner(Runner::Inline, config(dir.path(), "d", false), &cluster.network)
         .await
         .unwrap();
-    a.add_member(d.peer().clone(), false).await.unwrap();
+    a.membership().add_member(d.peer().clone(), false).await.unwrap();
     for node in [&a, &b] {
         wait_for_event(node, "membership", "joined the cluster as a read replica").await;
         assert_eq!(list_events(node, "membership").len(), 1);
@@ -97,7 +97,7 @@ async fn restarted_node_reports_only_new_membership_changes() {
 #[tokio::test(start_paused = true)]
 async fn resync_is_recorded_as_a_quarantine_and_a_transfer() {
     let (_cluster, [a, b, _]) = form_cluster().await;
-    b.request_resync().unwrap();
+    b.integrity().request_resync().unwrap();
     wait_for_event(&b, "quarantine", "b left quarantine").await;
     let quarantine = list_events(&b, "quarantine");
     assert!(quarantine[0].starts_with("b entered quarantine / "), "{quarantine:?}");

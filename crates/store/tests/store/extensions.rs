@@ -22,6 +22,7 @@ async fn extensions_are_enabled_after_rolling_restart() {
         );
         if leader.peer().name == name {
             leader
+                .membership()
                 .transfer_leadership(None, TIMEOUT)
                 .await
                 .expect("leadership transferred");
@@ -52,7 +53,8 @@ async fn extensions_are_enabled_after_rolling_restart() {
         .await
         .expect("a new node");
     let rejected = leader
-        .check_joiner(other.flag_settings())
+        .membership()
+        .check_joiner(other.writer().initial_settings())
         .expect_err("the extensions differ");
     assert_eq!(
         rejected.to_string(),

@@ -29,8 +29,17 @@ async fn node_with_different_flags_uses_cluster_settings() {
     let node = open(config_with_foreign_keys(dir.path(), "d", true), &cluster.network)
         .await
         .expect("a new node");
-    assert!(leader.check_joiner(node.flag_settings()).is_ok());
-    leader.add_member(node.peer().clone(), true).await.expect("added");
+    assert!(
+        leader
+            .membership()
+            .check_joiner(node.writer().initial_settings())
+            .is_ok()
+    );
+    leader
+        .membership()
+        .add_member(node.peer().clone(), true)
+        .await
+        .expect("added");
     cluster.nodes.push(node.clone());
     cluster.dirs.push(dir);
     wait_for("promotion", || node.status().voter.then_some(())).await;
@@ -49,7 +58,7 @@ async fn node_with_different_flags_uses_cluster_settings() {
         foreign_keys: Some(true),
         ..SettingsChange::default()
     };
-    node.change_settings(change, TIMEOUT).await.expect("changed");
+    node.writer().change_settings(change, TIMEOUT).await.expect("changed");
     let rejected = crate::support::execute(&node, &[INSERT_ORPHAN]).await.expect("a reply");
     assert!(
         format!("{rejected:?}").contains("FOREIGN KEY constraint failed"),
@@ -75,7 +84,7 @@ async fn node_with_different_flags_adopts_settings_from_snapshot() {
     for id in 1..=50 {
         execute_ok(&leader, &[&format!("CREATE TABLE t{id}(id)")]).await;
     }
-    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
     wait_for("a purged log", || (leader.status().purged > 40).then_some(())).await;
     let dir = tempfile::tempdir().expect("a temporary directory");
     let node = open(config_with_foreign_keys(dir.path(), "r", false), &cluster.network)
@@ -85,7 +94,11 @@ async fn node_with_different_flags_adopts_settings_from_snapshot() {
         node.status().enforces_foreign_keys,
         "the node's own flag applies until it joins a cluster"
     );
-    leader.add_member(node.peer().clone(), false).await.expect("added");
+    leader
+        .membership()
+        .add_member(node.peer().clone(), false)
+        .await
+        .expect("added");
     let index = execute_ok(&leader, &["CREATE TABLE last(id)"]).await.index;
     node.wait_applied(index, TIMEOUT).await.expect("caught up");
     assert!(!node.status().enforces_foreign_keys);

@@ -42,7 +42,11 @@ async fn read_replicas_poll_the_voters_but_not_each_other() {
         let dir = tempfile::tempdir().unwrap();
         let replica = open_with_runner(Runner::Inline, config(dir.path(), name, false), &cluster.network);
         let replica = replica.await.unwrap();
-        leader.add_member(replica.peer().clone(), false).await.unwrap();
+        leader
+            .membership()
+            .add_member(replica.peer().clone(), false)
+            .await
+            .unwrap();
         cluster.nodes.push(replica);
         cluster.dirs.push(dir);
     }
@@ -51,7 +55,7 @@ async fn read_replicas_poll_the_voters_but_not_each_other() {
     for replica in &cluster.nodes[3..] {
         let dialed_by_replica = dialed.iter().filter(|[from, _]| *from == replica.peer().name);
         assert_eq!(dialed_by_replica.map(|[_, to]| to).collect::<Vec<_>>(), ["a", "b", "c"]);
-        assert_eq!(replica.list_problems(), []);
+        assert_eq!(replica.monitor().list_problems(), []);
     }
     // The leader still receives the reports of the replicas.
     cluster.nodes[5].request_change_capture();

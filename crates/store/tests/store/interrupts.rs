@@ -104,7 +104,9 @@ impl Workload {
 
     /// Begins a transaction that has written.
     async fn begin_transaction(&self, node: &Node) -> InteractiveTransaction {
-        let begun = node.begin_transaction(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+        let begun = node
+            .transactions()
+            .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
         let mut transaction = begun.await.expect("a transaction");
         let inserted = transaction.run(vec![Statement::new(&self.insert)], RequestKind::Request, TIMEOUT);
         assert_eq!(inserted.await.expect("a result")[0].error(), None, "{}", self.module);
@@ -122,22 +124,30 @@ type PendingWrite = JoinHandle<Result<WriteReply, Error>>;
 
 fn spawn_write(node: &Node, statements: &[&str], execution_time_max: Duration) -> PendingWrite {
     let statements = statements.iter().map(|sql| Statement::new(*sql)).collect();
-    let write = node.stamp(statements, RequestKind::Request, true);
+    let write = node.writer().stamp(statements, RequestKind::Request, true);
     let options = WriteOptions {
         execution_time_max,
         ..WriteOptions::default()
     };
     let node = node.clone();
-    tokio::spawn(async move { node.write_with_options(write, options, TIMEOUT).await.0 })
+    tokio::spawn(async move { node.writer().write_with_options(write, options, TIMEOUT).await.0 })
 }
 
 async fn wait_for_running_write(node: &Node) {
-    let is_running = || node.active_writes().iter().any(|write| write.is_running);
+    let is_running = || {
+        node.proposal_queue()
+            .active_writes()
+            .iter()
+            .any(|write| write.is_running)
+    };
     wait_for("a running write", || is_running().then_some(())).await;
 }
 
 async fn wait_for_write_count(node: &Node, count: usize) {
-    wait_for("a queued write", || (node.active_writes().len() == count).then_some(())).await;
+    wait_for("a queued write", || {
+        (node.proposal_queue().active_writes().len() == count).then_some(())
+    })
+    .await;
 }
 
 async fn form_cluster(names: &[&str]) -> (Cluster, Node) {

@@ -49,7 +49,7 @@ async fn leader_with_hung_disk_gives_way_even_while_openraft_waits_for_it() {
     hang_disks(&cluster, &["a"], 100 * SECOND);
     execute_ok(old, &["INSERT INTO t VALUES(1, 0)"]).await;
     // The purge blocks openraft until the disk recovers.
-    old.take_snapshot(Some(0)).await.unwrap();
+    old.snapshots().take(Some(0)).await.unwrap();
     sleep(20 * SECOND).await;
     let new = cluster.leader().await;
     assert_ne!(new.peer(), old.peer());
@@ -64,7 +64,7 @@ async fn leader_with_hung_disk_gives_way_even_while_openraft_waits_for_it() {
     }
     cluster.assert_converged(index).await;
     wait_for("the end of the problem", || {
-        new.list_problems().is_empty().then_some(())
+        new.monitor().list_problems().is_empty().then_some(())
     })
     .await;
 }
@@ -121,7 +121,11 @@ async fn leader_with_full_disk_gives_way() {
     let mut cluster = restart_with(cluster, "b", |config| config.disk_watermark = u64::MAX).await;
     cluster = restart_with(cluster, "c", |config| config.disk_watermark = u64::MAX).await;
     let full = cluster.nodes.last().unwrap();
-    cluster.nodes[0].transfer_leadership(Some("c"), TIMEOUT).await.unwrap();
+    cluster.nodes[0]
+        .membership()
+        .transfer_leadership(Some("c"), TIMEOUT)
+        .await
+        .unwrap();
     sleep(6 * SECOND).await;
     assert_eq!(leader_name(&cluster).await, "a");
     assert_eq!(list_problems(full), ["c: disk_full"]);
@@ -177,14 +181,26 @@ async fn priority_takes_effect_after_a_minute_but_never_undoes_a_manual_transfer
     sleep(15 * SECOND).await;
     assert_eq!(leader_name(&cluster).await, "c");
 
-    cluster.nodes[2].transfer_leadership(Some("b"), TIMEOUT).await.unwrap();
+    cluster.nodes[2]
+        .membership()
+        .transfer_leadership(Some("b"), TIMEOUT)
+        .await
+        .unwrap();
     sleep(70 * SECOND).await;
     assert_eq!(leader_name(&cluster).await, "b");
 
-    cluster.nodes[1].hand_over_leadership(TIMEOUT).await.unwrap();
+    cluster.nodes[1]
+        .membership()
+        .hand_over_leadership(TIMEOUT)
+        .await
+        .unwrap();
     assert_eq!(leader_name(&cluster).await, "c");
-    cluster.nodes[2].announce_shutdown();
-    cluster.nodes[2].hand_over_leadership(TIMEOUT).await.unwrap();
+    cluster.nodes[2].membership().announce_shutdown();
+    cluster.nodes[2]
+        .membership()
+        .hand_over_leadership(TIMEOUT)
+        .await
+        .unwrap();
     sleep(70 * SECOND).await;
     assert_ne!(leader_name(&cluster).await, "c");
 }
@@ -211,6 +227,7 @@ async fn form_cluster_with_lagging_leader() -> Cluster {
     delay_apply(&cluster, &["b"], 60 * SECOND);
     execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
     cluster.nodes[0]
+        .membership()
         .transfer_leadership(Some("b"), 5 * SECOND)
         .await
         .unwrap();
@@ -225,12 +242,15 @@ async fn weak_reads_and_backups_wait_for_a_current_leader() {
     let cluster = form_cluster_with_lagging_leader().await;
     let leader = &cluster.nodes[1];
     assert!(read_ids(leader).await.is_empty(), "a read at level none does not wait");
-    let read = leader.confirm_read(ReadRequest::new(ReadLevel::Weak, SECOND)).await;
+    let read = leader
+        .reader()
+        .confirm_read(ReadRequest::new(ReadLevel::Weak, SECOND))
+        .await;
     assert!(matches!(read, Err(Error::NotReady)), "{read:?}");
-    let backup = leader.confirm_backup(SECOND).await;
+    let backup = leader.reader().confirm_backup(SECOND).await;
     assert!(matches!(backup, Err(Error::ReadTimeout { .. })), "{backup:?}");
     assert_eq!(query(leader, "SELECT id FROM t", ReadLevel::Weak).await.unwrap(), ["1"]);
-    leader.confirm_backup(SECOND).await.unwrap();
+    leader.reader().confirm_backup(SECOND).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -239,8 +259,12 @@ async fn membership_changes_and_transfers_do_not_need_a_current_leader() {
     let leader = &cluster.nodes[1];
     let started = Instant::now();
     remove_member_ok(leader, "c").await;
-    leader.add_member(cluster.nodes[2].peer().clone(), false).await.unwrap();
-    leader.transfer_leadership(None, 5 * SECOND).await.unwrap();
+    leader
+        .membership()
+        .add_member(cluster.nodes[2].peer().clone(), false)
+        .await
+        .unwrap();
+    leader.membership().transfer_leadership(None, 5 * SECOND).await.unwrap();
     execute_ok(&cluster.leader().await, &["INSERT INTO t VALUES(2, 0)"]).await;
     assert!(started.elapsed() < 5 * SECOND, "{:?}", started.elapsed());
 }
@@ -251,7 +275,11 @@ async fn necessary_transfer_prefers_a_voter_that_has_applied_its_log() {
     sleep(5 * SECOND).await;
     delay_apply(&cluster, &["c"], 60 * SECOND);
     execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
-    cluster.nodes[0].hand_over_leadership(TIMEOUT).await.unwrap();
+    cluster.nodes[0]
+        .membership()
+        .hand_over_leadership(TIMEOUT)
+        .await
+        .unwrap();
     assert_eq!(leader_name(&cluster).await, "b");
 }
 
@@ -315,9 +343,12 @@ async fn pause_of_all_nodes_does_not_count_as_downtime() {
     sleep(SECOND).await;
     tokio::time::advance(60 * SECOND).await;
     sleep(5 * SECOND).await;
-    assert_eq!((leader.members().len(), list_problems(leader)), (3, Vec::new()));
+    assert_eq!(
+        (leader.membership().members().len(), list_problems(leader)),
+        (3, Vec::new())
+    );
     sleep(6 * SECOND).await;
-    assert_eq!(leader.members().len(), 2);
+    assert_eq!(leader.membership().members().len(), 2);
 }
 
 #[tokio::test(start_paused = true)]
@@ -326,7 +357,7 @@ async fn database_transfer_does_not_extend_the_timeout_of_a_write() {
     let leader = cluster.leader().await;
     let behind = cluster.stop_a_follower(&leader).await;
     execute_ok(&leader, &["INSERT INTO t VALUES(1, randomblob(4000000))"]).await;
-    leader.take_snapshot(Some(0)).await.unwrap();
+    leader.snapshots().take(Some(0)).await.unwrap();
     wait_for("a purge", || (leader.status().purged >= leader.applied()).then_some(())).await;
     cluster.network.conditions.lock().large_frame_time = 3 * SECOND;
     let _behind = open_with_runner(Runner::Inline, behind, &cluster.network)
@@ -335,12 +366,12 @@ async fn database_transfer_does_not_extend_the_timeout_of_a_write() {
     wait_for("a transfer", || (!leader.status().jobs.is_empty()).then_some(())).await;
     cluster.stop_a_follower(&leader).await;
     let started = Instant::now();
-    let write = leader.stamp(
+    let write = leader.writer().stamp(
         vec![Statement::new("INSERT INTO t VALUES(2, 0)")],
         RequestKind::Execute,
         true,
     );
-    let result = leader.write(write, SECOND).await;
+    let result = leader.writer().write(write, SECOND).await;
     assert!(matches!(result, Err(Error::ApplyTimeout)), "{result:?}");
     assert!(started.elapsed() < 2 * SECOND, "{:?}", started.elapsed());
 }
@@ -356,6 +387,7 @@ async fn form_cluster_with_replica_and_slow_write(duration: Duration) -> Cluster
     let replica = open_with_runner(Runner::Inline, config(dir.path(), "ar", false), &cluster.network);
     let replica = replica.await.unwrap();
     cluster.nodes[0]
+        .membership()
         .add_member(replica.peer().clone(), false)
         .await
         .unwrap();
@@ -370,7 +402,11 @@ async fn form_cluster_with_replica_and_slow_write(duration: Duration) -> Cluster
 }
 
 fn member_names(node: &Node) -> Vec<String> {
-    node.members().into_iter().map(|member| member.peer.name).collect()
+    node.membership()
+        .members()
+        .into_iter()
+        .map(|member| member.peer.name)
+        .collect()
 }
 
 #[tokio::test(start_paused = true)]
@@ -405,7 +441,11 @@ async fn form_cluster_with_lagging_followers(change: impl Fn(&mut Config)) -> Cl
 #[tokio::test(start_paused = true)]
 async fn short_shutdown_hands_over_even_if_no_voter_is_up_to_date() {
     let cluster = form_cluster_with_lagging_followers(|_| {}).await;
-    cluster.nodes[0].hand_over_leadership(SECOND).await.unwrap();
+    cluster.nodes[0]
+        .membership()
+        .hand_over_leadership(SECOND)
+        .await
+        .unwrap();
     assert!(!cluster.nodes[0].is_leader(Leadership::Elected));
 }
 

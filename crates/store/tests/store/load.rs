@@ -38,11 +38,12 @@ pub async fn make_database_file(first: u64) -> Vec<u8> {
 
 fn take_backup(node: &Node, kind: backup::BackupKind) -> Vec<u8> {
     let mut bytes = Vec::new();
-    node.backup(&kind, &QueryCancelToken::new(), &mut |chunk| {
-        bytes.extend_from_slice(chunk.as_ref());
-        ControlFlow::Continue(())
-    })
-    .expect("a backup");
+    node.backups()
+        .backup(&kind, &QueryCancelToken::new(), &mut |chunk| {
+            bytes.extend_from_slice(chunk.as_ref());
+            ControlFlow::Continue(())
+        })
+        .expect("a backup");
     bytes
 }
 
@@ -65,13 +66,15 @@ async fn backup_buffer_is_reused_only_after_its_chunk_is_dropped() {
         retained.push(bytes);
         ControlFlow::Continue(())
     };
-    node.backup(&kind, &QueryCancelToken::new(), &mut retain)
+    node.backups()
+        .backup(&kind, &QueryCancelToken::new(), &mut retain)
         .expect("a backup");
     let mut record_address = |chunk: BackupChunk<'_>| {
         addresses.insert(chunk.as_ref().as_ptr() as usize);
         ControlFlow::Continue(())
     };
-    node.backup(&kind, &QueryCancelToken::new(), &mut record_address)
+    node.backups()
+        .backup(&kind, &QueryCancelToken::new(), &mut record_address)
         .expect("a backup");
     assert!(
         retained.len() > 5 && addresses.len() == 1,
@@ -93,7 +96,11 @@ pub fn split_into_chunks(load_id: u64, bytes: &[u8]) -> Vec<LoadChunk> {
 
 pub async fn append_chunks(node: &Node, chunks: &[LoadChunk]) {
     for chunk in chunks {
-        let reply = node.append_chunk(chunk.clone(), TIMEOUT).await.expect("accepted");
+        let reply = node
+            .loader()
+            .append_chunk(chunk.clone(), TIMEOUT)
+            .await
+            .expect("accepted");
         assert_eq!(reply.error, None);
     }
 }
@@ -106,11 +113,11 @@ async fn finish_load(node: &Node, load_id: u64, bytes: &[u8], form: LoadFormat) 
         key: None,
         execution_time_max: None,
     };
-    node.finish_load(request, TIMEOUT).await.expect("accepted")
+    node.loader().finish_load(request, TIMEOUT).await.expect("accepted")
 }
 
 pub async fn load_bytes(node: &Node, bytes: &[u8], form: LoadFormat) -> WriteReply {
-    let load_id = node.generate_random_id();
+    let load_id = node.writer().generate_random_id();
     append_chunks(node, &split_into_chunks(load_id, bytes)).await;
     finish_load(node, load_id, bytes, form).await
 }
@@ -179,8 +186,15 @@ async fn loaded_sql_runs_atomically_on_every_node() {
     );
     cluster.assert_converged(reply.index).await;
     assert_eq!(
-        leader.content_hash().await.expect("hashable").hash,
-        source.leader().await.content_hash().await.expect("hashable").hash
+        leader.integrity().content_hash().await.expect("hashable").hash,
+        source
+            .leader()
+            .await
+            .integrity()
+            .content_hash()
+            .await
+            .expect("hashable")
+            .hash
     );
     let failed = load_bytes(
         &leader,
@@ -235,10 +249,11 @@ async fn chunks_must_be_contiguous_and_may_be_repeated() {
     let cluster = Cluster::form(&["a"]).await;
     let leader = cluster.leader().await;
     let file = make_database_file(1).await;
-    let id = leader.generate_random_id();
+    let id = leader.writer().generate_random_id();
     let chunks = split_into_chunks(id, &file);
     append_chunks(&leader, &chunks[..3]).await;
     let gap = leader
+        .loader()
         .append_chunk(chunks[4].clone(), TIMEOUT)
         .await
         .expect("accepted")
@@ -266,12 +281,12 @@ async fn restore_requires_an_unmodified_cluster() {
     let cluster = Cluster::form(&["a"]).await;
     let leader = cluster.leader().await;
     let file = make_database_file(1).await;
-    let is_pristine = async || leader.fetch_revision().await.expect("open").is_pristine;
+    let is_pristine = async || leader.backups().fetch_revision().await.expect("open").is_pristine;
     let corrupt = load_bytes(&leader, &file[..file.len() / 2], LoadFormat::Restore).await;
     assert_eq!(corrupt.error.expect("rejected").code, "load_invalid");
     assert!(is_pristine().await);
 
-    let late = leader.generate_random_id();
+    let late = leader.writer().generate_random_id();
     append_chunks(&leader, &split_into_chunks(late, &file)).await;
     assert!(is_pristine().await);
     assert_eq!(load_bytes(&leader, &file, LoadFormat::Restore).await.error, None);
@@ -299,12 +314,13 @@ async fn third_concurrent_load_evicts_the_least_recently_used_load() {
     let cluster = Cluster::form(&["a"]).await;
     let leader = cluster.leader().await;
     let file = make_database_file(1).await;
-    let ids: Vec<u64> = (0..3).map(|_| leader.generate_random_id()).collect();
+    let ids: Vec<u64> = (0..3).map(|_| leader.writer().generate_random_id()).collect();
     append_chunks(&leader, &split_into_chunks(ids[0], &file)[..1]).await;
     append_chunks(&leader, &split_into_chunks(ids[1], &file)[..1]).await;
     append_chunks(&leader, &split_into_chunks(ids[0], &file)[1..]).await;
     append_chunks(&leader, &split_into_chunks(ids[2], &file)[..1]).await;
     let gone = leader
+        .loader()
         .append_chunk(split_into_chunks(ids[1], &file)[1].clone(), TIMEOUT)
         .await
         .expect("accepted");
@@ -317,13 +333,13 @@ async fn pending_load_survives_restarts_log_purges_and_node_joins() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     let file = make_database_file(1).await;
-    let id = leader.generate_random_id();
+    let id = leader.writer().generate_random_id();
     let chunks = split_into_chunks(id, &file);
     let third = chunks.len() / 3;
     append_chunks(&leader, &chunks[..third]).await;
     for node in &cluster.nodes {
         node.wait_applied(leader.applied(), TIMEOUT).await.expect("applied");
-        node.take_snapshot(Some(0)).await.expect("a snapshot");
+        node.snapshots().take(Some(0)).await.expect("a snapshot");
     }
     append_chunks(&leader, &chunks[third..2 * third]).await;
     for position in 0..cluster.nodes.len() {
@@ -331,12 +347,16 @@ async fn pending_load_survives_restarts_log_purges_and_node_joins() {
     }
     let leader = cluster.leader().await;
     // The first chunks are purged from the log, so the new node must receive the staged data with its snapshot.
-    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
     let dir = tempfile::tempdir().expect("a temporary directory");
     let joiner = open(config(dir.path(), "d", false), &cluster.network)
         .await
         .expect("a new node");
-    leader.add_member(joiner.peer().clone(), false).await.expect("added");
+    leader
+        .membership()
+        .add_member(joiner.peer().clone(), false)
+        .await
+        .expect("added");
     cluster.nodes.push(joiner.clone());
     cluster.dirs.push(dir);
     wait_for("a joiner that has caught up", || {
@@ -378,7 +398,7 @@ async fn retried_load_returns_its_original_reply() {
     };
     let file = make_database_file(1).await;
     for form in [LoadFormat::File, LoadFormat::File, LoadFormat::Sql] {
-        let load_id = leader.generate_random_id();
+        let load_id = leader.writer().generate_random_id();
         append_chunks(&leader, &split_into_chunks(load_id, &file)).await;
         let request = LoadRequest {
             load_id,
@@ -387,7 +407,7 @@ async fn retried_load_returns_its_original_reply() {
             key: Some(key.clone()),
             execution_time_max: None,
         };
-        let reply = leader.finish_load(request, TIMEOUT).await.expect("accepted");
+        let reply = leader.loader().finish_load(request, TIMEOUT).await.expect("accepted");
         assert_eq!((reply.error, reply.outcomes.len()), (None, 0));
         execute_ok(&leader, &["INSERT INTO u(v) VALUES('stays')"]).await;
     }
@@ -412,7 +432,7 @@ async fn retry_of_invalid_load_with_same_idempotency_key_is_rejected_again() {
     };
     let whole = make_database_file(1).await;
     let half = &whole[..whole.len() / 2];
-    let load_id = leader.generate_random_id();
+    let load_id = leader.writer().generate_random_id();
     append_chunks(&leader, &split_into_chunks(load_id, half)).await;
     let first = LoadRequest {
         load_id,
@@ -422,7 +442,7 @@ async fn retry_of_invalid_load_with_same_idempotency_key_is_rejected_again() {
         execution_time_max: None,
     };
     // Quorlite's own client retries by uploading everything again under a new load ID.
-    let load_id = leader.generate_random_id();
+    let load_id = leader.writer().generate_random_id();
     append_chunks(&leader, &split_into_chunks(load_id, half)).await;
     let second = LoadRequest {
         load_id,
@@ -433,17 +453,17 @@ async fn retry_of_invalid_load_with_same_idempotency_key_is_rejected_again() {
         (first, "load_rejected"),
         (second, "load_invalid"),
     ] {
-        let reply = leader.finish_load(request, TIMEOUT).await.expect("accepted");
+        let reply = leader.loader().finish_load(request, TIMEOUT).await.expect("accepted");
         assert_eq!(reply.error.expect("rejected").code, code);
     }
 }
 
 pub async fn boot_from_file(node: &Node, file: &[u8]) {
-    let mut boot = node.begin_boot().expect("upload started");
+    let mut boot = node.loader().begin_boot().expect("upload started");
     for chunk in file.chunks(1000) {
         boot.upload.write(chunk).expect("written");
     }
-    node.boot(boot, TIMEOUT).await.expect("booted");
+    node.loader().boot(boot, TIMEOUT).await.expect("booted");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -472,7 +492,10 @@ async fn new_nodes_receive_the_booted_database() {
     let joiner = open(config(dir.path(), "b", true), &cluster.network)
         .await
         .expect("a new node");
-    node.add_member(joiner.peer().clone(), true).await.expect("added");
+    node.membership()
+        .add_member(joiner.peer().clone(), true)
+        .await
+        .expect("added");
     cluster.nodes.push(joiner);
     cluster.dirs.push(dir);
     let index = execute_ok(&node, &["INSERT INTO u(v) VALUES('new')"]).await.index;
@@ -486,16 +509,16 @@ async fn new_nodes_receive_the_booted_database() {
 async fn boot_requires_single_node_and_valid_database() {
     let cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    let rejected = leader.begin_boot().err().expect("rejected");
+    let rejected = leader.loader().begin_boot().err().expect("rejected");
     assert!(
         matches!(&rejected, Error::Membership(message) if message == "not single-node"),
         "{rejected}"
     );
     let single = Cluster::form(&["d"]).await;
     let node = single.leader().await;
-    let mut boot = node.begin_boot().expect("upload started");
+    let mut boot = node.loader().begin_boot().expect("upload started");
     boot.upload.write(&[7; 8192]).expect("written");
-    let rejected = node.boot(boot, TIMEOUT).await.expect_err("rejected");
+    let rejected = node.loader().boot(boot, TIMEOUT).await.expect_err("rejected");
     assert!(
         matches!(&rejected, Error::Sqlite(sqlite::Error::InvalidDatabase(_))),
         "{rejected}"
@@ -512,7 +535,7 @@ async fn concurrently_finished_load_is_applied_once() {
     let leader = cluster.leader().await;
     let file = make_database_file(1).await;
     for _ in 0..5 {
-        let id = leader.generate_random_id();
+        let id = leader.writer().generate_random_id();
         append_chunks(&leader, &split_into_chunks(id, &file)).await;
         let finish_tasks = (0..4).map(|_| {
             let node = leader.clone();
@@ -541,7 +564,7 @@ async fn node_that_lost_staged_chunks_and_log_resyncs() {
     run_while_node_is_stopped(&mut cluster, position, || copy_files(&log, flushed.path())).await;
 
     let file = make_database_file(1).await;
-    let id = leader.generate_random_id();
+    let id = leader.writer().generate_random_id();
     append_chunks(&leader, &split_into_chunks(id, &file)).await;
     cluster.nodes[position]
         .wait_applied(leader.applied(), TIMEOUT)

@@ -24,7 +24,7 @@ async fn removed_leader_steps_down_and_rejects_weak_reads() {
     let next = cluster.leader().await;
     let index = execute_ok(&next, &["INSERT INTO t VALUES(1)"]).await.index;
     cluster.assert_converged(index).await;
-    assert_eq!(next.members().len(), 2);
+    assert_eq!(next.membership().members().len(), 2);
 
     wait_for("the end of its leadership", || {
         (!removed.is_leader(Leadership::Elected)).then_some(())
@@ -44,6 +44,7 @@ async fn removal_that_would_lose_quorum_is_rejected() {
     let dead = cluster.stop_a_follower(&leader).await;
     let live = cluster.follower().await.peer().name.clone();
     let rejected = leader
+        .membership()
         .remove_member(&live, RemovalPolicy::PreserveQuorum)
         .await
         .expect_err("only the leader would be left");
@@ -58,7 +59,7 @@ async fn removal_that_would_lose_quorum_is_rejected() {
     remove_member_ok(&leader, &dead.name).await;
     remove_member_ok(&leader, &live).await;
     execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await;
-    assert_eq!(leader.members().len(), 1);
+    assert_eq!(leader.membership().members().len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -69,12 +70,19 @@ async fn node_that_rejoins_during_its_removal_remains_a_member() {
     let stopped = cluster.stop_a_follower(&leader).await;
     let peer = cluster.follower().await.peer().clone();
     tokio::select! {
-        removed = leader.remove_member(&peer.name, RemovalPolicy::Force) => panic!("unexpected result: {removed:?}"),
+        removed = leader.membership().remove_member(&peer.name, RemovalPolicy::Force) => panic!("unexpected result: {removed:?}"),
         () = wait_for("the start of the removal", || leader.status().is_changing_membership.then_some(())) => {}
     }
     let rejoin = async {
         let mut poll = tokio::time::interval(POLL_INTERVAL);
-        while cluster.leader().await.add_member(peer.clone(), true).await.is_err() {
+        while cluster
+            .leader()
+            .await
+            .membership()
+            .add_member(peer.clone(), true)
+            .await
+            .is_err()
+        {
             poll.tick().await;
         }
     };
@@ -96,7 +104,7 @@ async fn leader_without_a_quorum_does_not_accept_the_join_of_a_member() {
     let peer = cluster.follower().await.peer().clone();
     cluster.stop_a_follower(&leader).await;
     cluster.stop_a_follower(&leader).await;
-    let outcome = leader.add_member(peer, true).await;
+    let outcome = leader.membership().add_member(peer, true).await;
     assert!(matches!(outcome, Err(Error::NotLeader { .. })), "{outcome:?}");
 }
 
@@ -120,12 +128,16 @@ async fn a_node_that_moved_is_reached_at_its_new_address() {
     moved.address = "elsewhere:4002".to_owned();
     let restarted = reopen(moved, &cluster.network).await;
     assert_eq!(
-        leader.add_member(restarted.peer().clone(), true).await.expect("known"),
+        leader
+            .membership()
+            .add_member(restarted.peer().clone(), true)
+            .await
+            .expect("known"),
         AddMemberOutcome::Replaced
     );
     let index = execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index;
     restarted.wait_applied(index, TIMEOUT).await.expect("reached");
-    let members = leader.members();
+    let members = leader.membership().members();
     let member = members
         .iter()
         .find(|m| m.peer.id == restarted.peer().id)
@@ -141,7 +153,7 @@ async fn wiped_node_rejoins_with_same_name_and_new_id() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
-    let before: Vec<_> = leader.members().iter().map(|m| m.peer.id).collect();
+    let before: Vec<_> = leader.membership().members().iter().map(|m| m.peer.id).collect();
     let wiped = cluster.stop_a_follower(&leader).await;
     let name = wiped.name.clone();
     let dir = tempfile::tempdir().expect("a temporary directory");
@@ -155,13 +167,14 @@ async fn wiped_node_rejoins_with_same_name_and_new_id() {
     assert_eq!(restarted.applied(), 0, "received entries under its old identity");
     assert_eq!(
         leader
+            .membership()
             .add_member(restarted.peer().clone(), true)
             .await
             .expect("admitted"),
         AddMemberOutcome::Replaced
     );
     wait_for("promotion", || {
-        let members = leader.members();
+        let members = leader.membership().members();
         (members.len() == 3 && members.iter().any(|m| m.peer.name == name && !m.catching_up)).then_some(())
     })
     .await;
@@ -184,7 +197,10 @@ async fn concurrent_bootstraps_form_one_cluster() {
         dirs.push(dir);
     }
     let voters: Vec<_> = nodes.iter().map(|node| node.peer().clone()).collect();
-    let (first, second) = tokio::join!(nodes[0].initialize(voters.clone()), nodes[1].initialize(voters.clone()));
+    let (first, second) = tokio::join!(
+        nodes[0].membership().initialize(voters.clone()),
+        nodes[1].membership().initialize(voters.clone())
+    );
     // One `initialize` call may fail, because a node that was already contacted by the other node is a cluster member
     // and rejects bootstrapping.
     assert!(first.is_ok() || second.is_ok(), "{first:?} {second:?}");
@@ -195,7 +211,7 @@ async fn concurrent_bootstraps_form_one_cluster() {
         .index;
     cluster.assert_converged(index).await;
     assert!(nodes_agree_on_membership(&cluster));
-    let again = cluster.nodes[2].initialize(voters).await;
+    let again = cluster.nodes[2].membership().initialize(voters).await;
     assert!(matches!(again, Err(Error::Membership(_))), "{again:?}");
 }
 
@@ -217,7 +233,7 @@ async fn concurrently_joining_nodes_all_become_voters() {
         let peer = node.peer().clone();
         tokio::spawn(async move {
             // Retry, since another membership change may be in progress.
-            while leader.add_member(peer.clone(), true).await.is_err() {
+            while leader.membership().add_member(peer.clone(), true).await.is_err() {
                 tokio::task::yield_now().await;
             }
         })
@@ -226,7 +242,7 @@ async fn concurrently_joining_nodes_all_become_voters() {
         join.await.expect("joined");
     }
     wait_for("five voters", || {
-        let members = leader.members();
+        let members = leader.membership().members();
         (members.len() == 5 && members.iter().all(|m| m.voter && !m.catching_up)).then_some(())
     })
     .await;
@@ -235,8 +251,8 @@ async fn concurrently_joining_nodes_all_become_voters() {
 }
 
 fn nodes_agree_on_membership(cluster: &Cluster) -> bool {
-    let first = cluster.nodes[0].members();
-    cluster.nodes.iter().all(|node| node.members() == first)
+    let first = cluster.nodes[0].membership().members();
+    cluster.nodes.iter().all(|node| node.membership().members() == first)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -254,7 +270,11 @@ async fn membership_of_stopped_node_is_read_from_its_log() {
     joiner.id = NodeId(7);
     joiner.name = "b".to_owned();
     joiner.address = "b:4002".to_owned();
-    restarted.add_member(joiner, false).await.expect("a learner");
+    restarted
+        .membership()
+        .add_member(joiner, false)
+        .await
+        .expect("a learner");
     restarted.shutdown().await;
     // Simulate a power failure after which the database is older than the log.
     std::fs::remove_dir_all(&db).expect("removed");

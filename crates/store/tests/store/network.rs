@@ -24,7 +24,10 @@ async fn heartbeats_work_when_connect_time_exceeds_heartbeat_interval() {
     let follower = cluster.follower().await;
     // The transfer fails unless a connection is established within an election timeout. Ignore the result, because a
     // regular election picks a leader if the transfer fails.
-    let _ = leader.transfer_leadership(Some(&follower.peer().name), TIMEOUT).await;
+    let _ = leader
+        .membership()
+        .transfer_leadership(Some(&follower.peer().name), TIMEOUT)
+        .await;
     let leader = cluster.leader().await;
     // With no concurrent writes, a read index can be confirmed only by a heartbeat response. A successful linearizable
     // read therefore shows that heartbeats work.
@@ -57,7 +60,7 @@ async fn unreachable_peer_does_not_block_log_purge() {
     for id in 1..=100 {
         execute_ok(&leader, &[&format!("INSERT INTO t VALUES({id})")]).await;
     }
-    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
     wait_for("a purged log", || (leader.status().purged > 100).then_some(())).await;
 }
 
@@ -82,7 +85,7 @@ async fn stopped_follower_does_not_delay_snapshots() {
         }
     };
     insert_rows(400).await;
-    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
     wait_for("a purged log", || (leader.status().purged > 300).then_some(())).await;
     // The follower now needs a snapshot, but is unreachable.
     let before = leader.status().snapshot.index;
@@ -148,7 +151,7 @@ async fn requests_fail_instead_of_hanging_without_quorum() {
     let joiner = open_with_runner(Runner::Inline, config(dir.path(), "d", true), &cluster.network)
         .await
         .expect("a new node");
-    let added = tokio::time::timeout(TIMEOUT, leader.add_member(joiner.peer().clone(), true)).await;
+    let added = tokio::time::timeout(TIMEOUT, leader.membership().add_member(joiner.peer().clone(), true)).await;
     assert!(added.expect("a response").is_err());
     let read = tokio::time::timeout(TIMEOUT, query(&leader, "SELECT 1", ReadLevel::Linearizable)).await;
     assert!(read.expect("a response").is_err());

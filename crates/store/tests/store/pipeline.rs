@@ -44,7 +44,9 @@ async fn measure_round_trips(operation: impl AsyncFn(u32)) -> f64 {
 }
 
 async fn begin_immediate(node: &Node) -> InteractiveTransaction {
-    let begun = node.begin_transaction(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+    let begun = node
+        .transactions()
+        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
     begun.await.unwrap()
 }
 

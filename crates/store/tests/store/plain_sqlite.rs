@@ -196,7 +196,9 @@ async fn random_transactions_match_plain_sqlite() {
         let leader = cluster.leader().await;
         let mut followers = cluster.nodes.iter().filter(|node| node.peer() != leader.peer());
         let follower = followers.nth(number % 2).unwrap();
-        let begin_result = follower.begin_transaction(TransactionMode::Concurrent, plain.counters(), TIMEOUT);
+        let begin_result = follower
+            .transactions()
+            .begin(TransactionMode::Concurrent, plain.counters(), TIMEOUT);
         let mut transaction = begin_result.await.unwrap();
         transaction.enforce_foreign_keys(true);
         let mut results = Vec::new();
@@ -237,7 +239,7 @@ async fn random_transactions_match_plain_sqlite() {
         plain.connection.execute_batch("COMMIT").unwrap();
         index = loop {
             let leader = cluster.leader().await;
-            match leader.commit_transaction(entry.clone(), TIMEOUT).await {
+            match leader.transactions().commit(entry.clone(), TIMEOUT).await {
                 Ok(CommitOutcome::Committed(at)) => break at,
                 // The entry was definitely not appended, so it is safe to retry.
                 Err(Error::NotLeader { .. }) => assert!(poll.tick().await < deadline, "no lease"),

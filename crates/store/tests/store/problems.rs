@@ -75,7 +75,7 @@ impl Expected {
     async fn assert_appears(self, node: &Node, text: &str) {
         let name = self.0.name();
         self.wait_until(node, || {
-            let mut problems = node.list_problems().into_iter();
+            let mut problems = node.monitor().list_problems().into_iter();
             let mut events = node.events().list().into_iter();
             problems.any(|it| it.name == name && it.description.contains(text))
                 && events.any(|it| it.is_warning && it.summary.contains(name) && it.detail.contains(text))
@@ -84,14 +84,21 @@ impl Expected {
     }
 
     async fn assert_disappears(self, node: &Node) {
-        self.wait_until(node, || node.list_problems().iter().all(|it| it.name != self.0.name()))
-            .await;
+        self.wait_until(node, || {
+            node.monitor().list_problems().iter().all(|it| it.name != self.0.name())
+        })
+        .await;
     }
 
     async fn wait_until(self, node: &Node, condition: impl Fn() -> bool) {
         let deadline = Instant::now() + REPORT_TIME_MAX;
         while !condition() {
-            assert!(Instant::now() < deadline, "{:?}: {:#?}", self.0, node.list_problems());
+            assert!(
+                Instant::now() < deadline,
+                "{:?}: {:#?}",
+                self.0,
+                node.monitor().list_problems()
+            );
             sleep(SECOND / 10).await;
         }
     }
@@ -139,11 +146,11 @@ async fn healthy_cluster_under_load_reports_no_problem() {
         let stop = Arc::<AtomicBool>::default();
         let start_writer = |nth: u64| tokio::spawn(insert_until_stopped(leader.clone(), nth << 32, stop.clone()));
         let writers = Vec::from_iter((1..=4).map(start_writer));
-        leader.verify(TIMEOUT).await.unwrap();
+        leader.integrity().verify(TIMEOUT).await.unwrap();
         let until = Instant::now() + duration;
         while Instant::now() < until {
             for node in &cluster.nodes {
-                assert_eq!(node.list_problems(), []);
+                assert_eq!(node.monitor().list_problems(), []);
             }
             sleep(SECOND / 4).await;
         }
@@ -208,7 +215,7 @@ async fn fill_disk_during_apply(expected: Expected) {
 /// Sets the watermark to `percent` of the free disk space.
 async fn raise_watermark(expected: Expected, percent: u64) {
     let mut cluster = form_cluster(&["a"], |config| config.disk_watermark = 0).await;
-    let watermark = cluster.nodes[0].disk_headroom_bytes() / 100 * percent;
+    let watermark = cluster.nodes[0].storage().disk_headroom_bytes() / 100 * percent;
     let node = restart_last_node(&mut cluster, |config| config.disk_watermark = watermark).await;
     expected.assert_appears(&node, "disk space").await;
     let node = restart_last_node(&mut cluster, |config| config.disk_watermark = 0).await;
@@ -239,7 +246,7 @@ async fn form_diverged_cluster(names: &[&str]) -> Cluster {
 async fn diverge_without_majority(expected: Expected) {
     let cluster = form_diverged_cluster(&["a", "c"]).await;
     expected.assert_appears(&cluster.nodes[0], "there is no majority").await;
-    cluster.nodes[1].request_resync().unwrap();
+    cluster.nodes[1].integrity().request_resync().unwrap();
     expected.assert_disappears(&cluster.nodes[0]).await;
 }
 
@@ -256,7 +263,7 @@ async fn block_resync(expected: Expected) {
     let cluster = form_three_voters().await;
     let c = &cluster.nodes[2];
     cluster.network.set_fault("a:4002", Some(Fault::RejectsTransfers));
-    c.request_resync().unwrap();
+    c.integrity().request_resync().unwrap();
     expected.assert_appears(c, "an operator requested a resync").await;
     cluster.network.set_fault("a:4002", None);
     expected.assert_disappears(c).await;
@@ -264,7 +271,7 @@ async fn block_resync(expected: Expected) {
 
 async fn make_index_stale(expected: Expected) {
     let (_cluster, leader) = crate::statement_corruption::form_cluster_with_stale_index(&["a"]).await;
-    leader.verify(TIMEOUT).await.unwrap();
+    leader.integrity().verify(TIMEOUT).await.unwrap();
     expected.assert_appears(&leader, "open_job").await;
     execute_ok(&leader, &["REINDEX"]).await;
     expected.assert_disappears(&leader).await;
@@ -282,6 +289,7 @@ async fn add_stuck_replica(expected: Expected) {
     let replica = open_with_runner(Runner::Inline, config(dir.path(), "r", false), &cluster.network);
     let replica = replica.await.unwrap();
     cluster.nodes[0]
+        .membership()
         .add_member(replica.peer().clone(), false)
         .await
         .unwrap();
@@ -303,7 +311,11 @@ async fn lose_large_frames(expected: Expected) {
     let dir = tempfile::tempdir().unwrap();
     let replica = open_with_runner(Runner::Inline, config(dir.path(), "r", false), &cluster.network);
     let replica = replica.await.unwrap();
-    leader.add_member(replica.peer().clone(), false).await.unwrap();
+    leader
+        .membership()
+        .add_member(replica.peer().clone(), false)
+        .await
+        .unwrap();
     replica.wait_ready(TIMEOUT).await.unwrap();
     cluster.network.conditions.lock().losing_large_frames = ["a".to_owned()].into();
     execute_ok(leader, &[&format!("INSERT INTO t(v) VALUES('{}')", "x".repeat(5_000))]).await;
@@ -342,7 +354,9 @@ async fn hang_disk(expected: Expected) {
 async fn hold_write_lock(expected: Expected) {
     let cluster = form_cluster(&["a"], |config| config.transactions.write_lock_idle_max = HOUR).await;
     let leader = &cluster.nodes[0];
-    let begun = leader.begin_transaction(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+    let begun = leader
+        .transactions()
+        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
     let mut transaction = begun.await.unwrap();
     let statements = vec![Statement::new(INSERT)];
     transaction
@@ -350,7 +364,7 @@ async fn hold_write_lock(expected: Expected) {
         .await
         .unwrap();
     sleep(12 * SECOND).await;
-    assert_eq!(leader.list_problems(), [], "no other write is waiting");
+    assert_eq!(leader.monitor().list_problems(), [], "no other write is waiting");
     let writer = leader.clone();
     let write = tokio::spawn(async move { execute(&writer, &[INSERT]).await });
     expected.assert_appears(leader, "has held the write lock").await;
@@ -368,7 +382,7 @@ async fn skip_verifications(expected: Expected) {
     sleep(5 * SECOND).await;
     set_clock_offset(&cluster, "a", 73 * HOUR);
     expected.assert_appears(&cluster.nodes[0], "within 72h").await;
-    cluster.nodes[0].verify(TIMEOUT).await.unwrap();
+    cluster.nodes[0].integrity().verify(TIMEOUT).await.unwrap();
     expected.assert_disappears(&cluster.nodes[0]).await;
 }
 

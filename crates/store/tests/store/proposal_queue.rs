@@ -27,23 +27,33 @@ async fn form_cluster_with_table(names: &[&str]) -> (Cluster, Node) {
 }
 
 fn spawn_write(node: &Node, sql: &str, options: WriteOptions) -> PendingWrite {
-    let write = node.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
+    let write = node
+        .writer()
+        .stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
     let node = node.clone();
-    tokio::spawn(async move { node.write_with_options(write, options, TIMEOUT).await.0 })
+    tokio::spawn(async move { node.writer().write_with_options(write, options, TIMEOUT).await.0 })
 }
 
 /// Starts an endless write, and returns it with its ID once it is running.
 async fn start_endless_write(node: &Node) -> (PendingWrite, u64) {
     let pending = spawn_write(node, ENDLESS_INSERT, WriteOptions::default());
-    let running = || node.active_writes().into_iter().find(|write| write.is_running);
+    let running = || {
+        node.proposal_queue()
+            .active_writes()
+            .into_iter()
+            .find(|write| write.is_running)
+    };
     (pending, wait_for("a running write", running).await.id)
 }
 
 /// Submits a write while another write is running, so that the new write waits in the queue.
 async fn queue_write(node: &Node, sql: &str, options: WriteOptions) -> PendingWrite {
-    let count = node.active_writes().len();
+    let count = node.proposal_queue().active_writes().len();
     let pending = spawn_write(node, sql, options);
-    wait_for("a queued write", || (node.active_writes().len() > count).then_some(())).await;
+    wait_for("a queued write", || {
+        (node.proposal_queue().active_writes().len() > count).then_some(())
+    })
+    .await;
     pending
 }
 
@@ -64,7 +74,7 @@ async fn timeout_fails_only_the_slow_write_of_a_batch() {
     let before = queue_write(&leader, "INSERT INTO t VALUES(1)", WriteOptions::default()).await;
     let slow = queue_write(&leader, ENDLESS_INSERT, limited).await;
     let after = queue_write(&leader, "INSERT INTO t VALUES(2)", WriteOptions::default()).await;
-    assert!(leader.cancel_write(id));
+    assert!(leader.proposal_queue().cancel_write(id));
     assert!(matches!(blocker.await.expect("no panic"), Err(Error::WriteCanceled)));
     assert!(matches!(slow.await.expect("no panic"), Err(Error::WriteTimeout)));
     assert_eq!(before.await.expect("no panic").expect("a reply").index, start + 1);
@@ -107,7 +117,11 @@ async fn clients_are_served_round_robin_and_abandoned_writes_are_canceled() {
 async fn running_write_is_rejected_when_leadership_moves() {
     let (cluster, leader) = form_cluster_with_table(&["a", "b", "c"]).await;
     let (endless, _) = start_endless_write(&leader).await;
-    leader.transfer_leadership(None, TIMEOUT).await.expect("transferred");
+    leader
+        .membership()
+        .transfer_leadership(None, TIMEOUT)
+        .await
+        .expect("transferred");
     let result = endless.await.expect("no panic");
     assert!(matches!(result, Err(Error::NotLeader { .. })), "{result:?}");
     let last = execute_ok(&cluster.leader().await, &["INSERT INTO t VALUES(1)"]).await;
@@ -120,18 +134,27 @@ async fn abandoned_write_with_a_key_is_kept_only_until_its_deadline() {
     let (_blocker, id) = start_endless_write(&leader).await;
     let short = Duration::from_millis(500);
     for (sql, timeout) in [(ENDLESS_INSERT, short), ("INSERT INTO t VALUES(1)", 100 * TIMEOUT)] {
-        let mut write = leader.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
+        let mut write = leader
+            .writer()
+            .stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
         write.key = Some(make_commit_key(sql));
         // Poll the write once to queue it, and then drop the future to simulate a client that disconnects.
         drop(
             leader
+                .writer()
                 .write_with_options(write, WriteOptions::default(), timeout)
                 .now_or_never(),
         );
     }
-    let are_all_old = || leader.active_writes().iter().all(|write| write.age > short);
+    let are_all_old = || {
+        leader
+            .proposal_queue()
+            .active_writes()
+            .iter()
+            .all(|write| write.age > short)
+    };
     wait_for("the deadline", || are_all_old().then_some(())).await;
-    assert!(leader.cancel_write(id));
+    assert!(leader.proposal_queue().cancel_write(id));
     execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await;
     assert_eq!(read_table(&leader).await, ["1", "2"]);
 }
@@ -144,17 +167,21 @@ async fn join_and_removal_of_a_replica_wait_for_the_running_write() {
         name: "b".to_owned(),
         address: "b:4002".to_owned(),
     };
-    let join = leader.add_member(replica, false).map(|joined| joined.map(drop)).boxed();
-    let removal = leader.remove_member("b", RemovalPolicy::PreserveQuorum);
+    let join = leader
+        .membership()
+        .add_member(replica, false)
+        .map(|joined| joined.map(drop))
+        .boxed();
+    let removal = leader.membership().remove_member("b", RemovalPolicy::PreserveQuorum);
     for mut change in [join, removal] {
         let (endless, id) = start_endless_write(&leader).await;
         let waited = tokio::time::timeout(Duration::from_millis(300), &mut change).await;
         assert!(waited.is_err(), "{waited:?}");
-        assert!(leader.cancel_write(id));
+        assert!(leader.proposal_queue().cancel_write(id));
         assert!(matches!(endless.await.expect("no panic"), Err(Error::WriteCanceled)));
         change.await.expect("a membership change");
     }
-    assert_eq!(leader.members().len(), 1);
+    assert_eq!(leader.membership().members().len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -162,9 +189,15 @@ async fn running_write_yields_to_the_removal_of_a_voter_and_runs_again() {
     let (cluster, leader) = form_cluster_with_table(&["a", "b", "c"]).await;
     let (endless, id) = start_endless_write(&leader).await;
     remove_member_ok(&leader, &cluster.follower().await.peer().name).await;
-    let is_running = || leader.active_writes().iter().any(|write| write.is_running);
+    let is_running = || {
+        leader
+            .proposal_queue()
+            .active_writes()
+            .iter()
+            .any(|write| write.is_running)
+    };
     wait_for("a second attempt", || is_running().then_some(())).await;
-    assert!(leader.cancel_write(id));
+    assert!(leader.proposal_queue().cancel_write(id));
     assert!(matches!(endless.await.expect("no panic"), Err(Error::WriteCanceled)));
 }
 
@@ -176,14 +209,14 @@ async fn execution_timeout_counts_all_attempts() {
         ..WriteOptions::default()
     };
     let slow = spawn_write(&leader, ENDLESS_INSERT, limited);
-    leader.expedite_writes(7, TIMEOUT);
+    leader.proposal_queue().expedite_writes(7, TIMEOUT);
     let mut interrupts = tokio::time::interval(Duration::from_millis(100));
     for sequence in 1..=200 {
         interrupts.tick().await;
         if slow.is_finished() {
             break;
         }
-        let mut write = leader.stamp(
+        let mut write = leader.writer().stamp(
             vec![Statement::new("INSERT INTO t VALUES(1)")],
             RequestKind::Execute,
             true,
@@ -196,7 +229,7 @@ async fn execution_timeout_counts_all_attempts() {
         write.key = Some(IdempotencyKey {
             origin: Some(KeyOrigin::Forward(key)),
         });
-        leader.write(write, TIMEOUT).await.expect("an expedited write");
+        leader.writer().write(write, TIMEOUT).await.expect("an expedited write");
     }
     let result = slow.now_or_never().expect("a timeout in spite of the interrupts");
     assert!(matches!(result.expect("no panic"), Err(Error::WriteTimeout)));
@@ -208,8 +241,15 @@ async fn vacuum_can_be_canceled_while_it_waits() {
     let (_blocker, blocker_id) = start_endless_write(&leader).await;
     let before = leader.applied();
     let vacuum = queue_write(&leader, "VACUUM", WriteOptions::default()).await;
-    let listed = leader.active_writes().into_iter().find(|write| write.sql == "VACUUM");
-    assert!(leader.cancel_write(listed.expect("a listed write").id) && leader.cancel_write(blocker_id));
+    let listed = leader
+        .proposal_queue()
+        .active_writes()
+        .into_iter()
+        .find(|write| write.sql == "VACUUM");
+    assert!(
+        leader.proposal_queue().cancel_write(listed.expect("a listed write").id)
+            && leader.proposal_queue().cancel_write(blocker_id)
+    );
     assert!(matches!(vacuum.await.expect("no panic"), Err(Error::WriteCanceled)));
     assert_eq!(execute_ok(&leader, &["DELETE FROM t"]).await.index, before + 1);
 }
@@ -217,7 +257,7 @@ async fn vacuum_can_be_canceled_while_it_waits() {
 #[tokio::test(flavor = "multi_thread")]
 async fn maintenance_statement_has_no_default_timeout() {
     let (_cluster, node) = form_cluster_with_table(&["a"]).await;
-    let time_max = |sql: &str| node.execution_time_max(&[Statement::new(sql)], None);
+    let time_max = |sql: &str| node.writer().execution_time_max(&[Statement::new(sql)], None);
     for sql in ["CREATE UNIQUE INDEX i ON t(id);", "alter table t drop id", "VACUUM"] {
         assert_eq!(time_max(sql), Duration::MAX, "{sql}");
     }
@@ -234,7 +274,14 @@ async fn maintenance_statement_has_no_default_timeout() {
 async fn requested_timeout_is_capped_by_node_config() {
     let cap = Duration::from_secs(5);
     let cluster = Cluster::form_with(&["a"], |config| config.write_timeout_max = cap).await;
-    assert_eq!(cluster.leader().await.execution_time_max(&[], Some(Duration::MAX)), cap);
+    assert_eq!(
+        cluster
+            .leader()
+            .await
+            .writer()
+            .execution_time_max(&[], Some(Duration::MAX)),
+        cap
+    );
 }
 
 /// Creates a full-text table with a token of two million characters. Returns a statement whose full-text search copies
@@ -264,7 +311,7 @@ async fn form_cluster_with_low_memory_node_c(is_c_leader: bool) -> (Cluster, Nod
             return (cluster, leader);
         }
         // The transfer can time out on a busy machine. The loop retries it.
-        leader.transfer_leadership(None, TIMEOUT).await.ok();
+        leader.membership().transfer_leadership(None, TIMEOUT).await.ok();
     }
 }
 
@@ -313,7 +360,7 @@ async fn form_cluster_with_small_follower() -> (Cluster, Node) {
             return (cluster, leader);
         }
         // The transfer can time out on a busy machine. The loop retries it.
-        leader.transfer_leadership(Some("a"), TIMEOUT).await.ok();
+        leader.membership().transfer_leadership(Some("a"), TIMEOUT).await.ok();
     }
 }
 
@@ -371,12 +418,14 @@ async fn number_of_waiting_writes_is_limited() {
     let (_cluster, leader) = form_cluster_with_table(&["a"]).await;
     let (_blocker, id) = start_endless_write(&leader).await;
     let submit = || {
-        let write = leader.stamp(
+        let write = leader.writer().stamp(
             vec![Statement::new("INSERT INTO t VALUES(1)")],
             RequestKind::Execute,
             true,
         );
-        let written = leader.write_with_options(write, WriteOptions::default(), Duration::from_secs(3600));
+        let written = leader
+            .writer()
+            .write_with_options(write, WriteOptions::default(), Duration::from_secs(3600));
         tokio::task::unconstrained(written)
     };
     // The first poll of a write puts it in the queue.
@@ -392,7 +441,7 @@ async fn number_of_waiting_writes_is_limited() {
     assert!(matches!(rejected, Err(Error::Overloaded(_))), "{rejected:?}");
     assert!(waiting.len() > 10_000, "{}", waiting.len());
     drop(waiting);
-    assert!(leader.cancel_write(id));
+    assert!(leader.proposal_queue().cancel_write(id));
     execute_ok(&leader, &["INSERT INTO t VALUES(2)"]).await;
     assert_eq!(read_table(&leader).await, ["2"]);
 }

@@ -78,7 +78,7 @@ async fn recovery_to_single_node_is_idempotent() {
     assert_eq!(read_ids(&node).await, [1, 2, 3]);
     execute_ok(&node, &["INSERT INTO t VALUES(4)"]).await;
     let id = node.peer().id;
-    let members = node.members();
+    let members = node.membership().members();
     assert_eq!(members.len(), 1);
     node.shutdown().await;
     drop(node);
@@ -87,7 +87,7 @@ async fn recovery_to_single_node_is_idempotent() {
     for config in [recovering, configs[0].clone()] {
         let node = reopen(config, &cluster.network).await;
         wait_until_ready(&node).await;
-        assert_eq!((node.peer().id, node.members()), (id, members.clone()));
+        assert_eq!((node.peer().id, node.membership().members()), (id, members.clone()));
         assert_eq!(read_ids(&node).await, [1, 2, 3, 4]);
         node.shutdown().await;
     }
@@ -104,7 +104,10 @@ async fn survivor_without_database_recovers_from_its_log() {
     };
     let node = reopen(recovering, &cluster.network).await;
     wait_until_ready(&node).await;
-    assert_eq!((node.members().len(), read_ids(&node).await), (1, vec![1, 2, 3]));
+    assert_eq!(
+        (node.membership().members().len(), read_ids(&node).await),
+        (1, vec![1, 2, 3])
+    );
 }
 
 /// The two survivors have different logs. Only the old leader's log contains the last acknowledged write, followed by
@@ -125,8 +128,8 @@ async fn recovery_keeps_a_write_that_only_one_survivor_has() {
     for _ in 0..2 {
         cluster.stop_a_follower(&leader).await;
     }
-    let uncommitted = leader.write(
-        leader.stamp(
+    let uncommitted = leader.writer().write(
+        leader.writer().stamp(
             vec![Statement::new("INSERT INTO t VALUES(3)")],
             RequestKind::Execute,
             true,
@@ -140,7 +143,7 @@ async fn recovery_keeps_a_write_that_only_one_survivor_has() {
     for node in &cluster.nodes {
         let ids = read_ids(node).await;
         assert!(ids.starts_with(&[1, 2]) && ids.ends_with(&[9]), "{ids:?}");
-        assert_eq!(node.members().len(), 2);
+        assert_eq!(node.membership().members().len(), 2);
     }
 }
 
@@ -157,7 +160,7 @@ async fn lagging_survivor_receives_snapshot() {
     for id in 1..=100 {
         execute_ok(&leader, &[&format!("INSERT INTO t VALUES({id})")]).await;
     }
-    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
     wait_for("a purged log", || {
         (leader.status().purged > reply.index + 50).then_some(())
     })

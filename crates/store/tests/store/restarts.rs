@@ -143,20 +143,28 @@ async fn new_node_receives_snapshot_under_load() {
     }
     let workload = Workload::start(&leader);
     wait_for_more_entries(&leader, 50).await;
-    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
     wait_for("a purged log", || (leader.status().purged > 30).then_some(())).await;
     let dir = tempfile::tempdir().expect("a temporary directory");
     let node = open(config(dir.path(), "d", true), &cluster.network)
         .await
         .expect("a new node");
-    leader.add_member(node.peer().clone(), true).await.expect("added");
+    leader
+        .membership()
+        .add_member(node.peer().clone(), true)
+        .await
+        .expect("added");
     // The leader may take further snapshots while it is sending its database to the new node.
     wait_for("promotion", || {
-        let promoted = leader.members().iter().any(|m| m.peer.name == "d" && !m.catching_up);
+        let promoted = leader
+            .membership()
+            .members()
+            .iter()
+            .any(|m| m.peer.name == "d" && !m.catching_up);
         promoted.then_some(())
     })
     .await;
-    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
     let inserted = workload.finish().await;
     assert_eq!(installed_snapshots(&node), 1);
     cluster.nodes.push(node);
@@ -199,6 +207,7 @@ async fn leadership_transfer_under_load_loses_no_acknowledged_writes() {
             .collect();
         wait_for_more_entries(&leader, 100).await;
         leader
+            .membership()
             .transfer_leadership(None, TIMEOUT)
             .await
             .expect("leadership transferred");
@@ -223,7 +232,7 @@ async fn concurrent_snapshot_requests_all_succeed() {
             let node = node.clone();
             tokio::spawn(async move {
                 for _ in 0..10 {
-                    let result = tokio::time::timeout(TIMEOUT, node.take_snapshot(Some(10))).await;
+                    let result = tokio::time::timeout(TIMEOUT, node.snapshots().take(Some(10))).await;
                     result.expect("snapshot finished in time").expect("a snapshot");
                 }
             })
@@ -242,7 +251,10 @@ async fn directory_lock_is_released_after_all_writes_stop() {
     let network = Arc::default();
     let mut inserted = InsertOutcomes::default();
     let mut node = open(config(dir.path(), "a", true), &network).await.expect("a new node");
-    node.initialize(vec![node.peer().clone()]).await.expect("a new cluster");
+    node.membership()
+        .initialize(vec![node.peer().clone()])
+        .await
+        .expect("a new cluster");
     node.wait_ready(TIMEOUT).await.expect("ready");
     execute_ok(&node, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     for round in 0..5 {

@@ -44,7 +44,11 @@ async fn read_replica_of_single_voter_sees_acknowledged_writes() {
     let replica = open(config(dir.path(), "b", false), &cluster.network)
         .await
         .expect("a new node");
-    leader.add_member(replica.peer().clone(), false).await.expect("added");
+    leader
+        .membership()
+        .add_member(replica.peer().clone(), false)
+        .await
+        .expect("added");
     replica.wait_ready(TIMEOUT).await.expect("ready");
     *cluster.network.apply_delay.lock() = Duration::from_millis(100);
     for id in 1..=5 {
@@ -96,21 +100,30 @@ async fn acknowledged_writes_survive_restart() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let network = Arc::new(TestNetwork::default());
     let node = open(config(dir.path(), "a", true), &network).await.expect("a new node");
-    node.initialize(vec![node.peer().clone()]).await.expect("a new cluster");
-    assert!(node.is_initialized(), "initialized immediately after bootstrap");
+    node.membership()
+        .initialize(vec![node.peer().clone()])
+        .await
+        .expect("a new cluster");
+    assert!(
+        node.membership().is_initialized(),
+        "initialized immediately after bootstrap"
+    );
     node.wait_ready(TIMEOUT).await.expect("ready");
     execute_ok(&node, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     for id in 1..=300 {
         execute_ok(&node, &[&format!("INSERT INTO t VALUES({id})")]).await;
     }
     let id = node.peer().id;
-    let before = node.content_hash().await.expect("hashable").hash;
+    let before = node.integrity().content_hash().await.expect("hashable").hash;
     node.shutdown().await;
     network.unregister("a:4002");
     drop(node);
 
     let node = crate::support::reopen(config(dir.path(), "a", true), &network).await;
-    assert!(node.is_initialized(), "initialized immediately after opening");
+    assert!(
+        node.membership().is_initialized(),
+        "initialized immediately after opening"
+    );
     node.wait_ready(TIMEOUT).await.expect("ready again");
     assert_eq!(node.peer().id, id);
     assert_eq!(
@@ -119,7 +132,7 @@ async fn acknowledged_writes_survive_restart() {
             .expect("allowed"),
         ["300"]
     );
-    assert_eq!(node.content_hash().await.expect("hashable").hash, before);
+    assert_eq!(node.integrity().content_hash().await.expect("hashable").hash, before);
     execute_ok(&node, &["INSERT INTO t VALUES(301)"]).await;
 }
 
@@ -131,10 +144,10 @@ async fn snapshot_purges_the_log_and_keeps_all_rows() {
     for id in 1..=50 {
         execute_ok(&node, &[&format!("INSERT INTO t VALUES({id})")]).await;
     }
-    assert!(node.take_snapshot(Some(0)).await.expect("possible"));
+    assert!(node.snapshots().take(Some(0)).await.expect("possible"));
     crate::support::wait_for("a purged log", || (node.status().purged > 40).then_some(())).await;
     assert!(
-        !node.take_snapshot(None).await.expect("possible"),
+        !node.snapshots().take(None).await.expect("possible"),
         "nothing new to make durable"
     );
     assert_eq!(

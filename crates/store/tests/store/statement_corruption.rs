@@ -38,7 +38,10 @@ async fn assert_delete_fails(leader: &Node) {
 
 async fn wait_for_corruption(node: &Node) {
     let is_corruption = |problem: &Problem| problem.name == "database_corrupt";
-    let problem = wait_for("a problem", || node.list_problems().into_iter().find(is_corruption)).await;
+    let problem = wait_for("a problem", || {
+        node.monitor().list_problems().into_iter().find(is_corruption)
+    })
+    .await;
     assert!(problem.description.contains("open_job"), "{problem:?}");
 }
 
@@ -83,7 +86,7 @@ async fn corruption_is_still_known_after_a_restart() {
     assert_delete_fails(&leader).await;
     wait_for_corruption(&leader).await;
     // The restart must not repeat the verification by replaying its entry.
-    leader.take_snapshot(Some(0)).await.unwrap();
+    leader.snapshots().take(Some(0)).await.unwrap();
     let node = restart_inline(&mut cluster, leader, |_| ()).await;
     assert!(node.status().health.corruption.is_some());
     wait_for_corruption(&node).await;
@@ -99,8 +102,8 @@ async fn corruption_fails_a_statement_in_a_transaction_and_in_a_dry_run() {
         Statement::new(DELETE_JOB),
         Statement::new("DELETE FROM job WHERE id = 1"),
     ];
-    let request = leader.stamp(statements.clone(), RequestKind::Execute, false);
-    let reply = leader.dry_run(request, TIMEOUT, TIMEOUT).await.unwrap();
+    let request = leader.writer().stamp(statements.clone(), RequestKind::Execute, false);
+    let reply = leader.transactions().dry_run(request, TIMEOUT, TIMEOUT).await.unwrap();
     let codes: Vec<_> = reply
         .outcomes
         .iter()
@@ -109,7 +112,9 @@ async fn corruption_fails_a_statement_in_a_transaction_and_in_a_dry_run() {
     assert_eq!(codes, [Some(SQLITE_CORRUPT_INDEX), None]);
     wait_for_corruption(&leader).await;
 
-    let begun = leader.begin_transaction(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+    let begun = leader
+        .transactions()
+        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
     let mut transaction = begun.await.unwrap();
     let results = transaction
         .run(statements, RequestKind::Execute, TIMEOUT)
@@ -166,7 +171,7 @@ async fn failing_user_expressions_do_not_prevent_verifications_and_resyncs() {
     ];
     let last = execute_ok(&leader, &statements).await.index;
     let follower = cluster.follower().await;
-    follower.request_resync().unwrap();
+    follower.integrity().request_resync().unwrap();
     wait_for("a resync", || (follower.status().health.resyncs == 1).then_some(())).await;
     cluster.assert_converged(last).await;
     // The tables that cannot be checked do not hide corruption in other tables.

@@ -252,8 +252,11 @@ impl Cluster {
             dirs.push(dir);
         }
         let voters = nodes.iter().map(|node| node.peer().clone()).collect();
-        nodes[0].initialize(voters).await.expect("a new cluster");
-        assert!(nodes[0].is_initialized(), "initialized immediately after bootstrap");
+        nodes[0].membership().initialize(voters).await.expect("a new cluster");
+        assert!(
+            nodes[0].membership().is_initialized(),
+            "initialized immediately after bootstrap"
+        );
         let cluster = Self { network, nodes, dirs };
         cluster.leader().await;
         cluster
@@ -305,7 +308,7 @@ impl Cluster {
         let mut hashes = Vec::new();
         for node in &self.nodes {
             node.wait_applied(index, TIMEOUT).await.expect("applied in time");
-            hashes.push(node.content_hash().await.expect("hashable").hash);
+            hashes.push(node.integrity().content_hash().await.expect("hashable").hash);
         }
         assert!(
             hashes.windows(2).all(|pair| pair[0] == pair[1]),
@@ -328,7 +331,8 @@ pub async fn wait_for<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T 
 
 pub async fn execute(node: &Node, statements: &[&str]) -> Result<WriteReply, Error> {
     let statements = statements.iter().map(|sql| Statement::new(*sql)).collect();
-    node.write(node.stamp(statements, RequestKind::Execute, true), TIMEOUT)
+    node.writer()
+        .write(node.writer().stamp(statements, RequestKind::Execute, true), TIMEOUT)
         .await
 }
 
@@ -357,13 +361,17 @@ pub async fn transfer_leadership_ok(leader: &Node, successor: &Node) {
         (!leader.status().is_changing_membership).then_some(())
     })
     .await;
-    let transferred = retry_while_peers_are_slow(|| leader.transfer_leadership(Some(&successor.peer().name), TIMEOUT));
+    let transferred = retry_while_peers_are_slow(|| {
+        leader
+            .membership()
+            .transfer_leadership(Some(&successor.peer().name), TIMEOUT)
+    });
     transferred.await.expect("leadership transferred");
 }
 
 /// Removes the member `name`, and asserts that the leader accepts the removal without force.
 pub async fn remove_member_ok(leader: &Node, name: &str) {
-    let removed = retry_while_peers_are_slow(|| leader.remove_member(name, RemovalPolicy::PreserveQuorum));
+    let removed = retry_while_peers_are_slow(|| leader.membership().remove_member(name, RemovalPolicy::PreserveQuorum));
     removed.await.expect("removed");
 }
 
@@ -447,10 +455,10 @@ pub async fn read_ids(node: &Node) -> Vec<u64> {
 
 /// Runs a query at `level` and returns each row as a string with `|` between cells.
 pub async fn query(node: &Node, sql: &str, level: ReadLevel) -> Result<Vec<String>, Error> {
-    node.confirm_read(make_read_request(level)).await?;
+    node.reader().confirm_read(make_read_request(level)).await?;
     let mut sink = TextSink::default();
     let statements = [Statement::new(sql)];
-    let readers = node.readers();
+    let readers = node.reader().pool();
     let mut reader = readers.check_out(TIMEOUT).expect("a reader");
     reader
         .query(
@@ -520,7 +528,7 @@ pub fn installed_snapshots(node: &Node) -> u64 {
 
 /// Returns the affected node and the name of each problem that `node` lists.
 pub fn list_problems(node: &Node) -> Vec<String> {
-    let problems = node.list_problems().into_iter();
+    let problems = node.monitor().list_problems().into_iter();
     let mut names = Vec::from_iter(problems.map(|problem| format!("{}: {}", problem.node, problem.name)));
     names.sort();
     names

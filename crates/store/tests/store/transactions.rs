@@ -26,7 +26,10 @@ pub fn make_commit_key(name: &str) -> IdempotencyKey {
 }
 
 async fn begin_transaction(node: &Node, mode: TransactionMode) -> InteractiveTransaction {
-    let result = node.begin_transaction(mode, SessionCounters::default(), TIMEOUT).await;
+    let result = node
+        .transactions()
+        .begin(mode, SessionCounters::default(), TIMEOUT)
+        .await;
     result.unwrap_or_else(|error| panic!("begin: {error}"))
 }
 
@@ -83,7 +86,8 @@ async fn a_follower_runs_transactions_that_the_leader_commits() {
         .find(|node| !node.is_leader(Leadership::Elected))
         .expect("a follower");
     let rejected = follower
-        .begin_transaction(TransactionMode::Write, SessionCounters::default(), TIMEOUT)
+        .transactions()
+        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT)
         .await;
     assert!(matches!(rejected, Err(Error::NotLeader { .. })));
     let mut outcomes = Vec::new();
@@ -97,7 +101,7 @@ async fn a_follower_runs_transactions_that_the_leader_commits() {
         let rejected = transaction.commit(make_commit_key(name), TIMEOUT).await;
         assert!(matches!(rejected, Err(Error::NotLeader { .. })), "{rejected:?}");
         let entry = transaction.take_entry().expect("not proposed");
-        outcomes.push(leader.commit_transaction(entry, TIMEOUT).await.expect("decided"));
+        outcomes.push(leader.transactions().commit(entry, TIMEOUT).await.expect("decided"));
     }
     assert!(matches!(
         outcomes[..],
@@ -105,7 +109,8 @@ async fn a_follower_runs_transactions_that_the_leader_commits() {
     ));
     // Aborting a transaction that has already committed has no effect, and reports that it committed.
     let outcome = leader
-        .abort_transaction(make_commit_key("one"), TIMEOUT)
+        .transactions()
+        .abort(make_commit_key("one"), TIMEOUT)
         .await
         .expect("decided");
     assert!(matches!(outcome, CommitOutcome::Committed(_)), "{outcome:?}");
@@ -200,13 +205,15 @@ async fn abandoned_write_keeps_waiting_for_the_write_lock_only_if_it_has_a_key()
     run_ok(&mut transaction, "DELETE FROM stock").await;
     for (n, key) in [(1, None), (2, Some(make_commit_key("key")))] {
         let insert = Statement::new(format!("INSERT INTO stock(n) VALUES({n})"));
-        let mut write = leader.stamp(vec![insert], RequestKind::Execute, true);
+        let mut write = leader.writer().stamp(vec![insert], RequestKind::Execute, true);
         write.key = key;
         // Poll the write once, and then drop the future to simulate a client that disconnects.
-        let pending = leader.write_with_options(write, WriteOptions::default(), TIMEOUT);
+        let pending = leader
+            .writer()
+            .write_with_options(write, WriteOptions::default(), TIMEOUT);
         assert!(pending.now_or_never().is_none());
     }
-    let find_waiting = || leader.active_writes().pop();
+    let find_waiting = || leader.proposal_queue().active_writes().pop();
     assert!(
         wait_for("a waiting write", find_waiting)
             .await
@@ -230,6 +237,7 @@ async fn running_statement_and_the_write_that_waits_for_its_lock_can_be_canceled
     let find_write = async |is_running| {
         let find = || {
             leader
+                .proposal_queue()
                 .active_writes()
                 .into_iter()
                 .find(|write| write.is_running == is_running)
@@ -239,17 +247,17 @@ async fn running_statement_and_the_write_that_waits_for_its_lock_can_be_canceled
     let cancel_both = async {
         let running = find_write(true).await;
         assert_eq!(running.sql, endless);
-        let cancel = async { assert!(leader.cancel_write(find_write(false).await.id)) };
+        let cancel = async { assert!(leader.proposal_queue().cancel_write(find_write(false).await.id)) };
         let (waiting, ()) = tokio::join!(execute(&leader, &["INSERT INTO stock VALUES(1, 1)"]), cancel);
         assert!(matches!(waiting, Err(Error::WriteCanceled)), "{waiting:?}");
-        assert!(leader.cancel_write(running.id));
+        assert!(leader.proposal_queue().cancel_write(running.id));
     };
     let run = transaction.run(vec![Statement::new(endless)], RequestKind::Request, TIMEOUT);
     let (result, ()) = tokio::join!(run, cancel_both);
     assert!(matches!(result, Err(Error::TransactionAborted(_))), "{result:?}");
     execute_ok(&leader, &["INSERT INTO stock VALUES(1, 2)"]).await;
     assert_eq!(read_stock(&leader).await, ["2"]);
-    assert!(leader.active_writes().is_empty());
+    assert!(leader.proposal_queue().active_writes().is_empty());
 }
 
 #[tokio::test(start_paused = true)]
@@ -282,8 +290,10 @@ async fn pragma_write_lock_reacquires_a_lock_that_was_revoked() {
         "PRAGMA write_lock; UPDATE stock SET n = n + 1 RETURNING n",
     )
     .await;
-    let write = leader.stamp(vec![Statement::new("DELETE FROM stock")], RequestKind::Execute, true);
-    let blocked = leader.write(write, Duration::from_secs(1)).await;
+    let write = leader
+        .writer()
+        .stamp(vec![Statement::new("DELETE FROM stock")], RequestKind::Execute, true);
+    let blocked = leader.writer().write(write, Duration::from_secs(1)).await;
     assert!(matches!(blocked, Err(Error::Overloaded(_))), "{blocked:?}");
     let committed = transaction.commit(make_commit_key("locked"), TIMEOUT).await;
     assert!(matches!(committed, Ok(CommitOutcome::Committed(_))), "{committed:?}");

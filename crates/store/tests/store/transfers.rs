@@ -43,7 +43,7 @@ async fn form_leader(runner: Runner, change: impl Fn(&mut Config)) -> (Cluster, 
         execute_ok(&leader, &[rows]).await;
     }
     execute_ok(&leader, &[SMALL_WRITE]).await;
-    leader.take_snapshot(Some(0)).await.expect("a snapshot");
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
     cluster.network.conditions.lock().large_frame_time = CHUNK_TIME;
     (cluster, leader)
 }
@@ -56,7 +56,11 @@ async fn open_replica(cluster: &Cluster, dir: &TempDir, name: &str) -> Node {
 async fn add_replica(cluster: &Cluster, leader: &Node, name: &str) -> (Node, TempDir) {
     let dir = tempfile::tempdir().expect("a directory");
     let replica = open_replica(cluster, &dir, name).await;
-    leader.add_member(replica.peer().clone(), false).await.expect("added");
+    leader
+        .membership()
+        .add_member(replica.peer().clone(), false)
+        .await
+        .expect("added");
     (replica, dir)
 }
 
@@ -79,7 +83,10 @@ async fn assert_catches_up(cluster: &Cluster, leader: &Node, replica: &Node) {
     .await;
     cluster.network.conditions.lock().large_frame_time = Duration::ZERO;
     replica.wait_applied(index, TIMEOUT).await.expect("caught up");
-    let hashes = [leader.content_hash().await, replica.content_hash().await];
+    let hashes = [
+        leader.integrity().content_hash().await,
+        replica.integrity().content_hash().await,
+    ];
     let [expected, actual] = hashes.map(|hash| hash.expect("hashable").hash);
     assert_eq!(actual, expected);
 }
@@ -109,7 +116,7 @@ fn resumed_transfers(replica: &Node) -> u64 {
 async fn wait_until_released(leader: &Node) {
     let is_released = || {
         let status = leader.status();
-        let used_bytes = leader.measure_disk_budget().used_bytes;
+        let used_bytes = leader.storage().measure_disk_budget().used_bytes;
         used_bytes == 0 && status.applied.index - status.purged < 30 && status.jobs.is_empty()
     };
     wait_for("a purged log", || is_released().then_some(())).await;
@@ -143,7 +150,7 @@ async fn transfer_resumes_after_the_receiver_restarts() {
     // These writes make the leader spill its copy, and change the pages that the replica is missing.
     write_steadily(&leader, "UPDATE t SET v = randomblob(3000)", 3, Duration::from_secs(1)).await;
     write_steadily(&leader, SMALL_WRITE, 50, Duration::from_secs(1)).await;
-    let used_bytes = leader.measure_disk_budget().used_bytes;
+    let used_bytes = leader.storage().measure_disk_budget().used_bytes;
     assert!(
         (job.total_bytes..2 * job.total_bytes).contains(&used_bytes),
         "{used_bytes}"
@@ -183,7 +190,7 @@ async fn replicas_that_join_at_different_times_share_one_copy() {
     write_steadily(&leader, "UPDATE t SET v = randomblob(3000)", 3, Duration::from_secs(1)).await;
     let status = leader.status();
     assert_eq!(status.jobs.len(), 3);
-    let used_bytes = leader.measure_disk_budget().used_bytes;
+    let used_bytes = leader.storage().measure_disk_budget().used_bytes;
     assert!(
         (job.total_bytes..2 * job.total_bytes).contains(&used_bytes),
         "{used_bytes}"
@@ -227,12 +234,13 @@ async fn back_up_during_writes(node: &Node, kind: BackupKind, writes: usize) -> 
     let backup = tokio::task::spawn_blocking(move || {
         let mut bytes = Vec::new();
         let cancel = QueryCancelToken::new();
-        let result = node.backup(&kind, &cancel, &mut |chunk| {
+        let result = node.backups().backup(&kind, &cancel, &mut |chunk| {
             if bytes.is_empty() {
                 assert_eq!(node.status().jobs.len(), 1);
                 let sql = "UPDATE t SET v = randomblob(3000)";
                 runtime.block_on(write_steadily(&node, sql, writes, Duration::ZERO));
-                let is_enforced = || Some(node.measure_disk_budget()).filter(|it| it.used_bytes <= it.limit_bytes);
+                let is_enforced =
+                    || Some(node.storage().measure_disk_budget()).filter(|it| it.used_bytes <= it.limit_bytes);
                 runtime.block_on(wait_for("an enforced budget", is_enforced));
             }
             bytes.extend_from_slice(chunk.as_ref());

@@ -44,7 +44,7 @@ async fn open_node(cluster: &mut Cluster, mut config: Config) -> Node {
 
 /// Starts a pass, and returns the index of its first range once `leader` has applied six ranges.
 async fn run_half_of_a_pass(leader: &Node) -> u64 {
-    let index = leader.verify(TIMEOUT).await.unwrap().index;
+    let index = leader.integrity().verify(TIMEOUT).await.unwrap().index;
     leader.wait_applied(index + 5, TIMEOUT).await.unwrap();
     let verification = leader.status().health.verification;
     assert!(
@@ -69,7 +69,8 @@ pub async fn wait_for_pass(cluster: &Cluster, pass_index: u64) -> u64 {
         let health = node.status().health;
         assert_eq!((health.verification.pass_index, health.quarantines), (pass_index, 0));
         assert!(
-            node.list_problems()
+            node.monitor()
+                .list_problems()
                 .iter()
                 .all(|problem| problem.name != "replica_diverged")
         );
@@ -82,7 +83,7 @@ pub async fn wait_for_pass(cluster: &Cluster, pass_index: u64) -> u64 {
 #[tokio::test(start_paused = true)]
 async fn pass_completes_while_rows_change() {
     let (cluster, leader) = form_cluster(&["a", "b", "c"]).await;
-    let index = leader.verify(TIMEOUT).await.unwrap().index;
+    let index = leader.integrity().verify(TIMEOUT).await.unwrap().index;
     let mut writes = tokio::time::interval(Duration::from_millis(700));
     while leader.status().health.content.is_none() {
         writes.tick().await;
@@ -127,7 +128,7 @@ async fn pass_continues_without_a_stopped_node_which_catches_up_later() {
 async fn request_during_a_pass_starts_another_pass_afterward() {
     let (cluster, leader) = form_cluster(&["a", "b", "c"]).await;
     let first = run_half_of_a_pass(&leader).await;
-    leader.verify(TIMEOUT).await.unwrap();
+    leader.integrity().verify(TIMEOUT).await.unwrap();
     let entries = wait_for_pass(&cluster, first).await;
     let second = first + entries;
     assert_eq!(wait_for_pass(&cluster, second).await, RANGES);
@@ -157,7 +158,7 @@ async fn difference_or_corruption_in_any_range_is_repaired() {
         let stopped = cluster.stop_a_follower(&leader).await;
         modify_database(&stopped.dir, sql);
         let node = open_node(&mut cluster, stopped).await;
-        leader.verify(TIMEOUT).await.unwrap();
+        leader.integrity().verify(TIMEOUT).await.unwrap();
         wait_for("a resync", || (node.status().health.resyncs == 1).then_some(())).await;
         let found = node.status().health.last_quarantine;
         assert!(found.contains(reason), "{sql}: {found}");
@@ -171,16 +172,20 @@ async fn difference_or_corruption_in_any_range_is_repaired() {
 async fn join_starts_no_verification() {
     for purges_log in [false, true] {
         let (mut cluster, leader) = form_cluster(&["a", "b"]).await;
-        let index = leader.verify(TIMEOUT).await.unwrap().index;
+        let index = leader.integrity().verify(TIMEOUT).await.unwrap().index;
         wait_for_pass(&cluster, index).await;
         let before = leader.status().health.verification;
         if purges_log {
-            leader.take_snapshot(Some(0)).await.unwrap();
+            leader.snapshots().take(Some(0)).await.unwrap();
             wait_for("a purge", || (leader.status().purged > index).then_some(())).await;
         }
         let dir = tempfile::tempdir().unwrap();
         let joiner = open_node(&mut cluster, config(dir.path(), "c", true)).await;
-        leader.add_member(joiner.peer().clone(), true).await.unwrap();
+        leader
+            .membership()
+            .add_member(joiner.peer().clone(), true)
+            .await
+            .unwrap();
         let mut polls = tokio::time::interval(Duration::from_secs(1));
         for _ in 0..90 {
             polls.tick().await;
@@ -192,7 +197,7 @@ async fn join_starts_no_verification() {
 
         // The copy shares its vote with its source until a whole pass has confirmed it.
         let has_origin = || joiner.status().database.with_file_name("origin").exists();
-        let index = leader.verify(TIMEOUT).await.unwrap().index;
+        let index = leader.integrity().verify(TIMEOUT).await.unwrap().index;
         leader.wait_applied(index + RANGES - 2, TIMEOUT).await.unwrap();
         assert_eq!(has_origin(), purges_log);
         wait_for_pass(&cluster, index).await;

@@ -46,7 +46,10 @@ async fn run(transaction: &mut InteractiveTransaction, sql: &str) -> Result<(), 
 
 /// Begins a transaction, and takes its snapshot.
 async fn open_transaction(node: &Node, mode: TransactionMode) -> InteractiveTransaction {
-    let begun = node.begin_transaction(mode, SessionCounters::default(), TIMEOUT).await;
+    let begun = node
+        .transactions()
+        .begin(mode, SessionCounters::default(), TIMEOUT)
+        .await;
     let mut transaction = begun.expect("a leader");
     run(&mut transaction, "SELECT 1").await.expect("a new transaction");
     transaction

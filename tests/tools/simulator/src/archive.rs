@@ -145,6 +145,7 @@ pub async fn check_final_restore(world: &World, archiver: JoinHandle<Option<Arch
             // An abandoned load blocks base backups. A failure is retried by the next attempt.
             let discarded = leader
                 .node
+                .loader()
                 .discard_abandoned_loads(leader.node.applied(), PROPOSAL_TIMEOUT);
             discarded.await.ok();
         }
@@ -166,7 +167,10 @@ impl Archive {
     /// can be restored and the leader's content hash at that index, or `None` if a later poll has to continue.
     async fn catch_up(&mut self, world: &World, leader: &RunningNode) -> Option<(u64, u64)> {
         let node = &leader.node;
-        let lineage = timeout(PROPOSAL_TIMEOUT, node.ensure_timeline()).await.ok()?.ok()?;
+        let lineage = timeout(PROPOSAL_TIMEOUT, node.archive().ensure_timeline())
+            .await
+            .ok()?
+            .ok()?;
         if !leader.process.is_alive() {
             return None;
         }
@@ -188,7 +192,7 @@ impl Archive {
         if self.base_backups.last()?.point.index < lineage.last_repair_index() {
             self.take_base_backup(world, leader)?;
         }
-        let content = node.content_hash().await.ok()?;
+        let content = node.integrity().content_hash().await.ok()?;
         let archived = self.base_backups.last()?.point.index..=self.end()?.index;
         (leader.process.is_alive() && archived.contains(&content.index)).then_some((content.index, content.hash))
     }
@@ -210,6 +214,7 @@ impl Archive {
     fn take_base_backup(&mut self, world: &World, leader: &RunningNode) -> Option<()> {
         let begun = leader
             .node
+            .backups()
             .begin_backup(&BackupKind::Archive, &QueryCancelToken::new())
             .ok()?;
         let point = begun.revision.point()?;
@@ -232,7 +237,11 @@ impl Archive {
     /// Returns `None` unless all applied entries have been archived.
     async fn archive_new_entries(&mut self, world: &World, leader: &RunningNode) -> Option<()> {
         loop {
-            let following = leader.node.read_segment_after(self.end()?.index, SEGMENT_BYTES).await;
+            let following = leader
+                .node
+                .archive()
+                .read_segment_after(self.end()?.index, SEGMENT_BYTES)
+                .await;
             if !leader.process.is_alive() {
                 return None;
             }
@@ -393,7 +402,7 @@ async fn build_initial_backup(world: &World, leader: &RunningNode, head: Point) 
     // Remove the files of an earlier attempt, if any.
     std::fs::remove_dir_all(&scratch).ok();
     std::fs::create_dir_all(&scratch).ok()?;
-    let content = leader.node.build_initial_backup(scratch).await.ok()??;
+    let content = leader.node.archive().build_initial_backup(scratch).await.ok()??;
     leader.process.is_alive().then_some(Upload {
         content,
         point: Point { index: 0, ..head },

@@ -210,7 +210,11 @@ async fn join_and_run_while_member(world: &Arc<World>, name: &str, node: &Node, 
     while is_member(world, node).await {
         if node.is_leader(Leadership::Elected) {
             // Transfer leadership away, because the simulated operator only contacts leaders on the regular machines.
-            let _ = timeout(STEP_TIMEOUT, node.transfer_leadership(None, Duration::from_secs(5))).await;
+            let _ = timeout(
+                STEP_TIMEOUT,
+                node.membership().transfer_leadership(None, Duration::from_secs(5)),
+            )
+            .await;
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -219,7 +223,7 @@ async fn join_and_run_while_member(world: &Arc<World>, name: &str, node: &Node, 
 /// Returns whether the clone is a cluster member. Also returns true if that cannot be determined.
 async fn is_member(world: &Arc<World>, node: &Node) -> bool {
     let Some((_, leader)) = world.leader() else { return true };
-    let members = leader.node.members();
+    let members = leader.node.membership().members();
     let index = leader.node.status().last_log.index;
     let is_committed = leader.node.wait_applied(index, Duration::from_secs(1)).await.is_ok();
     !is_committed || members.iter().any(|member| member.peer == *node.peer())

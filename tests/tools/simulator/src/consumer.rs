@@ -134,7 +134,11 @@ impl FeedConsumer {
                 ..SettingsChange::default()
             };
             // If the settings change fails, a later poll tries again.
-            let _ = leader.node.change_settings(change, CAPTURE_TOGGLE_TIMEOUT).await;
+            let _ = leader
+                .node
+                .writer()
+                .change_settings(change, CAPTURE_TOGGLE_TIMEOUT)
+                .await;
             Self::fill_and_empty_table(&leader.node).await;
         }
     }
@@ -145,8 +149,8 @@ impl FeedConsumer {
     async fn fill_and_empty_table(leader: &Node) {
         for statements in [&FILL_TABLE_SQL[..], &["DELETE FROM emptied"]] {
             let statements = statements.iter().copied().map(Statement::new).collect();
-            let write = leader.stamp(statements, RequestKind::Execute, true);
-            if leader.write(write, CAPTURE_TOGGLE_TIMEOUT).await.is_err() {
+            let write = leader.writer().stamp(statements, RequestKind::Execute, true);
+            if leader.writer().write(write, CAPTURE_TOGGLE_TIMEOUT).await.is_err() {
                 return;
             }
         }

@@ -200,8 +200,11 @@ impl Nemesis {
             guard.expect_exit();
             if node.is_leader(Leadership::Elected) {
                 // Ignore a failed transfer. A node that is the only voter or is partitioned must still shut down.
-                let _ =
-                    tokio::time::timeout(OPERATION_TIMEOUT, node.transfer_leadership(None, OPERATION_TIMEOUT)).await;
+                let _ = tokio::time::timeout(
+                    OPERATION_TIMEOUT,
+                    node.membership().transfer_leadership(None, OPERATION_TIMEOUT),
+                )
+                .await;
             }
             let is_closed = tokio::time::timeout(SHUTDOWN_TIMEOUT, node.shutdown()).await.is_ok();
             if !is_closed && process.is_alive() {
@@ -581,7 +584,7 @@ impl Nemesis {
         };
         self.record_fault("snapshot", machine);
         let trailing = Some(self.rng.below(10));
-        let made = tokio::time::timeout(OPERATION_TIMEOUT, running.node.take_snapshot(trailing)).await;
+        let made = tokio::time::timeout(OPERATION_TIMEOUT, running.node.snapshots().take(trailing)).await;
         match self.rng.below(6) {
             // Lose power right after the log was purged, to check that SQLite's data was made durable before the purge
             // (invariant D6).
@@ -611,7 +614,10 @@ impl Nemesis {
             None
         };
         let target = target.map(|target| self.world.machines[target].name.clone());
-        let transfer = running.node.transfer_leadership(target.as_deref(), OPERATION_TIMEOUT);
+        let transfer = running
+            .node
+            .membership()
+            .transfer_leadership(target.as_deref(), OPERATION_TIMEOUT);
         if let Ok(result) = tokio::time::timeout(OPERATION_TIMEOUT, transfer).await {
             let summary = result.map_or_else(|error| error.to_string(), |()| "done".to_owned());
             self.world
@@ -750,7 +756,10 @@ impl Nemesis {
             let name = &self.world.machines[*machine].name;
             let result = tokio::time::timeout(
                 OPERATION_TIMEOUT,
-                running.node.remove_member(name, RemovalPolicy::PreserveQuorum),
+                running
+                    .node
+                    .membership()
+                    .remove_member(name, RemovalPolicy::PreserveQuorum),
             )
             .await;
             if !matches!(result, Ok(Ok(()))) || !running.process.is_alive() {

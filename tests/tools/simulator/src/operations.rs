@@ -116,7 +116,13 @@ pub async fn await_response<T>(
 /// crashes or rejects the backup.
 async fn wait_until_readable(world: &World, machine: MachineId) -> Option<RunningNode> {
     let running = world.machines[machine].running()?;
-    let response = await_response(world, machine, &running, running.node.confirm_backup(REQUEST_TIMEOUT)).await?;
+    let response = await_response(
+        world,
+        machine,
+        &running,
+        running.node.reader().confirm_backup(REQUEST_TIMEOUT),
+    )
+    .await?;
     response.is_ok().then_some(running)
 }
 

@@ -136,9 +136,9 @@ pub async fn inject_poisoned_entry(world: Arc<World>, victim: MachineId) {
     *world.poison.victim.lock() = Some(victim);
     world.poison.entry_count.fetch_add(1, Ordering::Relaxed);
     let statement = Statement::new(format!("INSERT INTO bulk(data) VALUES('{ENTRY_MARKER}')"));
-    let write = leader.node.stamp(vec![statement], RequestKind::Execute, true);
+    let write = leader.node.writer().stamp(vec![statement], RequestKind::Execute, true);
     // Ignore the result, because the leader itself may be the machine that crashes on this entry.
-    let _ = timeout(WRITE_TIMEOUT, leader.node.write(write, WRITE_TIMEOUT)).await;
+    let _ = timeout(WRITE_TIMEOUT, leader.node.writer().write(write, WRITE_TIMEOUT)).await;
     let is_blocked = |running: RunningNode| running.node.status().blocked_entry.is_some();
     let blocked = async {
         while !world.machines[victim].running().is_some_and(is_blocked) {

@@ -41,7 +41,7 @@ pub async fn rejoin_during_removal(world: &World, leader: &RunningNode, machine:
     tokio::select! {
         biased;
         _ = timeout(STEP_TIMEOUT, crash_time) => {}
-        _ = leader.node.remove_member(&peer.name, RemovalPolicy::PreserveQuorum) => {}
+        _ = leader.node.membership().remove_member(&peer.name, RemovalPolicy::PreserveQuorum) => {}
     }
     leader.process.crash_now(CrashKind::Kill);
     let rejoin = async {
@@ -61,7 +61,7 @@ async fn join(world: &World, peer: &Peer) {
     loop {
         sleep(POLL_INTERVAL).await;
         if let Some((_, leader)) = world.leader()
-            && let Ok(Ok(_)) = timeout(REQUEST_TIMEOUT, leader.node.add_member(peer.clone(), true)).await
+            && let Ok(Ok(_)) = timeout(REQUEST_TIMEOUT, leader.node.membership().add_member(peer.clone(), true)).await
             && leader.process.is_alive()
         {
             return;

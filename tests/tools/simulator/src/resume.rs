@@ -69,7 +69,7 @@ pub async fn interrupt_transfer(world: &World, leader: MachineId, machine: Machi
 /// Waits until `receiver` is missing entries, and purges them on `sender`. Returns whether that succeeded.
 async fn purge_needed_entries(sender: &RunningNode, receiver: &RunningNode) -> bool {
     let is_behind = wait_until(|| sender.node.applied() > receiver.node.status().last_log.index + 1).await;
-    is_behind && sender.node.take_snapshot(Some(0)).await.is_ok()
+    is_behind && sender.node.snapshots().take(Some(0)).await.is_ok()
 }
 
 fn is_partial_copy(job: &JobStatus) -> bool {

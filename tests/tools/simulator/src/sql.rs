@@ -68,7 +68,7 @@ pub fn to_json_rows(rows: &QueryRows) -> ResultRows {
 
 /// Runs queries on one snapshot of the node's current state. NULL is returned as the text `NULL`.
 pub fn run_queries(node: &Node, statements: &[Statement]) -> Result<Vec<QueryRows>, String> {
-    let readers = node.readers();
+    let readers = node.reader().pool();
     let mut rows = RowCollector::default();
     let options = sqlite::QueryOptions {
         transaction: true,

@@ -45,10 +45,17 @@ pub async fn transfer_to_slow_follower(world: &World, rng: &mut SeededRng) -> Op
     // Let the clients' writes accumulate.
     sleep(rng.millis(0, 500)).await;
     let transfer = async {
-        let write = old.node.stamp(vec![make_filler_write()], RequestKind::Execute, true);
-        let reply = old.node.write(write, REQUEST_TIMEOUT).await.ok()?;
+        let write = old
+            .node
+            .writer()
+            .stamp(vec![make_filler_write()], RequestKind::Execute, true);
+        let reply = old.node.writer().write(write, REQUEST_TIMEOUT).await.ok()?;
         let name = &world.machines[machine].name;
-        old.node.transfer_leadership(Some(name), REQUEST_TIMEOUT).await.ok()?;
+        old.node
+            .membership()
+            .transfer_leadership(Some(name), REQUEST_TIMEOUT)
+            .await
+            .ok()?;
         Some(reply.index)
     };
     let acknowledged_index = await_response(world, old_machine, &old, timeout(TAKEOVER_TIMEOUT, transfer))
@@ -64,13 +71,21 @@ pub async fn transfer_to_slow_follower(world: &World, rng: &mut SeededRng) -> Op
 /// Checks that a `weak` read on the new leader either fails or sees the writes of the previous leader.
 pub async fn check_weak_read(world: &World, takeover: &Takeover) {
     let request = ReadRequest::new(ReadLevel::Weak, REQUEST_TIMEOUT);
-    let confirm = async { takeover.running.node.confirm_read(request).await.is_ok() };
+    let confirm = async { takeover.running.node.reader().confirm_read(request).await.is_ok() };
     check_applied(world, takeover, "weak read", confirm).await;
 }
 
 /// Checks that a backup on the new leader does not start before it has applied the writes of the previous leader.
 pub async fn check_backup_start(world: &World, takeover: &Takeover) {
-    let confirm = async { takeover.running.node.confirm_backup(REQUEST_TIMEOUT).await.is_ok() };
+    let confirm = async {
+        takeover
+            .running
+            .node
+            .reader()
+            .confirm_backup(REQUEST_TIMEOUT)
+            .await
+            .is_ok()
+    };
     check_applied(world, takeover, "backup", confirm).await;
 }
 

@@ -334,7 +334,7 @@ impl World {
         let Some(first) = self.machines[0].running() else {
             return;
         };
-        if let Err(error) = first.node.initialize(voters).await {
+        if let Err(error) = first.node.membership().initialize(voters).await {
             self.fail(format!("could not initialize the cluster: {error}"));
         }
         let mut schema = [
@@ -358,8 +358,11 @@ impl World {
     pub async fn write_until_success(&self, statements: Vec<Statement>) -> u64 {
         loop {
             if let Some((_, leader)) = self.leader() {
-                let write = leader.node.stamp(statements.clone(), RequestKind::Execute, true);
-                let done = leader.node.write(write, Duration::from_secs(5)).await;
+                let write = leader
+                    .node
+                    .writer()
+                    .stamp(statements.clone(), RequestKind::Execute, true);
+                let done = leader.node.writer().write(write, Duration::from_secs(5)).await;
                 match done {
                     Ok(reply) if reply.error.is_none() && leader.process.is_alive() => return reply.index,
                     Ok(reply) => self
@@ -496,7 +499,7 @@ impl World {
     async fn wait_for_convergence(&self) -> u64 {
         loop {
             if let Some((_, leader)) = self.leader()
-                && let Ok(reply) = leader.node.verify(Duration::from_secs(5)).await
+                && let Ok(reply) = leader.node.integrity().verify(Duration::from_secs(5)).await
             {
                 for running in self.machines.iter().filter_map(Machine::running) {
                     // A node that is still behind after this time fails the comparison below.
@@ -559,7 +562,7 @@ impl World {
                 Err(error) => self.fail(format!("could not sample the content of {}: {error}", machine.name)),
             }
         }
-        let hash = match running.node.content_hash().await {
+        let hash = match running.node.integrity().content_hash().await {
             Ok(hash) => hash,
             Err(error) => {
                 self.fail(format!(
@@ -627,7 +630,7 @@ async fn run_operator(world: Arc<World>) {
         sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
         poison::restart_blocked_node(&world);
         let Some((_, leader)) = world.leader() else { continue };
-        let members = leader.node.members();
+        let members = leader.node.membership().members();
         for machine in &world.machines {
             let Some(running) = machine.running() else { continue };
             let peer = running.node.peer().clone();
@@ -646,7 +649,10 @@ async fn run_operator(world: Arc<World>) {
             }
             let added = timeout(
                 Duration::from_secs(5),
-                leader.node.add_member(peer.clone(), world.plan.is_voter(machine.id)),
+                leader
+                    .node
+                    .membership()
+                    .add_member(peer.clone(), world.plan.is_voter(machine.id)),
             )
             .await;
             let summary = match added {
@@ -684,7 +690,7 @@ async fn run_auditor(world: Arc<World>) {
             if machine.is_suspect() || !is_hashing {
                 continue;
             }
-            if let Ok(hash) = running.node.content_hash().await
+            if let Ok(hash) = running.node.integrity().content_hash().await
                 && running.process.is_alive()
             {
                 world.counts.add("content hashes");

@@ -9,8 +9,8 @@ use service::Service;
 use service::status::LogArchiveStatus as ArchiveStatus;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use store::history::{Origin, Timeline, TimelineStart};
+use store::node::archive::timeline::RestoreSource;
 use store::node::archive::{ArchiveReplay, RecoveryTarget};
-use store::node::timeline::RestoreSource;
 use tempfile::{NamedTempFile, TempDir};
 use tokio::time::Instant;
 
@@ -56,9 +56,11 @@ impl Fixture {
     /// Like [`Self::execute_write`], but the leader's clock is wrong by `offset_us` during the write.
     async fn write_with_clock_offset(&self, sql: &str, offset_us: i64) -> u64 {
         let node = &self.node.node;
-        let write = node.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
+        let write = node
+            .writer()
+            .stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
         self.node.set_clock_offset_us(offset_us);
-        let reply = node.write(write, TEST_TIMEOUT).await.unwrap();
+        let reply = node.writer().write(write, TEST_TIMEOUT).await.unwrap();
         self.node.set_clock_offset_us(0);
         assert!(reply.error.is_none(), "{reply:?}");
         reply.index
@@ -113,7 +115,7 @@ impl Fixture {
     async fn purge_log(&self) {
         let node = &self.node.node;
         let applied = node.applied();
-        assert!(node.take_snapshot(Some(0)).await.unwrap());
+        assert!(node.snapshots().take(Some(0)).await.unwrap());
         self.wait_until(|_| node.status().purged >= applied).await;
     }
 
@@ -146,18 +148,26 @@ impl Fixture {
     }
 
     async fn timeline(&self) -> Timeline {
-        let lineage = self.node.node.fetch_revision().await.unwrap().lineage;
+        let lineage = self.node.node.backups().fetch_revision().await.unwrap().lineage;
         *lineage.open_timeline().unwrap()
     }
 
     /// Starts another cluster that uses the same location, and records that it was restored from this cluster.
     async fn start_descendant(&self) -> Self {
         let source = RestoreSource {
-            point: self.node.node.fetch_revision().await.unwrap().point().unwrap(),
+            point: self
+                .node
+                .node
+                .backups()
+                .fetch_revision()
+                .await
+                .unwrap()
+                .point()
+                .unwrap(),
             time_us: chrono::Utc::now().timestamp_micros(),
         };
         let descendant = Self::with_bucket(self.bucket.clone(), "").await;
-        descendant.node.node.record_restore(source).await.unwrap();
+        descendant.node.node.archive().record_restore(source).await.unwrap();
         descendant
     }
 
@@ -174,13 +184,13 @@ impl Fixture {
             begins_timeline: Some(TimelineStart { timeline, follows: 0 }),
             ..SettingsChange::default()
         };
-        node.change_settings(change, TEST_TIMEOUT).await.unwrap();
+        node.writer().change_settings(change, TEST_TIMEOUT).await.unwrap();
     }
 
     async fn begin_timeline(&self) {
         let node = &self.node.node;
-        let lineage = node.fetch_revision().await.unwrap().lineage;
-        node.begin_timeline(&lineage).await.unwrap();
+        let lineage = node.backups().fetch_revision().await.unwrap().lineage;
+        node.archive().begin_timeline(&lineage).await.unwrap();
     }
 
     /// Archives all writes so far.
@@ -197,7 +207,7 @@ impl Fixture {
             repaired_node: Some(node.peer().id.0),
             ..SettingsChange::default()
         };
-        node.change_settings(change, TEST_TIMEOUT).await.unwrap();
+        node.writer().change_settings(change, TEST_TIMEOUT).await.unwrap();
     }
 
     /// Restores up to `until` without verification, and returns the content hash.
@@ -210,7 +220,7 @@ impl Fixture {
     }
 
     async fn content_hash(&self) -> u64 {
-        self.node.node.content_hash().await.unwrap().hash
+        self.node.node.integrity().content_hash().await.unwrap().hash
     }
 
     fn base_backup_count(&self) -> usize {
@@ -878,7 +888,7 @@ async fn no_timeline_begins_until_the_earlier_timelines_are_recorded() {
         begins_timeline: Some(TimelineStart { timeline, follows: 0 }),
         ..SettingsChange::default()
     };
-    node.change_settings(change, TEST_TIMEOUT).await.unwrap();
+    node.writer().change_settings(change, TEST_TIMEOUT).await.unwrap();
     fixture.bucket.fail_uploads(Some(Fault::Status(403)), 0);
     fixture.create_archiver().tick().await.unwrap_err();
     assert_eq!(fixture.timeline().await.id, timeline.id);
@@ -899,9 +909,9 @@ async fn entry_that_changes_nothing_does_not_make_an_old_base_backup_due() {
     let mut state = archiver.state.take().unwrap();
     // A retry with the same idempotency key is archived with its own timestamp, but is not executed.
     state.time_us += 1;
-    assert!(!archiver.is_base_backup_due(&state, &node.fetch_revision().await.unwrap()));
+    assert!(!archiver.is_base_backup_due(&state, &node.backups().fetch_revision().await.unwrap()));
     fixture.execute_write("INSERT INTO t VALUES(1)").await;
-    assert!(archiver.is_base_backup_due(&state, &node.fetch_revision().await.unwrap()));
+    assert!(archiver.is_base_backup_due(&state, &node.backups().fetch_revision().await.unwrap()));
 }
 
 #[tokio::test(flavor = "multi_thread")]

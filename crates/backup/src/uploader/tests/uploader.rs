@@ -30,8 +30,10 @@ impl Fixture {
 
     async fn execute_write(&self, sql: &str) {
         let node = &self.node.node;
-        let write = node.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
-        let reply = node.write(write, TEST_TIMEOUT).await.unwrap();
+        let write = node
+            .writer()
+            .stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
+        let reply = node.writer().write(write, TEST_TIMEOUT).await.unwrap();
         assert!(reply.error.is_none(), "{reply:?}");
     }
 
@@ -143,7 +145,7 @@ async fn unchanged_content_is_uploaded_once_across_restarts() {
     // change the content.
     let running = fixture.start_uploader(r#""no_compress": true,"#);
     fixture.wait_for_tick(&fixture.metrics().skipped_already_stored).await;
-    fixture.node.node.verify(TEST_TIMEOUT).await.unwrap();
+    fixture.node.node.integrity().verify(TEST_TIMEOUT).await.unwrap();
     fixture.wait_for_tick(&fixture.metrics().skipped_already_stored).await;
     assert_eq!(fixture.metrics().uploads_ok.get(), 1);
 
@@ -394,7 +396,7 @@ async fn backups_of_a_corrupt_database_do_not_replace_or_expire_other_backups() 
 
         // The index becomes stale, because "w" now names a column.
         fixture.execute_write("ALTER TABLE t ADD COLUMN w DEFAULT 0").await;
-        node.verify(TEST_TIMEOUT).await.unwrap();
+        node.integrity().verify(TEST_TIMEOUT).await.unwrap();
         fixture.wait_until(|| node.status().health.corruption.is_some()).await;
         let running = fixture.start_uploader(fields);
         fixture.wait_for_tick(&fixture.metrics().skipped_unchanged).await;
@@ -441,7 +443,7 @@ async fn restart_does_not_postpone_a_backup_and_an_overdue_backup_is_reported() 
 async fn timelines_without_a_backup_do_not_break_the_link_to_the_stored_backup() {
     let fixture = Fixture::new().await;
     let node = &fixture.node.node;
-    let fetch_lineage = async || node.fetch_revision().await.unwrap().lineage;
+    let fetch_lineage = async || node.backups().fetch_revision().await.unwrap().lineage;
     fixture.execute_write("CREATE TABLE t(v)").await;
     let running = fixture.start_uploader("");
     fixture.wait_until(|| fixture.metrics().uploads_ok.get() == 1).await;
@@ -461,7 +463,7 @@ async fn timelines_without_a_backup_do_not_break_the_link_to_the_stored_backup()
         for _ in 0..12 {
             let lineage = fetch_lineage().await;
             if reader.preserve_lineage(&lineage).await.is_ok() {
-                node.begin_timeline(&lineage).await.unwrap();
+                node.archive().begin_timeline(&lineage).await.unwrap();
                 begun += 1;
             }
         }

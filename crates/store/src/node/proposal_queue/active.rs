@@ -3,7 +3,6 @@
 //! Most of these writes are in the proposal queue. Two kinds are not: an ordinary write that waits for the write lock, and
 //! a statement of an interactive transaction, which runs in a fork while the transaction may hold that lock.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use protocol::entry::CommandAction;
@@ -12,8 +11,8 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::error::Error;
-use crate::node::Node;
-use crate::node::proposal_queue::{Phase, ProposalQueue};
+use crate::node::active_write::ActiveWrite;
+use crate::node::proposal_queue::{Phase, ProposalQueue, UnqueuedWrite};
 
 /// Maximum length of [`ActiveWrite::sql`], in bytes.
 const SQL_BYTES_MAX: usize = 4096;
@@ -23,34 +22,6 @@ const COPIED_BYTES_MAX: usize = 1024 * 1024;
 
 /// What is shown in place of the SQL of a load.
 const LOAD_SQL: &str = "(load)";
-
-/// A write that is waiting or executing on this node, and can still be canceled.
-#[derive(Clone, Debug)]
-pub struct ActiveWrite {
-    /// The ID for [`Node::cancel_write`].
-    pub id: u64,
-    /// The SQL of all statements, joined with semicolons and truncated to 4 KiB.
-    pub sql: String,
-    /// The client's address; `None` for a forwarded or internal write.
-    pub client: Option<SocketAddr>,
-    /// How long the write has been waiting or executing.
-    pub age: Duration,
-    /// False while the write is waiting for other writes.
-    pub is_running: bool,
-    /// True for a statement of a read-only transaction, which is listed here because it also runs in a fork.
-    pub is_read_only: bool,
-    /// True for a batch of queued requests (`/db/execute?queue`), which their clients consider accepted.
-    pub is_acknowledged: bool,
-}
-
-/// A write that [`Node::active_writes`] reports although it is not in the proposal queue, e.g. because it is waiting for
-/// the write lock.
-pub(super) struct UnqueuedWrite {
-    write: ActiveWrite,
-    listed_at: Instant,
-    /// Dropping the sender cancels the write.
-    _cancel: oneshot::Sender<()>,
-}
 
 /// Removes the [`UnqueuedWrite`] with this ID when dropped.
 struct UnregisterOnDrop<'q>(&'q ProposalQueue, u64);
@@ -63,14 +34,14 @@ impl Drop for UnregisterOnDrop<'_> {
 
 impl ProposalQueue {
     /// Returns the ID of the write that the apply thread is executing, and how long it has been running.
-    pub(in crate::node) fn running_write(&self) -> Option<(u64, Duration)> {
+    pub(crate) fn running_write(&self) -> Option<(u64, Duration)> {
         let state = self.state.lock();
         let running = state.running.as_ref()?;
         Some((running.ticket.id, running.started_at.elapsed()))
     }
 
     /// Returns the ID of the write that this node has proposed at the log index `index`, if its client is still waiting.
-    pub(in crate::node) fn find_write_at(&self, index: u64) -> Option<u64> {
+    pub(crate) fn find_write_at(&self, index: u64) -> Option<u64> {
         let state = self.state.lock();
         let mut requests = state.requests.iter();
         let (ticket, _) = requests.find(|(_, request)| request.phase == Phase::Executed { index })?;
@@ -78,14 +49,14 @@ impl ProposalQueue {
     }
 
     /// Returns a placeholder for the SQL of the queued write `id` if that write is a load, whose SQL is in a file.
-    pub(in crate::node) fn describe_load(&self, id: u64) -> Option<&'static str> {
+    pub(crate) fn describe_load(&self, id: u64) -> Option<&'static str> {
         let state = self.state.lock();
         let (_, request) = state.requests.iter().find(|(ticket, _)| ticket.id == id)?;
         matches!(request.command.action, Some(CommandAction::Load(_))).then_some(LOAD_SQL)
     }
 
     /// Returns the SQL of the first statements of the queued write `id`, or nothing if that write has ended.
-    pub(in crate::node) fn copy_sql(&self, id: u64) -> Vec<String> {
+    pub(crate) fn copy_sql(&self, id: u64) -> Vec<String> {
         let state = self.state.lock();
         let found = state.requests.iter().find(|(ticket, _)| ticket.id == id);
         let command = found.map(|(_, request)| request.command.clone());
@@ -103,15 +74,13 @@ impl ProposalQueue {
     }
 
     /// Returns how long the [`UnqueuedWrite`] `id` has been listed, or `None` if it has ended.
-    pub(in crate::node) fn unqueued_age(&self, id: u64) -> Option<Duration> {
+    pub(crate) fn unqueued_age(&self, id: u64) -> Option<Duration> {
         Some(self.state.lock().unqueued.get(&id)?.listed_at.elapsed())
     }
-}
 
-impl Node {
     /// Returns the writes that are waiting or executing on this node.
     pub fn active_writes(&self) -> Vec<ActiveWrite> {
-        let state = self.inner.proposal_queue.state.lock();
+        let state = self.state.lock();
         let queued = state.requests.iter().filter(|(_, request)| request.is_cancelable());
         let queued = queued.filter_map(|(ticket, request)| {
             let sql = match &request.command.action {
@@ -139,7 +108,7 @@ impl Node {
     /// transaction aborts that transaction. Returns false if the write is not one of [`Self::active_writes`], e.g.
     /// because it has already been proposed.
     pub fn cancel_write(&self, id: u64) -> bool {
-        let mut state = self.inner.proposal_queue.state.lock();
+        let mut state = self.state.lock();
         let mut requests = state.requests.iter();
         let found = requests.find(|(ticket, request)| ticket.id == id && request.is_cancelable());
         let Some(ticket) = found.map(|(ticket, _)| *ticket) else {
@@ -150,10 +119,7 @@ impl Node {
     }
 
     /// Creates an [`ActiveWrite`] that has a new ID and is marked as running, to be passed to [`Self::run_as_active_write`].
-    pub(in crate::node) fn make_active_write<'s>(
-        &self,
-        statements: impl Iterator<Item = &'s Statement>,
-    ) -> ActiveWrite {
+    pub(crate) fn make_active_write<'s>(&self, statements: impl Iterator<Item = &'s Statement>) -> ActiveWrite {
         let mut statements = statements.peekable();
         ActiveWrite {
             id: self.next_query_id(),
@@ -168,12 +134,11 @@ impl Node {
 
     /// Runs `work`, and includes `write` in [`Self::active_writes`] until `work` completes. If the write is canceled,
     /// drops `work` or its result and returns [`Error::WriteCanceled`].
-    pub(in crate::node) async fn run_as_active_write<T>(
+    pub(crate) async fn run_as_active_write<T>(
         &self,
         write: ActiveWrite,
         work: impl Future<Output = T>,
     ) -> Result<T, Error> {
-        let queue = &*self.inner.proposal_queue;
         let id = write.id;
         let (cancel, canceled) = oneshot::channel();
         let unqueued = UnqueuedWrite {
@@ -181,14 +146,14 @@ impl Node {
             listed_at: Instant::now(),
             _cancel: cancel,
         };
-        queue.state.lock().unqueued.insert(id, unqueued);
-        let _unlist = UnregisterOnDrop(queue, id);
+        self.state.lock().unqueued.insert(id, unqueued);
+        let _unlist = UnregisterOnDrop(self, id);
         let output = tokio::select! {
             biased;
             _ = canceled => None,
             output = work => Some(output),
         };
-        let is_listed = queue.state.lock().unqueued.remove(&id).is_some();
+        let is_listed = self.state.lock().unqueued.remove(&id).is_some();
         match output {
             Some(output) if is_listed => Ok(output),
             _ => Err(Error::WriteCanceled),

@@ -13,18 +13,16 @@ use protocol::entry::Command;
 use protocol::request::KeyOrigin;
 
 use crate::error::Error;
-use crate::node::Node;
 use crate::node::proposal_queue::{Phase, ProposalQueue, QueueState, Ticket};
 
 /// Maximum number of expedited key series. The oldest series belongs to a process that has long since exited.
 const EXPEDITED_SERIES_MAX: usize = 16;
 
-impl Node {
+impl ProposalQueue {
     /// Expedites the current and future writes whose keys belong to the series `series_id` (leader only). If such a
     /// write has been executing for longer than `execution_time_max`, it fails with [`Error::WriteCanceled`].
     pub fn expedite_writes(&self, series_id: u64, execution_time_max: Duration) {
-        let queue = &self.inner.proposal_queue;
-        queue.expedited_series.send_if_modified(|series| {
+        self.expedited_series.send_if_modified(|series| {
             let is_new = !series.contains(&series_id);
             if is_new {
                 series.insert(0, series_id);
@@ -32,7 +30,7 @@ impl Node {
             }
             is_new
         });
-        let mut state = queue.state.lock();
+        let mut state = self.state.lock();
         let requests = state.requests.iter();
         let in_series = requests.filter(|(_, request)| key_series(&request.command) == Some(series_id));
         for (ticket, phase) in in_series
@@ -41,7 +39,7 @@ impl Node {
         {
             let running_time = state.running.as_ref().map(|running| running.started_at.elapsed());
             match phase {
-                Phase::Waiting => queue.expedite(&mut state, ticket),
+                Phase::Waiting => self.expedite(&mut state, ticket),
                 Phase::Running if running_time > Some(execution_time_max) => {
                     state.complete(ticket, Err(Error::WriteCanceled));
                 }
@@ -49,15 +47,13 @@ impl Node {
             }
         }
     }
-}
 
-impl ProposalQueue {
     pub(super) fn is_expedited(&self, command: &Command) -> bool {
         key_series(command).is_some_and(|series_id| self.expedited_series.borrow().contains(&series_id))
     }
 
-    /// Waits until [`Node::expedite_writes`] has been called for the key series of `command`.
-    pub(super) async fn wait_until_expedited(&self, command: &Command) {
+    /// Waits until [`Self::expedite_writes`] has been called for the key series of `command`.
+    pub(crate) async fn wait_until_expedited(&self, command: &Command) {
         let series_id = key_series(command);
         let mut series = self.expedited_series.subscribe();
         // Waiting cannot fail, because `self` owns the sender.

@@ -4,9 +4,10 @@
 //! commits are still pending. The first batch of a term can also follow the leader's blank entry before Raft has
 //! committed that entry, which shortens a failover by one round trip.
 //!
-//! The task is always in one of four steps: *idle* ([`run`]), *waiting* for a base ([`wait_for_base`]), *executing*
-//! ([`execute_batch`]) or *proposing* ([`propose`]). It continues with *idle* instead of *waiting* if the queue is empty.
-//! The apply thread cannot check timeouts or leadership in the middle of a statement, so this task does.
+//! The task is always in one of four steps: *idle* ([`Proposer::run`]), *waiting* for a base
+//! ([`Proposer::wait_for_base`]), *executing* ([`Proposer::execute_batch`]) or *proposing* ([`Proposer::propose`]). It
+//! continues with *idle* instead of *waiting* if the queue is empty. The apply thread cannot check timeouts or
+//! leadership in the middle of a statement, so this task does.
 //!
 //! | Step | Event | Effect | Next step |
 //! | --- | --- | --- | --- |
@@ -35,16 +36,25 @@ use futures_util::StreamExt;
 use futures_util::stream::Peekable;
 use protocol::request::WriteReply;
 use protocol::{Position, fault};
+use raft_log::Log;
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use crate::apply::Applier;
+use crate::apply::thread::Executor;
+use crate::config::Config;
+use crate::database::Databases;
+use crate::environment::Environment;
 use crate::error::{Error, error_chain};
-use crate::member::Leadership;
-use crate::node::Inner;
-use crate::node::proposal_queue::Ticket;
+use crate::health::ReplicaHealth;
+use crate::node::admission::Admission;
+use crate::node::disk_space::DiskSpace;
 use crate::node::proposal_queue::batch::{Batch, BatchBuilder, BatchItem};
-use crate::raft::ProposalResults;
+use crate::node::proposal_queue::{ProposalQueue, Ticket};
+use crate::node::write_lock::WriteLock;
 use crate::raft::proposal::Proposal;
+use crate::raft::{ProposalResults, RaftNode};
+use crate::state::NodeState;
 
 /// How often the task checks timeouts and leadership while a batch is in progress.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
@@ -71,279 +81,244 @@ enum ProposalOutcome {
     Rejected,
 }
 
-/// Runs batches until the node shuts down or is dropped.
-pub(in crate::node) async fn run(inner: Weak<Inner>) {
-    let parts = |inner: Arc<Inner>| (inner.proposal_queue.clone(), inner.closing.subscribe());
-    let Some((queue, mut closing)) = inner.upgrade().map(parts) else {
-        return;
-    };
-    let mut pipeline_end = None;
-    let mut last_batch_term = 0;
-    loop {
-        tokio::select! {
-            biased;
-            () = queue.submitted.notified() => {}
-            _ = closing.wait_for(|closing| *closing) => return,
-        }
-        let Some(inner) = inner.upgrade() else { return };
-        while queue.state.lock().peek().is_some() {
-            let Some(base) = wait_for_base(&inner, pipeline_end, last_batch_term).await else {
-                continue;
-            };
-            let execution_lock = &inner.raft_node.execution_lock;
-            let Ok(_executing) = execution_lock.try_lock() else {
-                // A membership change is about to move the base.
-                drop(timeout(CHECK_INTERVAL, execution_lock.lock()).await);
-                continue;
-            };
-            last_batch_term = base.term;
-            pipeline_end = run_batch(&inner, base, pipeline_end).await;
-        }
-    }
+/// The parts of the node that the proposer task uses.
+pub(crate) struct Proposer {
+    pub proposal_queue: Arc<ProposalQueue>,
+    pub admission: Admission,
+    pub write_lock: Arc<WriteLock>,
+    pub raft_node: Arc<RaftNode>,
+    pub log: Log,
+    pub executor: Executor,
+    pub databases: Arc<Databases>,
+    pub disk_space: Arc<DiskSpace>,
+    pub state: Arc<NodeState>,
+    pub health: Arc<ReplicaHealth>,
+    pub config: Arc<Config>,
+    pub environment: Environment,
 }
 
-/// Executes and proposes one batch, and returns the new end of the pipeline.
-async fn run_batch(inner: &Arc<Inner>, base: Position, pipeline_end: Option<PipelineEnd>) -> Option<PipelineEnd> {
-    let batch = execute_batch(inner, base).await;
-    let Some(last) = batch.items.last() else {
-        if batch.is_postponed && pipeline_end.is_none() {
-            // If the log has been applied, `wait_for_base` returns immediately, and retrying would be a busy loop.
-            sleep(CHECK_INTERVAL).await;
-        } else {
-            // Let other tasks run. In the simulator, `Executor` runs jobs inline and never yields.
-            tokio::task::yield_now().await;
-        }
-        return if batch.allows_pipelining { pipeline_end } else { None };
-    };
-    let delay = inner.environment.clock.simulated_apply_delay();
-    if !delay.is_zero() {
-        sleep(delay).await;
-    }
-    if !propose(inner, &batch.items, base).await {
-        match inner.executor.run(Applier::discard_pending_commits).await {
-            Ok(Err(error)) if !error.is_retryable() => handle_node_failure(inner, &error).await,
-            // A rollback that ran out of memory or disk space is retried before the next batch.
-            Ok(_) | Err(_) => {}
-        }
-        return None;
-    }
-    // The position alone would not identify the batch. If Raft rejects a batch, a membership entry can take its index,
-    // and the next batch would then be at its own position, but follow a state on which it was never executed.
-    if !batch.allows_pipelining || !inner.raft_node.storage.contains(last.position, &last.command) {
-        return None;
-    }
-    let mut state = inner.proposal_queue.state.lock();
-    batch.items.iter().for_each(|item| state.release_access(item.ticket));
-    Some(PipelineEnd {
-        position: last.position,
-        is_full: batch.is_full,
-    })
-}
-
-/// Waits until a batch can be executed, and returns the last entry in the log. Returns `None` if the waiting requests
-/// were rejected instead.
-async fn wait_for_base(inner: &Inner, pipeline_end: Option<PipelineEnd>, last_batch_term: u64) -> Option<Position> {
-    let mut applied = inner.state.applied.subscribe();
-    let mut log_progress = inner.raft_node.storage.subscribe();
-    while inner.reject_unless_leader() {
-        let applied_index = *applied.borrow_and_update();
-        let log = inner.log.status();
-        // During an fsync, the log cannot write another batch anyway, so let the batch grow. Larger batches need much
-        // less CPU time. A transaction that holds or waits for the write lock is not delayed.
-        let can_follow = |end: PipelineEnd| {
-            log.last == Some(end.position) && (log.flushed == log.last || end.is_full || inner.write_lock.is_taken())
-        };
-        let is_only_blank_unapplied = |last: Position| {
-            let is_next = last.term > last_batch_term && applied_index > 0 && applied_index + 1 == last.index;
-            is_next
-                && inner
-                    .log
-                    .position_at(applied_index)
-                    .is_some_and(|at| at.term < last.term)
-        };
-        if let Some(last) = log.last.filter(|last| last.term == inner.raft_node.term())
-            && (applied_index >= last.index || pipeline_end.is_some_and(can_follow) || is_only_blank_unapplied(last))
-        {
-            return Some(last);
-        }
-        tokio::select! {
-            biased;
-            _ = applied.changed() => {}
-            _ = log_progress.changed() => {}
-            () = sleep(CHECK_INTERVAL) => {}
-        }
-    }
-    None
-}
-
-/// Proposes a batch, and starts a task that responds to its requests. Returns false if the batch is certain not to be
-/// appended. Its requests then fail or run again.
-async fn propose(inner: &Arc<Inner>, items: &[BatchItem], base: Position) -> bool {
-    let encode = |item: &BatchItem| {
-        let proposal = Proposal::new(item.command.clone(), item.submitted_at);
-        fault!(is_simulating_upgrade(&inner.config.dir), let proposal = proposal.with_unknown_field());
-        proposal
-    };
-    let proposals: Vec<Proposal> = items.iter().map(encode).collect();
-    // Each entry takes effect only at the log position for which it was executed. Do not propose the batch if the term
-    // has changed or another entry, e.g. a membership change, has been appended in the meantime.
-    while inner.can_append_after(base) {
-        let results = inner.raft_node.propose_batch(proposals.clone());
-        let Ok(results) = timeout(inner.config.apply_timeout, results).await else {
-            let mut state = inner.proposal_queue.state.lock();
-            items
-                .iter()
-                .for_each(|item| state.complete(item.ticket, Err(Error::EnqueueTimeout)));
-            return false;
-        };
-        let mut results = results.peekable();
-        match wait_until_appended(inner, &mut results, base).await {
-            ProposalOutcome::LeaseExpired => sleep(LEASE_RETRY_DELAY).await,
-            outcome @ (ProposalOutcome::Accepted | ProposalOutcome::Rejected) => {
-                let requests = items.iter().map(|item| (item.ticket, item.position)).collect();
-                tokio::spawn(deliver_results(Arc::downgrade(inner), requests, results));
-                return matches!(outcome, ProposalOutcome::Accepted);
+impl Proposer {
+    /// Runs batches until `closing` is true or the node is dropped.
+    pub(crate) async fn run(self: Arc<Self>, mut closing: watch::Receiver<bool>) {
+        let queue = &self.proposal_queue;
+        let mut pipeline_end = None;
+        let mut last_batch_term = 0;
+        loop {
+            tokio::select! {
+                biased;
+                () = queue.submitted.notified() => {}
+                _ = closing.wait_for(|closing| *closing) => return,
+            }
+            while queue.state.lock().peek().is_some() {
+                let Some(base) = self.wait_for_base(pipeline_end, last_batch_term).await else {
+                    continue;
+                };
+                let execution_lock = &self.raft_node.execution_lock;
+                let Ok(_executing) = execution_lock.try_lock() else {
+                    // A membership change is about to move the base.
+                    drop(timeout(CHECK_INTERVAL, execution_lock.lock()).await);
+                    continue;
+                };
+                last_batch_term = base.term;
+                pipeline_end = self.run_batch(base, pipeline_end).await;
             }
         }
     }
-    inner
-        .proposal_queue
-        .state
-        .lock()
-        .requeue(items.iter().map(|item| item.ticket));
-    false
-}
 
-/// Waits until Raft has rejected a proposal, or the log no longer ends with `base`, or this node is no longer the leader.
-async fn wait_until_appended(
-    inner: &Inner,
-    results: &mut Peekable<ProposalResults>,
-    base: Position,
-) -> ProposalOutcome {
-    let mut log_progress = inner.raft_node.storage.subscribe();
-    while inner.can_append_after(base) {
-        tokio::select! {
-            biased;
-            first = std::pin::Pin::new(&mut *results).peek() => return match first {
-                Some(Err(Error::NotLeader { leader: None })) => ProposalOutcome::LeaseExpired,
-                Some(Err(Error::NotLeader { .. } | Error::TransferInProgress)) => ProposalOutcome::Rejected,
-                Some(_) | None => ProposalOutcome::Accepted,
-            },
-            _ = log_progress.changed() => {}
-            () = sleep(CHECK_INTERVAL) => {}
+    /// Executes and proposes one batch, and returns the new end of the pipeline.
+    async fn run_batch(self: &Arc<Self>, base: Position, pipeline_end: Option<PipelineEnd>) -> Option<PipelineEnd> {
+        let batch = self.execute_batch(base).await;
+        let Some(last) = batch.items.last() else {
+            if batch.is_postponed && pipeline_end.is_none() {
+                // If the log has been applied, `wait_for_base` returns immediately, and retrying would be a busy loop.
+                sleep(CHECK_INTERVAL).await;
+            } else {
+                // Let other tasks run. In the simulator, `Executor` runs jobs inline and never yields.
+                tokio::task::yield_now().await;
+            }
+            return if batch.allows_pipelining { pipeline_end } else { None };
+        };
+        let delay = self.environment.clock.simulated_apply_delay();
+        if !delay.is_zero() {
+            sleep(delay).await;
         }
+        if !self.propose(&batch.items, base).await {
+            match self.executor.run(Applier::discard_pending_commits).await {
+                Ok(Err(error)) if !error.is_retryable() => self.handle_node_failure(&error).await,
+                // A rollback that ran out of memory or disk space is retried before the next batch.
+                Ok(_) | Err(_) => {}
+            }
+            return None;
+        }
+        // The position alone would not identify the batch. If Raft rejects a batch, a membership entry can take its index,
+        // and the next batch would then be at its own position, but follow a state on which it was never executed.
+        if !batch.allows_pipelining || !self.raft_node.storage.contains(last.position, &last.command) {
+            return None;
+        }
+        let mut state = self.proposal_queue.state.lock();
+        batch.items.iter().for_each(|item| state.release_access(item.ticket));
+        Some(PipelineEnd {
+            position: last.position,
+            is_full: batch.is_full,
+        })
     }
-    ProposalOutcome::Accepted
-}
 
-/// Executes a batch on the apply thread, and interrupts the running request when necessary, e.g. after a timeout.
-async fn execute_batch(inner: &Inner, base: Position) -> Batch {
-    let queue = &inner.proposal_queue;
-    let builder = BatchBuilder {
-        queue: queue.clone(),
-        environment: inner.environment.clone(),
-        base,
-        disk_space: inner.disk_space.clone(),
-    };
-    let mut built = pin!(inner.executor.run(move |applier| builder.build(applier)));
-    let built = loop {
-        if let Ok(built) = timeout(CHECK_INTERVAL, &mut built).await {
-            break built;
-        }
-        inner.reject_unless_leader();
-        let has_log_moved = inner.raft_node.storage.last_position() != Some(base);
-        if let Some(running) = &mut queue.state.lock().running {
-            running.is_preemptible |= has_log_moved && !running.interrupt.is_requested();
-            if has_log_moved || running.started_at.elapsed() >= running.time_max {
-                running.interrupt.request();
+    /// Waits until a batch can be executed, and returns the last entry in the log. Returns `None` if the waiting requests
+    /// were rejected instead.
+    async fn wait_for_base(&self, pipeline_end: Option<PipelineEnd>, last_batch_term: u64) -> Option<Position> {
+        let mut applied = self.state.applied.subscribe();
+        let mut log_progress = self.raft_node.storage.subscribe();
+        while self.reject_unless_leader() {
+            let applied_index = *applied.borrow_and_update();
+            let log = self.log.status();
+            // During an fsync, the log cannot write another batch anyway, so let the batch grow. Larger batches need much
+            // less CPU time. A transaction that holds or waits for the write lock is not delayed.
+            let can_follow = |end: PipelineEnd| {
+                log.last == Some(end.position) && (log.flushed == log.last || end.is_full || self.write_lock.is_taken())
+            };
+            let is_only_blank_unapplied = |last: Position| {
+                let is_next = last.term > last_batch_term && applied_index > 0 && applied_index + 1 == last.index;
+                is_next
+                    && self
+                        .log
+                        .position_at(applied_index)
+                        .is_some_and(|at| at.term < last.term)
+            };
+            if let Some(last) = log.last.filter(|last| last.term == self.raft_node.term())
+                && (applied_index >= last.index
+                    || pipeline_end.is_some_and(can_follow)
+                    || is_only_blank_unapplied(last))
+            {
+                return Some(last);
+            }
+            tokio::select! {
+                biased;
+                _ = applied.changed() => {}
+                _ = log_progress.changed() => {}
+                () = sleep(CHECK_INTERVAL) => {}
             }
         }
-    };
-    match built {
-        Ok(Ok(batch)) => return batch,
-        Ok(Err(error)) if error.is_retryable() => {
-            let reject = || Error::ApplyPaused(error_chain(&error));
-            queue.state.lock().reject_unexecuted(reject);
+        None
+    }
+
+    /// Proposes a batch, and starts a task that responds to its requests. Returns false if the batch is certain not to be
+    /// appended. Its requests then fail or run again.
+    async fn propose(self: &Arc<Self>, items: &[BatchItem], base: Position) -> bool {
+        let encode = |item: &BatchItem| {
+            let proposal = Proposal::new(item.command.clone(), item.submitted_at);
+            fault!(is_simulating_upgrade(&self.config.dir), let proposal = proposal.with_unknown_field());
+            proposal
+        };
+        let proposals: Vec<Proposal> = items.iter().map(encode).collect();
+        // Each entry takes effect only at the log position for which it was executed. Do not propose the batch if the term
+        // has changed or another entry, e.g. a membership change, has been appended in the meantime.
+        while self.can_append_after(base) {
+            let results = self.raft_node.propose_batch(proposals.clone());
+            let Ok(results) = timeout(self.config.apply_timeout, results).await else {
+                let mut state = self.proposal_queue.state.lock();
+                items
+                    .iter()
+                    .for_each(|item| state.complete(item.ticket, Err(Error::EnqueueTimeout)));
+                return false;
+            };
+            let mut results = results.peekable();
+            match self.wait_until_appended(&mut results, base).await {
+                ProposalOutcome::LeaseExpired => sleep(LEASE_RETRY_DELAY).await,
+                outcome @ (ProposalOutcome::Accepted | ProposalOutcome::Rejected) => {
+                    let requests = items.iter().map(|item| (item.ticket, item.position)).collect();
+                    tokio::spawn(deliver_results(Arc::downgrade(self), requests, results));
+                    return matches!(outcome, ProposalOutcome::Accepted);
+                }
+            }
         }
-        Ok(Err(error)) => handle_node_failure(inner, &error).await,
-        Err(stopped) => {
-            let reject = || Error::Stopped(stopped.to_string());
-            queue.state.lock().reject_unexecuted(reject);
+        self.proposal_queue
+            .state
+            .lock()
+            .requeue(items.iter().map(|item| item.ticket));
+        false
+    }
+
+    /// Waits until Raft has rejected a proposal, or the log no longer ends with `base`, or this node is no longer the leader.
+    async fn wait_until_appended(&self, results: &mut Peekable<ProposalResults>, base: Position) -> ProposalOutcome {
+        let mut log_progress = self.raft_node.storage.subscribe();
+        while self.can_append_after(base) {
+            tokio::select! {
+                biased;
+                first = std::pin::Pin::new(&mut *results).peek() => return match first {
+                    Some(Err(Error::NotLeader { leader: None })) => ProposalOutcome::LeaseExpired,
+                    Some(Err(Error::NotLeader { .. } | Error::TransferInProgress)) => ProposalOutcome::Rejected,
+                    Some(_) | None => ProposalOutcome::Accepted,
+                },
+                _ = log_progress.changed() => {}
+                () = sleep(CHECK_INTERVAL) => {}
+            }
         }
+        ProposalOutcome::Accepted
     }
-    Batch::default()
-}
 
-/// Quarantines or stops this node after a local failure, such as a disk error (invariant D4). The node then rejects the
-/// waiting requests.
-async fn handle_node_failure(inner: &Inner, error: &sqlite::Error) {
-    let raft_node = &inner.raft_node;
-    let has_other_voters = raft_node.membership().has_other_voters(inner.peer.id);
-    if let Err(reason) = inner
-        .health
-        .quarantine_if_corrupt(error, &inner.databases, has_other_voters)
-    {
-        raft_node.shutdown().await;
-        inner.state.stop(reason);
+    /// Executes a batch on the apply thread, and interrupts the running request when necessary, e.g. after a timeout.
+    async fn execute_batch(&self, base: Position) -> Batch {
+        let queue = &self.proposal_queue;
+        let builder = BatchBuilder {
+            queue: queue.clone(),
+            environment: self.environment.clone(),
+            base,
+            disk_space: self.disk_space.clone(),
+        };
+        let mut built = pin!(self.executor.run(move |applier| builder.build(applier)));
+        let built = loop {
+            if let Ok(built) = timeout(CHECK_INTERVAL, &mut built).await {
+                break built;
+            }
+            self.reject_unless_leader();
+            let has_log_moved = self.raft_node.storage.last_position() != Some(base);
+            if let Some(running) = &mut queue.state.lock().running {
+                running.is_preemptible |= has_log_moved && !running.interrupt.is_requested();
+                if has_log_moved || running.started_at.elapsed() >= running.time_max {
+                    running.interrupt.request();
+                }
+            }
+        };
+        match built {
+            Ok(Ok(batch)) => return batch,
+            Ok(Err(error)) if error.is_retryable() => {
+                let reject = || Error::ApplyPaused(error_chain(&error));
+                queue.state.lock().reject_unexecuted(reject);
+            }
+            Ok(Err(error)) => self.handle_node_failure(&error).await,
+            Err(stopped) => {
+                let reject = || Error::Stopped(stopped.to_string());
+                queue.state.lock().reject_unexecuted(reject);
+            }
+        }
+        Batch::default()
     }
-}
 
-/// Responds to the requests of a batch as Raft reports their results. A leader that is disconnected from its quorum may
-/// wait indefinitely, so this task does not keep the node alive.
-async fn deliver_results(node: Weak<Inner>, requests: Vec<(Ticket, Position)>, mut results: Peekable<ProposalResults>) {
-    fault!(
-        AckBeforeMajority,
-        acknowledge_if_slow(&node, &requests, &mut results).await
-    );
-    for (ticket, executed_at) in requests {
-        let result = results.next().await;
-        let Some(inner) = node.upgrade() else { return };
-        inner.deliver_result(ticket, executed_at, result);
-    }
-}
-
-/// Fault injection for the simulator: acknowledges writes that are not committed yet.
-#[cfg(all(debug_assertions, feature = "mutations"))]
-async fn acknowledge_if_slow(
-    node: &Weak<Inner>,
-    requests: &[(Ticket, Position)],
-    results: &mut Peekable<ProposalResults>,
-) {
-    if timeout(CHECK_INTERVAL, std::pin::Pin::new(results).peek())
-        .await
-        .is_err()
-        && let Some(inner) = node.upgrade()
-    {
-        let mut state = inner.proposal_queue.state.lock();
-        requests
-            .iter()
-            .for_each(|(ticket, _)| state.complete(*ticket, Ok(WriteReply::default())));
-    }
-}
-
-impl Inner {
-    /// Checks that this node is a leader that can commit and apply entries.
-    ///
-    /// # Errors
-    ///
-    /// Unless the node has stopped, the error guarantees that nothing was appended.
-    pub(super) fn check_can_propose(&self) -> Result<(), Error> {
+    /// Quarantines or stops this node after a local failure, such as a disk error (invariant D4). The node then rejects the
+    /// waiting requests.
+    async fn handle_node_failure(&self, error: &sqlite::Error) {
         let raft_node = &self.raft_node;
-        raft_node.check_running()?;
-        raft_node.require_leadership(Leadership::Active)?;
-        if self.health.is_quarantined() {
-            // A quarantined leader is about to transfer leadership.
-            return Err(Error::TransferInProgress);
+        let has_other_voters = raft_node.membership().has_other_voters(raft_node.id());
+        if let Err(reason) = self
+            .health
+            .quarantine_if_corrupt(error, &self.databases, has_other_voters)
+        {
+            raft_node.shutdown().await;
+            self.state.stop(reason);
         }
-        self.check_not_paused()
     }
 
     /// Returns whether this node can propose. If not, fails the requests that are waiting or running.
     fn reject_unless_leader(&self) -> bool {
-        if self.check_can_propose().is_ok() {
+        if self.admission.check_can_propose().is_ok() {
             return true;
         }
-        let reject = || self.check_can_propose().err().unwrap_or(Error::TransferInProgress);
+        let reject = || {
+            self.admission
+                .check_can_propose()
+                .err()
+                .unwrap_or(Error::TransferInProgress)
+        };
         self.proposal_queue.state.lock().reject_unexecuted(reject);
         false
     }
@@ -385,5 +360,42 @@ impl Inner {
             Some(Err(error)) => Err(error),
         };
         self.proposal_queue.state.lock().complete(ticket, result);
+    }
+}
+
+/// Responds to the requests of a batch as Raft reports their results. A leader that is disconnected from its quorum may
+/// wait indefinitely, so this task does not keep the proposer alive.
+async fn deliver_results(
+    proposer: Weak<Proposer>,
+    requests: Vec<(Ticket, Position)>,
+    mut results: Peekable<ProposalResults>,
+) {
+    fault!(
+        AckBeforeMajority,
+        acknowledge_if_slow(&proposer, &requests, &mut results).await
+    );
+    for (ticket, executed_at) in requests {
+        let result = results.next().await;
+        let Some(proposer) = proposer.upgrade() else { return };
+        proposer.deliver_result(ticket, executed_at, result);
+    }
+}
+
+/// Fault injection for the simulator: acknowledges writes that are not committed yet.
+#[cfg(all(debug_assertions, feature = "mutations"))]
+async fn acknowledge_if_slow(
+    proposer: &Weak<Proposer>,
+    requests: &[(Ticket, Position)],
+    results: &mut Peekable<ProposalResults>,
+) {
+    if timeout(CHECK_INTERVAL, std::pin::Pin::new(results).peek())
+        .await
+        .is_err()
+        && let Some(proposer) = proposer.upgrade()
+    {
+        let mut state = proposer.proposal_queue.state.lock();
+        requests
+            .iter()
+            .for_each(|(ticket, _)| state.complete(*ticket, Ok(WriteReply::default())));
     }
 }

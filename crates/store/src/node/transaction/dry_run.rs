@@ -1,5 +1,6 @@
 //! Dry runs of write requests. A dry run takes no lock and appends nothing to the log, so any node can serve it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::request::{SessionCounters, WriteReply, WriteRequest};
@@ -7,13 +8,12 @@ use sqlite::ForkError;
 use tokio::time::Instant;
 
 use crate::error::Error;
-use crate::node::Node;
-use crate::node::transaction::TransactionMode;
+use crate::node::transaction::{TransactionMode, Transactions};
 
 const SNAPSHOT_RELEASED_REASON: &str = "the dry run was interrupted because concurrent writes filled the WAL, or because the node is replacing its \
      database or stopping; try again when there are fewer writes";
 
-impl Node {
+impl Transactions {
     /// Executes `request` in a fork that contains every acknowledged write, and discards the changes. `timeout` limits
     /// the wait for those writes, and `execution_time_max` limits the execution. Dropping the future cancels it.
     ///
@@ -21,15 +21,13 @@ impl Node {
     ///
     /// Returns the errors of a linearizable read, or [`Error::TransactionAborted`] if the execution did not finish.
     pub async fn dry_run(
-        &self,
+        self: &Arc<Self>,
         request: WriteRequest,
         timeout: Duration,
         execution_time_max: Duration,
     ) -> Result<WriteReply, Error> {
         let counters = SessionCounters::default();
-        let mut transaction = self
-            .begin_transaction(TransactionMode::Concurrent, counters, timeout)
-            .await?;
+        let mut transaction = self.begin(TransactionMode::Concurrent, counters, timeout).await?;
         let fork = transaction.open_fork(counters, Instant::now() + timeout).await?.fork;
         let executed = transaction.run_in_fork(fork.handle(), execution_time_max, move || {
             fork.dry_run(&request).map_err(|error| match error {

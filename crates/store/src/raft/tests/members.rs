@@ -65,7 +65,10 @@ pub(super) async fn start_single_node() -> (TempDir, Node) {
         metrics: Registry::default(),
     };
     let node = Node::open(config, environment).await.expect("a new node");
-    node.initialize(vec![node.peer().clone()]).await.expect("a new cluster");
+    node.membership()
+        .initialize(vec![node.peer().clone()])
+        .await
+        .expect("a new cluster");
     node.wait_ready(TIMEOUT).await.expect("ready");
     (dir, node)
 }

@@ -11,8 +11,8 @@ async fn shutdown_keeps_the_directory_locked_until_pending_generations_are_remov
     let dir = pending.dir().to_owned();
     let mut closing = node.shutdown();
     let closed = tokio::time::timeout(Duration::from_millis(300), &mut closing).await;
-    assert!(closed.is_err() && node.inner.lock.lock().is_some());
+    assert!(closed.is_err() && node.storage().is_locked());
     drop(pending);
     tokio::time::timeout(TIMEOUT, closing).await.expect("closed");
-    assert!(node.inner.lock.lock().is_none() && !dir.exists());
+    assert!(!node.storage().is_locked() && !dir.exists());
 }

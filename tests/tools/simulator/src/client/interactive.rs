@@ -101,7 +101,7 @@ impl SimTransport {
         let begun = tokio::select! {
             biased;
             _ = running.process.crashed() => return None,
-            begun = running.node.begin_transaction(mode, SessionCounters::default(), REQUEST_TIMEOUT) => begun,
+            begun = running.node.transactions().begin(mode, SessionCounters::default(), REQUEST_TIMEOUT) => begun,
         };
         let key = ClientKey {
             key: format!("transaction {}-{}", self.id, self.transaction_count),
@@ -171,7 +171,7 @@ impl SimTransport {
                     let sent = tokio::select! {
                         biased;
                         _ = leader.process.crashed() => None,
-                        sent = leader.node.commit_transaction(entry, REQUEST_TIMEOUT) => Some(sent),
+                        sent = leader.node.transactions().commit(entry, REQUEST_TIMEOUT) => Some(sent),
                     };
                     if let Some(Ok(outcome)) = sent
                         && leader.process.is_alive()
@@ -194,7 +194,7 @@ impl SimTransport {
                 let aborted = tokio::select! {
                     biased;
                     _ = leader.process.crashed() => None,
-                    aborted = leader.node.abort_transaction(key.clone(), REQUEST_TIMEOUT) => Some(aborted),
+                    aborted = leader.node.transactions().abort(key.clone(), REQUEST_TIMEOUT) => Some(aborted),
                 };
                 self.world.machines[machine].wait_unpaused().await;
                 if let Some(Ok(outcome)) = aborted

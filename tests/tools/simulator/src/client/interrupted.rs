@@ -67,17 +67,21 @@ impl SimClient {
         let node = &running.node;
         let marker = format!(" -- cancel {}-{}", id.client, id.sequence);
         statements[0].sql.push_str(&marker);
-        let mut write = pin!(node.write(node.stamp(statements, RequestKind::Execute, true), REQUEST_TIMEOUT));
+        let mut write = pin!(node.writer().write(
+            node.writer().stamp(statements, RequestKind::Execute, true),
+            REQUEST_TIMEOUT
+        ));
         let result = if let Ok(result) = timeout(Duration::from_millis(self.rng.below(3)), &mut write).await {
             result
         } else if self.rng.one_in(3) {
             return Outcome::Unknown;
         } else {
             let own = node
+                .proposal_queue()
                 .active_writes()
                 .into_iter()
                 .find(|write| write.sql.contains(&marker));
-            let is_canceled = own.is_some_and(|write| node.cancel_write(write.id));
+            let is_canceled = own.is_some_and(|write| node.proposal_queue().cancel_write(write.id));
             let result = tokio::select! {
                 biased;
                 _ = running.process.crashed() => return Outcome::Unknown,

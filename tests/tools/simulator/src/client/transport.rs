@@ -67,12 +67,14 @@ impl SimTransport {
         };
         machine.wait_unpaused().await;
         let was_untrusted = machine.may_be_corrupt();
-        let mut write = node.stamp(attempt.statements.to_vec(), attempt.kind, attempt.is_atomic);
+        let mut write = node
+            .writer()
+            .stamp(attempt.statements.to_vec(), attempt.kind, attempt.is_atomic);
         write.key = attempt.key.map(|key| make_idempotency_key(key, attempt.statements));
         let result = tokio::select! {
             biased;
             _ = process.crashed() => return AttemptResult::Unknown,
-            result = node.write(write, REQUEST_TIMEOUT) => result,
+            result = node.writer().write(write, REQUEST_TIMEOUT) => result,
         };
         machine.wait_unpaused().await;
         match result {
@@ -149,7 +151,7 @@ impl SimTransport {
         let confirmation = tokio::select! {
             biased;
             _ = running.process.crashed() => return None,
-            confirmation = running.node.confirm_read(request) => confirmation,
+            confirmation = running.node.reader().confirm_read(request) => confirmation,
         };
         // A process may be paused between confirming the consistency level and executing the read. The read must still
         // be correct afterward.

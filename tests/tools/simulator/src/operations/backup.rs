@@ -63,7 +63,7 @@ impl BackupThread {
                 return;
             }
             let mut buffer = Vec::new();
-            let result = node.backup(&kind, &QueryCancelToken::new(), &mut |chunk| {
+            let result = node.backups().backup(&kind, &QueryCancelToken::new(), &mut |chunk| {
                 buffer.extend_from_slice(chunk.as_ref());
                 if buffer.len() < CHUNK_BYTES {
                     return ControlFlow::Continue(());
@@ -95,10 +95,11 @@ impl BackupThread {
 /// Takes a complete backup in a random file format, without yielding to the simulation.
 pub fn take_backup_inline(node: &Node, rng: &mut SeededRng) -> Result<Vec<u8>, sqlite::Error> {
     let mut bytes = Vec::new();
-    node.backup(rng.pick(FILE_FORMATS), &QueryCancelToken::new(), &mut |chunk| {
-        bytes.extend_from_slice(chunk.as_ref());
-        ControlFlow::Continue(())
-    })?;
+    node.backups()
+        .backup(rng.pick(FILE_FORMATS), &QueryCancelToken::new(), &mut |chunk| {
+            bytes.extend_from_slice(chunk.as_ref());
+            ControlFlow::Continue(())
+        })?;
     Ok(bytes)
 }
 

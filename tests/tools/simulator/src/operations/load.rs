@@ -62,7 +62,7 @@ pub async fn load_sql_text(world: &World, rng: &mut SeededRng) {
     }
     text.push_str("COMMIT;\n");
     let data = LoadData {
-        load_id: leader.node.generate_random_id(),
+        load_id: leader.node.writer().generate_random_id(),
         number,
         bytes: text.into(),
         format: LoadFormat::Sql,
@@ -95,7 +95,7 @@ pub async fn load_file(world: &World, rng: &mut SeededRng) {
         bytes.truncate(bytes.len() / 2);
     }
     let data = LoadData {
-        load_id: leader.node.generate_random_id(),
+        load_id: leader.node.writer().generate_random_id(),
         number,
         bytes: bytes.into(),
         format: LoadFormat::File,
@@ -126,12 +126,20 @@ pub async fn run_boot_import(world: &World, machine: MachineId, rng: &mut Seeded
         running.process.crash_after(rng.below(60), crash);
     }
     world.maintenance.record_boot();
-    let begun = running.node.begin_boot().and_then(|mut boot| {
+    let begun = running.node.loader().begin_boot().and_then(|mut boot| {
         boot.upload.write(&bytes)?;
         Ok(boot)
     });
     let response = match begun {
-        Ok(boot) => await_response(world, machine, &running, running.node.boot(boot, REQUEST_TIMEOUT)).await,
+        Ok(boot) => {
+            await_response(
+                world,
+                machine,
+                &running,
+                running.node.loader().boot(boot, REQUEST_TIMEOUT),
+            )
+            .await
+        }
         Err(error) => Some(Err(error)),
     };
     let outcome = match &response {
@@ -253,7 +261,7 @@ impl LoadData {
             };
             let response = self
                 .call_leader(world, async |running| {
-                    running.node.append_chunk(chunk.clone(), REQUEST_TIMEOUT).await
+                    running.node.loader().append_chunk(chunk.clone(), REQUEST_TIMEOUT).await
                 })
                 .await;
             match response {
@@ -284,7 +292,11 @@ impl LoadData {
             let may_be_corrupt = world.machines.iter().any(|machine| machine.may_be_corrupt());
             let response = self
                 .call_leader(world, async |running| {
-                    running.node.finish_load(loading.clone(), REQUEST_TIMEOUT).await
+                    running
+                        .node
+                        .loader()
+                        .finish_load(loading.clone(), REQUEST_TIMEOUT)
+                        .await
                 })
                 .await;
             world.trace.record_line(

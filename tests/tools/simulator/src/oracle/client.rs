@@ -110,7 +110,7 @@ impl OracleClient {
             tokio::select! {
                 biased;
                 _ = process.crashed() => {}
-                _ = node.change_settings(change, REQUEST_TIMEOUT) => {}
+                _ = node.writer().change_settings(change, REQUEST_TIMEOUT) => {}
             }
         }
     }
@@ -183,12 +183,14 @@ impl OracleClient {
             return AttemptResult::Rejected;
         };
         self.world.machines[machine].wait_unpaused().await;
-        let mut write = node.stamp(request.statements.clone(), request.kind, request.is_atomic);
+        let mut write = node
+            .writer()
+            .stamp(request.statements.clone(), request.kind, request.is_atomic);
         write.key = key.cloned();
         let result = tokio::select! {
             biased;
             _ = process.crashed() => return AttemptResult::Unknown,
-            result = node.write(write, REQUEST_TIMEOUT) => result,
+            result = node.writer().write(write, REQUEST_TIMEOUT) => result,
         };
         self.world.machines[machine].wait_unpaused().await;
         if !process.is_alive() {
@@ -216,7 +218,7 @@ impl OracleClient {
             return;
         };
         // A quarantined node has an empty placeholder database and serves no queries.
-        if running.node.check_quarantine().is_err() {
+        if running.node.integrity().check_quarantine().is_err() {
             return;
         }
         match read_database_contents(&running) {

@@ -13,7 +13,7 @@ const READER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs `sql` on `node` and returns its rows, or the node's error message.
 pub fn query_rows(node: &Node, sql: &str) -> Result<Vec<Row>, String> {
-    let readers = node.readers();
+    let readers = node.reader().pool();
     let mut lease = readers.check_out(READER_TIMEOUT).map_err(|error| error.to_string())?;
     let mut rows = RowCollector::default();
     let options = sqlite::QueryOptions::default();

@@ -136,11 +136,11 @@ impl World {
             let index = write_once(leader, make_filler_write()).await?;
             for running in self.machines.iter().filter_map(|machine| machine.running()) {
                 let read = ReadRequest::new(ReadLevel::Linearizable, REQUEST_TIMEOUT);
-                let confirmed = running.node.confirm_read(read).await;
+                let confirmed = running.node.reader().confirm_read(read).await;
                 confirmed.map_err(|error| format!("read on {} failed: {error}", running.process.name))?;
             }
             // A purge blocks openraft for two fsyncs, during which it sends no heartbeats.
-            let purged = leader.node.take_snapshot(Some(1)).await;
+            let purged = leader.node.snapshots().take(Some(1)).await;
             purged.map_err(|error| format!("snapshot failed: {error}"))?;
             if Instant::now() >= until {
                 return Ok(index);
@@ -169,8 +169,8 @@ impl World {
 }
 
 async fn write_once(leader: &RunningNode, statement: Statement) -> Result<u64, String> {
-    let write = leader.node.stamp(vec![statement], RequestKind::Execute, true);
-    let reply = leader.node.write(write, REQUEST_TIMEOUT).await;
+    let write = leader.node.writer().stamp(vec![statement], RequestKind::Execute, true);
+    let reply = leader.node.writer().write(write, REQUEST_TIMEOUT).await;
     reply
         .map(|reply| reply.index)
         .map_err(|error| format!("write failed: {error}"))
@@ -184,6 +184,6 @@ fn has_member_problem(node: &store::Node) -> bool {
         ProblemKind::SlowFsync,
         ProblemKind::DiskFull,
     ];
-    let mut problems = node.list_problems().into_iter();
+    let mut problems = node.monitor().list_problems().into_iter();
     problems.any(|problem| kinds.iter().any(|kind| kind.name() == problem.name))
 }

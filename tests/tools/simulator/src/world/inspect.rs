@@ -163,7 +163,8 @@ impl World {
             } else {
                 !node.is_leader(Leadership::Elected)
             };
-            if needs_resync && node.check_quarantine().is_ok() && node.request_resync().is_ok() {
+            if needs_resync && node.integrity().check_quarantine().is_ok() && node.integrity().request_resync().is_ok()
+            {
                 self.counts.add("resynced by an operator");
             }
         }
@@ -191,7 +192,7 @@ impl World {
         // A node also reports the corruption that an earlier process has found, until it has verified the repair.
         let has_failed_check = health.integrity_check.is_some_and(|check| check.hash != INTACT);
         let is_divergence = |problem: &Problem| problem.name == ProblemKind::ReplicaDiverged.name();
-        let mut problems = node.list_problems();
+        let mut problems = node.monitor().list_problems();
         problems.retain(|it| is_divergence(it) || has_failed_check && it.name == ProblemKind::DatabaseCorrupt.name());
         let previous = std::mem::replace(&mut observed.data_problems, problems.clone());
         for problem in problems

@@ -23,13 +23,15 @@ impl World {
         loop {
             if let Some((machine, leader)) = self.leader() {
                 let clock = &self.machines[machine].clock;
-                let write = leader
-                    .node
-                    .stamp(vec![Statement::new(CURRENT_TIME_MS_SQL)], RequestKind::Request, true);
+                let write =
+                    leader
+                        .node
+                        .writer()
+                        .stamp(vec![Statement::new(CURRENT_TIME_MS_SQL)], RequestKind::Request, true);
                 // A write that has to wait for a quorum gets a new timestamp, so accept any timestamp between the start
                 // and the end of the `write` call.
                 let before = clock.now_us() / 1000;
-                let reply = leader.node.write(write, WRITE_TIMEOUT).await;
+                let reply = leader.node.writer().write(write, WRITE_TIMEOUT).await;
                 let after = clock.now_us() / 1000;
                 if let Some(time) = reply.ok().as_ref().and_then(parse_time_ms) {
                     if !(before - 1..=after + TIMESTAMP_AHEAD_MAX_MS).contains(&time) {

@@ -6,7 +6,7 @@ use protocol::entry::SettingsChange;
 
 use crate::error::Error;
 use crate::history::{Lineage, Origin, Point, Timeline, TimelineStart};
-use crate::node::Node;
+use crate::node::archive::Archive;
 
 /// Timeout for committing the start of a timeline. The entry can be queued behind a long write.
 const TIMELINE_TIMEOUT: Duration = Duration::from_secs(600);
@@ -20,15 +20,15 @@ pub struct RestoreSource {
     pub time_us: i64,
 }
 
-impl Node {
+impl Archive {
     /// Returns the lineage of the database, after beginning a timeline if the current term has none.
     ///
     /// # Errors
     ///
     /// Fails if this node is not the leader, or if a restore is pending, which must record its source first.
     pub async fn ensure_timeline(&self) -> Result<Lineage, Error> {
-        self.check_not_restoring()?;
-        let lineage = self.fetch_revision().await?.lineage;
+        self.writer.check_not_restoring()?;
+        let lineage = self.backups.fetch_revision().await?.lineage;
         if self.leads_timeline(&lineage) {
             return Ok(lineage);
         }
@@ -61,10 +61,10 @@ impl Node {
 
     fn make_timeline(&self) -> Timeline {
         Timeline {
-            id: self.generate_random_id().max(1),
-            cluster: self.status().cluster_id,
-            node: self.peer().id.0,
-            started_us: self.inner.environment.clock.now_us(),
+            id: self.writer.generate_random_id().max(1),
+            cluster: self.raft_node.membership().cluster_id(),
+            node: self.raft_node.id().0,
+            started_us: self.clock.now_us(),
             ..Timeline::default()
         }
     }
@@ -75,8 +75,8 @@ impl Node {
             begins_timeline: Some(TimelineStart { timeline, follows }),
             ..SettingsChange::default()
         };
-        self.change_settings(change, TIMELINE_TIMEOUT).await?;
-        let lineage = self.fetch_revision().await?.lineage;
+        self.writer.change_settings(change, TIMELINE_TIMEOUT).await?;
+        let lineage = self.backups.fetch_revision().await?.lineage;
         if self.leads_timeline(&lineage) {
             Ok(lineage)
         } else {
@@ -89,7 +89,7 @@ impl Node {
     /// Returns whether this node began the open timeline of `lineage` in its current term. A node never resumes a term
     /// after a restart, so a copy of its data directory cannot continue the timeline.
     fn leads_timeline(&self, lineage: &Lineage) -> bool {
-        let is_own = |open: &Timeline| open.node == self.peer().id.0 && open.term == self.status().term;
+        let is_own = |open: &Timeline| open.node == self.raft_node.id().0 && open.term == self.raft_node.status().term;
         lineage.open_timeline().is_some_and(is_own)
     }
 }

@@ -1,0 +1,67 @@
+//! Decides whether this node is in a condition to propose commands.
+
+use std::sync::Arc;
+
+use crate::error::Error;
+use crate::health::ReplicaHealth;
+use crate::member::Leadership;
+use crate::raft::RaftNode;
+use crate::state::NodeState;
+
+/// The checks that a node must pass before it accepts a command, and again before it appends the command.
+#[derive(Clone)]
+pub(crate) struct Admission {
+    raft_node: Arc<RaftNode>,
+    state: Arc<NodeState>,
+    health: Arc<ReplicaHealth>,
+}
+
+impl Admission {
+    pub(super) fn new(raft_node: Arc<RaftNode>, state: Arc<NodeState>, health: Arc<ReplicaHealth>) -> Self {
+        Self {
+            raft_node,
+            state,
+            health,
+        }
+    }
+
+    /// Checks that this node is a leader that can commit and apply entries.
+    ///
+    /// # Errors
+    ///
+    /// Unless the node has stopped, the error guarantees that nothing was appended.
+    pub(super) fn check_can_propose(&self) -> Result<(), Error> {
+        let raft_node = &self.raft_node;
+        raft_node.check_running()?;
+        raft_node.require_leadership(Leadership::Active)?;
+        if self.health.is_quarantined() {
+            // A quarantined leader is about to transfer leadership.
+            return Err(Error::TransferInProgress);
+        }
+        self.check_not_paused()
+    }
+
+    /// Checks that this node has not paused applying entries.
+    ///
+    /// # Errors
+    ///
+    /// If this node has paused, returns [`Error::TransferInProgress`] if it is about to transfer leadership to another
+    /// voter, and [`Error::ApplyPaused`] otherwise.
+    pub(super) fn check_not_paused(&self) -> Result<(), Error> {
+        match self.state.apply_wait.reason() {
+            Some(_) if self.should_step_down() => Err(Error::TransferInProgress),
+            Some(reason) => Err(Error::ApplyPaused(reason)),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns whether this node should give up leadership. It should do so if it is blocked on an entry that it cannot
+    /// apply, while another voter is applying entries normally.
+    pub(super) fn should_step_down(&self) -> bool {
+        if self.state.apply_wait.blocked_index().is_none() {
+            return false;
+        }
+        let voters = self.raft_node.other_voters().into_iter().map(|peer| peer.id);
+        self.health.can_any_apply_entries(voters)
+    }
+}

@@ -1,0 +1,96 @@
+//! Advances WAL checkpoints while no write does, because the apply thread otherwise runs them only between batches.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use crate::apply::Applier;
+use crate::apply::thread::Executor;
+use crate::database::Databases;
+use crate::error::error_chain;
+use crate::health::ReplicaHealth;
+use crate::node::components::Components;
+use crate::node::disk_space::DiskSpace;
+use crate::state::NodeState;
+
+/// When free disk space is less than this many bytes above the watermark, even short transactions are aborted if they
+/// keep an oversized WAL from restarting.
+const WAL_HEADROOM_BYTES: u64 = 16 * 1024 * 1024;
+
+/// How often a checkpoint is attempted while it delays new transactions.
+const PAUSE_POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// Wakes the apply thread to finish a WAL checkpoint.
+#[derive(Clone)]
+pub(super) struct Checkpoints {
+    executor: Executor,
+    databases: Arc<Databases>,
+    disk_space: Arc<DiskSpace>,
+    state: Arc<NodeState>,
+    health: Arc<ReplicaHealth>,
+    closing: watch::Receiver<bool>,
+}
+
+impl Checkpoints {
+    pub(super) fn new(components: &Components) -> Self {
+        Self {
+            executor: components.executor.clone(),
+            databases: components.databases.clone(),
+            disk_space: components.disk_space.clone(),
+            state: components.state.clone(),
+            health: components.health.clone(),
+            closing: components.closing.clone(),
+        }
+    }
+
+    /// Delays a transaction that is about to take its snapshot, if a checkpoint is waiting for the open transactions to
+    /// finish. See [`crate::apply::transaction_pause`].
+    pub(super) async fn wait_for_transaction_pause(&self) {
+        let pause = self.databases.transaction_pause();
+        if !pause.is_active() {
+            return;
+        }
+        if pause.add_waiter() {
+            // The last open transaction may end without a write, in which case nothing wakes the apply thread. Use a task,
+            // because the error of a checkpoint must not be lost if this request is canceled (invariant D5).
+            let checkpoints = self.clone();
+            tokio::spawn(async move {
+                let databases = &checkpoints.databases;
+                let quarantine = &checkpoints.health.quarantine;
+                while databases.transaction_pause().is_active() && !quarantine.is_active() {
+                    if !databases.forks().has_open_snapshots() {
+                        checkpoints.finish().await;
+                    }
+                    tokio::time::sleep(PAUSE_POLL_INTERVAL).await;
+                }
+            });
+        }
+        pause.wait().await;
+    }
+
+    /// Lets the apply thread finish checkpoints and delete obsolete staging files between batches.
+    pub(super) async fn finish(&self) {
+        let is_disk_space_low = self.disk_space.headroom_bytes() < WAL_HEADROOM_BYTES;
+        let state = self.state.clone();
+        let advance = move |applier: &mut Applier| {
+            state
+                .is_wal_pinned
+                .store(applier.check_outside_readers(), Ordering::Relaxed);
+            applier.set_disk_space_low(is_disk_space_low);
+            applier.remove_obsolete_loads()?;
+            applier.advance_checkpoint()
+        };
+        match self.executor.run(advance).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => {
+                self.state.stop(format!("checkpoint failed: {}", error_chain(&error)));
+            }
+            // Outside of shutdown, an executor error means that the apply thread has crashed and no further entries can be
+            // applied.
+            Err(error) if !*self.closing.borrow() => self.state.stop(error_chain(&error)),
+            Err(_) => {}
+        }
+    }
+}

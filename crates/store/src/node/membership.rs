@@ -1,0 +1,204 @@
+//! Creates a cluster, adds and removes members, and transfers leadership on request.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use net::BoxFuture;
+use protocol::entry::ClusterSettings;
+use raft_log::Log;
+use tokio::time::Instant;
+
+use crate::database::Databases;
+use crate::environment::Random;
+use crate::error::Error;
+use crate::member::{AddMemberOutcome, ClusterMember, Peer, RemovalPolicy};
+use crate::node::components::Components;
+use crate::node::extensions;
+use crate::node::write_lock::WriteLock;
+use crate::raft::RaftNode;
+use crate::raft::successor::TransferReason;
+use crate::recovery::identity::NodeIdentity;
+
+/// Reports and changes the cluster's members and its leader.
+#[derive(Clone)]
+pub struct Membership {
+    raft_node: Arc<RaftNode>,
+    log: Log,
+    databases: Arc<Databases>,
+    write_lock: Arc<WriteLock>,
+    random: Arc<dyn Random>,
+    progress_timeout: Duration,
+    former_member: Option<Peer>,
+    former_cluster_ids: Vec<u64>,
+    is_leaving: Arc<AtomicBool>,
+}
+
+impl Membership {
+    pub(super) fn new(components: &Components, identity: NodeIdentity) -> Self {
+        Self {
+            raft_node: components.raft_node.clone(),
+            log: components.log.clone(),
+            databases: components.databases.clone(),
+            write_lock: components.write_lock.clone(),
+            random: components.environment.random.clone(),
+            progress_timeout: components.config.progress_timeout(),
+            former_member: identity.former.map(Peer::from),
+            former_cluster_ids: identity.former_clusters,
+            is_leaving: Arc::default(),
+        }
+    }
+
+    /// Bootstraps a new cluster with exactly these voters, which must include this node.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Membership`] if this node already belongs to a cluster.
+    pub fn initialize(&self, voters: Vec<Peer>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let cluster = self.random.next().max(1);
+            self.raft_node.initialize(voters, cluster).await
+        })
+    }
+
+    /// Returns whether this node has ever been part of a cluster.
+    ///
+    /// A node has been part of a cluster if its log has ever contained an entry, because the first entry is always a
+    /// membership. Raft's status is not used because it lags slightly behind, which could lead a caller to bootstrap
+    /// a second cluster.
+    pub fn is_initialized(&self) -> bool {
+        let log = self.log.status();
+        log.last.or(log.purged).is_some()
+    }
+
+    /// Adds a node as a learner (leader only). If `voter` is true, the node is later promoted in the background.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Overloaded`] if the running write does not end within [`Self::progress_timeout`]. The caller
+    /// should then repeat the request.
+    pub fn add_member(&self, peer: Peer, voter: bool) -> BoxFuture<'_, Result<AddMemberOutcome, Error>> {
+        Box::pin(async move { self.raft_node.add_member(peer, voter).await })
+    }
+
+    /// Removes a node by name (leader only). Removing an unknown node succeeds. The removal of a node that does not
+    /// vote waits for the running write.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Membership`] if the node is the last voter, or if `policy` is [`RemovalPolicy::PreserveQuorum`]
+    /// and too few of the remaining voters are reachable.
+    pub fn remove_member<'a>(&'a self, name: &'a str, policy: RemovalPolicy) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { self.raft_node.remove_member(name, policy).await })
+    }
+
+    /// Returns the cluster members according to this node's log.
+    pub fn members(&self) -> Vec<ClusterMember> {
+        self.raft_node.membership().members()
+    }
+
+    /// Like [`Self::members`], but without a membership change that this node does not know to be committed.
+    pub fn committed_members(&self) -> Vec<ClusterMember> {
+        self.raft_node.status().committed_membership.members()
+    }
+
+    /// Checks whether a node's SQLite extensions allow it to join the cluster. `joiner` contains the settings derived
+    /// from the joining node's flags.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Membership`] with a hint on how to fix the mismatch.
+    pub fn check_joiner(&self, joiner: &ClusterSettings) -> Result<(), Error> {
+        extensions::check_joiner(self.databases.extensions(), joiner)
+    }
+
+    /// Returns the cluster ID, or 0 if this node is not in a cluster.
+    pub fn cluster_id(&self) -> u64 {
+        self.raft_node.membership().cluster_id()
+    }
+
+    /// Returns the IDs of the earlier clusters from whose data this cluster was rebuilt after quorum loss.
+    pub fn former_cluster_ids(&self) -> &[u64] {
+        &self.former_cluster_ids
+    }
+
+    /// Returns the member that previously owned this data directory at another address, or `None` if this node was
+    /// already a member at startup. The former member must no longer be running when this node takes its place in the
+    /// cluster.
+    pub fn former_member(&self) -> Option<&Peer> {
+        self.former_member.as_ref()
+    }
+
+    /// Returns a random number that identifies this process. It distinguishes nodes that run on copies of one data
+    /// directory.
+    pub fn process_id(&self) -> u64 {
+        self.raft_node.links.dialer.process_id
+    }
+
+    /// Returns the time within which `peer` usually responds to a request, or zero if that is unknown.
+    pub fn latency_to(&self, peer: &Peer) -> Duration {
+        self.raft_node.links.latency(peer.id.0)
+    }
+
+    /// Returns [`Config::progress_timeout`](crate::config::Config::progress_timeout).
+    pub fn progress_timeout(&self) -> Duration {
+        self.progress_timeout
+    }
+
+    /// Transfers leadership to the voter named `target`, or to the best voter if `target` is `None`, and waits for that
+    /// voter to take over. The voters' priorities do not undo such a transfer. If the voter makes no progress, this node
+    /// steps down, and the other voters hold an election. The transfer first waits briefly for the transaction that
+    /// holds the write lock.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::UnknownNode`], [`Error::AlreadyLeader`] or [`Error::NoPeer`] if there is no valid target, and
+    /// [`Error::Membership`] if a different voter took over or the transfer timed out.
+    pub fn transfer_leadership<'a>(
+        &'a self,
+        target: Option<&'a str>,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(self.run_planned_transfer(target, TransferReason::Manual, timeout))
+    }
+
+    /// Reports to the other nodes that this node is shutting down, so that they do not choose it as the next leader.
+    pub fn announce_shutdown(&self) {
+        self.is_leaving.store(true, Ordering::Relaxed);
+    }
+
+    /// Transfers leadership to the best voter before a shutdown. Unlike after [`Self::transfer_leadership`], a voter with
+    /// a higher priority can take over later. Gives up after `timeout` or the progress timeout, whichever is shorter.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::transfer_leadership`].
+    pub fn hand_over_leadership(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
+        let raft_node = &self.raft_node;
+        let timeout = timeout.min(self.progress_timeout);
+        Box::pin(raft_node.transfer_leadership(None, TransferReason::Shutdown, timeout))
+    }
+
+    /// Returns whether [`Self::announce_shutdown`] has been called.
+    pub(super) fn is_leaving(&self) -> bool {
+        self.is_leaving.load(Ordering::Relaxed)
+    }
+
+    /// Transfers leadership between two transactions. The write lock is paused only once a successor is ready, so that a
+    /// lagging or missing successor does not delay any transaction.
+    pub(super) async fn run_planned_transfer(
+        &self,
+        target: Option<&str>,
+        reason: TransferReason,
+        timeout: Duration,
+    ) -> Result<(), Error> {
+        let raft_node = &self.raft_node;
+        let started_at = Instant::now();
+        raft_node
+            .wait_for_successor(target, reason, started_at + timeout)
+            .await?;
+        let remaining = timeout.saturating_sub(started_at.elapsed());
+        let transfer = raft_node.transfer_leadership(target, reason, remaining);
+        self.write_lock.pause_during(transfer).await
+    }
+}

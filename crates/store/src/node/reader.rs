@@ -1,0 +1,209 @@
+//! Read consistency levels.
+//!
+//! A read does not go through the log. The caller first waits until the local database satisfies the consistency level,
+//! and then queries the database directly. For example, a linearizable read obtains the leader's commit index, and waits
+//! until this node has applied that index (Raft dissertation, §6.4).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use net::BoxFuture;
+use protocol::entry::Command;
+use protocol::fault;
+use protocol::request::ReadLevel;
+use sqlite::ReaderPool;
+use sqlite::statistics::StatementStatistics;
+use tokio::time::Instant;
+
+use crate::database::Databases;
+use crate::error::Error;
+use crate::health::ReplicaHealth;
+use crate::member::Leadership;
+use crate::node::components::Components;
+use crate::node::read_metrics::ReadMetrics;
+use crate::node::writer::Writer;
+use crate::raft::RaftNode;
+use crate::state::NodeState;
+
+/// Confirms reads, and provides the connections on which they run.
+#[derive(Clone)]
+pub struct Reader {
+    raft_node: Arc<RaftNode>,
+    state: Arc<NodeState>,
+    health: Arc<ReplicaHealth>,
+    databases: Arc<Databases>,
+    writer: Writer,
+    metrics: Arc<ReadMetrics>,
+}
+
+impl Reader {
+    pub(super) fn new(components: &Components, writer: Writer) -> Self {
+        Self {
+            raft_node: components.raft_node.clone(),
+            state: components.state.clone(),
+            health: components.health.clone(),
+            databases: components.databases.clone(),
+            writer,
+            metrics: Arc::new(ReadMetrics::register(&components.environment.metrics)),
+        }
+    }
+
+    /// Waits until the local database satisfies the consistency level of `read`.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::NotLeader`] if the read must be forwarded, [`Error::StaleRead`] if the freshness bound is
+    /// exceeded, and [`Error::ReadTimeout`] or [`Error::NotReady`] if this node does not catch up in time.
+    pub fn confirm_read(&self, read: ReadRequest) -> BoxFuture<'_, Result<ReadConfirmation, Error>> {
+        Box::pin(async move {
+            let started = Instant::now();
+            let confirmed = self.confirm_unless_quarantined(&read).await;
+            self.metrics.record(read.level, started.elapsed());
+            confirmed
+        })
+    }
+
+    /// Waits until a backup of the local database would contain every write that was acknowledged before this call.
+    /// Being the leader is not enough: the node may still be applying its log, or may have been deposed.
+    ///
+    /// # Errors
+    ///
+    /// Fails as [`Self::confirm_read`] does for a linearizable read.
+    pub fn confirm_backup(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            fault!(
+                BackupWithoutConfirmation,
+                if self.raft_node.is_leader(Leadership::Active) {
+                    return Ok(());
+                }
+            );
+            let read = ReadRequest::new(ReadLevel::Linearizable, timeout);
+            self.confirm_unless_quarantined(&read).await.map(drop)
+        })
+    }
+
+    async fn confirm_unless_quarantined(&self, read: &ReadRequest) -> Result<ReadConfirmation, Error> {
+        if self.health.is_quarantined() {
+            self.reject_quarantined_read(read.level)?;
+        }
+        let confirmed = self.wait_for_read_level(read).await?;
+        // The node may have entered quarantine while the read was waiting.
+        self.health.check_quarantine()?;
+        Ok(confirmed)
+    }
+
+    /// Rejects a read on a quarantined node. For levels that the leader can serve, the error redirects the read to the
+    /// leader.
+    fn reject_quarantined_read(&self, level: ReadLevel) -> Result<(), Error> {
+        let me = self.raft_node.id();
+        match (level, self.raft_node.leader().filter(|leader| leader.id != me)) {
+            (ReadLevel::Weak | ReadLevel::Linearizable | ReadLevel::Strong, Some(leader)) => {
+                Err(Error::NotLeader { leader: Some(leader) })
+            }
+            (ReadLevel::None | ReadLevel::Auto, _) | (_, None) => self.health.check_quarantine(),
+        }
+    }
+
+    async fn wait_for_read_level(&self, read: &ReadRequest) -> Result<ReadConfirmation, Error> {
+        let raft_node = &self.raft_node;
+        let level = match read.level {
+            ReadLevel::Auto if raft_node.membership().is_voter(raft_node.id().0) => ReadLevel::Weak,
+            ReadLevel::Auto => ReadLevel::None,
+            level => level,
+        };
+        fault!(ReadWithoutIndex, let level = if level == ReadLevel::Linearizable { ReadLevel::None } else { level });
+        let mut index = 0;
+        match level {
+            ReadLevel::None | ReadLevel::Auto => self.check_freshness(read)?,
+            ReadLevel::Weak => {
+                fault!(
+                    ReadBeforeCurrent,
+                    return raft_node
+                        .require_leadership(Leadership::Active)
+                        .map(|()| ReadConfirmation { index })
+                );
+                raft_node.wait_until_current(read.timeout).await?;
+            }
+            ReadLevel::Linearizable => {
+                let read_index = tokio::time::timeout(read.timeout, raft_node.fetch_read_index_on_any_node()).await;
+                let at =
+                    read_index.map_err(|_| Error::LeaderUnverified("timed out waiting for a quorum".to_owned()))??;
+                raft_node.wait_applied(at, read.timeout).await?;
+            }
+            ReadLevel::Strong => index = self.writer.propose(Command::new(None), read.timeout).await?.index,
+        }
+        if read.min_index > 0 {
+            raft_node.wait_applied(read.min_index, read.timeout).await?;
+        }
+        Ok(ReadConfirmation { index })
+    }
+
+    /// Checks the freshness bound of a read at level `none`. A current leader's data is always fresh.
+    fn check_freshness(&self, read: &ReadRequest) -> Result<(), Error> {
+        let Some(freshness) = read.freshness else { return Ok(()) };
+        let fresh_state = if read.freshness_strict {
+            Leadership::Current
+        } else {
+            Leadership::Active
+        };
+        if self.raft_node.is_leader(fresh_state) {
+            return Ok(());
+        }
+        let contact = self.raft_node.last_leader_contact();
+        if contact.request_at.is_none_or(|at| at.elapsed() > freshness) {
+            return Err(Error::StaleRead);
+        }
+        let applied = *self.state.applied.borrow();
+        if read.freshness_strict && contact.committed > applied && contact.time_behind(applied) > freshness {
+            return Err(Error::StaleRead);
+        }
+        Ok(())
+    }
+
+    /// Returns the pool of read-only connections to the current database. Queries block, so do not run them on a Tokio
+    /// worker thread.
+    pub fn pool(&self) -> Arc<ReaderPool> {
+        self.databases.readers()
+    }
+
+    /// Returns the statistics of the statements that this node has executed for clients.
+    pub fn statement_statistics(&self) -> &StatementStatistics {
+        &self.databases.options().statistics
+    }
+}
+
+/// The consistency requirements of a read.
+#[derive(Clone, Copy, Debug)]
+pub struct ReadRequest {
+    /// The consistency level.
+    pub level: ReadLevel,
+    /// Maximum time since the last contact with the leader. Applies to level `none` on a follower.
+    pub freshness: Option<Duration>,
+    /// Whether `freshness` also limits the age of the applied data.
+    pub freshness_strict: bool,
+    /// A log index that must be applied before the read starts, e.g. so that a session sees its own writes. 0 means
+    /// that there is no such requirement.
+    pub min_index: u64,
+    /// Timeout that applies separately to each step that waits, e.g. confirming the leader and then catching up.
+    pub timeout: Duration,
+}
+
+impl ReadRequest {
+    /// Creates a request that has no freshness limit and no minimum index.
+    pub fn new(level: ReadLevel, timeout: Duration) -> Self {
+        Self {
+            level,
+            freshness: None,
+            freshness_strict: false,
+            min_index: 0,
+            timeout,
+        }
+    }
+}
+
+/// Proof that a local read may start. The read must open its snapshot after receiving this value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReadConfirmation {
+    /// For a strong read, the index of its empty log entry. Otherwise 0.
+    pub index: u64,
+}

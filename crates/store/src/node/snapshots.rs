@@ -1,0 +1,146 @@
+//! Takes Raft snapshots, and purges the entries that they cover from the log.
+//!
+//! Invariant: a snapshot only makes the applied index durable. It copies no data and never blocks writes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft_log::Log;
+use tracing::debug;
+
+use crate::config::Config;
+use crate::error::Error;
+use crate::node::components::Components;
+use crate::raft::RaftNode;
+use crate::state::NodeState;
+
+#[cfg(test)]
+mod tests;
+
+/// Timeout for taking a snapshot, which at worst requires one fdatasync on a slow disk.
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Delay before a snapshot is requested again, in case Raft dropped the previous request.
+const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Size limit for the trailing entries, which are kept in the log after a snapshot so that followers that lag slightly
+/// can catch up. `Config::retained_log_bytes` can raise this limit.
+const TRAILING_BYTES_MAX: u64 = 256 * 1024 * 1024;
+
+/// Takes Raft snapshots on request.
+#[derive(Clone)]
+pub struct Snapshots {
+    config: Arc<Config>,
+    raft_node: Arc<RaftNode>,
+    state: Arc<NodeState>,
+    log: Log,
+}
+
+impl Snapshots {
+    pub(super) fn new(components: &Components) -> Self {
+        Self {
+            config: components.config.clone(),
+            raft_node: components.raft_node.clone(),
+            state: components.state.clone(),
+            log: components.log.clone(),
+        }
+    }
+
+    /// Returns whether enough entries have been applied since the last snapshot to take a new one.
+    pub(super) fn is_due(&self) -> bool {
+        let last = self.state.last_snapshot.borrow().index;
+        let entries = self.state.applied.borrow().saturating_sub(last);
+        let bytes_max = (2 * TRAILING_BYTES_MAX).saturating_add(self.config.retained_log_bytes);
+        // Large entries make the log big long before the entry threshold is reached, so snapshot earlier.
+        let is_log_large = self.log.status().disk_bytes > bytes_max;
+        let entries_min = if is_log_large {
+            self.config.snapshot_entries / 32
+        } else {
+            self.config.snapshot_entries
+        };
+        entries >= entries_min
+    }
+
+    /// Takes a snapshot: makes the applied entries durable in SQLite, and purges them from the log except for the last
+    /// `trailing` entries (by default, the configured number). Entries that a running database transfer needs are kept.
+    /// Returns `false` if nothing was applied since the last snapshot.
+    pub async fn take(&self, trailing: Option<u64>) -> Result<bool, Error> {
+        let applied = *self.state.applied.borrow();
+        if applied == 0 || self.state.last_snapshot.borrow().index >= applied {
+            return Ok(false);
+        }
+        let index = self.ensure_snapshot(applied).await?;
+        debug!(index, "took snapshot");
+        let retained_entries = trailing.unwrap_or_else(|| trailing_entry_count(&self.config, &self.log.status()));
+        let outgoing = &self.raft_node.outgoing;
+        if trailing.is_some() {
+            outgoing.stop_retaining_for_catch_up();
+        }
+        outgoing.request_purge(index.saturating_sub(retained_entries));
+        self.purge_log().await?;
+        Ok(true)
+    }
+
+    /// Purges the log as far as has been requested, except for the entries that the receivers of transfers need.
+    pub(super) async fn purge_log(&self) -> Result<(), Error> {
+        match self.raft_node.outgoing.advance_purge() {
+            Some(through) => self.raft_node.trigger_purge(through).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Purges the log through `index`, retaining no trailing entries.
+    pub(super) async fn purge_through(&self, index: u64) -> Result<(), Error> {
+        self.ensure_snapshot(index).await?;
+        self.raft_node.trigger_purge(index).await
+    }
+
+    /// Ensures that a snapshot exists at index `applied` or later, and returns the snapshot's index.
+    async fn ensure_snapshot(&self, applied: u64) -> Result<u64, Error> {
+        match tokio::time::timeout(SNAPSHOT_TIMEOUT, self.request_snapshot(applied)).await {
+            Ok(result) => result,
+            Err(_) => Err(Error::Stopped(format!(
+                "could not take a Raft snapshot at index {applied} within {SNAPSHOT_TIMEOUT:?}"
+            ))),
+        }
+    }
+
+    /// Requests snapshots until one covers `applied`.
+    ///
+    /// Raft drops a request that arrives while another snapshot is in progress, and the snapshot in progress may not cover
+    /// `applied`.
+    async fn request_snapshot(&self, applied: u64) -> Result<u64, Error> {
+        loop {
+            let before = self.raft_node.snapshot_index();
+            if before >= applied {
+                return Ok(before);
+            }
+            self.raft_node.trigger_snapshot().await?;
+            // Raft can purge the log only after it has learned of the snapshot.
+            let published = self.raft_node.wait_for_snapshot_after(before);
+            if let Ok(result) = tokio::time::timeout(SNAPSHOT_RETRY_INTERVAL, published).await {
+                result?;
+            }
+        }
+    }
+}
+
+/// Returns the number of trailing entries to retain after a snapshot.
+fn trailing_entry_count(config: &Config, log: &raft_log::LogStatus) -> u64 {
+    // A follower that lags slightly can catch up from these entries without a snapshot.
+    let default_count = config.snapshot_entries.saturating_mul(5) / 4;
+    let index = |at: Option<protocol::Position>| at.map_or(0, |at| at.index);
+    let log_entries = u128::from(index(log.last).saturating_sub(index(log.purged)));
+    // Estimates how many entries fit in `bytes`, based on their average size. If the log is smaller than `bytes`, all
+    // entries fit.
+    let fitting = |bytes: u64| {
+        let entries = log_entries * u128::from(bytes) / u128::from(log.disk_bytes.max(bytes).max(1));
+        u64::try_from(entries).unwrap_or(u64::MAX)
+    };
+    let trailing = if log.disk_bytes > TRAILING_BYTES_MAX {
+        default_count.min(fitting(TRAILING_BYTES_MAX))
+    } else {
+        default_count
+    };
+    trailing.max(fitting(config.retained_log_bytes))
+}

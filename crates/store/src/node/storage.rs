@@ -1,0 +1,122 @@
+//! The files in the data directory of an open node: their disk usage, and closing them.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+
+use parking_lot::Mutex;
+use raft_log::Log;
+use tracing::warn;
+
+use crate::apply::thread::Executor;
+use crate::database::Databases;
+use crate::database::budget::DiskBudgetStatus;
+use crate::database::spill::SpillFile;
+use crate::environment::Runner;
+use crate::node::backup::BackupSource;
+use crate::node::components::Components;
+use crate::node::disk_space::DiskSpace;
+use crate::node::snapshots::Snapshots;
+use crate::recovery::identity::DirectoryLock;
+
+/// What an open node owns exclusively, and releases at shutdown.
+pub(super) struct Resources {
+    /// The thread that writes and fsyncs the log, or `None` in the simulator.
+    pub flush_thread: Option<JoinHandle<()>>,
+    pub lock: DirectoryLock,
+}
+
+/// The log, the databases and the other files of a node.
+pub struct Storage {
+    pub(super) snapshots: Snapshots,
+    pub(super) backups: BackupSource,
+    executor: Executor,
+    log: Log,
+    databases: Arc<Databases>,
+    disk_space: Arc<DiskSpace>,
+    runner: Runner,
+    flush_thread: Mutex<Option<JoinHandle<()>>>,
+    lock: Mutex<Option<DirectoryLock>>,
+}
+
+impl Storage {
+    pub(super) fn new(components: &Components, resources: Resources) -> Self {
+        Self {
+            snapshots: Snapshots::new(components),
+            backups: BackupSource::new(components),
+            executor: components.executor.clone(),
+            log: components.log.clone(),
+            databases: components.databases.clone(),
+            disk_space: components.disk_space.clone(),
+            runner: components.environment.runner,
+            flush_thread: Mutex::new(resources.flush_thread),
+            lock: Mutex::new(Some(resources.lock)),
+        }
+    }
+
+    /// Returns how much free disk space remains above the watermark, in bytes. The watermark is the minimum free space
+    /// that is required to accept writes.
+    pub fn disk_headroom_bytes(&self) -> u64 {
+        self.disk_space.headroom_bytes()
+    }
+
+    /// Measures the disk space that transfers, backups and slow reads are using, and may use. Blocks if the file system
+    /// hangs, and is therefore not part of [`Node::status`](super::Node::status).
+    pub fn measure_disk_budget(&self) -> DiskBudgetStatus {
+        self.databases.budget.status()
+    }
+
+    /// Returns the database directory. It also contains the temporary files that buffer data for slow clients.
+    pub fn database_dir(&self) -> PathBuf {
+        self.databases.current().db_dir().to_owned()
+    }
+
+    /// Creates a temporary file that buffers a response for a slow client.
+    pub fn create_spill_file(&self) -> io::Result<SpillFile> {
+        SpillFile::create(self.databases.budget.claim_irrevocably())
+    }
+
+    /// Returns this node's SQLite extensions that are loaded from shared libraries.
+    pub fn extensions(&self) -> Vec<sqlite::LocalExtension> {
+        self.databases.extensions().present_extensions()
+    }
+
+    /// Returns where this node runs its blocking work.
+    pub fn runner(&self) -> Runner {
+        self.runner
+    }
+
+    /// Aborts all open transactions, which would otherwise keep the database open.
+    pub(super) fn abort_forks(&self) {
+        self.databases.forks().abort_before(u64::MAX);
+    }
+
+    /// Returns whether this node still has the lock on its data directory.
+    #[cfg(test)]
+    pub(crate) fn is_locked(&self) -> bool {
+        self.lock.lock().is_some()
+    }
+
+    /// Makes the database durable, closes all files and unlocks the data directory. Raft must have stopped.
+    pub(super) async fn close(&self) {
+        if let Err(error) = self.executor.make_durable().await {
+            warn!(%error, "could not make the database durable; the log will be replayed at the next startup");
+        }
+        self.executor.close().await;
+        self.log.close();
+        let flush_thread = self.flush_thread.lock().take();
+        if let Some(flush_thread) = flush_thread {
+            // The flush thread completes its pending writes before it exits. The data directory must stay locked
+            // until then.
+            let joined = self.runner.run_blocking(move || flush_thread.join()).await;
+            if !matches!(joined, Ok(Ok(()))) {
+                warn!("the log flush thread did not exit cleanly");
+            }
+        }
+        // Wait until partially built databases have been cleaned up, because the next process builds its databases
+        // in the same directories.
+        self.databases.wait_for_pending_generations().await;
+        drop(self.lock.lock().take());
+    }
+}
