@@ -21,6 +21,9 @@
 // [ErrUnavailable], [ErrOutcomeUnknown] and [ErrResultLost] to decide whether it is safe to run the statement again. A
 // statement never fails with [driver.ErrBadConn], so database/sql never repeats a statement.
 //
+// A query buffers up to 32 MiB of its result, so that it can be resent. If the node fails during the rest of a larger
+// result, only [sql.Rows.Err] reports it.
+//
 // # Cancellation
 //
 // Canceling a context stops its statement on the server, and aborts the statement's transaction. A write outside a

@@ -3,11 +3,36 @@ package quorlite_test
 import (
 	"database/sql"
 	"errors"
+	"fmt"
 	"log"
 	"os"
 
 	"quorlite"
 )
+
+func Example() {
+	db, err := sql.Open("quorlite", "http://localhost:4001")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer db.Close()
+
+	rows, err := db.Query("SELECT id FROM account WHERE balance >= $1", 100)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var id int
+		if err := rows.Scan(&id); err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println(id)
+	}
+	if err := rows.Err(); err != nil {
+		log.Fatal(err)
+	}
+}
 
 func ExampleNewConnector() {
 	connector, err := quorlite.NewConnector("https://db1:4001,db2:4001,db3:4001?ca_cert=certs/ca.pem",

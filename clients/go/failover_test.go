@@ -132,6 +132,50 @@ func TestPartlyCommittedCallIsNotRetryable(t *testing.T) {
 	wantTable(t, direct, 0, 1, 2, 3)
 }
 
+// wantLargeResult checks a query whose rows have 1 MiB each, and whose first response ends shortly before the last row.
+func wantLargeResult(t *testing.T, relay *testnode.Relay, db executor, rowCount int) {
+	t.Helper()
+	// A BLOB needs 4/3 of its size in the response.
+	relay.TruncateResponse("zeroblob", int64(rowCount-1)<<20*4/3)
+	rows, err := db.QueryContext(t.Context(), endless+"SELECT n, zeroblob(1 << 20) FROM c LIMIT ?", rowCount)
+	check(t, err)
+	defer rows.Close()
+	for want := 1; want <= rowCount; want++ {
+		var n int
+		if !rows.Next() || rows.Scan(&n, new([]byte)) != nil || n != want {
+			t.Fatalf("row %d is %d: %v", want, n, rows.Err())
+		}
+	}
+	if rows.Next() || rows.Err() != nil {
+		t.Fatalf("the result did not end after its last row: %v", rows.Err())
+	}
+	if count := len(relay.Requests("zeroblob")); count < 2 {
+		t.Fatalf("the query was sent %d times", count)
+	}
+}
+
+// The response is larger than 32 MiB, but the values in it are not.
+func TestInterruptedResultIsResent(t *testing.T) {
+	relay, db := startWithRelay(t)
+	wantLargeResult(t, relay, db, 31)
+}
+
+func TestInterruptedResultInATransactionIsReplayed(t *testing.T) {
+	relay, db := startWithRelay(t)
+	tx := begin(t, db)
+	exec(t, tx, "INSERT INTO t SELECT count(*) FROM t")
+	wantLargeResult(t, relay, tx, 4)
+	check(t, tx.Commit())
+	wantTable(t, db, 0)
+}
+
+func TestInterruptedResultFailsTheQueryWithoutAResend(t *testing.T) {
+	relay, _ := startWithRelay(t)
+	relay.TruncateResponse("zeroblob", 3<<20)
+	_, err := open(t, relay.URL+"?retry_timeout=0").Query(endless + "SELECT zeroblob(1 << 20) FROM c LIMIT 4")
+	wantError(t, err, quorlite.ErrUnavailable)
+}
+
 func TestInterruptedStreamAfterAWriteIsNotRetryable(t *testing.T) {
 	node, db := start(t)
 	rows, err := db.Query("INSERT INTO t VALUES (1);" + endless + "SELECT zeroblob(10000) FROM c")

@@ -3,6 +3,7 @@ package quorlite
 import (
 	"context"
 	"errors"
+	"io"
 	"time"
 
 	"quorlite/internal/cluster"
@@ -10,9 +11,10 @@ import (
 	"quorlite/internal/sqltext"
 )
 
-// prefetchBytes is the size up to which a result is received completely before a query returns, so that a node failure
-// cannot interrupt it.
-const prefetchBytes = 1 << 20
+// resultBufferBytes is the size up to which a result is received completely before a query returns, so that the query
+// can be resent if its node fails. Programs that were written for a SQLite file often omit rows.Err, and would mistake
+// an interrupted result for a complete one. The server has the same limit for a result inside a transaction.
+const resultBufferBytes = 32 << 20
 
 type sessionState int
 
@@ -128,18 +130,25 @@ func (s *session) mayCommit(c *call) bool {
 }
 
 func (s *session) openStream(ctx context.Context, c call) (rowSource, error) {
+	var cursor *hrana.Cursor
+	var cursorErr error
 	req := &cluster.Request{
-		Path:          s.config.cursorPath(),
-		Body:          hrana.EncodeCursor(s.baton, c.statement),
-		PrefetchBytes: prefetchBytes,
+		Path: s.config.cursorPath(),
+		Body: hrana.EncodeCursor(s.baton, c.statement),
+		Stream: func(body io.ReadCloser) error {
+			cursor, cursorErr = hrana.OpenCursor(body, resultBufferBytes)
+			if errors.Is(cursorErr, hrana.ErrTruncated) {
+				return cursorErr
+			}
+			// Any other error is the outcome of the query, which a resend would not change.
+			return nil
+		},
 	}
-	body, err := s.client.Send(ctx, req, s.config.retryTimeout)
-	if err != nil {
+	if _, err := s.client.Send(ctx, req, s.config.retryTimeout); err != nil {
 		return nil, newRequestError(ctx, err)
 	}
-	cursor, err := hrana.OpenCursor(body)
-	if err != nil {
-		return nil, newCursorError(ctx, err)
+	if cursorErr != nil {
+		return nil, newCursorError(ctx, cursorErr)
 	}
 	s.becomeIdle(cursor.Baton())
 	return stream{Cursor: cursor, ctx: ctx}, nil
@@ -229,6 +238,5 @@ func sendPipeline(
 	if err != nil {
 		return nil, err
 	}
-	defer body.Close()
 	return hrana.DecodePipeline(body)
 }

@@ -3,6 +3,7 @@ package quorlite_test
 import (
 	"database/sql"
 	"database/sql/driver"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -73,9 +74,9 @@ func TestConsistencySettingsAreSent(t *testing.T) {
 // readEndlessRows reads further than the part of a result that the driver receives in advance.
 func readEndlessRows(t *testing.T, db executor) *sql.Rows {
 	t.Helper()
-	rows, err := db.QueryContext(t.Context(), endless+"SELECT n, zeroblob(10000) FROM c")
+	rows, err := db.QueryContext(t.Context(), endless+"SELECT n, zeroblob(1 << 20) FROM c")
 	check(t, err)
-	for want := 1; want <= 200; want++ {
+	for want := 1; want <= 40; want++ {
 		var n int
 		if !rows.Next() || rows.Scan(&n, new([]byte)) != nil || n != want {
 			t.Fatalf("row %d is %d: %v", want, n, rows.Err())
@@ -109,9 +110,22 @@ func TestInterruptedStreamIsAnError(t *testing.T) {
 	wantError(t, rows.Err(), quorlite.ErrUnavailable)
 }
 
+// overflowAtRow returns a query with rows of 1 MiB, which fails at the given row.
+func overflowAtRow(row int) string {
+	const columns = "zeroblob(1 << 20), iif(n < %d, n, abs(-9223372036854775807 - 1 + n - n))"
+	return endless + "SELECT " + fmt.Sprintf(columns, row) + " FROM c"
+}
+
+// A program that omits rows.Err must not mistake the rows before the error for the whole result.
+func TestErrorInABufferedResultFailsTheQuery(t *testing.T) {
+	_, db := start(t)
+	_, err := db.Query(overflowAtRow(3))
+	wantCode(t, err, 1)
+}
+
 func TestErrorAfterSomeRows(t *testing.T) {
 	_, db := start(t)
-	const query = endless + "SELECT zeroblob(10000), iif(n < 200, n, abs(-9223372036854775807 - 1 + n - n)) FROM c"
+	query := overflowAtRow(34)
 	rows, err := db.Query(query)
 	check(t, err)
 	for rows.Next() {

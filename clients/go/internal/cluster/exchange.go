@@ -17,10 +17,10 @@ import (
 
 // A message is the content of one HTTP request. It is a GET request if it has no body.
 type message struct {
-	path          string // including the query string
-	header        http.Header
-	body          []byte
-	prefetchBytes int64 // see Request.PrefetchBytes
+	path   string // including the query string
+	header http.Header
+	body   []byte
+	stream func(io.ReadCloser) error // see Request.Stream
 }
 
 // An exchange is one HTTP request to one node, and the body of its response.
@@ -47,7 +47,7 @@ func (c *Client) roundTrip(
 	x.ctx, x.cancel = context.WithCancelCause(ctx)
 	resp, err := x.run(msg)
 	if err == nil {
-		if resp.rest == nil {
+		if !resp.isStreamed {
 			x.Close()
 		}
 		return resp, nil
@@ -88,14 +88,11 @@ func (x *exchange) run(msg message) (*response, error) {
 
 	x.body = head.Body
 	resp := &response{status: head.StatusCode, header: head.Header}
-	if msg.prefetchBytes == 0 || resp.status != http.StatusOK || !resp.isFromNode() {
-		resp.received, err = io.ReadAll(x)
-		return resp, err
+	if msg.stream != nil && resp.status == http.StatusOK && resp.isFromNode() {
+		resp.isStreamed = true
+		return resp, msg.stream(x)
 	}
-	resp.received, err = io.ReadAll(io.LimitReader(x, msg.prefetchBytes))
-	if int64(len(resp.received)) == msg.prefetchBytes {
-		resp.rest = x
-	}
+	resp.received, err = io.ReadAll(x)
 	return resp, err
 }
 

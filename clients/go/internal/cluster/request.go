@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"crypto/rand"
+	"io"
 	"net/http"
 	"strconv"
 )
@@ -16,9 +17,9 @@ type Request struct {
 	Body []byte
 	// MayCommit is true if the request can change the database permanently.
 	MayCommit bool
-	// PrefetchBytes is how much of a successful response is received while the request can still be resent. The rest is
-	// streamed. Zero means the whole response.
-	PrefetchBytes int64
+	// Stream, if set, receives the body of a successful response while it arrives, and must close it eventually. An
+	// error counts as a lost connection, so the request is resent. After Stream has returned nil, nothing is resent.
+	Stream func(body io.ReadCloser) error
 	// NodeFailures counts the nodes that have failed while they were handling the request.
 	NodeFailures int
 
@@ -59,5 +60,5 @@ func (r *Request) startAttempt(recentIndex uint64) message {
 		"X-Quorlite-Attempt-Number": {strconv.Itoa(r.attempts)},
 	}
 	r.attempts++
-	return message{path: r.Path, header: header, body: r.Body, prefetchBytes: r.PrefetchBytes}
+	return message{path: r.Path, header: header, body: r.Body, stream: r.Stream}
 }

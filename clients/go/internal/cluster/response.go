@@ -4,29 +4,16 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 )
 
 // A response is an HTTP response from a node or a gateway.
 type response struct {
-	status   int
-	header   http.Header
-	received []byte        // the body, or its beginning
-	rest     io.ReadCloser // nil if the whole body has been received
-}
-
-// body returns a reader for the whole body.
-func (r *response) body() io.ReadCloser {
-	received := bytes.NewReader(r.received)
-	if r.rest == nil {
-		return io.NopCloser(received)
-	}
-	return struct {
-		io.Reader
-		io.Closer
-	}{io.MultiReader(received, r.rest), r.rest}
+	status     int
+	header     http.Header
+	received   []byte // the body, unless it is streamed
+	isStreamed bool
 }
 
 // isFromNode reports whether a node has sent the response, and not a gateway such as nginx.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"strconv"
 	"time"
@@ -19,12 +18,12 @@ const (
 	indexAgeMax = 5 * time.Second
 )
 
-// Send sends req until a node responds with status 200, and returns the body of that response. The caller must close
-// the body, and ctx also applies to reading it.
+// Send sends req until a node responds with status 200, and returns the body of that response. With
+// [Request.Stream], it returns no body, and ctx also applies to reading the rest of the stream.
 //
 // The error is ctx.Err(), an [ErrUnavailable] if retryTimeout has passed since the first failure, or a description of a
 // final status such as 401. In each case, [Request.MayHaveRun] reports whether the request may have had an effect.
-func (c *Client) Send(ctx context.Context, req *Request, retryTimeout time.Duration) (io.ReadCloser, error) {
+func (c *Client) Send(ctx context.Context, req *Request, retryTimeout time.Duration) ([]byte, error) {
 	if c.claimDiscovery() {
 		c.startTask(func() { c.discover(c.lifetime) })
 	}
@@ -38,7 +37,7 @@ func (c *Client) Send(ctx context.Context, req *Request, retryTimeout time.Durat
 		case failure != nil:
 			c.nodes.failOverFrom(n)
 		case resp.status == http.StatusOK && resp.isFromNode():
-			return resp.body(), nil
+			return resp.received, nil
 		case resp.isUnavailable() || resp.isIndexOutdated():
 			c.prepareResend(req, n, resp)
 			failure = n.errorf(unavailableStatus, "%s", resp.describe())

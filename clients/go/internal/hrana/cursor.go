@@ -8,6 +8,13 @@ import (
 	"io"
 )
 
+// valueOverheadBytes is the approximate size of a decoded value, without its text or BLOB. The server counts the same
+// amount toward its limit for a result in a transaction.
+const valueOverheadBytes = 40
+
+// ErrTruncated means that the response to a cursor request has ended before its result was complete.
+var ErrTruncated = errors.New("could not receive the rest of the result")
+
 // A Cursor decodes the response to a cursor request while it arrives. The response has one JSON object per line:
 //
 //	{"baton":"…"}
@@ -21,6 +28,9 @@ type Cursor struct {
 	decoder *json.Decoder
 	baton   string
 	columns []Column
+
+	buffered   [][]driver.Value // the rows that Next returns before it reads from body
+	isComplete bool             // whether the server has reported the end of the result
 }
 
 // An event is one line of the response.
@@ -32,23 +42,64 @@ type event struct {
 	Error *Error   `json:"error"`
 }
 
-// OpenCursor reads the response to a request from [EncodeCursor] up to its first row. It closes body if it fails.
-func OpenCursor(body io.ReadCloser) (*Cursor, error) {
+// OpenCursor reads the response to a request from [EncodeCursor] until the result is complete, or its rows exceed
+// bufferBytes. Any error up to that point is returned instead of the rows. It closes body if it fails.
+func OpenCursor(body io.ReadCloser, bufferBytes int) (*Cursor, error) {
 	c := &Cursor{body: body, decoder: json.NewDecoder(body)}
+	err := c.readColumns()
+	if err == nil {
+		err = c.fillBuffer(bufferBytes)
+	}
+	if err != nil {
+		body.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Cursor) readColumns() error {
 	for {
 		e, err := c.readEvent()
 		if err != nil {
-			body.Close()
-			return nil, err
+			return err
 		}
 		if e.Baton != "" {
 			c.baton = e.Baton
 		}
 		if e.Type == "step_begin" {
 			c.columns = e.Cols
-			return c, nil
+			return nil
 		}
 	}
+}
+
+func (c *Cursor) fillBuffer(bufferBytes int) error {
+	for sizeBytes := 0; sizeBytes <= bufferBytes; {
+		row := make([]driver.Value, len(c.columns))
+		switch err := c.readRow(row); err {
+		case nil:
+			c.buffered = append(c.buffered, row)
+			sizeBytes += rowBytes(row)
+		case io.EOF:
+			return nil
+		default:
+			return err
+		}
+	}
+	return nil
+}
+
+func rowBytes(row []driver.Value) int {
+	sizeBytes := len(row) * valueOverheadBytes
+	for _, value := range row {
+		switch value := value.(type) {
+		case string:
+			sizeBytes += len(value)
+		case []byte:
+			sizeBytes += len(value)
+		}
+	}
+	return sizeBytes
 }
 
 // Baton returns the baton for the next request, which can be sent while the cursor is still open.
@@ -57,9 +108,25 @@ func (c *Cursor) Baton() string { return c.baton }
 // Columns returns the columns of the result.
 func (c *Cursor) Columns() []Column { return c.columns }
 
-// Next decodes the next row into dest. It returns io.EOF only if the server has reported the end of the result.
+// Next stores the next row in dest. It returns io.EOF only if the server has reported the end of the result.
 func (c *Cursor) Next(dest []driver.Value) error {
-	for {
+	if len(c.buffered) == 0 {
+		return c.readRow(dest)
+	}
+	copy(dest, c.buffered[0])
+	c.buffered[0] = nil // The slice's array would otherwise keep the row in memory.
+	c.buffered = c.buffered[1:]
+	return nil
+}
+
+// Close discards the remaining rows.
+func (c *Cursor) Close() error {
+	c.buffered = nil
+	return c.body.Close()
+}
+
+func (c *Cursor) readRow(dest []driver.Value) error {
+	for !c.isComplete {
 		e, err := c.readEvent()
 		if err != nil {
 			return err
@@ -68,15 +135,13 @@ func (c *Cursor) Next(dest []driver.Value) error {
 		case "row":
 			return decodeRow(e.Row, dest)
 		case "step_end":
-			// The result is complete. Reading to the end only allows the HTTP connection to be reused.
+			c.isComplete = true
+			// Reading to the end only allows the HTTP connection to be reused.
 			_, _ = io.Copy(io.Discard, c.body)
-			return io.EOF
 		}
 	}
+	return io.EOF
 }
-
-// Close discards the remaining rows.
-func (c *Cursor) Close() error { return c.body.Close() }
 
 func (c *Cursor) readEvent() (event, error) {
 	var e event
@@ -85,7 +150,7 @@ func (c *Cursor) readEvent() (event, error) {
 			// To database/sql, io.EOF would mean that the result is complete.
 			err = io.ErrUnexpectedEOF
 		}
-		return e, fmt.Errorf("could not receive the rest of the result: %w", err)
+		return e, fmt.Errorf("%w: %w", ErrTruncated, err)
 	}
 	if e.Error != nil {
 		return e, e.Error

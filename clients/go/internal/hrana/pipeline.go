@@ -38,7 +38,7 @@ type Result struct {
 }
 
 // DecodePipeline decodes the response to a request from [EncodePipeline].
-func DecodePipeline(body io.Reader) (*Response, error) {
+func DecodePipeline(body []byte) (*Response, error) {
 	var message struct {
 		Baton   string `json:"baton"`
 		Results []struct {
@@ -52,7 +52,7 @@ func DecodePipeline(body io.Reader) (*Response, error) {
 			} `json:"response"`
 		} `json:"results"`
 	}
-	if err := json.NewDecoder(body).Decode(&message); err != nil {
+	if err := json.Unmarshal(body, &message); err != nil {
 		return nil, fmt.Errorf("could not decode the response: %w", err)
 	}
 	if len(message.Results) != 2 || message.Baton == "" {

@@ -21,7 +21,7 @@ type Relay struct {
 	mu       sync.Mutex
 	requests []Request
 	pattern  []byte
-	fault    func(*http.Request)
+	fault    fault
 	isFrozen bool
 }
 
@@ -29,6 +29,9 @@ type Relay struct {
 type Request struct {
 	URI, Body, Mark string
 }
+
+// A fault handles the node's response instead of the relay, which then closes the connection.
+type fault func(w http.ResponseWriter, req *http.Request, resp *http.Response)
 
 // StartRelay starts a relay, which stops at the end of the test.
 func StartRelay(t *testing.T, node *Node) *Relay {
@@ -40,12 +43,22 @@ func StartRelay(t *testing.T, node *Node) *Relay {
 }
 
 // LoseResponse closes the connection of the next request that contains pattern, after the node has executed it.
-func (r *Relay) LoseResponse(pattern string) { r.inject(pattern, func(*http.Request) {}) }
+func (r *Relay) LoseResponse(pattern string) {
+	r.inject(pattern, func(http.ResponseWriter, *http.Request, *http.Response) {})
+}
+
+// TruncateResponse closes the connection of the next request that contains pattern, after sizeBytes of the response.
+func (r *Relay) TruncateResponse(pattern string, sizeBytes int64) {
+	r.inject(pattern, func(w http.ResponseWriter, _ *http.Request, resp *http.Response) {
+		// The connection is closed after an error too.
+		_ = forward(w, resp, io.LimitReader(resp.Body, sizeBytes))
+	})
+}
 
 // CancelAfterExecution calls cancel after the node has executed the next request that contains pattern. The client
 // never receives the response.
 func (r *Relay) CancelAfterExecution(pattern string, cancel func()) {
-	r.inject(pattern, func(req *http.Request) {
+	r.inject(pattern, func(_ http.ResponseWriter, req *http.Request, _ *http.Response) {
 		cancel()
 		<-req.Context().Done()
 	})
@@ -67,14 +80,14 @@ func (r *Relay) Requests(pattern string) []Request {
 	})
 }
 
-func (r *Relay) inject(pattern string, fault func(*http.Request)) {
+func (r *Relay) inject(pattern string, fault fault) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.pattern, r.fault = []byte(pattern), fault
 }
 
 // record stores a request, and returns what to do with it.
-func (r *Relay) record(req *http.Request, body []byte) (fault func(*http.Request), isFrozen bool) {
+func (r *Relay) record(req *http.Request, body []byte) (fault fault, isFrozen bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.requests = append(r.requests, Request{req.RequestURI, string(body), req.Header.Get("X-Quorlite-Attempt")})
@@ -108,13 +121,19 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 	defer resp.Body.Close()
 	if fault != nil {
-		fault(req)
+		fault(w, req, resp)
 		panic(http.ErrAbortHandler)
 	}
+	if err := forward(w, resp, resp.Body); err != nil {
+		panic(http.ErrAbortHandler)
+	}
+}
+
+// forward sends the status and the headers of resp, followed by body.
+func forward(w http.ResponseWriter, resp *http.Response, body io.Reader) error {
 	maps.Copy(w.Header(), resp.Header)
 	w.Header().Del("Connection")
 	w.WriteHeader(resp.StatusCode)
-	if _, err := io.Copy(w, resp.Body); err != nil {
-		panic(http.ErrAbortHandler)
-	}
+	_, err := io.Copy(w, body)
+	return err
 }
