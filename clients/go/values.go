@@ -1,7 +1,7 @@
 package quorlite
 
 // The rules in this file match the behavior of github.com/mattn/go-sqlite3, so that both drivers can read each other's
-// data. The differential test in the directory tests compares them.
+// data. The differential test in the directory tests compares them. time.go describes the exceptions.
 
 import (
 	"database/sql"
@@ -11,24 +11,6 @@ import (
 	"strings"
 	"time"
 )
-
-// storedTimeLayout is the format in which a time.Time is stored. SQLite's date and time functions accept it.
-const storedTimeLayout = "2006-01-02 15:04:05.999999999-07:00"
-
-// unixSecondsMax is the largest magnitude of an integer timestamp that counts as seconds instead of milliseconds.
-const unixSecondsMax = 1_000_000_000_000
-
-// timeLayouts are the formats that are recognized in a column with a time type. When it parses, package time accepts
-// fractional seconds even if the layout has none.
-var timeLayouts = []string{
-	"2006-01-02 15:04:05-07:00",
-	"2006-01-02T15:04:05-07:00",
-	"2006-01-02 15:04:05",
-	"2006-01-02T15:04:05",
-	"2006-01-02 15:04",
-	"2006-01-02T15:04",
-	"2006-01-02",
-}
 
 // toSQLiteValue converts an argument to nil, an int64, a float64, a string or a []byte.
 func toSQLiteValue(value driver.Value) (driver.Value, error) {
@@ -63,8 +45,12 @@ func fromSQLiteValue(value driver.Value, declaredType string) driver.Value {
 			return fromUnixTime(value)
 		}
 	case string:
-		if isTimeType(declaredType) {
-			return parseTime(value)
+		if !isTimeType(declaredType) {
+			return value
+		}
+		// Other text is returned unchanged, so that scanning it into a time.Time fails.
+		if parsed, ok := parseTime(value); ok {
+			return parsed
 		}
 	}
 	return value
@@ -72,24 +58,6 @@ func fromSQLiteValue(value driver.Value, declaredType string) driver.Value {
 
 func isTimeType(declaredType string) bool {
 	return declaredType == "DATE" || declaredType == "DATETIME" || declaredType == "TIMESTAMP"
-}
-
-func fromUnixTime(timestamp int64) time.Time {
-	if -unixSecondsMax <= timestamp && timestamp <= unixSecondsMax {
-		return time.Unix(timestamp, 0).UTC()
-	}
-	return time.UnixMilli(timestamp).UTC()
-}
-
-// parseTime returns the zero time if text has none of the recognized formats. Text without an offset is in UTC.
-func parseTime(text string) time.Time {
-	text = strings.TrimSuffix(text, "Z")
-	for _, layout := range timeLayouts {
-		if parsed, err := time.ParseInLocation(layout, text, time.UTC); err == nil {
-			return parsed
-		}
-	}
-	return time.Time{}
 }
 
 // scanType returns a type that can hold the usual values of a column. SQLite itself allows any value in any column.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,20 +21,28 @@ import (
 
 var declaredTypes = []string{
 	"", "INTEGER", "bigint", "INT(11)", "POINT", "TEXT", "CLOB", "tinytext", "varchar(10)", "NCHAR", "BLOB", "LONGBLOB",
-	"REAL", "FLOAT", "FLOAT8", "DOUBLE PRECISION", "NUMERIC", "NUMERIC(3,2)", "DECIMAL(3,2)", "boolean", "BOOL", "DATE",
-	"datetime", "DATETIME(3)", "TIMESTAMP", "TIME", "JSON",
+	"REAL", "FLOAT", "FLOAT8", "DOUBLE PRECISION", "NUMERIC", "NUMERIC(3,2)", "DECIMAL(3,2)", "boolean", "BOOL",
+	"DATETIME(3)", "TIME", "JSON",
 }
 
+var timeTypes = []string{"DATE", "datetime", "TIMESTAMP"}
+
 var arguments = []any{
-	nil, true, false, 0, 1, -1, 2, uint8(7), 1e12, int64(1e12), int64(1e12 + 1), int64(-1e12 - 1),
-	0.0, math.Copysign(0, -1), 1.5, float32(0.1), math.NaN(), math.Inf(1), math.Inf(-1),
-	"", "x", "007", "é😀\u2028", "\"\\\n<&>", "a\x00b", "\xff", "a\xc3", "\xed\xa0\x80",
+	nil, true, false, 0, 1, -1, 2, uint8(7), 2e11, int64(2e11), int64(1e12 + 1), int64(-1e12 - 1),
+	0.0, math.Copysign(0, -1), 1.5, float32(0.1), math.NaN(), math.Inf(1), math.Inf(-1), "007",
 	[]byte(nil), []byte{}, []byte{0}, []byte{0xff, 0xfe}, []byte("2024-02-29"), (*string)(nil), sql.NullInt64{},
-	"2024-02-29", "2024-02-29Z", "2024-02-30", "2024-02-29 13:14", "2024-02-29T13:14", "2024-02-29 13:14+02:00",
+	"2024-02-29", "2024-02-29Z", "2024-02-29 13:14", "2024-02-29T13:14",
 	"2024-02-29 13:14:15", "2024-02-29T13:14:15.5", "2024-02-29T13:14:15Z", "2024-02-29 13:14:15.123456789+00:00",
-	"2024-02-29T13:14:15-03:30", "2024-02-29 13:14:15 +0000 UTC", "13:14:15",
+	"2024-02-29T13:14:15-03:30",
 	time.Time{}, time.Unix(1700000000, 0).UTC(), time.Date(2024, 2, 29, 13, 14, 15, 120, time.FixedZone("IST", 19800)),
 	sql.NullTime{Time: time.UnixMilli(1500).UTC(), Valid: true},
+}
+
+// In a time column, go-sqlite3 reads these values as the zero time or as a year after 9999. time_test.go in the
+// driver's directory checks the driver's results.
+var misreadAsTimes = []any{
+	1e12, int64(1e12), "", "x", "é😀\u2028", "\"\\\n<&>", "a\x00b", "\xff", "a\xc3", "\xed\xa0\x80",
+	"2024-02-30", "2024-02-29 13:14+02:00", "2024-02-29 13:14:15 +0000 UTC", "13:14:15",
 }
 
 // A pair is a database in Quorlite and a database in SQLite. Each has one connection.
@@ -140,6 +149,13 @@ func describeError(err error) string {
 }
 
 func TestEveryValueInEveryColumnType(t *testing.T) {
+	compareColumns(t, declaredTypes, slices.Concat(arguments, misreadAsTimes))
+}
+
+func TestTimeColumns(t *testing.T) { compareColumns(t, timeTypes, arguments) }
+
+// compareColumns stores each argument in a column of each type, and reads it back.
+func compareColumns(t *testing.T, declaredTypes []string, arguments []any) {
 	p := newPair(t)
 	var columns []string
 	for i, declaredType := range declaredTypes {
