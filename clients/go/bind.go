@@ -12,39 +12,18 @@ import (
 
 // bindArguments encodes each statement with its arguments. It runs before the first statement is sent, so an invalid
 // argument has no partial effect.
-//
-// A named argument fills every parameter with that name, in all statements. The other parameters take the positional
-// arguments in order. As in go-sqlite3, unused arguments are ignored.
 func bindArguments(statements []sqltext.Statement, args []driver.NamedValue) ([]call, error) {
-	var positional []driver.Value
-	named := map[string]driver.Value{}
-	for _, arg := range args {
-		value, err := toSQLiteValue(arg.Value)
-		switch {
-		case err != nil:
-			return nil, fmt.Errorf("could not bind argument %d: %w", arg.Ordinal, err)
-		case arg.Name == "":
-			positional = append(positional, value)
-		default:
-			named[arg.Name] = value
-		}
+	arguments, err := newArguments(args)
+	if err != nil {
+		return nil, err
 	}
-
+	values, err := arguments.assign(statements)
+	if err != nil {
+		return nil, err
+	}
 	calls := make([]call, 0, len(statements))
-	for _, statement := range statements {
-		values := make([]driver.Value, len(statement.Parameters))
-		for i, name := range statement.Parameters {
-			value, isNamed := named[name]
-			switch {
-			case isNamed:
-				values[i] = value
-			case len(positional) > 0:
-				values[i], positional = positional[0], positional[1:]
-			default:
-				return nil, newMissingArgumentError(i, name)
-			}
-		}
-		encoded := encodeStatement(statement, values)
+	for i, statement := range statements {
+		encoded := encodeStatement(statement, values[i])
 		if len(encoded) > hrana.StatementBytesMax {
 			return nil, newError(codeTooBig, nil, fmt.Sprintf("the statement and its arguments need %d bytes, but a "+
 				"request is limited to 32 MiB; split the data into smaller values", len(encoded)))
@@ -52,13 +31,6 @@ func bindArguments(statements []sqltext.Statement, args []driver.NamedValue) ([]
 		calls = append(calls, call{statement: encoded, kind: statement.Kind})
 	}
 	return calls, nil
-}
-
-func newMissingArgumentError(index int, name string) error {
-	if name == "" {
-		return fmt.Errorf("not enough arguments: parameter %d has no value", index+1)
-	}
-	return fmt.Errorf("not enough arguments: parameter %q has no value", name)
 }
 
 // encodeStatement encodes a statement with a value for each of its parameters.

@@ -34,5 +34,8 @@
 //
 // Values are converted as in github.com/mattn/go-sqlite3. A [time.Time] is stored as text with its UTC offset, and a
 // bool as 0 or 1. Columns that are declared as DATE, DATETIME or TIMESTAMP return a [time.Time], and columns that are
-// declared as BOOLEAN return a bool. Parameters can be positional (?, ?1) or named (:id, @id, $id, with [sql.Named]).
+// declared as BOOLEAN return a bool. Text that is not a time is returned as a string.
+//
+// Parameters can be positional (?, ?1), numbered ($1) or named (:id, @id, $id, with [sql.Named]). $2 binds the second
+// argument, wherever it appears.
 package quorlite

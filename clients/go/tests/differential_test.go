@@ -200,7 +200,7 @@ func TestParameters(t *testing.T) {
 	p.query("SELECT :a, @b, :a", b, a)
 	p.query("SELECT $a, ?", a, 2)
 	p.query("SELECT :a, :b, :a", 1, 2)
-	p.query("SELECT $2, $1", 1, 2)
+	p.query("SELECT $1, $2, $1", 1, 2)
 	p.query("SELECT ?3, ?, ?1", 1, 2, 3, 4)
 	p.query("SELECT '?', ? AS \"?\" /* ? */", 1, "unused")
 	p.query("SELECT ?, ?", 1)

@@ -89,6 +89,11 @@ func Split(sql string) ([]Statement, error) {
 	return statements, nil
 }
 
+// HasQuestionMark reports whether the statement has a parameter such as ? or ?3.
+func (s Statement) HasQuestionMark() bool {
+	return slices.ContainsFunc(s.placeholders, func(p placeholder) bool { return s.SQL[p.start] == '?' })
+}
+
 // ReplaceParameters returns s.SQL with each occurrence of a parameter replaced by the result of replace, which receives
 // the index into s.Parameters and the original text, such as ":id".
 func (s Statement) ReplaceParameters(replace func(index int, text string) string) string {
