@@ -39,11 +39,15 @@ func newArguments(args []driver.NamedValue) (arguments, error) {
 }
 
 // assign returns the values for the parameters of each statement.
-func (a arguments) assign(statements []sqltext.Statement) ([][]driver.Value, error) {
-	if a.areAllNumbered(statements) {
+func (a arguments) assign(statements []sqltext.Statement, c *config) ([][]driver.Value, error) {
+	switch {
+	case c.bindsInOrder:
+		return a.assignInOrder(statements, checkStandInNumber)
+	case a.areAllNumbered(statements):
 		return a.assignByNumber(statements)
+	default:
+		return a.assignInOrder(statements, checkMixedNumber)
 	}
-	return a.assignInOrder(statements, checkMixedNumber)
 }
 
 // areAllNumbered reports whether every positional parameter has a form such as $2.

@@ -12,12 +12,12 @@ import (
 
 // bindArguments encodes each statement with its arguments. It runs before the first statement is sent, so an invalid
 // argument has no partial effect.
-func bindArguments(statements []sqltext.Statement, args []driver.NamedValue) ([]call, error) {
+func bindArguments(statements []sqltext.Statement, args []driver.NamedValue, c *config) ([]call, error) {
 	arguments, err := newArguments(args)
 	if err != nil {
 		return nil, err
 	}
-	values, err := arguments.assign(statements)
+	values, err := arguments.assign(statements, c)
 	if err != nil {
 		return nil, err
 	}

@@ -38,6 +38,10 @@ type config struct {
 	replay       bool
 	lockTimeout  *time.Duration
 	foreignKeys  bool
+
+	// These fields are zero unless [WithStandIn] sets them.
+	standIn      StandIn
+	bindsInOrder bool
 }
 
 // parameters has a parser for each URL parameter.
@@ -85,6 +89,7 @@ func parseConfig(rawURL string, overrides []Option) (*config, error) {
 	for _, override := range overrides {
 		override(&options)
 	}
+	c.standIn, c.bindsInOrder = options.standIn, options.bindsInOrder
 	if c.cluster.Authorization, err = options.credentials.authorization(); err != nil {
 		return nil, err
 	}
@@ -148,7 +153,7 @@ func (c *config) setupPragmas() []string {
 		timeoutMs := min(c.lockTimeout.Milliseconds(), math.MaxInt32)
 		pragmas = append(pragmas, fmt.Sprintf("PRAGMA busy_timeout=%d", timeoutMs))
 	}
-	return pragmas
+	return append(pragmas, c.standIn.Pragmas...)
 }
 
 func parseBool(text string, value *bool) error {

@@ -22,7 +22,7 @@ var (
 // conn adapts a session to the interfaces of database/sql/driver.
 type conn struct {
 	session *session
-	// ownConnector is the connector that Driver.Open has created for only this connection, or nil.
+	// ownConnector is the connector that OpenConn has created for only this connection, or nil.
 	ownConnector *Connector
 }
 
@@ -58,7 +58,7 @@ func (c *conn) PrepareContext(_ context.Context, query string) (driver.Stmt, err
 func (c *conn) prepare(query string) (*stmt, error) {
 	statements, err := sqltext.Split(query)
 	if err != nil {
-		return nil, newError(codeError, nil, err.Error())
+		return nil, c.session.config.standIn.convertError(newError(codeError, nil, err.Error()))
 	}
 	return &stmt{session: c.session, statements: statements}, nil
 }
@@ -71,8 +71,11 @@ func (c *conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(
 // fail whenever another client has changed the same rows, and few applications have a retry loop.
 func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
 	begin := "BEGIN IMMEDIATE"
-	if options.ReadOnly {
+	switch {
+	case options.ReadOnly:
 		begin = "BEGIN READONLY"
+	case c.session.config.standIn.DefersWriteLock:
+		begin = "BEGIN DEFERRED"
 	}
 	if _, err := c.ExecContext(ctx, begin, nil); err != nil {
 		return nil, err
@@ -115,7 +118,7 @@ func (t *tx) Commit() error {
 	// COMMIT leaves the transaction open after some errors, e.g. the violation of a deferred foreign key. To
 	// database/sql, the transaction has ended in any case.
 	t.session.rollBack(t.ctx)
-	return err
+	return t.session.config.standIn.convertError(err)
 }
 
 func (t *tx) Rollback() error {
@@ -131,28 +134,30 @@ type stmt struct {
 }
 
 func (s *stmt) ExecContext(ctx context.Context, args []driver.NamedValue) (driver.Result, error) {
-	calls, err := bindArguments(s.statements, args)
+	config := s.session.config
+	calls, err := bindArguments(s.statements, args, config)
 	if err != nil {
-		return nil, err
+		return nil, config.standIn.convertError(err)
 	}
 	rowsAffected, err := newScript(s.session).execute(ctx, calls)
 	if err != nil {
-		return nil, err
+		return nil, config.standIn.convertError(err)
 	}
 	return result{lastInsertID: s.session.lastInsertID, rowsAffected: rowsAffected}, nil
 }
 
 // QueryContext runs all statements, and returns the rows of the last statement.
 func (s *stmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
-	calls, err := bindArguments(s.statements, args)
+	config := s.session.config
+	calls, err := bindArguments(s.statements, args, config)
 	if err != nil {
-		return nil, err
+		return nil, config.standIn.convertError(err)
 	}
 	source, err := newScript(s.session).query(ctx, calls)
 	if err != nil {
-		return nil, err
+		return nil, config.standIn.convertError(err)
 	}
-	return &rows{source}, nil
+	return &rows{source: source, standIn: &config.standIn}, nil
 }
 
 func (s *stmt) Exec(args []driver.Value) (driver.Result, error) {

@@ -35,10 +35,13 @@ func (Driver) OpenConnector(url string) (driver.Connector, error) {
 	return connector, nil
 }
 
-// Open returns a connection that shares nothing with other connections, so it discovers the nodes on its own. Package
-// database/sql calls [Driver.OpenConnector] instead.
-func (Driver) Open(url string) (driver.Conn, error) {
-	connector, err := NewConnector(url)
+// Open calls [OpenConn] without options. Package database/sql calls [Driver.OpenConnector] instead.
+func (Driver) Open(url string) (driver.Conn, error) { return OpenConn(url) }
+
+// OpenConn returns a connection that shares nothing with other connections, so it discovers the nodes on its own. It
+// is for implementations of [driver.Driver]. Applications use [NewConnector], which describes the arguments.
+func OpenConn(url string, options ...Option) (driver.Conn, error) {
+	connector, err := NewConnector(url, options...)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +101,7 @@ func (c *Connector) Connect(ctx context.Context) (driver.Conn, error) {
 
 func (c *Connector) connect(ctx context.Context) (*conn, error) {
 	if err := c.client.Initialize(ctx, c.config.retryTimeout); err != nil {
-		return nil, newRequestError(ctx, err)
+		return nil, c.config.standIn.convertError(newRequestError(ctx, err))
 	}
 	s := &session{client: c.client, config: c.config}
 	if baton := c.initialBaton.Load(); baton != nil {
@@ -108,7 +111,7 @@ func (c *Connector) connect(ctx context.Context) (*conn, error) {
 	for _, pragma := range c.config.setupPragmas() {
 		// Like a query, these PRAGMAs cannot commit, so their outcome is never unknown.
 		if _, err := s.send(ctx, &call{statement: hrana.EncodeStatement(pragma), kind: sqltext.Query}); err != nil {
-			return nil, err
+			return nil, c.config.standIn.convertError(err)
 		}
 	}
 	baton := s.baton

@@ -6,8 +6,10 @@ import "crypto/tls"
 type Option func(*options)
 
 type options struct {
-	credentials credentials
-	tlsConfig   *tls.Config
+	credentials  credentials
+	tlsConfig    *tls.Config
+	standIn      StandIn
+	bindsInOrder bool
 }
 
 // WithPassword authenticates with a user name and a password. It replaces any credentials in the URL.

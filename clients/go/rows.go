@@ -5,6 +5,7 @@ import (
 	"database/sql/driver"
 	"io"
 	"reflect"
+	"time"
 
 	"quorlite/internal/hrana"
 )
@@ -55,7 +56,8 @@ func discardRows(source rowSource) error {
 
 // rows converts the values of a rowSource for database/sql.
 type rows struct {
-	source rowSource
+	source  rowSource
+	standIn *StandIn
 }
 
 func (r *rows) Columns() []string {
@@ -68,10 +70,13 @@ func (r *rows) Columns() []string {
 
 func (r *rows) Next(dest []driver.Value) error {
 	if err := r.source.Next(dest); err != nil {
-		return err
+		return r.standIn.convertError(err)
 	}
 	for i, column := range r.source.Columns() {
 		dest[i] = fromSQLiteValue(dest[i], column.DeclaredType)
+		if t, isTime := dest[i].(time.Time); isTime && r.standIn.Location != nil {
+			dest[i] = t.In(r.standIn.Location)
+		}
 	}
 	return nil
 }

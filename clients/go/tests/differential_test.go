@@ -208,6 +208,25 @@ func TestParameters(t *testing.T) {
 	p.query("SELECT ?0")
 }
 
+// The stand-in for go-sqlite3 must bind every call that it accepts as go-sqlite3 does.
+func TestStandInParameters(t *testing.T) {
+	t.Parallel()
+	connector, err := quorlite.NewConnector(testnode.Start(t).URL, quorlite.WithStandIn(quorlite.StandIn{}))
+	check(t, err)
+	p := pair{t, sql.OpenDB(connector), open(t, "sqlite3", ":memory:")}
+	defer p.remote.Close()
+	p.oracle.SetMaxOpenConns(1)
+
+	p.query("SELECT $1, $2, $1, ?, $4, ?2", 1, 2, 3, 4)
+	p.query("SELECT :a, $1", sql.Named("a", 1), 2)
+	p.query("SELECT :a, $2", sql.Named("a", 1), 2)
+	p.exec("CREATE TABLE t (n)")
+	p.exec("INSERT INTO t VALUES ($1); INSERT INTO t VALUES ($1), ($2)", 1, 2, 3)
+	p.exec("INSERT INTO t VALUES ($1); INSERT INTO t VALUES ($2), ($3)", 4, 5, 6)
+	p.exec("INSERT INTO t VALUES (?1); INSERT INTO t VALUES (?2)", 7, 8, 9)
+	p.query("SELECT n FROM t")
+}
+
 func TestScriptsAndCounters(t *testing.T) {
 	p := newPair(t)
 	p.exec(`CREATE TABLE t (id INTEGER PRIMARY KEY, n UNIQUE); CREATE TABLE log (n); -- a comment; with a semicolon

@@ -74,6 +74,19 @@ func TestFirstProgram(t *testing.T) {
 	wantOutput(t, dir, "go mod init app\n"+strings.ReplaceAll(install, "/path/to/quorlite", clone)+"go run .", output)
 }
 
+// The module starts with a requirement for the real go-sqlite3, as an existing application does.
+func TestStandIn(t *testing.T) {
+	t.Parallel()
+	install, _ := findCodeBlock(t, "-replace=github.com/mattn/go-sqlite3")
+	clone, err := filepath.Abs(repositoryRoot)
+	check(t, err)
+	dir := t.TempDir()
+	check(t, os.CopyFS(dir, os.DirFS("testdata/signup")))
+	script := "go mod init signup\ngo mod edit -require=github.com/mattn/go-sqlite3@v1.14.53\n" +
+		strings.ReplaceAll(install, "/path/to/quorlite", clone) + "go run . " + testnode.Start(t).URL
+	wantOutput(t, dir, script, "registered\nalready registered\n")
+}
+
 func TestExampleApplication(t *testing.T) {
 	t.Parallel()
 	commands, output := findCodeBlock(t, "cd examples/go")

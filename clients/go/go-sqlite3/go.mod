@@ -1,0 +1,7 @@
+module github.com/mattn/go-sqlite3
+
+go 1.24
+
+require quorlite v0.0.0
+
+replace quorlite => ../

@@ -1,0 +1,13 @@
+module quorlite/tests/standin
+
+go 1.26.0
+
+require (
+	github.com/mattn/go-sqlite3 v0.0.0
+	quorlite v0.0.0
+)
+
+replace (
+	github.com/mattn/go-sqlite3 => ../../go-sqlite3
+	quorlite => ../../
+)
