@@ -169,6 +169,25 @@ func TestInterruptedResultInATransactionIsReplayed(t *testing.T) {
 	wantTable(t, db, 0)
 }
 
+// This is a follower's response if the leader fails during a read with the consistency level weak or strong.
+func TestInterruptedForwardedResultIsResent(t *testing.T) {
+	relay, db := startWithRelay(t)
+	relay.ReplaceResponse("VALUES", `{"baton":"b"}
+		{"type":"step_begin","step":0,"cols":[{"name":"column1","decltype":null}]}
+		{"type":"row","row":[{"type":"integer","value":"1"}]}
+		{"type":"step_error","step":0,"error":{"message":"lost connection to leader","code":"SQLITE_UNKNOWN"}}`)
+	wantNumbers(t, db, "VALUES (1), (2)", 1, 2)
+}
+
+func TestAbortedReadKeepsItsCause(t *testing.T) {
+	t.Parallel()
+	db := open(t, testnode.Start(t, "-http-max-result=3000000").URL)
+	_, err := db.Query(endless + "SELECT zeroblob(10000) FROM c")
+	if err == nil || !strings.Contains(err.Error(), "exceeds the limit") || errors.Is(err, quorlite.ErrUnavailable) {
+		t.Errorf("got the error %v", err)
+	}
+}
+
 func TestInterruptedResultFailsTheQueryWithoutAResend(t *testing.T) {
 	relay, _ := startWithRelay(t)
 	relay.TruncateResponse("zeroblob", 3<<20)

@@ -132,17 +132,16 @@ func (s *session) mayCommit(c *call) bool {
 func (s *session) openStream(ctx context.Context, c call) (rowSource, error) {
 	var cursor *hrana.Cursor
 	var cursorErr error
-	req := &cluster.Request{
-		Path: s.config.cursorPath(),
-		Body: hrana.EncodeCursor(s.baton, c.statement),
-		Stream: func(body io.ReadCloser) error {
-			cursor, cursorErr = hrana.OpenCursor(body, resultBufferBytes)
-			if errors.Is(cursorErr, hrana.ErrTruncated) {
-				return cursorErr
-			}
-			// Any other error is the outcome of the query, which a resend would not change.
-			return nil
-		},
+	req := &cluster.Request{Path: s.config.cursorPath(), Body: hrana.EncodeCursor(s.baton, c.statement)}
+	req.Stream = func(body io.ReadCloser) error {
+		cursor, cursorErr = hrana.OpenCursor(body, resultBufferBytes)
+		// A follower reports the loss of the leader during a forwarded read like any other aborted read, e.g. one that
+		// exceeds a limit. Resend only once, so that the application receives the cause of an error that persists.
+		if errors.Is(cursorErr, hrana.ErrTruncated) || hrana.IsReadAborted(cursorErr) && req.NodeFailures == 0 {
+			return cursorErr
+		}
+		// Any other error is the outcome of the query.
+		return nil
 	}
 	if _, err := s.client.Send(ctx, req, s.config.retryTimeout); err != nil {
 		return nil, newRequestError(ctx, err)

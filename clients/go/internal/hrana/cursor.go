@@ -15,6 +15,13 @@ const valueOverheadBytes = 40
 // ErrTruncated means that the response to a cursor request has ended before its result was complete.
 var ErrTruncated = errors.New("could not receive the rest of the result")
 
+// IsReadAborted reports whether the server has ended a cursor for a reason that did not come from SQLite, and that has
+// no code of its own.
+func IsReadAborted(err error) bool {
+	var reported *Error
+	return errors.As(err, &reported) && reported.Code == "SQLITE_UNKNOWN" && reported.ExtendedCode == ""
+}
+
 // A Cursor decodes the response to a cursor request while it arrives. The response has one JSON object per line:
 //
 //	{"baton":"…"}

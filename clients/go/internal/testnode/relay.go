@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -52,6 +53,16 @@ func (r *Relay) TruncateResponse(pattern string, sizeBytes int64) {
 	r.inject(pattern, func(w http.ResponseWriter, _ *http.Request, resp *http.Response) {
 		// The connection is closed after an error too.
 		_ = forward(w, resp, io.LimitReader(resp.Body, sizeBytes))
+	})
+}
+
+// ReplaceResponse sends body instead of the node's body for the next request that contains pattern.
+func (r *Relay) ReplaceResponse(pattern, body string) {
+	r.inject(pattern, func(w http.ResponseWriter, _ *http.Request, resp *http.Response) {
+		resp.Header.Set("Content-Length", strconv.Itoa(len(body)))
+		if forward(w, resp, strings.NewReader(body)) == nil {
+			w.(http.Flusher).Flush()
+		}
 	})
 }
 
