@@ -4,6 +4,8 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"errors"
+	"fmt"
 	"io"
 	"sync/atomic"
 
@@ -111,6 +113,11 @@ func (c *Connector) connect(ctx context.Context) (*conn, error) {
 	for _, pragma := range c.config.setupPragmas() {
 		// Like a query, these PRAGMAs cannot commit, so their outcome is never unknown.
 		if _, err := s.send(ctx, &call{statement: hrana.EncodeStatement(pragma), kind: sqltext.Query}); err != nil {
+			// The application has not written this statement, and the server's message does not name it.
+			var e *Error
+			if errors.As(err, &e) {
+				e.Message = fmt.Sprintf("could not set up the connection with %s: %s", pragma, e.Message)
+			}
 			return nil, c.config.standIn.convertError(err)
 		}
 	}

@@ -208,6 +208,14 @@ func TestReadOnlyParametersPreventWrites(t *testing.T) {
 	wantText(t, db, "SELECT count(*) FROM t", "0")
 }
 
+func TestRejectedParameterIsNamed(t *testing.T) {
+	node, _ := start(t)
+	err := open(t, node.URL+"?_writable_schema=1").Ping()
+	if err == nil || !strings.Contains(err.Error(), "PRAGMA writable_schema") {
+		t.Errorf("got the error %v", err)
+	}
+}
+
 func TestTransactionLock(t *testing.T) {
 	node, _ := start(t)
 	other := open(t, node.URL+"?_busy_timeout=100")
