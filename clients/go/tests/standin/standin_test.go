@@ -67,7 +67,8 @@ func wantCode(t *testing.T, err error, code sqlite3.ErrNo, extendedCode sqlite3.
 func TestErrorsHaveTheTypeOfGoSQLite3(t *testing.T) {
 	node, _ := start(t)
 	db := open(t, node.URL+"?_fk=1")
-	check(t, exec(db, "INSERT INTO t VALUES (1); CREATE TABLE child (n REFERENCES t (n) DEFERRABLE INITIALLY DEFERRED)"))
+	check(t, exec(db, "INSERT INTO t VALUES (1)"))
+	check(t, exec(db, "CREATE TABLE child (n REFERENCES t (n) DEFERRABLE INITIALLY DEFERRED)"))
 
 	err := exec(db, "INSERT INTO t VALUES (1)")
 	wantCode(t, err, sqlite3.ErrConstraint, sqlite3.ErrConstraintUnique)
@@ -101,7 +102,8 @@ func TestFailoverErrorsKeepTheirMeaning(t *testing.T) {
 		t.Errorf("got the error %v", err)
 	}
 
-	rows, err := db.Query("WITH RECURSIVE c(n) AS (VALUES (1) UNION ALL SELECT 1 FROM c) SELECT zeroblob(1 << 20) FROM c")
+	const endless = "WITH RECURSIVE c(n) AS (VALUES (1) UNION ALL SELECT 1 FROM c) "
+	rows, err := db.Query(endless + "SELECT zeroblob(1 << 20) FROM c")
 	check(t, err)
 	node.Kill()
 	for rows.Next() {
