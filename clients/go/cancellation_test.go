@@ -108,7 +108,7 @@ func TestCanceledCommitHasAnUnknownOutcome(t *testing.T) {
 // This test is not parallel, so it sees only its own goroutines.
 func TestCloseStopsAllGoroutines(t *testing.T) {
 	node := testnode.Start(t)
-	db := open(t, node.URL)
+	db := openWithSmallBuffer(t, node.URL)
 	check(t, readEndlessRows(t, db).Close())
 	tx := begin(t, db)
 	// The deadline is long enough for health checks to start.

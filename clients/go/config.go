@@ -39,6 +39,8 @@ type config struct {
 	lockTimeout  *time.Duration
 	foreignKeys  bool
 
+	resultBufferBytes int // only tests change it
+
 	// These fields are zero unless [WithStandIn] sets them.
 	standIn      StandIn
 	bindsInOrder bool
@@ -70,6 +72,8 @@ func parseConfig(rawURL string, overrides []Option) (*config, error) {
 		consistency:  "linearizable",
 		retryTimeout: 30 * time.Second,
 		replay:       true,
+
+		resultBufferBytes: resultBufferBytes,
 	}
 	if _, err := url.PathUnescape(prefix); err != nil {
 		return nil, errInvalidURL

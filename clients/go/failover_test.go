@@ -156,15 +156,17 @@ func wantLargeResult(t *testing.T, relay *testnode.Relay, db executor, rowCount 
 
 // The response is larger than 32 MiB, but the values in it are not.
 func TestInterruptedResultIsResent(t *testing.T) {
-	relay, db := startWithRelay(t)
-	wantLargeResult(t, relay, db, 31)
+	t.Parallel()
+	// The race detector makes the driver a slow client, which the server would disconnect.
+	relay := testnode.StartRelay(t, testnode.Start(t, "-db-read-age-max=10m", "-http-stall-timeout=10m"))
+	wantLargeResult(t, relay, open(t, relay.URL), 31)
 }
 
 func TestInterruptedResultInATransactionIsReplayed(t *testing.T) {
 	relay, db := startWithRelay(t)
 	tx := begin(t, db)
 	exec(t, tx, "INSERT INTO t SELECT count(*) FROM t")
-	wantLargeResult(t, relay, tx, 4)
+	wantLargeResult(t, relay, tx, 3)
 	check(t, tx.Commit())
 	wantTable(t, db, 0)
 }
@@ -196,7 +198,8 @@ func TestInterruptedResultFailsTheQueryWithoutAResend(t *testing.T) {
 }
 
 func TestInterruptedStreamAfterAWriteIsNotRetryable(t *testing.T) {
-	node, db := start(t)
+	node, _ := start(t)
+	db := openWithSmallBuffer(t, node.URL)
 	rows, err := db.Query("INSERT INTO t VALUES (1);" + endless + "SELECT zeroblob(10000) FROM c")
 	check(t, err)
 	node.Kill()

@@ -3,7 +3,6 @@ package quorlite_test
 import (
 	"database/sql"
 	"database/sql/driver"
-	"fmt"
 	"strings"
 	"testing"
 
@@ -71,12 +70,12 @@ func TestConsistencySettingsAreSent(t *testing.T) {
 	}
 }
 
-// readEndlessRows reads further than the part of a result that the driver receives in advance.
+// readEndlessRows reads further than the buffer of a database from openWithSmallBuffer.
 func readEndlessRows(t *testing.T, db executor) *sql.Rows {
 	t.Helper()
-	rows, err := db.QueryContext(t.Context(), endless+"SELECT n, zeroblob(1 << 20) FROM c")
+	rows, err := db.QueryContext(t.Context(), endless+"SELECT n, zeroblob(10000) FROM c")
 	check(t, err)
-	for want := 1; want <= 40; want++ {
+	for want := 1; want <= 200; want++ {
 		var n int
 		if !rows.Next() || rows.Scan(&n, new([]byte)) != nil || n != want {
 			t.Fatalf("row %d is %d: %v", want, n, rows.Err())
@@ -89,7 +88,7 @@ func TestClosingRowsStopsTheQuery(t *testing.T) {
 	t.Parallel()
 	// Without these flags, the server's own timeouts would stop the query.
 	node := testnode.Start(t, "-db-read-age-max=10m", "-http-stall-timeout=10m")
-	conn, err := open(t, node.URL).Conn(t.Context())
+	conn, err := openWithSmallBuffer(t, node.URL).Conn(t.Context())
 	check(t, err)
 	defer conn.Close()
 
@@ -102,36 +101,33 @@ func TestClosingRowsStopsTheQuery(t *testing.T) {
 }
 
 func TestInterruptedStreamIsAnError(t *testing.T) {
-	node, db := start(t)
-	rows := readEndlessRows(t, db)
+	node, _ := start(t)
+	rows := readEndlessRows(t, openWithSmallBuffer(t, node.URL))
 	node.Kill()
 	for rows.Next() {
 	}
 	wantError(t, rows.Err(), quorlite.ErrUnavailable)
 }
 
-// overflowAtRow returns a query with rows of 1 MiB, which fails at the given row.
-func overflowAtRow(row int) string {
-	const columns = "zeroblob(1 << 20), iif(n < %d, n, abs(-9223372036854775807 - 1 + n - n))"
-	return endless + "SELECT " + fmt.Sprintf(columns, row) + " FROM c"
-}
+// failsAfter2MB is a query with an integer overflow in row 200.
+const failsAfter2MB = endless + "SELECT zeroblob(10000), iif(n < 200, n, abs(-9223372036854775807 - 1 + n - n)) FROM c"
 
 // A program that omits rows.Err must not mistake the rows before the error for the whole result.
 func TestErrorInABufferedResultFailsTheQuery(t *testing.T) {
 	_, db := start(t)
-	_, err := db.Query(overflowAtRow(3))
+	_, err := db.Query(failsAfter2MB)
 	wantCode(t, err, 1)
 }
 
 func TestErrorAfterSomeRows(t *testing.T) {
-	_, db := start(t)
-	query := overflowAtRow(34)
-	rows, err := db.Query(query)
+	node, _ := start(t)
+	db := openWithSmallBuffer(t, node.URL)
+	rows, err := db.Query(failsAfter2MB)
 	check(t, err)
 	for rows.Next() {
 	}
 	wantCode(t, rows.Err(), 1)
-	_, err = db.Exec(query)
+	_, err = db.Exec(failsAfter2MB)
 	wantCode(t, err, 1)
 }
 

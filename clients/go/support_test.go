@@ -28,6 +28,17 @@ func open(t *testing.T, url string) *sql.DB {
 	return db
 }
 
+// openWithSmallBuffer is like open, but the driver streams a result after its first MiB.
+func openWithSmallBuffer(t *testing.T, url string) *sql.DB {
+	t.Helper()
+	connector, err := quorlite.NewConnector(url)
+	check(t, err)
+	connector.SetResultBufferBytes(1 << 20)
+	db := sql.OpenDB(connector)
+	t.Cleanup(func() { db.Close() })
+	return db
+}
+
 // start marks the test as parallel, and starts a node that has the empty table t (n).
 func start(t *testing.T) (*testnode.Node, *sql.DB) {
 	t.Helper()

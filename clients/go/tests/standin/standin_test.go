@@ -33,10 +33,10 @@ func open(t *testing.T, dsn string) *sql.DB {
 }
 
 // start marks the test as parallel, and starts a node that has the empty table t (n).
-func start(t *testing.T) (*testnode.Node, *sql.DB) {
+func start(t *testing.T, flags ...string) (*testnode.Node, *sql.DB) {
 	t.Helper()
 	t.Parallel()
-	node := testnode.Start(t)
+	node := testnode.Start(t, flags...)
 	db := open(t, node.URL)
 	check(t, exec(db, "CREATE TABLE t (n INTEGER UNIQUE)"))
 	return node, db
@@ -89,7 +89,8 @@ func TestErrorsHaveTheTypeOfGoSQLite3(t *testing.T) {
 }
 
 func TestFailoverErrorsKeepTheirMeaning(t *testing.T) {
-	node, _ := start(t)
+	// The race detector makes the driver a slow client, which the server would disconnect.
+	node, _ := start(t, "-db-read-age-max=10m", "-http-stall-timeout=10m")
 	relay := testnode.StartRelay(t, node)
 	db := open(t, relay.URL+"?retry_timeout=0")
 
