@@ -126,7 +126,8 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		panic(err)
 	}
 	forwarded.Header = req.Header
-	resp, err := client.Do(forwarded)
+	// The client's timeout would cut off a large response that is still making progress.
+	resp, err := client.Transport.RoundTrip(forwarded)
 	if err != nil {
 		panic(http.ErrAbortHandler)
 	}
