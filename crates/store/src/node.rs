@@ -1,8 +1,8 @@
 //! [`Node`] is the entry point through which the rest of the server uses the store.
 //!
-//! The leader executes a write and commits it in SQLite *before* it proposes the write to Raft. That commit stays pending,
-//! i.e. invisible to readers, until a quorum has the entry. A read does not go through the log. The caller first waits
-//! until the local database satisfies the consistency level, then queries it directly:
+//! The leader executes a write and commits it in SQLite *before* it proposes the write to Raft. That commit stays
+//! pending, i.e. invisible to readers, until a quorum has the entry. A read does not go through the log. The caller
+//! first waits until the local database satisfies the consistency level, then queries it directly:
 //!
 //! ```text
 //!  write:  stamp ──► proposal queue ──► execute ──► pending SQLite commit ──► log ──► quorum ──► publish ──► reply

@@ -53,8 +53,8 @@ impl Checkpoints {
             return;
         }
         if pause.add_waiter() {
-            // The last open transaction may end without a write, in which case nothing wakes the apply thread. Use a task,
-            // because the error of a checkpoint must not be lost if this request is canceled (invariant D5).
+            // The last open transaction may end without a write, in which case nothing wakes the apply thread. Use a
+            // task, because the error of a checkpoint must not be lost if this request is canceled (invariant D5).
             let checkpoints = self.clone();
             tokio::spawn(async move {
                 let databases = &checkpoints.databases;
@@ -87,8 +87,8 @@ impl Checkpoints {
             Ok(Err(error)) => {
                 self.state.stop(format!("checkpoint failed: {}", error_chain(&error)));
             }
-            // Outside of shutdown, an executor error means that the apply thread has crashed and no further entries can be
-            // applied.
+            // Outside of shutdown, an executor error means that the apply thread has crashed and no further entries can
+            // be applied.
             Err(error) if !*self.closing.borrow() => self.state.stop(error_chain(&error)),
             Err(_) => {}
         }

@@ -151,8 +151,8 @@ enum Phase {
     },
 }
 
-/// A write that [`ProposalQueue::active_writes`] reports although it is not in the proposal queue, e.g. because it is waiting for
-/// the write lock.
+/// A write that [`ProposalQueue::active_writes`] reports although it is not in the proposal queue, e.g. because it is
+/// waiting for the write lock.
 struct UnqueuedWrite {
     write: ActiveWrite,
     listed_at: Instant,

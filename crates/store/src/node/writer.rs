@@ -163,7 +163,7 @@ impl Writer {
 
     /// Determines the outcome of the write whose idempotency key is in `abort` (leader only). Returns the write's
     /// stored reply. If no reply is stored, ensures that the write never takes effect, and returns a reply with the
-    /// outcome [`ReplyOutcome::Aborted`].
+    /// outcome [`Aborted`](protocol::request::ReplyOutcome::Aborted).
     pub fn resolve_write_outcome(
         &self,
         mut abort: AbortTransaction,

@@ -150,8 +150,9 @@ impl Proposer {
             }
             return None;
         }
-        // The position alone would not identify the batch. If Raft rejects a batch, a membership entry can take its index,
-        // and the next batch would then be at its own position, but follow a state on which it was never executed.
+        // The position alone would not identify the batch. If Raft rejects a batch, a membership entry can take its
+        // index, and the next batch would then be at its own position, but follow a state on which it was never
+        // executed.
         if !batch.allows_pipelining || !self.raft_node.storage.contains(last.position, &last.command) {
             return None;
         }
@@ -210,8 +211,8 @@ impl Proposer {
             proposal
         };
         let proposals: Vec<Proposal> = items.iter().map(encode).collect();
-        // Each entry takes effect only at the log position for which it was executed. Do not propose the batch if the term
-        // has changed or another entry, e.g. a membership change, has been appended in the meantime.
+        // Each entry takes effect only at the log position for which it was executed. Do not propose the batch if the
+        // term has changed or another entry, e.g. a membership change, has been appended in the meantime.
         while self.can_append_after(base) {
             let results = self.raft_node.propose_batch(proposals.clone());
             let Ok(results) = timeout(self.config.apply_timeout, results).await else {
@@ -238,7 +239,8 @@ impl Proposer {
         false
     }
 
-    /// Waits until Raft has rejected a proposal, or the log no longer ends with `base`, or this node is no longer the leader.
+    /// Waits until Raft has rejected a proposal, or the log no longer ends with `base`, or this node is no longer the
+    /// leader.
     async fn wait_until_appended(&self, results: &mut Peekable<ProposalResults>, base: Position) -> ProposalOutcome {
         let mut log_progress = self.raft_node.storage.subscribe();
         while self.can_append_after(base) {
@@ -294,8 +296,8 @@ impl Proposer {
         Batch::default()
     }
 
-    /// Quarantines or stops this node after a local failure, such as a disk error (invariant D4). The node then rejects the
-    /// waiting requests.
+    /// Quarantines or stops this node after a local failure, such as a disk error (invariant D4). The node then rejects
+    /// the waiting requests.
     async fn handle_node_failure(&self, error: &sqlite::Error) {
         let raft_node = &self.raft_node;
         let has_other_voters = raft_node.membership().has_other_voters(raft_node.id());
