@@ -72,6 +72,7 @@ pub use store::error::WriteOutcome;
 /// Re-exports the store's status types for front ends.
 pub mod node {
     pub use sqlite::{check_patches as check_sqlite_patches, version as sqlite_version};
+    pub use store::apply::KnownKeys;
     pub use store::apply::state_hash::{INTACT, StateHash};
     pub use store::config::Config;
     pub use store::environment::free_disk_bytes;
@@ -81,7 +82,7 @@ pub mod node {
     pub use store::member::{ClusterMember, NodeId, Peer};
     pub use store::member::{Leadership, Role};
     pub use store::node::active_write::ActiveWrite;
-    pub use store::node::status::{KnownKeys, NodeStatus};
+    pub use store::node::status::NodeStatus;
     pub use store::register_write_stage;
     pub use store::supervisor::{PanicCounts, panic_counts};
 }

@@ -34,22 +34,25 @@
 //! * Running out of disk space or memory is not fatal. It is not recorded as the statement's result either, because the
 //!   entry may have succeeded on other replicas. The batch is rolled back and retried when resources are available.
 //! * An interrupt never stops the node. The interrupted transaction is undone (invariant D13).
-//! * Before a transaction begins, its index range is recorded in the [`CrashGuard`], which detects entries that crash
+//! * Before a transaction begins, its index range is recorded in the [`BatchGuard`], which detects entries that crash
 //!   the process.
 
 mod batch;
+#[cfg(all(debug_assertions, feature = "mutations"))]
+mod batch_listener;
 pub mod changes;
 pub(crate) mod checkpoint;
 mod entry;
+mod hooks;
 pub(crate) mod idempotency;
+pub mod lineage;
 pub(crate) mod load;
 pub(crate) mod pipeline;
 pub(crate) mod publisher;
 pub(crate) mod recovery_hints;
 mod replica;
-mod reporter;
 pub mod state_hash;
-pub(crate) mod thread;
+mod status;
 pub(crate) mod transaction;
 pub mod transaction_pause;
 
@@ -70,15 +73,15 @@ use crate::apply::load::as_load;
 use crate::apply::load::staging::Loads;
 use crate::apply::publisher::{ExecutedEntries, Publication, Publisher};
 use crate::apply::recovery_hints::RecoveryHints;
-use crate::apply::reporter::NodeReporter;
 use crate::apply::state_hash::EffectHashes;
-use crate::environment::crash_guard::CrashGuard;
-use crate::state::NodeState;
 
+#[cfg(all(debug_assertions, feature = "mutations"))]
+pub use crate::apply::batch_listener::set_batch_listener;
+pub use crate::apply::hooks::{BatchGuard, ClockObserver};
+pub use crate::apply::idempotency::KnownKeys;
 pub use crate::apply::load::{BOOT_FILE_HINT, GenerationSwitch, Generations};
 pub use crate::apply::replica::ReplicaDatabase;
-#[cfg(all(debug_assertions, feature = "mutations"))]
-pub use crate::apply::thread::set_batch_listener;
+pub use crate::apply::status::{ApplyStatus, MaintenanceTimes};
 pub use protocol::Position;
 pub use sqlite::Error;
 
@@ -98,10 +101,10 @@ pub struct Applier {
     loads: Loads,
     hashes: EffectHashes,
     publisher: Arc<Publisher>,
-    reporter: NodeReporter,
+    status: Arc<ApplyStatus>,
     mispredicted_batches: Counter,
     recovery_hints: Option<RecoveryHints>,
-    crash_guard: Arc<CrashGuard>,
+    crash_guard: Option<Arc<dyn BatchGuard>>,
 }
 
 /// What connects an [`Applier`] to the rest of a node. The default is a standalone applier, which only changes its
@@ -113,12 +116,14 @@ pub struct ApplierParts {
     pub(crate) changes: Option<ChangeWriter>,
     pub(crate) loads: Loads,
     pub(crate) hashes: EffectHashes,
-    /// The shared state that the applier updates after each commit.
-    pub(crate) node_state: Option<Arc<NodeState>>,
+    /// Updated after each commit.
+    pub(crate) status: Arc<ApplyStatus>,
+    /// Notified when write timestamps go backward.
+    pub(crate) clock_observer: Option<Arc<dyn ClockObserver>>,
     /// Updated whenever the database is made durable.
     pub(crate) recovery_hints: Option<RecoveryHints>,
     /// Records which entries are being applied, and blocks entries that crash the process.
-    pub(crate) crash_guard: Arc<CrashGuard>,
+    pub(crate) crash_guard: Option<Arc<dyn BatchGuard>>,
     /// Counts how often pending commits are discarded.
     pub(crate) mispredicted_batches: Counter,
 }
@@ -203,8 +208,8 @@ impl Applier {
             changes: ChangeCapture::new(parts.changes),
             loads: parts.loads,
             hashes: parts.hashes,
-            publisher: Arc::new(Publisher::new(parts.node_state.clone())),
-            reporter: NodeReporter::new(parts.node_state),
+            publisher: Arc::new(Publisher::new(parts.status.clone(), parts.clock_observer)),
+            status: parts.status,
             mispredicted_batches: parts.mispredicted_batches,
             recovery_hints: parts.recovery_hints,
             crash_guard: parts.crash_guard,
@@ -269,7 +274,7 @@ impl Applier {
             Err(error) => return Ok(SqliteCommitResult::Failed(error)),
         };
         self.publisher.publish(&publication)?;
-        self.reporter.report_applied(&self.database);
+        self.status.report_applied(&self.database);
         Ok(SqliteCommitResult::Committed)
     }
 
@@ -416,9 +421,10 @@ impl Applier {
             .advance(&mut self.database.writer, || self.changes.flush())
     }
 
-    /// Returns whether readers in other processes keep the WAL from restarting. Must be called periodically.
-    pub(crate) fn check_outside_readers(&mut self) -> bool {
-        self.checkpoints.check_outside_readers(&self.database.writer)
+    /// Updates [`ApplyStatus::is_wal_pinned`]. Must be called periodically.
+    pub(crate) fn check_outside_readers(&mut self) {
+        let is_pinned = self.checkpoints.check_outside_readers(&self.database.writer);
+        self.status.report_wal_pinned(is_pinned);
     }
 
     /// Records whether the disk is close to its watermark. If so, checkpoints also abort short transactions that
@@ -506,14 +512,16 @@ impl Applier {
         if let Some(forks) = &self.checkpoints.options().forks {
             forks.set_writer(&self.database.writer);
         }
-        self.reporter.report_opened(&self.database);
+        self.status.report_opened(&self.database);
     }
 }
 
 impl Drop for Applier {
     fn drop(&mut self) {
-        if std::thread::panicking() {
-            self.crash_guard.record_crash();
+        if std::thread::panicking()
+            && let Some(guard) = &self.crash_guard
+        {
+            guard.on_panic();
         }
     }
 }

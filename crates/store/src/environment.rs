@@ -22,6 +22,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 use tracing::warn;
 
+use crate::apply::ClockObserver;
 use crate::environment::crash_guard::CrashGuard;
 use crate::error::Error;
 use crate::member::{ClusterMember, NodeId, Peer};
@@ -341,10 +342,12 @@ impl ClockMonitor {
         };
         *self.skews_us.lock() = skews;
     }
+}
 
+impl ClockObserver for ClockMonitor {
     /// Logs that write timestamps went backward at `index`, from `before_us` to `now_us`. If any nodes are known to
     /// have skewed clocks, the message names them as the likely cause.
-    pub(crate) fn warn_time_went_backward(&self, index: u64, before_us: i64, now_us: i64) {
+    fn on_time_went_backward(&self, index: u64, before_us: i64, now_us: i64) {
         let skews = self.skews_us();
         let names: Vec<String> = skews
             .iter()

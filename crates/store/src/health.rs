@@ -37,6 +37,7 @@ use sqlite::Generation;
 use tokio::time::Instant;
 use tracing::{error, info, warn};
 
+use crate::apply::ApplyStatus;
 use crate::apply::state_hash::{HashKind, INTACT, StateHash, StateHashes};
 use crate::config::Config;
 use crate::database::Databases;
@@ -46,7 +47,6 @@ use crate::health::corruption::KnownCorruption;
 use crate::health::verification::scan::HashRequests;
 use crate::health::verification::{PassReport, ProgressEstimate, VerificationStatus, Verifier};
 use crate::member::NodeId;
-use crate::state::NodeState;
 
 pub(crate) mod corruption;
 pub mod verification;
@@ -268,13 +268,8 @@ impl ReplicaHealth {
 
     /// Interrupts the committed entry that is being applied, if this node is in quarantine. The entry may never finish
     /// on a diverged database, and a resync replaces that database anyway.
-    pub(crate) fn interrupt_if_quarantined(&self, state: &NodeState) {
-        // Keep the `applying` lock while interrupting. A resync needs the same lock to publish its new write
-        // connection, so the new connection cannot be interrupted by mistake.
-        let applying = state.applying.lock();
-        if applying.is_some() && self.is_quarantined() {
-            state.interrupt.lock().request();
-        }
+    pub(crate) fn interrupt_if_quarantined(&self, applier: &ApplyStatus) {
+        applier.interrupt_if(|| self.is_quarantined());
     }
 
     /// Returns this node's report on its own database. Only the hashes, the SQLite version, the fitness and the

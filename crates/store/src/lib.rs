@@ -20,6 +20,7 @@ mod database;
 pub mod environment;
 pub mod error;
 pub mod events;
+mod executor;
 pub mod health;
 pub mod history;
 pub mod jobs;

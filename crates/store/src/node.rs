@@ -55,13 +55,14 @@ use net::{BoxFuture, Channel, Duplex};
 use raft_log::Log;
 use tokio::sync::watch;
 
+use crate::apply::KnownKeys;
 use crate::apply::changes::ChangeLog;
-use crate::apply::thread::Executor;
 use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::events::{Event, EventKind, EventLog};
+use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::member::{Leadership, Peer};
 use crate::node::admission::Admission;
@@ -78,7 +79,7 @@ use crate::node::proposal_queue::ProposalQueue;
 use crate::node::proposal_queue::proposer::Proposer;
 use crate::node::readiness::Readiness;
 use crate::node::snapshots::Snapshots;
-use crate::node::status::{KnownKeys, Monitor, NodeStatus};
+use crate::node::status::{Monitor, NodeStatus};
 use crate::node::storage::Storage;
 use crate::node::transaction::Transactions;
 use crate::node::write_lock::WriteLock;
@@ -373,7 +374,7 @@ impl Node {
 
     /// Returns the range of idempotency keys that this node's database stores.
     pub fn known_keys(&self) -> KnownKeys {
-        *self.inner.state.known_keys.lock()
+        self.inner.state.applier.known_keys()
     }
 
     /// Returns the registry of this node's metrics.

@@ -19,10 +19,10 @@ use protocol::Position;
 use tracing::{error, info, warn};
 
 use crate::apply::recovery_hints::RecoveryHints;
-use crate::apply::thread::Executor;
 use crate::apply::{LastApplied, ReplicaDatabase};
 use crate::database::Databases;
 use crate::error::{Error, error_chain};
+use crate::executor::Executor;
 use crate::health::{DatabaseOrigin, ReplicaHealth};
 use crate::member::NodeId;
 use crate::raft::{ClusterMembership, log_storage};

@@ -12,12 +12,11 @@ use std::time::Duration;
 use common::Backoff;
 use parking_lot::Mutex;
 use protocol::Position;
-use protocol::request::WriteRequest;
-use sqlite::Interrupt;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tracing::{error, info, warn};
 
+use crate::apply::ApplyStatus;
 use crate::environment::crash_guard::CrashGuard;
 use crate::environment::{Clock, ClockMonitor};
 use crate::events::EventLog;
@@ -52,26 +51,6 @@ pub(crate) struct LeadershipTransfer {
     pub reason: String,
 }
 
-/// When this process last applied a VACUUM, and when it last applied a whole-database ANALYZE.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct MaintenanceTimes {
-    pub vacuum: Option<Instant>,
-    pub analyze: Option<Instant>,
-}
-
-/// The range of client idempotency keys that are still stored. The oldest keys are evicted first, so the range always
-/// ends at the most recent key.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct KnownKeys {
-    /// The client keys of all writes after this log index are still stored. This field is 0 if no key has ever been
-    /// evicted.
-    pub since_index: u64,
-    /// Timestamp of the oldest stored key, in microseconds since the Unix epoch. 0 if no key has ever been evicted.
-    pub since_us: i64,
-    /// Number of stored keys.
-    pub count: u64,
-}
-
 /// The state that the tasks of one node share.
 pub(crate) struct NodeState {
     /// The last applied index, published after the SQLite commit.
@@ -79,6 +58,8 @@ pub(crate) struct NodeState {
     /// Index of the last entry that Raft has delivered to the state machine. This index keeps advancing during a
     /// quarantine, while `applied` does not.
     pub received_index: AtomicU64,
+    /// What the applier is doing, and the settings of its database.
+    pub applier: Arc<ApplyStatus>,
     /// Whether this node has paused applying entries, and why.
     pub apply_wait: ApplyWait,
     /// Why the node stopped applying entries. Set at most once.
@@ -88,35 +69,15 @@ pub(crate) struct NodeState {
     /// See [`NodeState::retain_from`].
     retain_from: AtomicU64,
     pub last_leadership_transfer: Mutex<LeadershipTransfer>,
-    /// The range of client idempotency keys that are still stored.
-    pub known_keys: Mutex<KnownKeys>,
-    pub enforces_foreign_keys: AtomicBool,
     /// Monitors clock skew between nodes. The applier notifies the monitor when write timestamps go backward.
     pub clocks: Arc<ClockMonitor>,
     /// Why a change to the enabled SQLite extensions is still pending, e.g. because only some members were started with
     /// the new set. `None` if no change is pending.
     pub extensions_pending_reason: Mutex<Option<String>>,
-    pub last_maintenance: Mutex<MaintenanceTimes>,
     /// Index of the last entry whose row changes were delivered to the CDC endpoint.
     pub cdc_delivered_index: Arc<AtomicU64>,
-    pub captures_changes: AtomicBool,
     /// Whether a client or this node's configuration has requested change capture. Cleared once capture is enabled.
     pub wants_changes: AtomicBool,
-    /// The index of the committed entry that is being applied, and when its first attempt started.
-    pub applying: Mutex<Option<(u64, Instant)>>,
-    /// Interrupts the statements of the current write connection.
-    pub interrupt: Mutex<Interrupt>,
-    /// The longest time that this process has spent on one batch of entries, in milliseconds.
-    pub apply_time_max_ms: AtomicU64,
-    /// The applied index when the current database was opened. This process has executed every later entry itself.
-    pub opened_at_index: AtomicU64,
-    /// Set when SQLite has reported corruption to a write. Cleared once a verification has been requested.
-    pub has_seen_corruption: AtomicBool,
-    /// Whether readers in other processes keep the WAL from restarting.
-    pub is_wal_pinned: AtomicBool,
-    /// The applied index after the last transaction that ran a schema statement, such as REINDEX, or that replaced the
-    /// database.
-    pub schema_changed_index: AtomicU64,
     pub crash_guard: Arc<CrashGuard>,
     pub events: EventLog,
 }
@@ -126,26 +87,16 @@ impl NodeState {
         Self {
             applied: watch::Sender::new(0),
             received_index: AtomicU64::new(0),
+            applier: Arc::default(),
             apply_wait: ApplyWait::default(),
             stopped: watch::Sender::new(None),
             last_snapshot: watch::Sender::new(Position::default()),
             retain_from: AtomicU64::new(0),
             last_leadership_transfer: Mutex::default(),
-            known_keys: Mutex::default(),
-            enforces_foreign_keys: AtomicBool::new(false),
             clocks: Arc::new(ClockMonitor::new(clock.clone())),
             extensions_pending_reason: Mutex::default(),
-            last_maintenance: Mutex::default(),
             cdc_delivered_index: Arc::default(),
-            captures_changes: AtomicBool::new(false),
             wants_changes: AtomicBool::new(false),
-            applying: Mutex::default(),
-            interrupt: Mutex::default(),
-            apply_time_max_ms: AtomicU64::new(0),
-            opened_at_index: AtomicU64::new(0),
-            has_seen_corruption: AtomicBool::new(false),
-            is_wal_pinned: AtomicBool::new(false),
-            schema_changed_index: AtomicU64::new(0),
             crash_guard,
             events: EventLog::new(clock),
         }
@@ -174,16 +125,6 @@ impl NodeState {
             }
             newer
         });
-    }
-
-    /// If `write` is a VACUUM or a whole-database ANALYZE, records the current time for the maintenance schedule.
-    pub(crate) fn record_maintenance(&self, write: &WriteRequest) {
-        let [only] = &write.statements[..] else { return };
-        match only.sql.as_str() {
-            "VACUUM" => self.last_maintenance.lock().vacuum = Some(Instant::now()),
-            "ANALYZE" => self.last_maintenance.lock().analyze = Some(Instant::now()),
-            _ => {}
-        }
     }
 
     /// Records why the node must stop, and notifies the tasks that watch `stopped`. Only the first reason is kept.

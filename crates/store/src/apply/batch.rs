@@ -68,7 +68,7 @@ impl Applier {
     /// See [`Self::apply`].
     pub(crate) fn apply_prefix(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
         #[cfg(all(debug_assertions, feature = "mutations"))]
-        super::thread::notify_batch_listener(batch);
+        super::batch_listener::notify_batch_listener(batch);
         self.discard_pending_commits()?;
         self.publisher.take_failure().map_or(Ok(()), Err)?;
         self.checkpoints.is_executing_ahead = false;
@@ -83,8 +83,13 @@ impl Applier {
                 self.recover_from(&error).and(Err(error))
             }
         };
-        self.reporter.report_apply_time(started_at);
-        applied.inspect_err(|_| self.crash_guard.clear())
+        self.status.report_apply_time(started_at);
+        if applied.is_err()
+            && let Some(guard) = &self.crash_guard
+        {
+            guard.on_batch_failed();
+        }
+        applied
     }
 
     /// Returns to the last published commit after applying entries has failed with `error`.
@@ -123,7 +128,10 @@ impl Applier {
             }
             // After a crash, the crash guard limits the batch size and blocks any entry that keeps crashing the
             // process.
-            let admitted_count = self.crash_guard.allowed_batch_len(first.position.index, count_max)?;
+            let admitted_count = match &self.crash_guard {
+                Some(guard) => guard.allowed_batch_len(first.position.index, count_max)?,
+                None => count_max,
+            };
             if runs_outside_transaction(first) {
                 replies.push(self.apply_outside_transaction(first)?);
                 rest = &rest[1..];
@@ -264,7 +272,7 @@ impl Applier {
     /// VACUUM run twice, which is harmless.
     fn apply_outside_transaction(&mut self, entry: &Entry) -> Result<WriteReply, Error> {
         self.record_in_crash_guard(slice::from_ref(entry));
-        self.reporter.report_applying(entry.position.index);
+        self.status.report_applying(entry.position.index);
         if let Some(load) = as_load(entry) {
             return self.apply_load(entry, load);
         }
@@ -283,7 +291,7 @@ impl Applier {
             }
             KeyLookup::New => {
                 let executed = self.database.writer.run_outside_transaction(write)?;
-                self.reporter.report_maintenance(write);
+                self.status.report_maintenance(write);
                 self.begin_transaction(Finality::Committed)?;
                 self.database.writer.state_mut().effect = executed.effect;
                 with_entry_index(executed.reply, entry)
@@ -305,7 +313,7 @@ impl Applier {
         let writer = &mut self.database.writer;
         writer.set_change_capture(settings.is_some_and(|settings| settings.captures_changes));
         self.changes.resume(writer);
-        self.reporter.report_applied(&self.database);
+        self.status.report_applied(&self.database);
         Ok(())
     }
 
@@ -319,10 +327,11 @@ impl Applier {
 
     /// Records in the crash guard that `entries` are about to be applied.
     fn record_in_crash_guard(&self, entries: &[Entry]) {
-        if let [first, ..] = entries
+        if let Some(guard) = &self.crash_guard
+            && let [first, ..] = entries
             && let [.., last] = entries
         {
-            self.crash_guard.begin_batch(first.position.index, last.position.index);
+            guard.begin_batch(first.position.index, last.position.index);
         }
     }
 }

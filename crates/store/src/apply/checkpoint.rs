@@ -41,7 +41,6 @@ use tracing::warn;
 
 use crate::apply::checkpoint::transactions::TransactionPolicy;
 use crate::apply::transaction_pause::TransactionPause;
-use crate::environment::Runner;
 
 /// Default WAL size that triggers a checkpoint, in frames (8 MiB with 4 KiB pages). The WAL, which crash recovery must
 /// read, normally stays within a few times this size.
@@ -63,13 +62,22 @@ const BUSY_LEADER_WAL_FACTOR: u32 = 4;
 /// RETRY_GROWTH_DIVISOR` frames.
 const RETRY_GROWTH_DIVISOR: u32 = 2;
 
+/// Where a backfill, which copies frames from the WAL into the database file, runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BackfillMode {
+    /// On its own thread, while writes continue.
+    Thread,
+    /// On the applier's thread, e.g. in the simulator.
+    Inline,
+}
+
 /// When and how a database is checkpointed.
 #[derive(Clone)]
 pub(crate) struct CheckpointOptions {
     /// WAL size that triggers a checkpoint.
     pub threshold_frames: u32,
-    /// Whether a backfill runs on its own thread.
-    pub runner: Runner,
+    /// Where backfills run.
+    pub backfill: BackfillMode,
     /// The read connections, whose idle snapshots are closed before a checkpoint.
     pub readers: Option<Arc<ReaderPool>>,
     /// The forks of interactive transactions, whose snapshots prevent the WAL from restarting.
@@ -82,7 +90,7 @@ impl Default for CheckpointOptions {
     fn default() -> Self {
         Self {
             threshold_frames: DEFAULT_THRESHOLD_FRAMES,
-            runner: Runner::Inline,
+            backfill: BackfillMode::Inline,
             readers: None,
             forks: None,
             pause: Arc::default(),
@@ -316,7 +324,7 @@ impl Checkpoints {
         }
         let mut checkpointer = self.take_checkpointer(writer)?;
         let published_index = writer.published_index();
-        if self.options.runner == Runner::Inline {
+        if self.options.backfill == BackfillMode::Inline {
             let progress = checkpointer.backfill(published_index)?;
             self.worker = Worker::Idle(checkpointer);
             self.record_backfill(progress, remaining);

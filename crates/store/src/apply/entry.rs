@@ -17,7 +17,7 @@ impl Applier {
         retry_state: RetryState,
     ) -> Result<EntryOutcome, Error> {
         if matches!(self.state, State::Applying) {
-            self.reporter.report_applying(entry.position.index);
+            self.status.report_applying(entry.position.index);
         }
         self.set_applied(entry);
         let reply = match &entry.body {
@@ -82,7 +82,7 @@ impl Applier {
         };
         writer.state_mut().effect = executed.effect;
         if matches!(self.state, State::Applying) {
-            self.reporter.report_maintenance(write);
+            self.status.report_maintenance(write);
         }
         let reply = with_entry_index(executed.reply, entry);
         // The reply to a client key is replicated state, so it must be the same on every node (invariant D3).

@@ -47,8 +47,6 @@ use protocol::request::{
 use sqlite::{DatabaseWriter, Error};
 use sqlite::{StoredKey, StoredReply, StoredWindow};
 
-use crate::state::KnownKeys;
-
 /// Maximum size of a stored reply. A larger reply is stored [without its results](WriteReply::without_results).
 const STORED_REPLY_BYTES_MAX: usize = 16 * 1024;
 // Stored replies are replicated state, so no node may omit rows from a reply that is small enough (invariant D3).
@@ -70,6 +68,19 @@ const RESULTS_TOO_LARGE_REASON: &str = "its results are too large to store for a
 const OTHER_ATTEMPT_REASON: &str = "another attempt of the request received its results";
 const KEY_TOO_OLD_MESSAGE: &str =
     "could not determine whether this request was applied: its idempotency key is too old";
+
+/// The range of client idempotency keys that are still stored. The oldest keys are evicted first, so the range always
+/// ends at the most recent key.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct KnownKeys {
+    /// The client keys of all writes after this log index are still stored. This field is 0 if no key has ever been
+    /// evicted.
+    pub since_index: u64,
+    /// Timestamp of the oldest stored key, in microseconds since the Unix epoch. 0 if no key has ever been evicted.
+    pub since_us: i64,
+    /// Number of stored keys.
+    pub count: u64,
+}
 
 /// The result of looking up a write's idempotency key.
 pub(super) enum KeyLookup {

@@ -8,7 +8,7 @@
 //!
 //! The commits remain *pending* in the [`Publisher`](super::publisher::Publisher), and the next transaction runs on top
 //! of them. Nothing depends on a pending commit: readers cannot see it, it does not survive a crash, and all pending
-//! commits can be discarded at any time. [`crate::node::proposal_queue`] decides what is executed.
+//! commits can be discarded at any time. `store::node::proposal_queue` decides what is executed.
 //!
 //! Some work needs an empty pipeline, i.e. no pending commits: restarting the WAL, starting a change log segment, and
 //! every command that is not [`Batching::Shared`].
@@ -98,7 +98,7 @@ impl Applier {
 
     /// Requests a verification if SQLite has reported corruption to [`Self::execute_ahead`].
     pub(crate) fn publish_corruption_flag(&self) {
-        self.reporter.report_corruption(&self.database);
+        self.status.report_corruption(&self.database);
     }
 
     /// Returns the position of the last entry that was executed, whether or not it has been committed or published.
@@ -176,7 +176,7 @@ impl Applier {
         writer.set_finality(Finality::Tentative);
         let started_at = Instant::now();
         let reply = self.execute_with_retries(&mut entry);
-        self.reporter.report_apply_time(started_at);
+        self.status.report_apply_time(started_at);
         let writer = &mut self.database.writer;
         writer.set_finality(Finality::Committed);
         writer.set_memory_limit(own_limit);

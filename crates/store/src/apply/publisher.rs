@@ -23,13 +23,16 @@ use protocol::request::WriteReply;
 use sqlite::{Error, PendingCommit};
 
 use crate::apply::changes::PendingChanges;
+use crate::apply::hooks::ClockObserver;
+use crate::apply::idempotency::KnownKeys;
 use crate::apply::state_hash::PendingHashes;
+use crate::apply::status::ApplyStatus;
 use crate::apply::{Entry, EntryBody, as_write};
-use crate::state::{KnownKeys, NodeState};
 
 /// The pending commits of a node, shared by the apply thread and the state machine.
 pub(crate) struct Publisher {
-    node_state: Option<Arc<NodeState>>,
+    status: Arc<ApplyStatus>,
+    observer: Option<Arc<dyn ClockObserver>>,
     /// Locked while a commit is being published, which writes to the disk.
     state: Mutex<State>,
     /// See [`Self::last_pending_index`]. 0 means `None`.
@@ -75,9 +78,10 @@ pub(crate) enum Remainder {
 }
 
 impl Publisher {
-    pub(super) fn new(node_state: Option<Arc<NodeState>>) -> Self {
+    pub(super) fn new(status: Arc<ApplyStatus>, observer: Option<Arc<dyn ClockObserver>>) -> Self {
         Self {
-            node_state,
+            status,
+            observer,
             state: Mutex::default(),
             last_pending_index: AtomicU64::new(0),
         }
@@ -86,7 +90,7 @@ impl Publisher {
     /// Publishes a commit of entries that Raft has already committed. No commit may be pending.
     pub(super) fn publish(&self, publication: &Publication) -> Result<(), Error> {
         publication.commit.publish()?;
-        publication.announce(self.node_state.as_deref());
+        self.announce(publication);
         Ok(())
     }
 
@@ -125,19 +129,37 @@ impl Publisher {
                 state.failure = Some(error);
                 return (replies, Remainder::Unexecuted);
             }
-            publication.announce(self.node_state.as_deref());
+            self.announce(publication);
             #[cfg(all(debug_assertions, feature = "mutations"))]
-            super::thread::notify_batch_listener(&executed.entries);
-            if let Some(node_state) = &self.node_state {
-                let writes = executed.entries.iter().filter_map(as_write);
-                writes.for_each(|write| node_state.record_maintenance(write));
-            }
+            super::batch_listener::notify_batch_listener(&executed.entries);
+            let writes = executed.entries.iter().filter_map(as_write);
+            writes.for_each(|write| self.status.report_maintenance(write));
             replies.extend(state.pending.pop_front().into_iter().flat_map(|(_, it)| it.replies));
             if state.pending.is_empty() {
                 self.last_pending_index.store(0, Ordering::Release);
             }
         }
         (replies, Remainder::Incomplete)
+    }
+
+    /// Updates the rest of the node after a commit has been published.
+    fn announce(&self, publication: &Publication) {
+        let state = publication.commit.state();
+        let index = state.applied.map_or(0, |at| at.index);
+        if state.clock_us < publication.previous_clock_us
+            && let Some(observer) = &self.observer
+        {
+            observer.on_time_went_backward(index, publication.previous_clock_us, state.clock_us);
+        }
+        self.status
+            .report_published(&publication.commit, publication.known_keys);
+        if publication.has_changed_schema {
+            self.status.report_schema_change(index);
+        }
+        publication.hashes.publish();
+        if let Some(changes) = &publication.changes {
+            changes.publish();
+        }
     }
 
     /// Removes the pending commits, so that they can no longer be published.
@@ -170,32 +192,6 @@ impl Publisher {
     pub(super) fn has_pending_entry(&self, predicate: impl Fn(&Entry) -> bool) -> bool {
         let state = self.state.lock();
         state.pending.iter().any(|(_, it)| it.entries.iter().any(&predicate))
-    }
-}
-
-impl Publication {
-    /// Updates the rest of the node after the commit has been published.
-    fn announce(&self, node_state: Option<&NodeState>) {
-        let state = self.commit.state();
-        let index = state.applied.map_or(0, |at| at.index);
-        if let Some(node_state) = node_state {
-            if state.clock_us < self.previous_clock_us {
-                node_state
-                    .clocks
-                    .warn_time_went_backward(index, self.previous_clock_us, state.clock_us);
-            }
-            *node_state.known_keys.lock() = self.known_keys;
-            node_state
-                .enforces_foreign_keys
-                .store(self.commit.enforces_foreign_keys(), Ordering::Relaxed);
-            if self.has_changed_schema {
-                node_state.schema_changed_index.store(index, Ordering::Relaxed);
-            }
-        }
-        self.hashes.publish();
-        if let Some(changes) = &self.changes {
-            changes.publish();
-        }
     }
 }
 

@@ -19,8 +19,6 @@ use prost::Message;
 use protocol::Position;
 use sqlite::{Error, ReplicaState};
 
-use crate::error;
-
 const HINTS_FILE_NAME: &str = "recall";
 pub(crate) const HINTS_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLRCL",
@@ -53,13 +51,13 @@ impl RecoveryHints {
     ///
     /// # Errors
     ///
-    /// [`error::Error::InvalidDataDir`] if a newer version wrote the file, or [`error::Error::Io`].
-    pub(crate) fn open(dir: &Path) -> Result<Self, error::Error> {
+    /// If a newer version wrote the file, or if it cannot be read.
+    pub(crate) fn open(dir: &Path) -> Result<Self, state_file::Error> {
         let path = dir.join(HINTS_FILE_NAME);
         let record = match HINTS_FORMAT.read(&path) {
             Ok(record) => record.unwrap_or_default(),
             Err(state_file::Error::Corrupt { .. }) => HintsRecord::default(),
-            Err(error) => return Err(error.into()),
+            Err(error) => return Err(error),
         };
         Ok(Self { path, record })
     }

@@ -12,10 +12,9 @@ use protocol::entry::{ClusterSettings, SettingsChange};
 use protocol::request::{IdempotencyKey, WriteReply};
 use sqlite::{DatabaseOptions, DatabaseWriter, Error};
 
-use crate::apply::idempotency::{IdempotencyKeys, KeyLookup};
+use crate::apply::idempotency::{IdempotencyKeys, KeyLookup, KnownKeys};
+use crate::apply::lineage;
 use crate::apply::{Entry, LastApplied};
-use crate::history;
-use crate::state::KnownKeys;
 
 /// The write connection, and the idempotency keys that are cached from it. Both commit and roll back together.
 pub struct ReplicaDatabase {
@@ -138,10 +137,10 @@ impl ReplicaDatabase {
         settings.auto_backups_off = change.auto_backups.map_or(settings.auto_backups_off, |on| !on);
         settings.captures_changes = change.captures_changes.unwrap_or(settings.captures_changes);
         if let Some(start) = &change.begins_timeline {
-            history::begin_timeline(settings.lineage.get_or_insert_default(), start, entry.position);
+            lineage::begin_timeline(settings.lineage.get_or_insert_default(), start, entry.position);
         }
         if let (Some(node), Some(lineage)) = (change.repaired_node, &mut settings.lineage) {
-            history::record_repair(lineage, node, entry.position.index);
+            lineage::record_repair(lineage, node, entry.position.index);
         }
         self.store_settings(&settings)
     }
@@ -152,7 +151,7 @@ impl ReplicaDatabase {
         let state = self.writer.state_mut();
         if let Some(mut settings) = ClusterSettings::decode_stored(&state.settings)
             && let Some(lineage) = &mut settings.lineage
-            && history::end_timeline(lineage, entry.position)
+            && lineage::end_timeline(lineage, entry.position)
         {
             state.settings = settings.encode_to_vec().into();
         }

@@ -35,7 +35,7 @@ pub struct StateHash {
 /// entries make every node check one range of its database after another, each at the same index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum HashKind {
-    /// The effects of all entries so far. Recorded at every multiple of [`crate::config::Config::effect_hash_entries`].
+    /// The effects of all entries so far. Recorded at every multiple of the configured interval.
     Effect,
     /// The rows in the range that a `Verify` entry names.
     Range,

@@ -40,6 +40,7 @@ use sqlite::Error;
 use tracing::{error, warn};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
+use crate::apply::BatchGuard;
 use crate::environment::{Clock, Environment, LOG_DIR};
 use crate::error;
 
@@ -249,30 +250,9 @@ impl CrashGuard {
         Ok(())
     }
 
-    /// Returns how many of the `count` entries starting at `first` may be applied in one batch: all of them, or just
-    /// one while the guard is isolating the cause of a crash.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::EntryBlocked`] if the entry at `first` is blocked.
-    pub(crate) fn allowed_batch_len(&self, first: u64, count: usize) -> Result<usize, Error> {
-        let state = self.state.lock();
-        match state.blocked {
-            Some((index, crashes)) if index == first => Err(Error::EntryBlocked { crashes }),
-            _ if first <= state.isolate_through => Ok(1),
-            _ => Ok(count),
-        }
-    }
-
     /// Allows another attempt at the blocked entry, if there is one.
     pub(crate) fn unblock_entry(&self) {
         self.state.lock().blocked = None;
-    }
-
-    /// Records that the committed entries from `first` through `last` are about to be applied. No second call is needed
-    /// after the commit, because a range that the database has already applied is ignored.
-    pub(crate) fn begin_batch(&self, first: u64, last: u64) {
-        self.state.lock().write_activity([first, last, 0, 0]);
     }
 
     /// Records that the leader is about to execute a request that is not in the log.
@@ -305,6 +285,29 @@ impl CrashGuard {
     /// Adds the request crashes that peers have reported, and removes expired records.
     pub(crate) fn merge_request_crashes<'c>(&self, reported: impl Iterator<Item = &'c RequestCrash>, now_us: i64) {
         merge_crashes(&mut self.state.lock().request_crashes, reported, now_us);
+    }
+}
+
+impl BatchGuard for CrashGuard {
+    fn allowed_batch_len(&self, first: u64, count: usize) -> Result<usize, Error> {
+        let state = self.state.lock();
+        match state.blocked {
+            Some((index, crashes)) if index == first => Err(Error::EntryBlocked { crashes }),
+            _ if first <= state.isolate_through => Ok(1),
+            _ => Ok(count),
+        }
+    }
+
+    fn begin_batch(&self, first: u64, last: u64) {
+        self.state.lock().write_activity([first, last, 0, 0]);
+    }
+
+    fn on_batch_failed(&self) {
+        self.clear();
+    }
+
+    fn on_panic(&self) {
+        self.record_crash();
     }
 }
 

@@ -2,10 +2,8 @@
 
 use protocol::Position;
 
-use crate::history::{
-    Histories, Lineage, Origin, Point, Relation, StoredPoint, Timeline, TimelineStart, begin_timeline, end_timeline,
-    record_repair,
-};
+use crate::apply::lineage::{begin_timeline, end_timeline, record_repair};
+use crate::history::{Histories, Lineage, Origin, Point, Relation, StoredPoint, Timeline, TimelineStart};
 
 const CLUSTER: u64 = 100;
 const NEW_CLUSTER: u64 = 200;

@@ -21,11 +21,11 @@ use tokio::time::Instant;
 use tracing::debug;
 
 use crate::apply::LastApplied;
-use crate::apply::thread::Executor;
 use crate::database::Databases;
 use crate::database::budget::DiskClaim;
 use crate::database::spill::SpillFile;
 use crate::error::Error;
+use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::history::{Lineage, Point};
 use crate::jobs::{Job, JobKind, JobPhase};

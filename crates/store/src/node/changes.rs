@@ -27,7 +27,7 @@ impl Node {
 
     /// Returns whether change capture is enabled as of this node's applied index.
     pub fn captures_changes(&self) -> bool {
-        self.inner.state.captures_changes.load(Ordering::Relaxed)
+        self.inner.state.applier.captures_changes()
     }
 
     /// Requests change capture for the cluster. The leader normally receives the request at its next consistency check,

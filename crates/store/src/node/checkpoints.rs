@@ -1,15 +1,14 @@
 //! Advances WAL checkpoints while no write does, because the apply thread otherwise runs them only between batches.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::sync::watch;
 
 use crate::apply::Applier;
-use crate::apply::thread::Executor;
 use crate::database::Databases;
 use crate::error::error_chain;
+use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::node::components::Components;
 use crate::node::disk_space::DiskSpace;
@@ -73,11 +72,8 @@ impl Checkpoints {
     /// Lets the apply thread finish checkpoints and delete obsolete staging files between batches.
     pub(super) async fn finish(&self) {
         let is_disk_space_low = self.disk_space.headroom_bytes() < WAL_HEADROOM_BYTES;
-        let state = self.state.clone();
         let advance = move |applier: &mut Applier| {
-            state
-                .is_wal_pinned
-                .store(applier.check_outside_readers(), Ordering::Relaxed);
+            applier.check_outside_readers();
             applier.set_disk_space_low(is_disk_space_low);
             applier.remove_obsolete_loads()?;
             applier.advance_checkpoint()

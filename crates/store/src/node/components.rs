@@ -5,10 +5,10 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use crate::apply::changes::ChangeLog;
-use crate::apply::thread::Executor;
 use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::Environment;
+use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::member::Peer;
 use crate::node::admission::Admission;

@@ -17,7 +17,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -144,7 +143,7 @@ impl HealthMonitor {
         findings.extend(find_version_mismatch(inner, &members, &reports));
         self.reporter.report(findings);
         quarantine_if_too_slow(inner, &members, &reports);
-        health.interrupt_if_quarantined(&inner.state);
+        health.interrupt_if_quarantined(&inner.state.applier);
         self.compare_sqlite_versions(inner, &members, &reports);
         changes::handle_capture_reports(inner, &reports).await;
         extensions::enable_if_agreed(inner, &members, &reports).await;
@@ -206,7 +205,7 @@ impl HealthMonitor {
             return;
         }
         let own_report = HealthReport {
-            opened_at_index: inner.state.opened_at_index.load(Ordering::Relaxed),
+            opened_at_index: inner.state.applier.opened_at_index(),
             ..health.report()
         };
         let all = [(&inner.peer.id, &own_report)].into_iter().chain(reports);
@@ -374,7 +373,7 @@ fn update_write_restrictions(inner: &Inner, members: &[ClusterMember], reports: 
 /// recursive query can loop forever on a replica with one corrupt row, and that replica would never reach the next hash
 /// comparison.
 fn quarantine_if_too_slow(inner: &Inner, members: &[ClusterMember], reports: &BTreeMap<NodeId, HealthReport>) {
-    let applying = *inner.state.applying.lock();
+    let applying = inner.state.applier.applying();
     // An entry that is paused, e.g. until disk space is available, is not treated as too slow. A resync would not help,
     // because it needs even more disk space.
     if inner.state.apply_wait.reason().is_some() {
@@ -397,11 +396,10 @@ fn quarantine_if_too_slow(inner: &Inner, members: &[ClusterMember], reports: &BT
             since.elapsed().as_secs()
         );
         let generation = inner.databases.current().number();
-        // A resync may have replaced the database in the meantime. It needs this lock before it ends the quarantine.
-        let still_applying = inner.state.applying.lock();
-        if *still_applying == applying {
+        // A resync may have replaced the database in the meantime.
+        inner.state.applier.run_if_still_applying((index, since), || {
             inner.health.quarantine.enter(generation, &reason);
-        }
+        });
     }
 }
 

@@ -25,11 +25,11 @@ use tracing::info;
 
 use crate::apply::load::Generations;
 use crate::apply::load::staging::Loads;
-use crate::apply::thread::Executor;
 use crate::apply::{EntryBody, GenerationSwitch, ReplicaDatabase};
 use crate::database::Databases;
 use crate::environment::{Clock, Random, Runner};
 use crate::error::Error;
+use crate::executor::Executor;
 use crate::member::Leadership;
 use crate::node::admission::Admission;
 use crate::node::components::Components;

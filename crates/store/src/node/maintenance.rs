@@ -11,6 +11,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
+use crate::apply::MaintenanceTimes;
 use crate::member::Leadership;
 use crate::node::consistency_check::PersistentSchedule;
 use crate::node::downtime::Downtimes;
@@ -22,7 +23,6 @@ use crate::node::progress::ProgressMonitor;
 use crate::node::{Inner, changes, retention};
 use crate::problems::Reporter;
 use crate::raft::{RaftNode, RaftStatus};
-use crate::state::MaintenanceTimes;
 
 mod disk;
 #[cfg(test)]
@@ -328,7 +328,7 @@ fn load_scheduled_statements(inner: &Inner) -> Vec<ScheduledStatement> {
 impl ScheduledStatement {
     /// Proposes the statement if it is due and this node is the leader.
     async fn run_if_due(&mut self, inner: &Arc<Inner>) {
-        let last = (self.last_applied_at)(&inner.state.last_maintenance.lock());
+        let last = (self.last_applied_at)(&inner.state.applier.last_maintenance());
         self.schedule.record_run(last, inner.environment.clock.now_us());
         if !inner.raft_node.is_leader(Leadership::Current) || !self.schedule.is_due(Instant::now()) {
             return;

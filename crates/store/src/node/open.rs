@@ -19,16 +19,16 @@ use tokio::sync::{Notify, watch};
 use tracing::info;
 
 use crate::apply::changes::{self, ChangeLimits, ChangeLog, ChangeWriter};
-use crate::apply::checkpoint::{CheckpointOptions, DEFAULT_THRESHOLD_FRAMES};
+use crate::apply::checkpoint::{BackfillMode, CheckpointOptions, DEFAULT_THRESHOLD_FRAMES};
 use crate::apply::load::staging::Loads;
 use crate::apply::recovery_hints::RecoveryHints;
 use crate::apply::state_hash::EffectHashes;
-use crate::apply::thread::Executor;
 use crate::apply::{Applier, ApplierParts, LastApplied, ReplicaDatabase};
 use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
 use crate::environment::{Clock, Environment, Random, Runner};
 use crate::error::{Error, error_chain};
+use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::member::Peer;
 use crate::node::admission::Admission;
@@ -94,9 +94,10 @@ pub(super) async fn open_node(config: Config, environment: Environment) -> Resul
         ),
         loads,
         hashes: EffectHashes::new(config.effect_hash_entries, health.state_hashes.clone()),
-        node_state: Some(state.clone()),
+        status: state.applier.clone(),
+        clock_observer: Some(state.clocks.clone()),
         recovery_hints: Some(recovery_hints),
-        crash_guard: environment.crash_guard.clone(),
+        crash_guard: Some(environment.crash_guard.clone()),
     };
     let executor = start_executor(Applier::new(database, parts), &config, &environment, &state)?;
     recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
@@ -247,7 +248,10 @@ fn checkpoint_options(config: &Config, databases: &Databases, runner: Runner) ->
             0 => DEFAULT_THRESHOLD_FRAMES,
             bytes => u32::try_from(bytes / WAL_FRAME_BYTES).unwrap_or(u32::MAX),
         },
-        runner,
+        backfill: match runner {
+            Runner::Threads => BackfillMode::Thread,
+            Runner::Inline => BackfillMode::Inline,
+        },
         readers: Some(databases.readers()),
         forks: Some(databases.forks()),
         pause: databases.transaction_pause().clone(),

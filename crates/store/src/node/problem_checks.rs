@@ -11,7 +11,6 @@ mod disk_trend;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use common::duration::format_duration;
@@ -165,7 +164,7 @@ impl ProblemChecks {
             add(ProblemKind::SlowFsync, SLOW_FSYNC_DESCRIPTION);
         }
         // A quarantined node neither writes nor updates this flag.
-        if inner.state.is_wal_pinned.load(Ordering::Relaxed) && !inner.health.is_quarantined() {
+        if inner.state.applier.is_wal_pinned() && !inner.health.is_quarantined() {
             let description = "another process has a read transaction open on db.sqlite, so every write grows the WAL";
             add(ProblemKind::WalPinned, description);
         }

@@ -6,13 +6,13 @@
 use std::cmp;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use metrics::Registry;
 use protocol::Position;
 use raft_log::Log;
 
+use crate::apply::KnownKeys;
 use crate::config::Config;
 use crate::database::Databases;
 use crate::health::{DatabaseHealth, ReplicaHealth};
@@ -28,7 +28,6 @@ use crate::state::NodeState;
 
 pub use crate::database::budget::DiskBudgetStatus;
 pub use crate::node::extensions::ExtensionStatus;
-pub use crate::state::KnownKeys;
 
 /// A point-in-time view of a node's state.
 #[derive(Clone, Debug, Default)]
@@ -190,19 +189,19 @@ impl Monitor {
             log_flushes: log.flushes,
             applying: self
                 .state
-                .applying
-                .lock()
+                .applier
+                .applying()
                 .map(|(index, since)| (index, since.elapsed())),
             apply_wait_reason: self.state.apply_wait.reason(),
             blocked_entry: self.state.apply_wait.blocked_index(),
             matched: raft.match_indexes.iter().filter_map(named_match_index).collect(),
             health: self.health.summary(self.state.clocks.now_us()),
             clock_skews_us: self.state.clocks.skews_us(),
-            known_keys: *self.state.known_keys.lock(),
+            known_keys: self.state.applier.known_keys(),
             jobs: self.databases.jobs.list(),
             load_check: self.load_checks.running(),
             extensions: extensions::status(&self.config, &self.databases, &self.state),
-            enforces_foreign_keys: self.state.enforces_foreign_keys.load(Ordering::Relaxed),
+            enforces_foreign_keys: self.state.applier.enforces_foreign_keys(),
         }
     }
 

@@ -9,11 +9,11 @@ use parking_lot::Mutex;
 use raft_log::Log;
 use tracing::warn;
 
-use crate::apply::thread::Executor;
 use crate::database::Databases;
 use crate::database::budget::DiskBudgetStatus;
 use crate::database::spill::SpillFile;
 use crate::environment::Runner;
+use crate::executor::Executor;
 use crate::node::backup::BackupSource;
 use crate::node::components::Components;
 use crate::node::disk_space::DiskSpace;

@@ -24,7 +24,6 @@ mod dry_run;
 use std::mem;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use memory::{Reservation, Share};
@@ -270,7 +269,7 @@ impl Transactions {
 
     /// Returns the cluster's foreign key setting, which applies to sessions that do not override it.
     pub fn enforces_foreign_keys(&self) -> bool {
-        self.state.enforces_foreign_keys.load(Ordering::Relaxed)
+        self.state.applier.enforces_foreign_keys()
     }
 
     /// Returns the maximum number of open transactions on this node.

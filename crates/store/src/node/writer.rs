@@ -19,10 +19,10 @@ use tokio::task::JoinError;
 use tokio::time::{Instant, timeout_at};
 
 use crate::apply::LastApplied;
-use crate::apply::thread::Executor;
 use crate::config::Config;
 use crate::environment::{Clock, Random};
 use crate::error::Error;
+use crate::executor::Executor;
 use crate::member::{Leadership, Peer};
 use crate::node::active_write::ActiveWrite;
 use crate::node::admission::Admission;
@@ -349,7 +349,7 @@ impl Writer {
     /// a slow link.
     fn expire_unless_running(&self, request: &QueuedRequest<'_>) {
         // An entry that is being applied also counts as running. VACUUM, for example, runs only after it is committed.
-        let applying = self.shared.state.applying.lock().map(|(index, _)| index);
+        let applying = self.shared.state.applier.applying().map(|(index, _)| index);
         let is_paused = self.shared.state.apply_wait.reason().is_some();
         let applying = if is_paused { None } else { applying };
         let being_sent = self.shared.raft_node.entries_being_delivered();

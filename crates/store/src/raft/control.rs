@@ -159,8 +159,8 @@ async fn handle_request(
                 delivered: state.cdc_delivered_index.load(Ordering::Relaxed),
                 wants_changes: state.wants_changes.load(Ordering::Relaxed),
                 entry_memory_max: raft_node.databases.options().limits.entry_memory_max,
-                apply_time_max_ms: state.apply_time_max_ms.load(Ordering::Relaxed),
-                opened_at_index: state.opened_at_index.load(Ordering::Relaxed),
+                apply_time_max_ms: state.applier.apply_time_max_ms(),
+                opened_at_index: state.applier.opened_at_index(),
                 request_crashes: state.crash_guard.request_crashes(),
                 ..raft_node.health.report()
             };

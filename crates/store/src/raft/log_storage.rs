@@ -29,7 +29,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
 use crate::apply::LastApplied;
-use crate::apply::thread::Executor;
+use crate::executor::Executor;
 use crate::member::NodeId;
 use crate::raft::ClusterMembership;
 use crate::raft::codec::{self, VoteMessage};

@@ -6,11 +6,11 @@ use std::time::Duration;
 use raft_log::Log;
 use tracing::warn;
 
-use crate::apply::thread::Executor;
 use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
 use crate::environment::Environment;
 use crate::error::{Error, error_chain};
+use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::member::NodeId;
 use crate::raft::dialer::PeerDialer;

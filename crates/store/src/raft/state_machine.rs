@@ -35,12 +35,12 @@ use sqlite::PendingGeneration;
 use tokio::time::Instant;
 
 use crate::apply::publisher::Remainder;
-use crate::apply::thread::Executor;
 use crate::apply::{self, EntryBody, LastApplied};
 use crate::config::FlagSettings;
 use crate::database::Databases;
 use crate::environment::Runner;
 use crate::error::error_chain;
+use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::health::verification::scan;
 use crate::member::NodeId;
@@ -299,8 +299,7 @@ impl StateMachine {
             batch = failed_batch.rest;
             let next = batch.entries.first().map_or(0, |entry| entry.position.index);
             // Attribute the failure to the entry that was running, which may not be the first one in the batch.
-            let applying = &self.state.applying;
-            let (index, _) = *applying.lock().get_or_insert((next, Instant::now()));
+            let index = self.state.applier.attribute_failure(next);
             if wait.retry_mode() == ApplyRetryMode::Starting {
                 wait.record_pause(&failed_batch.error, index);
                 return Err(io::Error::other(failed_batch.error));

@@ -12,8 +12,7 @@ use sqlite::{
 };
 
 use super::{Fixture, make_execute_request, make_write_entry};
-use crate::apply::checkpoint::CheckpointOptions;
-use crate::environment::Runner;
+use crate::apply::checkpoint::{BackfillMode, CheckpointOptions};
 
 const THRESHOLD_FRAMES: u32 = 1024;
 const FRAME_BYTES: u64 = 4096 + 24;
@@ -47,10 +46,10 @@ impl FileFaults for WalCounters {
     }
 }
 
-fn make_options(threshold_frames: u32, runner: Runner) -> CheckpointOptions {
+fn make_options(threshold_frames: u32, backfill: BackfillMode) -> CheckpointOptions {
     CheckpointOptions {
         threshold_frames,
-        runner,
+        backfill,
         ..CheckpointOptions::default()
     }
 }
@@ -66,9 +65,9 @@ fn pin_snapshot(fixture: &Fixture) -> ContentSnapshot {
 
 #[test]
 fn oversized_wal_shrinks_without_another_write_after_its_reader_finishes() {
-    for runner in [Runner::Inline, Runner::Threads] {
+    for backfill in [BackfillMode::Inline, BackfillMode::Thread] {
         let mut fixture = Fixture::new();
-        fixture.reopen_with_checkpoints(make_options(16, runner));
+        fixture.reopen_with_checkpoints(make_options(16, backfill));
         let wal = fixture.generations.current().database().with_extension("sqlite-wal");
         let wal_frames_after_maintenance = |fixture: &mut Fixture| {
             for _ in 0..5 {
@@ -99,7 +98,7 @@ fn wal_stays_bounded_when_large_writes_follow_each_other() {
     // More than the writer normally copies itself.
     const WRITE_BYTES: u64 = 17_000_000;
     let mut fixture = Fixture::new();
-    fixture.reopen_with_checkpoints(make_options(16, Runner::Threads));
+    fixture.reopen_with_checkpoints(make_options(16, BackfillMode::Thread));
     fixture.execute("CREATE TABLE t(a)");
     for _ in 0..5 {
         fixture.execute(&format!("INSERT INTO t VALUES(zeroblob({WRITE_BYTES}))"));
@@ -124,7 +123,7 @@ fn create_table_and_forks(fixture: &mut Fixture, clock: MonotonicClock) -> Arc<F
     fixture.reopen_with_checkpoints(CheckpointOptions {
         readers: Some(readers),
         forks: Some(forks.clone()),
-        ..make_options(16, Runner::Threads)
+        ..make_options(16, BackfillMode::Thread)
     });
     forks
 }
@@ -241,12 +240,12 @@ async fn old_transaction_is_aborted_only_if_the_wal_keeps_growing() {
 /// checkpoint has to fsync, no matter how long the reader keeps its snapshot open.
 #[test]
 fn pinned_wal_is_synced_as_it_grows() {
-    for runner in [Runner::Inline, Runner::Threads] {
+    for backfill in [BackfillMode::Inline, BackfillMode::Thread] {
         let mut fixture = Fixture::new();
         let counters = Arc::new(WalCounters::default());
         let dir = fixture.generations.current().db_dir().to_owned();
         disk::install_faults(&dir, counters.clone());
-        fixture.reopen_with_checkpoints(make_options(THRESHOLD_FRAMES, runner));
+        fixture.reopen_with_checkpoints(make_options(THRESHOLD_FRAMES, backfill));
         fixture.execute("CREATE TABLE t(a INTEGER PRIMARY KEY, b)");
         let reader = pin_snapshot(&fixture);
 

@@ -15,8 +15,7 @@ use sqlite::disk::{self, FaultAction, FileFaults};
 use sqlite::{DatabaseOptions, Error};
 
 use super::{Entry, Fixture, make_execute_request, make_write_entry, without_timings};
-use crate::apply::checkpoint::CheckpointOptions;
-use crate::environment::Runner;
+use crate::apply::checkpoint::{BackfillMode, CheckpointOptions};
 
 /// A file's durable contents, and the writes since its last fsync.
 #[derive(Default)]
@@ -378,10 +377,10 @@ fn durable_entries_survive_power_loss() {
 
 #[test]
 fn the_wal_stays_small_under_steady_writes() {
-    for runner in [Runner::Inline, Runner::Threads] {
+    for backfill in [BackfillMode::Inline, BackfillMode::Thread] {
         let mut faulty = FaultyFixture::new();
         faulty.fixture().reopen_with_checkpoints(CheckpointOptions {
-            runner,
+            backfill,
             ..CheckpointOptions::default()
         });
         faulty.apply(&[make_create_table_entry()]).unwrap();
@@ -390,7 +389,7 @@ fn the_wal_stays_small_under_steady_writes() {
             faulty.apply(&[make_insert_entry(index, 10_000)]).unwrap();
             largest = largest.max(faulty.fixture().wal_bytes());
         }
-        assert!(largest < 40 << 20, "{runner:?}: {largest} bytes");
+        assert!(largest < 40 << 20, "{backfill:?}: {largest} bytes");
     }
 }
 

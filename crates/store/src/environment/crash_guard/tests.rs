@@ -11,6 +11,7 @@ use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, Statement, WriteRe
 use raft_log::testing::MemDisk;
 
 use super::{CrashGuard, Environment, Error, RequestFingerprint};
+use crate::apply::BatchGuard;
 use crate::environment::{Clock, HostMachine, Random, Runner, Transport};
 use crate::member::Peer;
 

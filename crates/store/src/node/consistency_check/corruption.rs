@@ -6,8 +6,6 @@
 //!                                        └────────── REINDEX, DROP INDEX, restart ◄──┘
 //! ```
 
-use std::sync::atomic::Ordering;
-
 use tokio::time::Instant;
 
 use super::REQUESTED_VERIFICATION_INTERVAL_MIN;
@@ -30,7 +28,7 @@ impl CorruptionMonitor {
         let health = &inner.health;
         let state = &inner.state;
         let is_known = health.corruption.problem().is_some();
-        let changed_index = state.schema_changed_index.load(Ordering::Relaxed);
+        let changed_index = state.applier.schema_changed_index();
         let change = Some((health.state_hashes.epoch(), changed_index));
         // A pass that began before the change may have checked the affected table too early.
         let is_change_verified = health.state_hashes.last(HashKind::IntegrityCheck).is_some()
@@ -41,7 +39,7 @@ impl CorruptionMonitor {
             return true;
         }
         let is_reported_by_reader = inner.databases.readers().take_corruption_flag();
-        if !state.has_seen_corruption.swap(false, Ordering::Relaxed) && !is_reported_by_reader {
+        if !state.applier.take_corruption_flag() && !is_reported_by_reader {
             return false;
         }
         health.request_verification("database may be corrupt");

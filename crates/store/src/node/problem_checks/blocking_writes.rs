@@ -50,7 +50,7 @@ impl BlockingWrites {
 
     /// Checks the committed entry that this node is applying, such as a VACUUM or a follower's copy of a long write.
     fn check_applying_entry(&mut self, inner: &Arc<Inner>) -> Option<Finding> {
-        let (index, since) = (*inner.state.applying.lock())?;
+        let (index, since) = inner.state.applier.applying()?;
         if inner.state.apply_wait.reason().is_some() {
             return None;
         }

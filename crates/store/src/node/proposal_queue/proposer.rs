@@ -41,11 +41,11 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use crate::apply::Applier;
-use crate::apply::thread::Executor;
 use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::Environment;
 use crate::error::{Error, error_chain};
+use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::node::admission::Admission;
 use crate::node::disk_space::DiskSpace;

@@ -13,11 +13,11 @@ use openraft::{EntryPayload, OptionalSend, StorageError, StorageHelper};
 use protocol::Position;
 use tempfile::TempDir;
 
-use crate::apply::thread::Executor;
 use crate::apply::{Applier, ApplierParts, ReplicaDatabase};
 use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
 use crate::environment::{Runner, tests};
+use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::member::NodeId;
 use crate::raft::log_storage::{DatabaseSync, LogStorage};

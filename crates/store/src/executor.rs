@@ -10,8 +10,6 @@
 //!  maintenance ────┘
 //! ```
 
-#[cfg(all(debug_assertions, feature = "mutations"))]
-use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{io, thread};
@@ -23,8 +21,6 @@ use sqlite::limits::STACK_BYTES;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::apply::Applier;
-#[cfg(all(debug_assertions, feature = "mutations"))]
-use crate::apply::Entry;
 use crate::apply::publisher::Publisher;
 use crate::environment::Runner;
 
@@ -179,29 +175,4 @@ fn run_job<R>(shared: &mut SharedApplier, job: impl FnOnce(&mut Applier) -> R) -
 
 fn stopped_error() -> io::Error {
     io::Error::other("this node has stopped applying log entries")
-}
-
-/// A simulator hook that observes each batch. It is thread-local because the simulator runs all nodes on one thread.
-#[cfg(all(debug_assertions, feature = "mutations"))]
-type BatchListener = Box<dyn FnMut(&[Entry])>;
-
-#[cfg(all(debug_assertions, feature = "mutations"))]
-thread_local! {
-    static LISTENER: RefCell<Option<BatchListener>> = const { RefCell::new(None) };
-}
-
-/// Calls `listener` with every batch that any node on this thread applies, including batches that are reapplied after a
-/// crash or after resource exhaustion.
-#[cfg(all(debug_assertions, feature = "mutations"))]
-pub fn set_batch_listener(listener: impl FnMut(&[Entry]) + 'static) {
-    LISTENER.set(Some(Box::new(listener)));
-}
-
-#[cfg(all(debug_assertions, feature = "mutations"))]
-pub(super) fn notify_batch_listener(batch: &[Entry]) {
-    LISTENER.with_borrow_mut(|listener| {
-        if let Some(listener) = listener {
-            listener(batch);
-        }
-    });
 }
