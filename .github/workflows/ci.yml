@@ -47,7 +47,7 @@ jobs:
         run: |
           ulimit -n 10240
           cargo build --locked --all-targets
-          cargo test --locked --lib --package memory --package raft-log --package sqlite --package store
+          cargo test --locked --lib --package memory --package raft-log --package sqlite --package apply --package store
           cargo test --locked --test store --test server
           cargo test --locked --test api cluster::
           cargo test --locked --test it command::

@@ -1,7 +1,7 @@
 //! Change data capture (`-cdc-config`): delivers captured row changes to a webhook or to standard output.
 //!
 //! ```text
-//!  store::apply::changes ──► CdcSender (leader only) ──► JSON document ──► endpoint
+//!  apply::changes ──► CdcSender (leader only) ──► JSON document ──► endpoint
 //!                                  ▲                                          │
 //!                                  └── high watermark, shared by all nodes ◄──┘
 //! ```

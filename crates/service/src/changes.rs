@@ -14,8 +14,8 @@ use crate::error::{Error, FailureKind};
 use crate::service::Service;
 use crate::status::CdcStatus;
 
-pub use store::apply::changes::ChangeLog;
-pub use store::apply::changes::reader::{ChangeItem, ChangeReader, ChangeSelection, WithoutValues};
+pub use apply::changes::ChangeLog;
+pub use apply::changes::reader::{ChangeItem, ChangeReader, ChangeSelection, WithoutValues};
 
 /// How often to check whether change capture has become active.
 const CAPTURE_POLL_INTERVAL: Duration = Duration::from_millis(20);

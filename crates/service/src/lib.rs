@@ -71,9 +71,9 @@ pub use store::error::WriteOutcome;
 
 /// Re-exports the store's status types for front ends.
 pub mod node {
+    pub use apply::KnownKeys;
+    pub use apply::state_hash::{INTACT, StateHash};
     pub use sqlite::{check_patches as check_sqlite_patches, version as sqlite_version};
-    pub use store::apply::KnownKeys;
-    pub use store::apply::state_hash::{INTACT, StateHash};
     pub use store::config::Config;
     pub use store::environment::free_disk_bytes;
     pub use store::health::DatabaseHealth;

@@ -12,14 +12,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use apply::GenerationSwitch;
+use apply::transaction_pause::TransactionPause;
 use parking_lot::Mutex;
 use sqlite::{
     DatabaseOptions, Extensions, FileRemover, ForkPool, Generation, GenerationStore, MonotonicClock, PendingGeneration,
     ReaderPool, ReaderPoolOptions,
 };
 
-use crate::apply::GenerationSwitch;
-use crate::apply::transaction_pause::TransactionPause;
 use crate::config::Config;
 use crate::config::EXTENSIONS_DIR;
 use crate::database::budget::DiskBudget;

@@ -13,6 +13,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use std::{future, io, thread};
 
+use apply::ClockObserver;
 use metrics::Registry;
 use net::Dial;
 use parking_lot::Mutex;
@@ -22,7 +23,6 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 use tracing::warn;
 
-use crate::apply::ClockObserver;
 use crate::environment::crash_guard::CrashGuard;
 use crate::error::Error;
 use crate::member::{ClusterMember, NodeId, Peer};

@@ -14,14 +14,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{io, thread};
 
+use apply::Applier;
+use apply::publisher::Publisher;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use protocol::Position;
 use sqlite::limits::STACK_BYTES;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::apply::Applier;
-use crate::apply::publisher::Publisher;
 use crate::environment::Runner;
 
 /// Capacity of the job queue. Senders wait when the queue is full, which is acceptable because Raft applies only one

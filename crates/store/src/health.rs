@@ -29,6 +29,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use apply::ApplyStatus;
+use apply::state_hash::{HashKind, INTACT, StateHash, StateHashes};
 use common::state_file::{self, StateFileFormat};
 use parking_lot::Mutex;
 use prost::Message;
@@ -37,8 +39,6 @@ use sqlite::Generation;
 use tokio::time::Instant;
 use tracing::{error, info, warn};
 
-use crate::apply::ApplyStatus;
-use crate::apply::state_hash::{HashKind, INTACT, StateHash, StateHashes};
 use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::crash_guard::RequestCrash;

@@ -1,4 +1,4 @@
-//! Replicates a SQLite database with Raft: consensus, apply, read consistency levels, membership and snapshots.
+//! Replicates a SQLite database with Raft: consensus, read consistency levels, membership and snapshots.
 //!
 //! [`Node`] is the entry point. A write is appended to the Raft log, committed once a quorum of voters has fsynced it,
 //! and then applied by every node to its local database:
@@ -14,7 +14,6 @@
 //! This crate opens no sockets and does not depend on HTTP. It reaches peers through [`environment::Transport`] and
 //! gets time and randomness from [`environment::Environment`], so the simulator can run it unmodified.
 
-pub mod apply;
 pub mod config;
 mod database;
 pub mod environment;
@@ -41,6 +40,7 @@ pub use crate::node::Node;
 pub use crate::raft::large_entries::SMALL_COMMAND_BYTES_MAX;
 pub use crate::raft::latency::register_write_stage;
 pub use crate::raft::testing::{MessageKind, reencode};
+pub use protocol::Position;
 pub use sqlite::LocalExtension;
 pub use sqlite::disk::{reserve_free_space, try_claim_space};
 pub use sqlite::extensions::{BuiltIn, Library};

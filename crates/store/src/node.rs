@@ -50,13 +50,13 @@ pub mod writer;
 use std::sync::Arc;
 use std::time::Duration;
 
+use apply::KnownKeys;
+use apply::changes::ChangeLog;
 use metrics::Registry;
 use net::{BoxFuture, Channel, Duplex};
 use raft_log::Log;
 use tokio::sync::watch;
 
-use crate::apply::KnownKeys;
-use crate::apply::changes::ChangeLog;
 use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::Environment;

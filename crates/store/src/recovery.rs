@@ -14,12 +14,12 @@ pub mod new_membership;
 use std::io;
 use std::path::Path;
 
+use apply::recovery_hints::RecoveryHints;
+use apply::{LastApplied, ReplicaDatabase};
 use bytes::Bytes;
 use protocol::Position;
 use tracing::{error, info, warn};
 
-use crate::apply::recovery_hints::RecoveryHints;
-use crate::apply::{LastApplied, ReplicaDatabase};
 use crate::database::Databases;
 use crate::error::{Error, error_chain};
 use crate::executor::Executor;

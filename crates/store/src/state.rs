@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use apply::ApplyStatus;
 use common::Backoff;
 use parking_lot::Mutex;
 use protocol::Position;
@@ -16,7 +17,6 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tracing::{error, info, warn};
 
-use crate::apply::ApplyStatus;
 use crate::environment::crash_guard::CrashGuard;
 use crate::environment::{Clock, ClockMonitor};
 use crate::events::EventLog;

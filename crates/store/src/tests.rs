@@ -1,6 +1,7 @@
 //! Tests the state files and the log archive's segments against their fixtures in `tests/fixtures`.
 
-use crate::apply::recovery_hints::{HINTS_FORMAT, HintsRecord};
+use apply::recovery_hints::{HINTS_FORMAT, HintsRecord};
+
 use crate::environment::crash_guard::{CRASH_FORMAT, CrashHistory};
 use crate::health::corruption::{CORRUPTION_FORMAT, CorruptionRecord};
 use crate::health::verification::{VERIFICATION_FORMAT, VerificationRecord};

@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 use backup::archive::{ArchiveEnd, fetch_archive_end, format_utc};
 use common::config_file::{ConfigObject, ConfigResult};
 use serde_json::{Value, json};
-use store::apply::Position;
+use store::Position;
 use store::member::{ClusterMember, RecoveryMember};
 use store::recovery::new_membership::{self, RecoveryPreview};
 

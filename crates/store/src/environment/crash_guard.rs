@@ -31,6 +31,7 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
+use apply::BatchGuard;
 use common::state_file::{self, StateFileFormat};
 use parking_lot::Mutex;
 use prost::Message;
@@ -40,7 +41,6 @@ use sqlite::Error;
 use tracing::{error, warn};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::apply::BatchGuard;
 use crate::environment::{Clock, Environment, LOG_DIR};
 use crate::error;
 

@@ -1,8 +1,8 @@
 //! Tests ancestry, and the choice among histories, after elections, clones, recoveries, restores and repairs.
 
+use apply::lineage::{begin_timeline, end_timeline, record_repair};
 use protocol::Position;
 
-use crate::apply::lineage::{begin_timeline, end_timeline, record_repair};
 use crate::history::{Histories, Lineage, Origin, Point, Relation, StoredPoint, Timeline, TimelineStart};
 
 const CLUSTER: u64 = 100;

@@ -25,6 +25,9 @@ use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use apply::staging::Loads;
+use apply::state_hash::HashKind;
+use apply::{Applier, ApplierParts, Entry, EntryBody, ReplicaDatabase};
 use bytes::Bytes;
 use net::BoxFuture;
 use prost::Message;
@@ -35,9 +38,6 @@ use sql_syntax::StatementKind;
 use sqlite::clock::SKEW_MAX_US;
 use sqlite::{HashedRange, JournalMode, LocalExtension, QueryCancelToken};
 
-use crate::apply::load::staging::Loads;
-use crate::apply::state_hash::HashKind;
-use crate::apply::{Applier, ApplierParts, Entry, EntryBody, ReplicaDatabase};
 use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::{Clock, Runner};

@@ -11,6 +11,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use apply::LastApplied;
 use bytes::Bytes;
 use net::BoxFuture;
 use parking_lot::Mutex;
@@ -20,7 +21,6 @@ use sqlite::{DatabaseStream, Dump, Generation, JournalMode, QueryCancelToken, Sn
 use tokio::time::Instant;
 use tracing::debug;
 
-use crate::apply::LastApplied;
 use crate::database::Databases;
 use crate::database::budget::DiskClaim;
 use crate::database::spill::SpillFile;

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use apply::changes::ChangeLog;
 use net::BoxFuture;
 use protocol::entry::SettingsChange;
 use tracing::{info, warn};
 
-use crate::apply::changes::ChangeLog;
 use crate::error::Error;
 use crate::health::HealthReport;
 use crate::member::{Leadership, NodeId};

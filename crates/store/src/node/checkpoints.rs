@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use apply::Applier;
 use tokio::sync::watch;
 
-use crate::apply::Applier;
 use crate::database::Databases;
 use crate::error::error_chain;
 use crate::executor::Executor;
@@ -45,7 +45,7 @@ impl Checkpoints {
     }
 
     /// Delays a transaction that is about to take its snapshot, if a checkpoint is waiting for the open transactions to
-    /// finish. See [`crate::apply::transaction_pause`].
+    /// finish. See [`apply::transaction_pause`].
     pub(super) async fn wait_for_transaction_pause(&self) {
         let pause = self.databases.transaction_pause();
         if !pause.is_active() {

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use apply::changes::ChangeLog;
 use tokio::sync::watch;
 
-use crate::apply::changes::ChangeLog;
 use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::Environment;

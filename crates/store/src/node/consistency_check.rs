@@ -20,6 +20,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use common::Backoff;
 use common::state_file::StateFileFormat;
 use prost::Message;
@@ -29,7 +30,6 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tracing::warn;
 
-use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use crate::error::error_chain;
 use crate::health::{HealthReport, RELEASE, describe_hash_kind};
 use crate::member::{ClusterMember, Leadership, NodeId, Peer};

@@ -12,6 +12,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use apply::Generations;
+use apply::staging::Loads;
+use apply::{EntryBody, GenerationSwitch, ReplicaDatabase};
 use net::BoxFuture;
 use parking_lot::Mutex;
 use protocol::entry::{Command, CommandAction, LoadChunk, LoadEntry, LoadFormat};
@@ -23,9 +26,6 @@ use sqlite::{PendingGeneration, QueryCancelToken};
 use tokio::time::Instant;
 use tracing::info;
 
-use crate::apply::load::Generations;
-use crate::apply::load::staging::Loads;
-use crate::apply::{EntryBody, GenerationSwitch, ReplicaDatabase};
 use crate::database::Databases;
 use crate::environment::{Clock, Random, Runner};
 use crate::error::Error;

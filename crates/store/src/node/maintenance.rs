@@ -5,13 +5,13 @@ use std::future::Future;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use apply::MaintenanceTimes;
 use metrics::{Counter, Registry};
 use protocol::request::{OutcomeKind, RequestKind, Statement, WriteReply};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use crate::apply::MaintenanceTimes;
 use crate::member::Leadership;
 use crate::node::consistency_check::PersistentSchedule;
 use crate::node::downtime::Downtimes;

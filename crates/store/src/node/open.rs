@@ -12,18 +12,18 @@
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
+use apply::changes::{self, ChangeLimits, ChangeLog, ChangeWriter};
+use apply::checkpoint::{BackfillMode, CheckpointOptions, DEFAULT_THRESHOLD_FRAMES};
+use apply::recovery_hints::RecoveryHints;
+use apply::staging::Loads;
+use apply::state_hash::EffectHashes;
+use apply::{Applier, ApplierParts, LastApplied, ReplicaDatabase};
 use protocol::entry::ClusterSettings;
 use protocol::fault;
 use raft_log::{FlushStep, Flusher, Log};
 use tokio::sync::{Notify, watch};
 use tracing::info;
 
-use crate::apply::changes::{self, ChangeLimits, ChangeLog, ChangeWriter};
-use crate::apply::checkpoint::{BackfillMode, CheckpointOptions, DEFAULT_THRESHOLD_FRAMES};
-use crate::apply::load::staging::Loads;
-use crate::apply::recovery_hints::RecoveryHints;
-use crate::apply::state_hash::EffectHashes;
-use crate::apply::{Applier, ApplierParts, LastApplied, ReplicaDatabase};
 use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
 use crate::environment::{Clock, Environment, Random, Runner};

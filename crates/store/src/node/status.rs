@@ -8,11 +8,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use apply::KnownKeys;
 use metrics::Registry;
 use protocol::Position;
 use raft_log::Log;
 
-use crate::apply::KnownKeys;
 use crate::config::Config;
 use crate::database::Databases;
 use crate::health::{DatabaseHealth, ReplicaHealth};

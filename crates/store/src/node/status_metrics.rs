@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use apply::state_hash::StateHash;
 use metrics::Scrape;
 use sqlite::ReaderPool;
 
-use crate::apply::state_hash::StateHash;
 use crate::database::Databases;
 use crate::health::DatabaseHealth;
 use crate::member::Role;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use apply::LastApplied;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use memory::Reservation;
@@ -18,7 +19,6 @@ use tokio::sync::OnceCell;
 use tokio::task::JoinError;
 use tokio::time::{Instant, timeout_at};
 
-use crate::apply::LastApplied;
 use crate::config::Config;
 use crate::environment::{Clock, Random};
 use crate::error::Error;

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use apply::state_hash::{HashKind, StateHash};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
@@ -23,7 +24,6 @@ use protocol::entry::{Command, CommandAction, ExtensionSet, SettingsChange};
 use tokio::time::Instant;
 use tracing::debug;
 
-use crate::apply::state_hash::{HashKind, StateHash};
 use crate::health::HealthReport;
 use crate::member::{NodeId, Peer};
 use crate::raft::codec::VoteMessage;

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use apply::LastApplied;
 use futures_util::{Stream, StreamExt, stream};
 use memory::{Reservation, Share};
 use metrics::Registry;
@@ -28,7 +29,6 @@ use raft_log::{Log, LogRecord};
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
-use crate::apply::LastApplied;
 use crate::executor::Executor;
 use crate::member::NodeId;
 use crate::raft::ClusterMembership;

@@ -6,6 +6,7 @@
 
 use std::io;
 
+use apply::changes::transfer::ChangesChunk;
 use bytes::Bytes;
 use openraft::raft::{
     AppendEntriesRequest, AppendError, ConflictHint, TransferLeaderRequest, VoteRequest, VoteResponse,
@@ -14,7 +15,6 @@ use prost::Message;
 use protocol::Position;
 use protocol::entry::ExtensionSet;
 
-use crate::apply::changes::transfer::ChangesChunk;
 use crate::environment::crash_guard::RequestCrash;
 use crate::health::Fitness;
 use crate::health::verification::PassReport;
@@ -296,7 +296,7 @@ pub(crate) struct StateHashMessage {
     pub hash: u64,
 }
 
-/// The wire form of [`crate::apply::state_hash::HashKind`].
+/// The wire form of [`apply::state_hash::HashKind`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
 pub(crate) enum StateHashKind {

@@ -23,6 +23,8 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use apply::publisher::Remainder;
+use apply::{EntryBody, LastApplied};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use metrics::{Counter, Registry};
@@ -34,8 +36,6 @@ use protocol::request::{RESULTS_EXCEED_MEMORY, WriteReply};
 use sqlite::PendingGeneration;
 use tokio::time::Instant;
 
-use crate::apply::publisher::Remainder;
-use crate::apply::{self, EntryBody, LastApplied};
 use crate::config::FlagSettings;
 use crate::database::Databases;
 use crate::environment::Runner;

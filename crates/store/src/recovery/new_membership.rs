@@ -36,11 +36,11 @@
 
 use std::path::Path;
 
+use apply::{LastApplied, ReplicaDatabase};
 use protocol::Position;
 use tracing::{info, warn};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::apply::{LastApplied, ReplicaDatabase};
 use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::{Runner, open_log_disk};

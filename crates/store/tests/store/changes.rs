@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
+use apply::changes::reader::{ChangeItem, WithoutValues};
 use protocol::entry::SettingsChange;
 use store::Node;
-use store::apply::changes::reader::{ChangeItem, WithoutValues};
 use store::config::Config;
 use store::environment::Runner;
 

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use apply::changes::reader::{ChangeItem, WithoutValues};
 use protocol::request::ReadLevel;
-use store::apply::changes::reader::{ChangeItem, WithoutValues};
 use store::config::Config;
 use store::problems::Problem;
 use store::recovery::check::{CheckSeverity, CheckedComponent};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use apply::changes::reader::{ChangeItem, WithoutValues};
 use futures_util::FutureExt;
 use protocol::request::{ForwardKey, IdempotencyKey, KeyOrigin, ReadLevel, RequestKind, Statement, WriteReply};
-use store::apply::changes::reader::{ChangeItem, WithoutValues};
 use store::config::Config;
 use store::member::{NodeId, Peer, RemovalPolicy};
 use store::node::proposal_queue::WriteOptions;

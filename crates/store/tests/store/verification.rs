@@ -4,8 +4,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use apply::state_hash::INTACT;
 use store::Node;
-use store::apply::state_hash::INTACT;
 use store::config::Config;
 use store::environment::Runner;
 

@@ -15,13 +15,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use apply::changes::reader::ChangeItem;
 use http_api::json::changes::ChangeView;
 use mutation::Mutation;
 use protocol::changes::{Change, ChangeGroup, ChangeKind};
 use protocol::entry::SettingsChange;
 use protocol::request::{Cell, RequestKind, Statement, Value};
 use store::Node;
-use store::apply::changes::reader::ChangeItem;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::machine::RunningNode;

@@ -13,8 +13,8 @@
 use std::ffi::OsString;
 use std::path::Path;
 
+use apply::state_hash::{INTACT, StateHash};
 use sqlite::GenerationStore;
-use store::apply::state_hash::{INTACT, StateHash};
 use store::node::status::NodeStatus;
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
+use apply::BatchGuard;
 use metrics::Registry;
 use net::{BoxFuture, Channel, Duplex};
 use protocol::entry::{Command, CommandAction};
@@ -11,7 +12,6 @@ use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, Statement, WriteRe
 use raft_log::testing::MemDisk;
 
 use super::{CrashGuard, Environment, Error, RequestFingerprint};
-use crate::apply::BatchGuard;
 use crate::environment::{Clock, HostMachine, Random, Runner, Transport};
 use crate::member::Peer;
 

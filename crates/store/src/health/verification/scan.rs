@@ -20,6 +20,7 @@ use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::Duration;
 
+use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use parking_lot::Mutex;
 use protocol::entry::VerifyEntry;
 use sqlite::limits::STACK_BYTES;
@@ -30,7 +31,6 @@ use tokio::time::{Instant, timeout};
 use tracing::{debug, info, warn};
 
 use super::{ChainLink, PROGRESS_LOG_INTERVAL, ProgressEstimate, RANGE_ATTEMPTS_MAX, RangeJob, RangeResult};
-use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use crate::database::Databases;
 use crate::environment::{ClockMonitor, Runner};
 use crate::error::{Error, error_chain};

@@ -6,10 +6,10 @@
 //!                                        └────────── REINDEX, DROP INDEX, restart ◄──┘
 //! ```
 
+use apply::state_hash::HashKind;
 use tokio::time::Instant;
 
 use super::REQUESTED_VERIFICATION_INTERVAL_MIN;
-use crate::apply::state_hash::HashKind;
 use crate::node::Inner;
 
 /// The state of corruption handling that is carried from one consistency check to the next.

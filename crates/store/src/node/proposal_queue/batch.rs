@@ -13,13 +13,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use apply::{Applier, Entry, EntryBody};
+use apply::{BatchStep, Batching};
 use protocol::entry::{Command, CommandAction};
 use protocol::{Position, fault};
 use sqlite::Interrupt;
 use tokio::time::Instant;
 
-use crate::apply::pipeline::{BatchStep, Batching};
-use crate::apply::{Applier, Entry, EntryBody};
 use crate::environment::crash_guard::RequestFingerprint;
 use crate::environment::{Environment, Runner};
 use crate::error::{Error, error_chain};

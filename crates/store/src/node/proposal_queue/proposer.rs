@@ -26,12 +26,13 @@
 //! | proposing | Raft rejects the batch or times out. | Discard the pending commits. The requests fail. | waiting |
 //! | proposing | Raft appends the batch. | A separate task delivers the results ([`deliver_results`]). | waiting |
 //!
-//! Undoing a transaction never affects the batches that have already been proposed; see [`crate::apply`].
+//! Undoing a transaction never affects the batches that have already been proposed; see [`apply`].
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use apply::Applier;
 use futures_util::StreamExt;
 use futures_util::stream::Peekable;
 use protocol::request::WriteReply;
@@ -40,7 +41,6 @@ use raft_log::Log;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use crate::apply::Applier;
 use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::Environment;

@@ -10,6 +10,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use apply::changes::transfer::{self, IncomingChanges};
 use bytes::Bytes;
 use metrics::{Counter, Registry};
 use net::Duplex;
@@ -20,7 +21,6 @@ use tokio::sync::{Mutex, MutexGuard, OwnedMutexGuard, mpsc, watch};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use crate::apply::changes::transfer::{self, IncomingChanges};
 use crate::database::Databases;
 use crate::environment::{Runner, run_transfer_step};
 use crate::error::error_chain;

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use apply::changes::transfer::{self, OutgoingChanges};
 use bytes::Bytes;
 use net::Duplex;
 use sqlite::PendingLoad;
@@ -11,7 +12,6 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use tracing::info;
 
-use crate::apply::changes::transfer::{self, OutgoingChanges};
 use crate::database::Databases;
 use crate::environment::{Random, Runner, run_transfer_step};
 use crate::events::{Event, EventKind};

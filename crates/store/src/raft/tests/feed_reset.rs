@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::Arc;
 
+use apply::changes::reader::{ChangeItem, WithoutValues};
 use futures_util::FutureExt as _;
 use openraft::EntryPayload;
 use protocol::entry::{Command, CommandAction, SettingsChange};
 use tokio::time::Instant;
 
-use crate::apply::changes::reader::{ChangeItem, WithoutValues};
 use crate::raft::RaftNode;
 use crate::raft::control::propose_feed_reset;
 use crate::raft::proposal::{MemberRecord, Membership, Proposal};

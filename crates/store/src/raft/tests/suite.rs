@@ -4,6 +4,7 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use apply::{Applier, ApplierParts, ReplicaDatabase};
 use futures_util::{Stream, StreamExt, stream};
 use metrics::Registry;
 use net::BoxFuture;
@@ -13,7 +14,6 @@ use openraft::{EntryPayload, OptionalSend, StorageError, StorageHelper};
 use protocol::Position;
 use tempfile::TempDir;
 
-use crate::apply::{Applier, ApplierParts, ReplicaDatabase};
 use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
 use crate::environment::{Runner, tests};

@@ -3,8 +3,8 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use protocol::Position;
-use store::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use store::health::DatabaseHealth;
 use store::health::verification::VerificationStatus;
 use store::node::status::NodeStatus;

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+#[cfg(debug_assertions)]
+use apply::set_batch_listener;
+use apply::{Entry, EntryBody};
 use parking_lot::Mutex;
 use protocol::entry::CommandAction;
 use protocol::request::{WriteReply, WriteRequest};
-#[cfg(debug_assertions)]
-use store::apply::set_batch_listener;
-use store::apply::{Entry, EntryBody};
 
 use crate::counts::EventCounts;
 use crate::oracle::DatabaseContents;

@@ -9,11 +9,11 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::sync::Arc;
 
+use apply::{Applier, ApplierParts, Entry, EntryBody, ReplicaDatabase};
 use protocol::Position;
 use protocol::entry::{Command, CommandAction};
 use protocol::request::{RequestKind, Value, WriteRequest};
 use sqlite::DatabaseOptions;
-use store::apply::{Applier, ApplierParts, Entry, EntryBody, ReplicaDatabase};
 
 use crate::oracle::client::reply_errors;
 use crate::oracle::compare;

@@ -9,8 +9,8 @@ use std::slice;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use apply::state_hash::INTACT;
 use store::Node;
-use store::apply::state_hash::INTACT;
 use store::health::DatabaseHealth;
 use store::member::{Leadership, NodeId};
 use store::node::status::NodeStatus;

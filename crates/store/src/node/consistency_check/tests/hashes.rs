@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
+use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
+
 use crate::member::NodeId;
 use crate::node::consistency_check::{HashComparison, QuorumView};
 

@@ -1,0 +1,114 @@
+//! Applies one entry within the open transaction. The result is the same whether Raft has committed the entry or the
+//! leader is executing it ahead of the log.
+
+use protocol::entry::CommandAction;
+use protocol::request::{KeyOrigin, WriteReply, WriteRequest};
+use sqlite::{AttemptOutcome, Error, RetryState, SavepointPolicy};
+
+use crate::applier::{Applier, Entry, EntryBody, EntryOutcome, State, with_entry_index};
+use crate::idempotency::KeyLookup;
+
+impl Applier {
+    /// Applies one entry within the current transaction.
+    pub(super) fn apply_entry(
+        &mut self,
+        entry: &Entry,
+        savepoint_policy: SavepointPolicy,
+        retry_state: RetryState,
+    ) -> Result<EntryOutcome, Error> {
+        if matches!(self.state, State::Applying) {
+            self.status.report_applying(entry.position.index);
+        }
+        self.set_applied(entry);
+        let reply = match &entry.body {
+            EntryBody::Blank => {
+                self.database.end_timeline(entry);
+                WriteReply::default()
+            }
+            EntryBody::Membership(bytes) => {
+                self.database.end_timeline(entry);
+                let state = self.database.writer.state_mut();
+                state.membership = bytes.clone();
+                state.membership_at = Some(entry.position);
+                WriteReply::default()
+            }
+            EntryBody::Command(command) => match &command.action {
+                None | Some(CommandAction::Verify(_)) => WriteReply::default(),
+                Some(CommandAction::Write(write)) => {
+                    return self.apply_write(entry, write, savepoint_policy, retry_state);
+                }
+                Some(CommandAction::Settings(settings)) => self.database.initialize_settings(settings)?,
+                Some(CommandAction::ChangeSettings(change)) => {
+                    if change.resets_change_feed {
+                        self.changes.append_reset(&self.database.writer, entry.position.index);
+                    }
+                    self.database.change_settings(entry, change)?
+                }
+                Some(CommandAction::Chunk(chunk)) => {
+                    self.loads
+                        .apply_chunk(&self.database.writer, entry.position.index, chunk)?
+                }
+                // Unreachable, because the final entry of a load is applied by `run_load` instead.
+                Some(CommandAction::Load(_)) => WriteReply::default(),
+                Some(CommandAction::Transaction(transaction)) => {
+                    return self.database.apply_transaction(entry, transaction, retry_state);
+                }
+                Some(CommandAction::Abort(abort)) => return self.database.apply_abort(entry, abort),
+            },
+        };
+        Ok(EntryOutcome::Applied(with_entry_index(reply, entry)))
+    }
+
+    fn apply_write(
+        &mut self,
+        entry: &Entry,
+        write: &WriteRequest,
+        savepoint_policy: SavepointPolicy,
+        retry_state: RetryState,
+    ) -> Result<EntryOutcome, Error> {
+        if let KeyLookup::Resolved(reply) = self.database.lookup_key(entry, write.key.as_ref())? {
+            return Ok(EntryOutcome::Applied(reply));
+        }
+        let writer = &mut self.database.writer;
+        let attempt = writer.run(write, savepoint_policy, retry_state)?;
+        let executed = match attempt {
+            AttemptOutcome::Done(executed) => executed,
+            AttemptOutcome::NeedsSavepoints => {
+                return Ok(EntryOutcome::Retry(SavepointPolicy::Always, RetryState::default()));
+            }
+            AttemptOutcome::RolledBack(retry_state) => {
+                return Ok(EntryOutcome::Retry(SavepointPolicy::Always, retry_state));
+            }
+        };
+        writer.state_mut().effect = executed.effect;
+        if matches!(self.state, State::Applying) {
+            self.status.report_maintenance(write);
+        }
+        let reply = with_entry_index(executed.reply, entry);
+        // The reply to a client key is replicated state, so it must be the same on every node (invariant D3).
+        let origin = write.key.as_ref().and_then(|key| key.origin.as_ref());
+        let summary = (executed.has_node_local_rows && matches!(origin, Some(KeyOrigin::Client(_))))
+            .then(|| reply.without_results("its results differ between nodes and are not stored for a retry"));
+        self.database
+            .store_key(entry, write.key.as_ref(), summary.as_ref().unwrap_or(&reply))?;
+        Ok(EntryOutcome::Applied(reply))
+    }
+
+    /// Advances the applied position to `entry` within the current transaction. Panics unless `entry` directly follows
+    /// the last applied entry.
+    pub(super) fn set_applied(&mut self, entry: &Entry) {
+        let index = entry.position.index;
+        self.changes.collect(&self.database.writer, index);
+        let state = self.database.writer.state_mut();
+        if let Some(applied) = state.applied {
+            assert!(
+                index == applied.index + 1 && entry.position.term >= applied.term,
+                "entry {index} of term {} does not follow the last applied entry {} of term {}",
+                entry.position.term,
+                applied.index,
+                applied.term
+            );
+        }
+        state.applied = Some(entry.position);
+    }
+}

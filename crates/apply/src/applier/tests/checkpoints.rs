@@ -1,0 +1,273 @@
+//! Tests how the WAL is fsynced while a reader blocks checkpoints, and how it shrinks afterward.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use sqlite::disk::{self, FaultAction, FileFaults};
+use sqlite::{
+    ContentSnapshot, ForkOptions, ForkPool, MonotonicClock, QueryCancelToken, ReaderPool, ReaderPoolOptions,
+    SnapshotLimits,
+};
+
+use super::{Fixture, make_execute_request, make_write_entry};
+use crate::checkpoint::{BackfillMode, CheckpointOptions};
+
+const THRESHOLD_FRAMES: u32 = 1024;
+const FRAME_BYTES: u64 = 4096 + 24;
+
+/// Counts WAL writes and fsyncs, and tracks the number of unsynced bytes.
+#[derive(Default)]
+struct WalCounters {
+    unsynced: AtomicU64,
+    unsynced_max: AtomicU64,
+    written: AtomicU64,
+    syncs: AtomicU64,
+}
+
+impl FileFaults for WalCounters {
+    fn on_write(&self, path: &Path, _: u64, data: &[u8]) -> FaultAction {
+        if path.to_string_lossy().ends_with("-wal") {
+            let length = data.len() as u64;
+            self.written.fetch_add(length, Ordering::Relaxed);
+            let unsynced = self.unsynced.fetch_add(length, Ordering::Relaxed) + length;
+            self.unsynced_max.fetch_max(unsynced, Ordering::Relaxed);
+        }
+        FaultAction::Proceed
+    }
+
+    fn on_sync(&self, path: &Path) -> FaultAction {
+        if path.to_string_lossy().ends_with("-wal") {
+            self.unsynced.store(0, Ordering::Relaxed);
+            self.syncs.fetch_add(1, Ordering::Relaxed);
+        }
+        FaultAction::Proceed
+    }
+}
+
+fn make_options(threshold_frames: u32, backfill: BackfillMode) -> CheckpointOptions {
+    CheckpointOptions {
+        threshold_frames,
+        backfill,
+        ..CheckpointOptions::default()
+    }
+}
+
+fn pin_snapshot(fixture: &Fixture) -> ContentSnapshot {
+    let limits = SnapshotLimits {
+        age_max: Duration::from_secs(600),
+        cancel: QueryCancelToken::new(),
+    };
+    let generation = fixture.generations.current();
+    ContentSnapshot::pin(generation, &fixture.options, Arc::new(Instant::now), limits).unwrap()
+}
+
+#[test]
+fn oversized_wal_shrinks_without_another_write_after_its_reader_finishes() {
+    for backfill in [BackfillMode::Inline, BackfillMode::Thread] {
+        let mut fixture = Fixture::new();
+        fixture.reopen_with_checkpoints(make_options(16, backfill));
+        let wal = fixture.generations.current().database().with_extension("sqlite-wal");
+        let wal_frames_after_maintenance = |fixture: &mut Fixture| {
+            for _ in 0..5 {
+                fixture.applier().checkpoints.wait_for_backfill();
+                fixture.applier().advance_checkpoint().unwrap();
+            }
+            std::fs::metadata(&wal).unwrap().len() / FRAME_BYTES
+        };
+        fixture.execute("CREATE TABLE t(a)");
+        let reader = pin_snapshot(&fixture);
+        fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
+        let content = fixture.content_hash();
+        let next_index = fixture.next_index();
+        let effect = fixture.applier().applied().effect;
+        assert!(wal_frames_after_maintenance(&mut fixture) > 480);
+
+        drop(reader);
+        assert_eq!(wal_frames_after_maintenance(&mut fixture), 128);
+
+        fixture.reopen();
+        assert_eq!((fixture.content_hash(), fixture.next_index()), (content, next_index));
+        assert_eq!(fixture.applier().applied().effect, effect);
+    }
+}
+
+#[test]
+fn wal_stays_bounded_when_large_writes_follow_each_other() {
+    // More than the writer normally copies itself.
+    const WRITE_BYTES: u64 = 17_000_000;
+    let mut fixture = Fixture::new();
+    fixture.reopen_with_checkpoints(make_options(16, BackfillMode::Thread));
+    fixture.execute("CREATE TABLE t(a)");
+    for _ in 0..5 {
+        fixture.execute(&format!("INSERT INTO t VALUES(zeroblob({WRITE_BYTES}))"));
+        // The backfill has finished by the time of the next write, but nothing has checked its result yet.
+        fixture.applier().checkpoints.wait_for_backfill();
+        let wal_bytes = fixture.wal_bytes();
+        assert!(wal_bytes < 3 * WRITE_BYTES, "the WAL has {wal_bytes} bytes");
+    }
+}
+
+/// Creates a table, and a pool of forks that measures their age with `clock`. The WAL is oversized above 128 frames,
+/// and old transactions are aborted at 256 frames.
+fn create_table_and_forks(fixture: &mut Fixture, clock: MonotonicClock) -> Arc<ForkPool> {
+    fixture.execute("CREATE TABLE t(a)");
+    let readers = Arc::new(ReaderPool::new(
+        fixture.generations.current().clone(),
+        fixture.options.clone(),
+        ReaderPoolOptions::default(),
+        Arc::new(Instant::now),
+    ));
+    let forks: Arc<ForkPool> = ForkPool::new(readers.clone(), fixture.options.clone(), 8, clock).into();
+    fixture.reopen_with_checkpoints(CheckpointOptions {
+        readers: Some(readers),
+        forks: Some(forks.clone()),
+        ..make_options(16, BackfillMode::Thread)
+    });
+    forks
+}
+
+/// Runs five iterations of the maintenance loop, in virtual time.
+async fn run_maintenance(fixture: &mut Fixture) {
+    for _ in 0..5 {
+        tokio::time::advance(Duration::from_millis(100)).await;
+        fixture.applier().checkpoints.wait_for_backfill();
+        fixture.applier().advance_checkpoint().unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn overlapping_reads_do_not_keep_an_idle_wal_oversized() {
+    let mut fixture = Fixture::new();
+    create_table_and_forks(&mut fixture, Arc::new(Instant::now));
+    let mut reader = pin_snapshot(&fixture);
+    fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
+    for _ in 0..3 {
+        // The next read begins before the previous read ends.
+        reader = pin_snapshot(&fixture);
+        run_maintenance(&mut fixture).await;
+    }
+    assert!(fixture.wal_bytes() < 16 * FRAME_BYTES);
+    drop(reader);
+}
+
+#[tokio::test(start_paused = true)]
+async fn short_transaction_is_aborted_only_if_disk_space_is_low() {
+    let mut fixture = Fixture::new();
+    let now = Instant::now();
+    let forks = create_table_and_forks(&mut fixture, Arc::new(move || now));
+    let _short = forks.open(&ForkOptions::default()).unwrap();
+    for bytes in [2_000_000, 2_000_000, 100_000, 100_000] {
+        fixture.execute(&format!("INSERT INTO t VALUES(zeroblob({bytes}))"));
+        run_maintenance(&mut fixture).await;
+    }
+    assert!(forks.has_open_snapshots());
+
+    fixture.applier().set_disk_space_low(true);
+    run_maintenance(&mut fixture).await;
+    assert!(!forks.has_open_snapshots());
+    assert!(fixture.wal_bytes() < 16 * FRAME_BYTES);
+
+    // Aborting a transaction would not free any space while the WAL is small.
+    let _next = forks.open(&ForkOptions::default()).unwrap();
+    fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
+    run_maintenance(&mut fixture).await;
+    assert!(forks.has_open_snapshots());
+}
+
+#[tokio::test(start_paused = true)]
+async fn discarding_a_commit_does_not_count_as_a_wal_restart() {
+    let mut fixture = Fixture::new();
+    let now = Instant::now();
+    let forks = create_table_and_forks(&mut fixture, Arc::new(move || now));
+    let pause = fixture.applier().checkpoints.options().pause.clone();
+    let _blocking = forks.open(&ForkOptions::default()).unwrap();
+    fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
+    assert!(pause.is_active());
+    let entry = make_write_entry(fixture.next_index(), make_execute_request(&["INSERT INTO t VALUES(1)"]));
+    fixture.applier().execute_ahead(entry, i64::MAX).unwrap();
+    fixture.applier().commit_ahead().unwrap();
+    run_maintenance(&mut fixture).await;
+
+    // The pause did not help, so another one may begin only after some progress or a restart.
+    fixture.applier().discard_pending_commits().unwrap();
+    fixture.applier().checkpoints.wait_for_backfill();
+    fixture.applier().advance_checkpoint().unwrap();
+    assert!(!pause.is_active());
+}
+
+#[tokio::test(start_paused = true)]
+async fn old_transaction_is_aborted_only_if_the_wal_keeps_growing() {
+    let mut fixture = Fixture::new();
+    // A minute passes whenever the clock is read, so every fork is old.
+    let started_at = Instant::now();
+    let minutes = AtomicU64::new(0);
+    let clock = move || started_at + Duration::from_secs(60 * minutes.fetch_add(1, Ordering::Relaxed));
+    let forks = create_table_and_forks(&mut fixture, Arc::new(clock));
+
+    // After an ordinary checkpoint, a large write restarts the WAL but leaves it larger than before. The restart must
+    // still be detected.
+    fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
+    run_maintenance(&mut fixture).await;
+    fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
+    let _after_large_write = forks.open(&ForkOptions::default()).unwrap();
+    run_maintenance(&mut fixture).await;
+    fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
+    run_maintenance(&mut fixture).await;
+    assert_eq!(forks.abort_before(u64::MAX), 1, "the fork was still open");
+
+    // The WAL also restarts if a smaller write directly follows the checkpoint of a larger one.
+    fixture.execute("INSERT INTO t VALUES(zeroblob(4000000))");
+    fixture.applier().checkpoints.wait_for_backfill();
+    fixture.execute("INSERT INTO t VALUES(zeroblob(2000000))");
+    let _after_two_writes = forks.open(&ForkOptions::default()).unwrap();
+    run_maintenance(&mut fixture).await;
+    fixture.execute("INSERT INTO t VALUES(zeroblob(100000))");
+    assert_eq!(forks.abort_before(u64::MAX), 1, "the fork was still open");
+
+    for (count, bytes) in [(3, 2_000_000), (20, 100_000)] {
+        let _blocking = forks.open(&ForkOptions::default()).unwrap();
+        for _ in 0..count {
+            fixture.execute(&format!("INSERT INTO t VALUES(zeroblob({bytes}))"));
+            run_maintenance(&mut fixture).await;
+        }
+        assert_eq!(forks.abort_before(u64::MAX), 0, "the checkpoint aborted the fork");
+    }
+}
+
+/// While a reader pins the WAL, the WAL is fsynced periodically but not excessively. This bounds the data that the next
+/// checkpoint has to fsync, no matter how long the reader keeps its snapshot open.
+#[test]
+fn pinned_wal_is_synced_as_it_grows() {
+    for backfill in [BackfillMode::Inline, BackfillMode::Thread] {
+        let mut fixture = Fixture::new();
+        let counters = Arc::new(WalCounters::default());
+        let dir = fixture.generations.current().db_dir().to_owned();
+        disk::install_faults(&dir, counters.clone());
+        fixture.reopen_with_checkpoints(make_options(THRESHOLD_FRAMES, backfill));
+        fixture.execute("CREATE TABLE t(a INTEGER PRIMARY KEY, b)");
+        let reader = pin_snapshot(&fixture);
+
+        for _ in 0..2500 {
+            fixture.execute("INSERT INTO t(b) VALUES(zeroblob(3000))");
+            fixture.applier().advance_checkpoint().unwrap();
+            // Let a background backfill finish before the next batch.
+            fixture.applier().checkpoints.wait_for_backfill();
+        }
+
+        let frames = counters.written.load(Ordering::Relaxed) / FRAME_BYTES;
+        let unsynced_max = counters.unsynced_max.load(Ordering::Relaxed);
+        let syncs = counters.syncs.load(Ordering::Relaxed);
+        assert!(
+            unsynced_max < u64::from(2 * THRESHOLD_FRAMES) * FRAME_BYTES,
+            "{unsynced_max} bytes were unsynced, with {frames} frames written"
+        );
+        assert!(
+            syncs < frames / u64::from(THRESHOLD_FRAMES / 4),
+            "{syncs} fsyncs for {frames} frames"
+        );
+        drop(reader);
+        disk::remove_faults(&dir);
+    }
+}

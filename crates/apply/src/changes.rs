@@ -1,0 +1,747 @@
+//! The change log stores captured row changes on disk for change data capture (CDC), the change feed and live queries.
+//!
+//! The applier appends the changes of each batch before committing the batch, and readers tail the files. Changes are
+//! stored as [`ChangeGroup`]s, usually one per log entry. The change log is split into segment files so that old
+//! changes can be deleted. Each file is named after the index that precedes its first entry:
+//!
+//! ```text
+//!  DATA_DIR/cdc/00000000000000000812.changes     changes after entry 812
+//!  ┌────────┬─────────────────────────────┬─────────────────────────────┬───
+//!  │ header │ length │ ChangeGroup │ hash │ length │ ChangeGroup │ hash │ …
+//!  └────────┴─────────────────────────────┴─────────────────────────────┴───
+//! ```
+//!
+//! Every batch ends with a group for its last entry, even if that entry changed no rows. This distinguishes "no
+//! changes" from "changes lost". For example, if one file ends at entry 900 and the next starts after entry 905,
+//! readers report a gap from 901 to 905.
+//!
+//! Invariants:
+//!
+//! * A batch's changes are written before the batch commits in SQLite, and are fsynced before the database is fsynced.
+//!   At startup, changes after the applied index are truncated, because reapplying those entries captures them again.
+//! * If the disk is full, the oldest segments are deleted. Changes that still cannot be written become a gap between two
+//!   segments, and the write that caused them succeeds.
+//! * A failed fsync stops the node before the database is fsynced (invariant D5). It may have lost changes that readers
+//!   are already entitled to, so it cannot be turned into a gap.
+//! * Readers see only published changes. A new segment starts only while no commit is pending, so all unpublished changes
+//!   are at the end of the last segment.
+//! * A snapshot from another node includes the segments that this node is missing, if the sender still has them. Those
+//!   files are stored next to the received database, and are moved into the change log only when that database becomes
+//!   current.
+
+use std::collections::VecDeque;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use prost::Message;
+use protocol::changes::ChangeGroup;
+use sqlite::EncodedGroup;
+use tokio::sync::watch;
+use tracing::{info, warn};
+use xxhash_rust::xxh3::{Xxh3, xxh3_64};
+
+use crate::changes::frames::FrameReader;
+
+pub(crate) mod capture;
+mod frames;
+pub mod reader;
+pub mod transfer;
+
+/// Name of the change log's directory within the data directory.
+pub const CHANGES_DIR: &str = "cdc";
+/// Name of the file that stores the log index of the last entry whose changes CDC has delivered.
+const DELIVERED_FILE: &str = "delivered";
+const SEGMENT_FILE_EXTENSION: &str = "changes";
+
+/// Segment size threshold. Once it is reached, the next batch starts a new segment.
+const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
+/// The number of segments into which the size limit and the age limit are divided. For example, a new segment starts
+/// once the active segment reaches `bytes_max / SEGMENTS_PER_RETENTION_LIMIT` bytes. Only whole segments are deleted, so this number
+/// sets the granularity of retention.
+const SEGMENTS_PER_RETENTION_LIMIT: u32 = 8;
+/// Size of the write buffer for a batch's changes.
+const BUFFER_BYTES: usize = 1024 * 1024;
+
+const MAGIC: &[u8; 8] = b"QLCHANG2";
+const HEADER_BYTES: usize = 48;
+
+/// Retention limits for the change log.
+#[derive(Clone, Copy, Debug)]
+pub struct ChangeLimits {
+    /// How long changes are retained. If CDC is enabled, changes that have not been delivered yet are retained longer.
+    pub age_max: Duration,
+    /// Maximum size on disk in bytes, or 0 for no limit.
+    pub bytes_max: u64,
+    /// Whether `bytes_max` also deletes changes that CDC has not delivered.
+    pub discards_undelivered: bool,
+}
+
+impl ChangeLimits {
+    /// Returns the segment size threshold for these limits.
+    fn segment_bytes(&self) -> u64 {
+        match self.bytes_max {
+            0 => SEGMENT_BYTES,
+            bytes_max => SEGMENT_BYTES.min(bytes_max / u64::from(SEGMENTS_PER_RETENTION_LIMIT)),
+        }
+    }
+}
+
+/// A node's retained row changes. Cheap to clone.
+#[derive(Clone)]
+pub struct ChangeLog(Arc<Shared>);
+
+struct Shared {
+    dir: PathBuf,
+    limits: ChangeLimits,
+    segments: Mutex<VecDeque<Segment>>,
+    /// Index of the last entry whose changes can be read.
+    last_readable_index: watch::Sender<u64>,
+    /// The index of the last entry whose changes have been delivered to the CDC endpoint, as far as this node knows.
+    delivered: Arc<AtomicU64>,
+    /// How often this node fetches the other nodes' CDC delivery index, or `None` if retention does not wait for
+    /// delivery.
+    delivery_poll_interval: Mutex<Option<Duration>>,
+}
+
+/// One file of the change log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Segment {
+    /// The log index that precedes the first entry in this file.
+    after: u64,
+    /// Index of the last entry in this segment. The file also contains later entries if the next segment was imported
+    /// from a node that started it at an earlier index. Those entries must be read from the next segment.
+    through: u64,
+    /// Length of the file in bytes, excluding any changes that have not been published.
+    bytes: u64,
+    /// Number of entries with changes in all earlier segments, including deleted ones.
+    groups_before: u64,
+    /// Number of entries with changes in this file.
+    groups: u64,
+    /// Timestamp of the entry that precedes this file, in microseconds since the Unix epoch.
+    since_us: i64,
+    /// The value of [`ChangeWriter::import_count`] when this segment was added. Importing another node's segments can
+    /// replace a file with a different file of the same name, and readers use this field to detect the replacement.
+    import_count: u32,
+}
+
+impl Segment {
+    fn path(&self, dir: &Path) -> PathBuf {
+        transfer::segment_path(dir, self.after)
+    }
+
+    /// Reads the file, and counts this segment's entries after index `after` that have changes.
+    fn count_after(&self, dir: &Path, after: u64) -> io::Result<u64> {
+        let mut frames = FrameReader::new(File::open(self.path(dir))?, HEADER_BYTES as u64..self.bytes);
+        let mut count = 0;
+        while let Some((group, has_content)) = frames.read_group_header()?
+            && group.index <= self.through
+        {
+            count += u64::from(group.index > after && !group.has_more && has_content);
+        }
+        Ok(count)
+    }
+
+    fn encode_header(&self, previous: Option<&Self>) -> [u8; HEADER_BYTES] {
+        let mut header = [0; HEADER_BYTES];
+        header[..8].copy_from_slice(MAGIC);
+        let numbers = [
+            self.after,
+            previous.map_or(self.after, |previous| previous.through),
+            self.groups_before,
+            self.since_us as u64,
+        ];
+        for (i, number) in numbers.into_iter().enumerate() {
+            header[8 + i * 8..][..8].copy_from_slice(&number.to_le_bytes());
+        }
+        let hash = xxh3_64(&header[..40]);
+        header[40..].copy_from_slice(&hash.to_le_bytes());
+        header
+    }
+
+    /// Reads a segment header. Returns the segment and the index of the last entry in the previous segment. The caller
+    /// must fill in `through` and `groups`, which the header does not contain.
+    fn read_header(path: &Path) -> io::Result<(Self, u64)> {
+        let mut header = [0; HEADER_BYTES];
+        let file = File::open(path)?;
+        file.read_exact_at(&mut header, 0)?;
+        let number = |i: usize| {
+            let mut bytes = [0; 8];
+            bytes.copy_from_slice(&header[8 + i * 8..][..8]);
+            u64::from_le_bytes(bytes)
+        };
+        if header[..8] != *MAGIC || xxh3_64(&header[..40]) != number(4) {
+            let message = format!("{} is not a valid change log segment", path.display());
+            return Err(io::Error::new(ErrorKind::InvalidData, message));
+        }
+        let segment = Self {
+            after: number(0),
+            through: number(0),
+            bytes: file.metadata()?.len(),
+            groups_before: number(2),
+            groups: 0,
+            since_us: number(3) as i64,
+            import_count: 0,
+        };
+        Ok((segment, number(1)))
+    }
+}
+
+impl ChangeLog {
+    /// Opens the change log in `dir` for a node whose applied index is `applied`. Returns the log and its writer.
+    ///
+    /// Unreadable files are left in place, and their changes appear as a gap.
+    pub fn open(dir: PathBuf, limits: ChangeLimits, applied: u64, delivered: Arc<AtomicU64>) -> (Self, ChangeWriter) {
+        let segments = recover_segments(&dir, applied).unwrap_or_else(|error| {
+            if error.kind() != ErrorKind::NotFound {
+                warn!(%error, "could not read the existing change log");
+            }
+            VecDeque::new()
+        });
+        if let Some(known) = fs::read_to_string(dir.join(DELIVERED_FILE))
+            .ok()
+            .and_then(|text| text.trim().parse().ok())
+        {
+            delivered.fetch_max(known, Ordering::Relaxed);
+        }
+        let log = Self(Arc::new(Shared {
+            dir,
+            limits,
+            last_readable_index: watch::Sender::new(segments.back().map_or(0, |last| last.through)),
+            segments: Mutex::new(segments),
+            delivered,
+            delivery_poll_interval: Mutex::default(),
+        }));
+        let mut writer = ChangeWriter {
+            log: log.clone(),
+            file: None,
+            buffer: Vec::new(),
+            written: 0,
+            committed: (0, 0),
+            has_pending_commits: false,
+            is_rotation_due: false,
+            groups: 0,
+            last_group_index: 0,
+            has_lost_changes: false,
+            is_dirty: false,
+            sync_failure: OnceLock::new(),
+            import_count: 0,
+        };
+        writer.reopen();
+        (log, writer)
+    }
+
+    /// Returns the index that precedes the oldest retained entry, or 0 if the log is empty.
+    pub fn starts_after(&self) -> u64 {
+        self.0.segments.lock().front().map_or(0, |first| first.after)
+    }
+
+    /// Returns the index of the last entry whose changes can be read, or 0 if nothing was captured.
+    pub fn last_index(&self) -> u64 {
+        *self.0.last_readable_index.borrow()
+    }
+
+    /// Counts the retained entries after index `after` that have changes. Reads at most one segment file.
+    pub fn count_after(&self, after: u64) -> io::Result<u64> {
+        let segments: Vec<Segment> = self.0.segments.lock().iter().copied().collect();
+        let i = segments.iter().rposition(|segment| segment.after <= after);
+        let later = segments.get(i.map_or(0, |i| i + 1)..).unwrap_or_default();
+        let mut count = later.iter().map(|segment| segment.groups).sum();
+        if let Some(segment) = i.map(|i| segments[i]).filter(|segment| segment.through > after) {
+            count += segment.count_after(&self.0.dir, after)?;
+        }
+        Ok(count)
+    }
+
+    /// Returns the directory that contains the segment files.
+    pub fn dir(&self) -> &Path {
+        &self.0.dir
+    }
+
+    /// Retains changes regardless of their age until [`Self::set_delivered`] reports them as delivered. The size limit
+    /// applies to them only with [`ChangeLimits::discards_undelivered`]. The node fetches the other nodes' delivery index
+    /// every `delivery_poll_interval`.
+    pub fn retain_until_delivered(&self, delivery_poll_interval: Duration) {
+        *self.0.delivery_poll_interval.lock() = Some(delivery_poll_interval);
+    }
+
+    /// Returns how often this node fetches the other nodes' CDC delivery index, or `None` if retention does not wait
+    /// for delivery.
+    pub fn delivery_poll_interval(&self) -> Option<Duration> {
+        *self.0.delivery_poll_interval.lock()
+    }
+
+    /// Returns the index of the last entry whose changes have been delivered to the CDC endpoint, as far as this node
+    /// knows.
+    pub fn delivered(&self) -> u64 {
+        self.0.delivered.load(Ordering::Relaxed)
+    }
+
+    /// Records that all changes up to `index` have been delivered.
+    pub fn set_delivered(&self, index: u64) {
+        self.0.delivered.fetch_max(index, Ordering::Relaxed);
+    }
+
+    /// Saves the delivered index to a file, so that it survives a restart.
+    pub fn save_delivered_index(&self) -> io::Result<()> {
+        let path = self.0.dir.join(DELIVERED_FILE);
+        let next = self.0.dir.join("delivered.new");
+        fs::create_dir_all(&self.0.dir)?;
+        fs::write(&next, format!("{}\n", self.delivered()))?;
+        fs::rename(next, path)
+    }
+
+    /// Deletes the oldest segment to free disk space. Returns false, without deleting anything, if only the active
+    /// segment remains.
+    pub fn delete_oldest_segment(&self) -> bool {
+        let mut segments = self.0.segments.lock();
+        if segments.len() < 2 {
+            return false;
+        }
+        self.remove_first_segment(&mut segments, "the disk is nearly full");
+        true
+    }
+
+    /// Returns the active segment (the segment being appended to) if it has changes and is old enough to be rotated.
+    fn segment_to_rotate(&self, now_us: i64) -> Option<Segment> {
+        let span_us =
+            i64::try_from((self.0.limits.age_max / SEGMENTS_PER_RETENTION_LIMIT).as_micros()).unwrap_or(i64::MAX);
+        let last = self.0.segments.lock().back().copied();
+        last.filter(|last| last.groups > 0 && last.since_us < now_us.saturating_sub(span_us))
+    }
+
+    /// Returns whether [`crate::Applier::rotate_change_log_if_old`] would start a new segment.
+    pub fn needs_rotation(&self, now_us: i64) -> bool {
+        self.segment_to_rotate(now_us).is_some()
+    }
+
+    /// Deletes the segments that exceed the retention limits.
+    pub fn trim(&self, now_us: i64) {
+        let age_us = i64::try_from(self.0.limits.age_max.as_micros()).unwrap_or(i64::MAX);
+        let mut segments = self.0.segments.lock();
+        while let (Some(first), Some(next)) = (segments.front(), segments.get(1)) {
+            // The timestamp of a segment's newest change is not stored, so approximate it with the start time of the
+            // next segment.
+            let is_old = next.since_us < now_us.saturating_sub(age_us);
+            let is_too_large = self.exceeds_size_limit(&segments);
+            let reason = if self.awaits_delivery(first) {
+                if !is_too_large || !self.0.limits.discards_undelivered {
+                    return;
+                }
+                "-changes-bytes-max was reached"
+            } else if is_old || is_too_large {
+                ""
+            } else {
+                return;
+            };
+            self.remove_first_segment(&mut segments, reason);
+        }
+    }
+
+    /// Returns whether the change log exceeds its size limit because CDC has not delivered the oldest changes.
+    pub fn has_delivery_backlog(&self) -> bool {
+        let segments = self.0.segments.lock();
+        let is_retained =
+            segments.len() > 1 && !self.0.limits.discards_undelivered && self.awaits_delivery(&segments[0]);
+        is_retained && self.exceeds_size_limit(&segments)
+    }
+
+    fn awaits_delivery(&self, segment: &Segment) -> bool {
+        self.delivery_poll_interval().is_some() && segment.through > self.delivered()
+    }
+
+    fn exceeds_size_limit(&self, segments: &VecDeque<Segment>) -> bool {
+        let bytes_max = self.0.limits.bytes_max;
+        bytes_max > 0 && segments.iter().map(|segment| segment.bytes).sum::<u64>() > bytes_max
+    }
+
+    /// Deletes the oldest segment. If `reason` is not empty, the loss of its changes is logged as a warning.
+    fn remove_first_segment(&self, segments: &mut VecDeque<Segment>, reason: &str) {
+        let Some(first) = segments.pop_front() else { return };
+        if !reason.is_empty() {
+            warn!(
+                from = first.after + 1,
+                to = first.through,
+                "discarding row changes: {reason}"
+            );
+        }
+        if let Err(error) = fs::remove_file(first.path(&self.0.dir)) {
+            warn!(%error, "could not delete change log segment");
+        }
+    }
+}
+
+/// Recovers the segments in `dir`, and truncates everything after index `applied`.
+fn recover_segments(dir: &Path, applied: u64) -> io::Result<VecDeque<Segment>> {
+    let mut segments = VecDeque::<Segment>::new();
+    for (_, path) in transfer::list_segments(dir)? {
+        let (segment, previous_through) = match Segment::read_header(&path) {
+            Ok(read) => read,
+            // A crash can leave a file with an incomplete header.
+            Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
+                fs::remove_file(&path)?;
+                continue;
+            }
+            Err(error) => {
+                warn!(%error, file = %path.display(), "could not read change log segment; the change feed will have a gap");
+                continue;
+            }
+        };
+        if segment.after > applied {
+            fs::remove_file(&path)?;
+            File::open(dir)?.sync_all()?;
+            continue;
+        }
+        // Each header records where the previous segment ended, so only the last segment has to be scanned.
+        if let Some(previous) = segments.back_mut() {
+            previous.through = previous_through;
+            previous.groups = segment.groups_before.saturating_sub(previous.groups_before);
+        }
+        segments.push_back(segment);
+    }
+    if let Some(last) = segments.back_mut() {
+        let path = last.path(dir);
+        let file = File::options().read(true).write(true).open(&path)?;
+        let file_bytes = last.bytes;
+        recover_segment_end(last, file.try_clone()?, applied)?;
+        if last.bytes < file_bytes {
+            // The removed changes may belong to entries that Raft never committed, so they must not reappear.
+            file.set_len(last.bytes)?;
+            file.sync_data()?;
+        }
+    }
+    Ok(segments)
+}
+
+/// Scans the last segment, and sets its end to the last complete entry at or before `applied`.
+fn recover_segment_end(segment: &mut Segment, file: File, applied: u64) -> io::Result<()> {
+    let mut frames = FrameReader::new(file, HEADER_BYTES as u64..segment.bytes);
+    segment.bytes = frames.offset();
+    while let Some((group, has_content)) = frames.read_group_header()?
+        && group.index <= applied
+    {
+        if !group.has_more {
+            segment.through = group.index;
+            segment.bytes = frames.offset();
+            segment.groups += u64::from(has_content);
+        }
+    }
+    Ok(())
+}
+
+/// The changes of one commit, which have been written to the last segment but are not visible to readers yet.
+pub(crate) struct PendingChanges {
+    log: ChangeLog,
+    through: u64,
+    /// Length of the segment, including these changes.
+    bytes: u64,
+    groups: u64,
+}
+
+impl PendingChanges {
+    /// Makes the changes visible to readers.
+    pub(crate) fn publish(&self) {
+        if let Some(last) = self.log.0.segments.lock().back_mut() {
+            last.through = self.through;
+            last.bytes = self.bytes;
+            last.groups += self.groups;
+        }
+        self.log.0.last_readable_index.send_replace(self.through);
+    }
+}
+
+/// The write side of a [`ChangeLog`], owned by the applier.
+pub struct ChangeWriter {
+    log: ChangeLog,
+    /// The file of the active segment, i.e. the segment being appended to. `None` before the first segment is created,
+    /// and after a write failure.
+    file: Option<File>,
+    /// Frames (encoded groups with their length and hash) of the current transaction that have not been written to the
+    /// file yet.
+    buffer: Vec<u8>,
+    /// Length of the file, including uncommitted frames.
+    written: u64,
+    /// The index of the last entry and the length of the file, as of the last commit, which may be pending.
+    committed: (u64, u64),
+    /// Whether the current transaction follows a pending commit.
+    has_pending_commits: bool,
+    /// Set if the active segment is old, but could not be rotated because of pending commits.
+    is_rotation_due: bool,
+    /// Number of entries with changes in the current transaction.
+    groups: u64,
+    /// Index of the last entry that has a complete group in the current transaction.
+    last_group_index: u64,
+    /// Set when changes of the current transaction could not be written.
+    has_lost_changes: bool,
+    /// Set while the file has data that has not been fsynced.
+    is_dirty: bool,
+    /// The error message of the first failed fsync.
+    sync_failure: OnceLock<String>,
+    /// Number of times that this process has imported segments from another node.
+    import_count: u32,
+}
+
+impl ChangeWriter {
+    /// Opens the last segment for appending.
+    fn reopen(&mut self) {
+        let last = self.log.0.segments.lock().back().copied();
+        self.file = last.and_then(|last| File::options().write(true).open(last.path(&self.log.0.dir)).ok());
+        self.committed = last.map_or((0, 0), |last| (last.through, last.bytes));
+        self.written = self.committed.1;
+    }
+
+    /// Resumes capture after index `applied`. If the change log ends before that index, starts a new segment so that
+    /// readers see the gap.
+    fn resume(&mut self, applied: u64, clock_us: i64) -> io::Result<()> {
+        let last = self.log.0.segments.lock().back().copied();
+        if last.is_none_or(|last| last.through < applied) {
+            self.begin_segment(last, applied, clock_us)?;
+        }
+        self.log.0.last_readable_index.send_replace(applied);
+        Ok(())
+    }
+
+    /// Appends a group for entry `index` to the current transaction. `before` is the index and timestamp of the entry
+    /// that precedes the transaction.
+    ///
+    /// # Errors
+    ///
+    /// If `group` cannot be read or exceeds 4 GiB. Part of the group may have been appended, so the caller must call
+    /// [`Self::discard_changes`].
+    fn append_group(&mut self, before: EntryStamp, index: u64, mut group: EncodedGroup<'_>) -> io::Result<()> {
+        if self.has_lost_changes {
+            return Ok(());
+        }
+        let length = u32::try_from(group.limit()).map_err(|_| io::Error::other("a row change is larger than 4 GiB"))?;
+        self.buffer.extend_from_slice(&length.to_le_bytes());
+        let mut hash = Xxh3::new();
+        // Copy in chunks, so that a large row does not need a large buffer and memory use stays bounded (invariant
+        // D12).
+        while group.limit() > 0 {
+            let start = self.buffer.len();
+            self.buffer.resize(start + BUFFER_BYTES.min(group.limit() as usize), 0);
+            group.read_exact(&mut self.buffer[start..])?;
+            hash.update(&self.buffer[start..]);
+            if self.buffer.len() >= BUFFER_BYTES {
+                self.write_buffer(before);
+            }
+            if self.has_lost_changes {
+                return Ok(());
+            }
+        }
+        self.buffer.extend_from_slice(&(hash.digest() as u32).to_le_bytes());
+        if self.last_group_index != index {
+            self.groups += 1;
+            self.last_group_index = index;
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::append_group`], but for a group that contains no row changes. Such a group marks either the end of
+    /// a batch or a reset. A reset notifies readers that they must rebuild their copies of the data, e.g. because the
+    /// database was replaced.
+    fn append_marker(&mut self, before: EntryStamp, group: &ChangeGroup) {
+        let bytes = group.encode_to_vec();
+        if let Err(error) = self.append_group(
+            before,
+            group.index,
+            Read::take(&mut bytes.as_slice(), bytes.len() as u64),
+        ) {
+            self.discard_changes(&error);
+        }
+    }
+
+    fn append_reset(&mut self, before: EntryStamp, index: u64) {
+        info!(index, "resetting the change feed");
+        let reset = ChangeGroup {
+            index,
+            clock_us: before.clock_us,
+            is_reset: true,
+            ..ChangeGroup::default()
+        };
+        self.append_marker(before, &reset);
+    }
+
+    /// Writes the buffered frames to the file. Must be called before the SQLite transaction commits. If the
+    /// transaction's last entry, `through`, has no group yet, appends an empty group to mark the file as complete up to
+    /// that index.
+    fn finish_batch(&mut self, before: EntryStamp, through: u64) {
+        if self.last_group_index != through {
+            let groups = self.groups;
+            let end = ChangeGroup {
+                index: through,
+                ..ChangeGroup::default()
+            };
+            self.append_marker(before, &end);
+            self.groups = groups;
+        }
+        self.write_buffer(before);
+    }
+
+    /// Records that the transaction has committed. Returns its changes, unless they could not be written.
+    fn commit(&mut self, through: u64) -> Option<PendingChanges> {
+        let groups = std::mem::take(&mut self.groups);
+        if std::mem::take(&mut self.has_lost_changes) {
+            return None;
+        }
+        self.committed = (through, self.written);
+        Some(PendingChanges {
+            log: self.log.clone(),
+            through,
+            bytes: self.written,
+            groups,
+        })
+    }
+
+    /// Removes everything that has not been published.
+    fn discard_pending(&mut self) {
+        let published_bytes = self.log.0.segments.lock().back().map_or(0, |last| last.bytes);
+        if self.committed.1 > published_bytes {
+            // Reopen the file, because a failed write may have closed it.
+            let written = self.written;
+            self.reopen();
+            self.written = written;
+        }
+        self.has_pending_commits = false;
+        self.rollback();
+    }
+
+    /// Removes everything that the current transaction has appended.
+    fn rollback(&mut self) {
+        self.buffer.clear();
+        self.groups = 0;
+        self.last_group_index = 0;
+        self.has_lost_changes = false;
+        let (_, committed) = self.committed;
+        if let Some(file) = &self.file
+            && self.written > committed
+        {
+            // Fsync the truncation. A different entry can later commit at the same index, so the rolled-back changes
+            // must not reappear after a power loss.
+            if let Err(error) = file.set_len(committed).and_then(|()| self.sync(file, File::sync_data)) {
+                warn!(%error, "could not truncate the row changes of a rolled-back transaction");
+                self.file = None;
+            }
+            self.written = committed;
+        }
+    }
+
+    /// Fsyncs the active segment if it has unsynced data.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::check_sync_failure`].
+    fn flush(&mut self) -> Result<(), sqlite::Error> {
+        if std::mem::take(&mut self.is_dirty)
+            && let Some(file) = &self.file
+        {
+            // A failure is recorded, and reported below.
+            self.sync(file, File::sync_data).ok();
+        }
+        self.check_sync_failure()
+    }
+
+    /// Fsyncs `file` by calling `sync`, and records a failure. Fails without calling `sync` after an earlier failure.
+    fn sync(&self, file: &File, sync: fn(&File) -> io::Result<()>) -> io::Result<()> {
+        self.check_sync_failure().map_err(io::Error::other)?;
+        sync(file).inspect_err(|error| _ = self.sync_failure.set(error.to_string()))
+    }
+
+    /// Returns a fatal error if any fsync of the change log has failed.
+    fn check_sync_failure(&self) -> Result<(), sqlite::Error> {
+        self.sync_failure.get().map_or(Ok(()), |message| {
+            Err(sqlite::Error::NodeFailure {
+                what: "sync the change log".to_owned(),
+                message: message.clone(),
+            })
+        })
+    }
+
+    fn write_buffer(&mut self, before: EntryStamp) {
+        while !self.buffer.is_empty() {
+            match self.try_write_buffer(before) {
+                Ok(()) => self.buffer.clear(),
+                Err(error) if error.kind() == ErrorKind::StorageFull && self.log.delete_oldest_segment() => {}
+                Err(error) => self.discard_changes(&error),
+            }
+        }
+    }
+
+    fn try_write_buffer(&mut self, before: EntryStamp) -> io::Result<()> {
+        // Start a new segment if there is no open file, e.g. after a write failure. Otherwise, start a new segment only
+        // between transactions.
+        let has_uncommitted = self.written > self.committed.1;
+        if self.file.is_none() || (!has_uncommitted && self.needs_new_segment(before.index)) {
+            if self.has_pending_commits {
+                return Err(io::Error::other("an earlier write to the change log has failed"));
+            }
+            let last = self.log.0.segments.lock().back().copied();
+            self.begin_segment(last, before.index, before.clock_us)?;
+        }
+        let Some(file) = &self.file else { return Ok(()) };
+        file.write_all_at(&self.buffer, self.written)?;
+        self.written += self.buffer.len() as u64;
+        self.is_dirty = true;
+        Ok(())
+    }
+
+    /// Returns whether the changes after index `applied` cannot be appended to the active segment.
+    fn needs_new_segment(&self, applied: u64) -> bool {
+        let (through, bytes) = self.committed;
+        self.file.is_none() || through != applied || bytes >= self.log.0.limits.segment_bytes() || self.is_rotation_due
+    }
+
+    /// Starts a new segment for the entries after index `applied`.
+    fn begin_segment(&mut self, last: Option<Segment>, applied: u64, clock_us: i64) -> io::Result<()> {
+        self.flush().map_err(io::Error::other)?;
+        let segment = Segment {
+            after: applied,
+            through: applied,
+            bytes: HEADER_BYTES as u64,
+            groups_before: last.map_or(0, |last| last.groups_before + last.groups),
+            groups: 0,
+            since_us: clock_us,
+            import_count: self.import_count,
+        };
+        let dir = &self.log.0.dir;
+        fs::create_dir_all(dir)?;
+        let file = File::create(segment.path(dir))?;
+        file.write_all_at(&segment.encode_header(last.as_ref()), 0)?;
+        self.sync(&File::open(dir)?, File::sync_all)?;
+        self.file = Some(file);
+        self.written = segment.bytes;
+        self.committed = (applied, segment.bytes);
+        self.is_rotation_due = false;
+        {
+            let mut segments = self.log.0.segments.lock();
+            segments.retain(|known| known.after != applied);
+            segments.push_back(segment);
+        }
+        self.log.trim(clock_us);
+        Ok(())
+    }
+
+    /// Discards the changes of the current transaction after an error. The next transaction starts a new segment.
+    fn discard_changes(&mut self, error: &io::Error) {
+        warn!(%error, "could not write row changes; the change feed will have a gap");
+        self.buffer.clear();
+        let (_, committed) = self.committed;
+        if let Some(file) = self.file.take() {
+            // A failure to truncate is harmless, because readers never read past the committed length.
+            file.set_len(committed).ok();
+        }
+        self.has_lost_changes = true;
+    }
+}
+
+/// The index and the timestamp of a log entry.
+#[derive(Clone, Copy)]
+struct EntryStamp {
+    index: u64,
+    clock_us: i64,
+}

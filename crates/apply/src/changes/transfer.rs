@@ -1,0 +1,205 @@
+//! Sends change log segments to another node along with a snapshot, and imports them on the receiver.
+//!
+//! A node that installs a snapshot never applies the entries that the snapshot covers, so it cannot capture their
+//! changes. It copies the sender's segments instead:
+//!
+//! ```text
+//!  DATA_DIR/cdc/812.changes ──► chunks ──► db/8/812.changes, next to the new database ──► cdc/812.changes
+//!                                                            └─ moved when that database is current, or at startup
+//! ```
+//!
+//! Invariant: a failure to transfer changes never fails the snapshot. Missing changes appear as a gap.
+
+use std::collections::VecDeque;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+use bytes::Bytes;
+use prost::Message;
+use tracing::warn;
+
+use crate::changes::{CHANGES_DIR, ChangeWriter, SEGMENT_FILE_EXTENSION, recover_segments};
+
+/// A chunk of a segment file in a snapshot transfer.
+#[derive(Clone, PartialEq, Message)]
+pub struct ChangesChunk {
+    /// The index that precedes the segment's first entry. Identifies the file.
+    #[prost(uint64, tag = "1")]
+    pub after: u64,
+    /// Offset of the chunk within the file.
+    #[prost(uint64, tag = "2")]
+    pub offset: u64,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub bytes: Bytes,
+}
+
+/// Returns the path of the change log directory. It is a sibling of `databases`, the directory that contains the node's
+/// databases.
+pub fn changes_dir(databases: &Path) -> PathBuf {
+    databases.with_file_name(CHANGES_DIR)
+}
+
+/// Returns the path of the segment in `dir` that starts after index `after`.
+pub(super) fn segment_path(dir: &Path, after: u64) -> PathBuf {
+    dir.join(format!("{after:020}.{SEGMENT_FILE_EXTENSION}"))
+}
+
+/// Lists the segment files in `dir` in log order. Each path is paired with the index that precedes the segment's first
+/// entry.
+pub(super) fn list_segments(dir: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
+    let mut files = Vec::new();
+    for found in fs::read_dir(dir)? {
+        let path = found?.path();
+        let is_segment = path
+            .extension()
+            .is_some_and(|extension| extension == SEGMENT_FILE_EXTENSION);
+        let after = path.file_stem().and_then(|name| name.to_str()?.parse().ok());
+        if is_segment && let Some(after) = after {
+            files.push((after, path));
+        }
+    }
+    files.sort();
+    Ok(files)
+}
+
+/// Returns the index that precedes the first entry of the last segment in `dir`, or 0 if there are no segments.
+/// Segments that are later received from another node replace the local segments from that index on.
+pub fn last_segment_start(dir: &Path) -> u64 {
+    let files = list_segments(dir).unwrap_or_default();
+    files.last().map_or(0, |(after, _)| *after)
+}
+
+/// Reads the segments that are sent to another node.
+pub struct OutgoingChanges {
+    files: VecDeque<(u64, PathBuf)>,
+    /// The file being read, the index that precedes its first entry, and the read offset.
+    open: Option<(File, u64, u64)>,
+}
+
+impl OutgoingChanges {
+    /// Finds the segments in `dir` that cover the entries after `from`, up to and including `to`. The last segment may
+    /// contain later entries too.
+    pub fn find(dir: &Path, from: u64, to: u64) -> Self {
+        let mut files = list_segments(dir).unwrap_or_default();
+        let first = files.iter().rposition(|(after, _)| *after <= from).unwrap_or(0);
+        files.retain(|(after, _)| *after < to);
+        Self {
+            files: files.into_iter().skip(first).collect(),
+            open: None,
+        }
+    }
+
+    /// Reads the next chunk of at most `bytes_max` bytes, or returns `None` after the last segment. Data that cannot be
+    /// read is skipped.
+    pub fn next_chunk(&mut self, bytes_max: usize) -> Option<ChangesChunk> {
+        loop {
+            if let Some((file, after, offset)) = &mut self.open {
+                let mut bytes = vec![0; bytes_max];
+                let read = file.read_at(&mut bytes, *offset).unwrap_or_else(|error| {
+                    warn!(%error, "could not read change log segment; the node that receives the snapshot will have a gap in \
+                         its change feed");
+                    0
+                });
+                if read > 0 {
+                    bytes.truncate(read);
+                    let chunk = ChangesChunk {
+                        after: *after,
+                        offset: *offset,
+                        bytes: bytes.into(),
+                    };
+                    *offset += read as u64;
+                    return Some(chunk);
+                }
+            }
+            let (after, path) = self.files.pop_front()?;
+            // If the file cannot be opened, e.g. because retention has just deleted it, skip the segment. The receiver
+            // sees a gap.
+            self.open = File::open(path).ok().map(|file| (file, after, 0));
+        }
+    }
+}
+
+/// Writes the segments that arrive with a snapshot to the directory of the received database. The segments stay there
+/// until that database replaces the node's current database.
+pub struct IncomingChanges {
+    /// The directory of the received database.
+    dir: PathBuf,
+    /// The index that precedes the first entry of the file being written, and the file itself.
+    open: Option<(u64, File)>,
+    has_failed: bool,
+}
+
+impl IncomingChanges {
+    /// Creates a receiver that writes to `dir`.
+    pub fn new(dir: &Path) -> Self {
+        Self {
+            dir: dir.to_owned(),
+            open: None,
+            has_failed: false,
+        }
+    }
+
+    /// Writes a chunk. After an error, all further chunks are ignored.
+    pub fn write(&mut self, chunk: &ChangesChunk) {
+        if !self.has_failed
+            && let Err(error) = self.try_write(chunk)
+        {
+            warn!(%error, "could not store row changes from another node; the change feed will have a gap");
+            self.has_failed = true;
+        }
+    }
+
+    fn try_write(&mut self, chunk: &ChangesChunk) -> io::Result<()> {
+        let file = match &mut self.open {
+            Some((after, file)) if *after == chunk.after => file,
+            open => {
+                &mut open
+                    .insert((chunk.after, File::create(segment_path(&self.dir, chunk.after))?))
+                    .1
+            }
+        };
+        file.write_all_at(&chunk.bytes, chunk.offset)
+    }
+}
+
+impl ChangeWriter {
+    /// Moves the received segments from `dir` into the change log. They replace all local segments that start at or
+    /// after the first received segment. `applied` is the applied index of the database that was received with the
+    /// segments.
+    pub(super) fn import_segments(&mut self, dir: &Path, applied: u64) -> io::Result<()> {
+        let received = recover_segments(dir, applied)?;
+        let Some(begin) = received.front().map(|first| first.after) else {
+            return Ok(());
+        };
+        self.import_count += 1;
+        let log_dir = &self.log.0.dir;
+        fs::create_dir_all(log_dir)?;
+        {
+            let mut segments = self.log.0.segments.lock();
+            while let Some(local) = segments.pop_back_if(|local| local.after >= begin) {
+                fs::remove_file(local.path(log_dir))?;
+            }
+            if let Some(last) = segments.back_mut().filter(|last| last.through > begin) {
+                last.through = begin;
+                last.groups = last.count_after(log_dir, last.after).unwrap_or(last.groups);
+            }
+            for mut segment in received {
+                let last = segments.back().copied();
+                let path = segment.path(dir);
+                // The header refers to the preceding segment on the sender. Rewrite the header to refer to the
+                // preceding segment on this node.
+                segment.groups_before = last.map_or(0, |last| last.groups_before + last.groups);
+                segment.import_count = self.import_count;
+                let file = File::options().write(true).open(&path)?;
+                file.write_all_at(&segment.encode_header(last.as_ref()), 0)?;
+                self.sync(&file, File::sync_data)?;
+                fs::rename(path, segment.path(log_dir))?;
+                segments.push_back(segment);
+            }
+        }
+        self.reopen();
+        Ok(())
+    }
+}

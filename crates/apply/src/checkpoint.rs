@@ -1,0 +1,462 @@
+//! Checkpoints SQLite's WAL into the database file without stalling writes.
+//!
+//! SQLite can restart the WAL only after every frame has been copied, and under steady writes a background copy never
+//! catches up. A checkpoint therefore has two phases. A background *backfill* copies most frames while the writer
+//! continues. The writer then copies the last few frames itself, between two batches. For example, a backfill copies
+//! 2,048 frames while 100 more are written, and the writer pauses only for those 100.
+//!
+//! ```text
+//!  frames ≥ threshold ──► backfill ──► few left? ──► finish between two batches ──► the WAL restarts
+//!                            ▲            │ no
+//!                            └────────────┘
+//! ```
+//!
+//! Large writes can arrive faster than backfills copy them, e.g. during an import. Once they have made the WAL very
+//! large, the writer finishes the checkpoint regardless of how many frames are left, which limits the write rate to what
+//! the disk sustains. This does not help while a reader blocks the checkpoint.
+//!
+//! A checkpoint copies only published commits, so the leader must empty its pipeline before the second phase. Clients
+//! wait during that time, and a busy leader therefore lets the WAL grow larger between two checkpoints.
+//!
+//! Short queries leave their read snapshots open for the next query. A checkpoint cannot copy past an open snapshot, so
+//! idle snapshots are closed before each copy. They are closed again after the last copy, so that any snapshot that is
+//! open when the next transaction begins does not depend on the WAL.
+//!
+//! A restarted WAL reuses its file. A large write such as VACUUM makes that file *oversized*, so the restart also
+//! truncates it. The restart of an oversized WAL does not wait for the next write, which a full disk might reject.
+//!
+//! Interactive transactions can prevent the restart; see [`transactions`].
+//!
+//! Reads are never delayed or aborted here (invariant D10). If they overlap, an oversized WAL restarts once writes stop
+//! for as long as two reads take.
+
+mod transactions;
+
+use std::mem;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+
+use sqlite::{CheckpointProgress, Checkpointer, DatabaseWriter, Error, ForkPool, ReaderPool, WalPosition};
+use tracing::warn;
+
+use crate::checkpoint::transactions::TransactionPolicy;
+use crate::transaction_pause::TransactionPause;
+
+/// Default WAL size that triggers a checkpoint, in frames (8 MiB with 4 KiB pages). The WAL, which crash recovery must
+/// read, normally stays within a few times this size.
+pub const DEFAULT_THRESHOLD_FRAMES: u32 = 2048;
+/// The writer finishes a checkpoint itself once at most this many frames remain to be copied. With 4 KiB pages this is
+/// 1 MiB, which typically takes no longer to copy than the checkpoint's two fsyncs take.
+const FINISH_FRAMES_MAX: u32 = 256;
+/// Maximum number of frames that the writer copies itself when backfills are not catching up.
+const FORCED_FINISH_FRAMES_MAX: u32 = 4096;
+/// If backfills are not catching up when the WAL reaches this multiple of the checkpoint threshold, the writer copies
+/// any number of frames itself. With the server's default threshold, this is 256 MiB.
+const BACKPRESSURE_WAL_FACTOR: u32 = 64;
+/// A WAL is oversized if it exceeds this multiple of the checkpoint threshold. Steady writes stay below this size, so
+/// they do not pay for growing the file again after each restart.
+const OVERSIZED_WAL_FACTOR: u32 = 8;
+/// The multiple of the checkpoint threshold at which a leader that is receiving writes starts a checkpoint.
+const BUSY_LEADER_WAL_FACTOR: u32 = 4;
+/// After a reader blocks a checkpoint, the next attempt waits until the WAL has grown by `threshold_frames /
+/// RETRY_GROWTH_DIVISOR` frames.
+const RETRY_GROWTH_DIVISOR: u32 = 2;
+
+/// Where a backfill, which copies frames from the WAL into the database file, runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BackfillMode {
+    /// On its own thread, while writes continue.
+    Thread,
+    /// On the applier's thread, e.g. in the simulator.
+    Inline,
+}
+
+/// When and how a database is checkpointed.
+#[derive(Clone)]
+pub struct CheckpointOptions {
+    /// WAL size that triggers a checkpoint.
+    pub threshold_frames: u32,
+    /// Where backfills run.
+    pub backfill: BackfillMode,
+    /// The read connections, whose idle snapshots are closed before a checkpoint.
+    pub readers: Option<Arc<ReaderPool>>,
+    /// The forks of interactive transactions, whose snapshots prevent the WAL from restarting.
+    pub forks: Option<Arc<ForkPool>>,
+    /// Delays new transactions.
+    pub pause: Arc<TransactionPause>,
+}
+
+impl Default for CheckpointOptions {
+    fn default() -> Self {
+        Self {
+            threshold_frames: DEFAULT_THRESHOLD_FRAMES,
+            backfill: BackfillMode::Inline,
+            readers: None,
+            forks: None,
+            pause: Arc::default(),
+        }
+    }
+}
+
+impl CheckpointOptions {
+    /// Returns `factor` times the checkpoint threshold.
+    fn scale_threshold(&self, factor: u32) -> u32 {
+        self.threshold_frames.saturating_mul(factor)
+    }
+
+    /// Returns the number of frames above which a WAL is oversized.
+    fn wal_frames_max(&self) -> u32 {
+        self.scale_threshold(OVERSIZED_WAL_FACTOR)
+    }
+
+    fn close_idle_snapshots(&self) {
+        if let Some(readers) = &self.readers {
+            readers.release_idle_snapshots();
+        }
+    }
+
+    fn has_open_forks(&self) -> bool {
+        self.forks.as_ref().is_some_and(|forks| forks.has_open_snapshots())
+    }
+}
+
+/// The checkpoint state of one database.
+pub(crate) struct Checkpoints {
+    options: CheckpointOptions,
+    /// The end of the WAL when the database was opened.
+    opened_at: WalPosition,
+    cycle: WalCycle,
+    worker: Worker,
+    /// How far the WAL had been checkpointed when a reader in another process was first seen, while there is such a reader.
+    outside_reader_at: Option<WalPosition>,
+    /// See [`crate::applier::Applier::set_disk_space_low`].
+    pub(crate) is_disk_space_low: bool,
+    /// Whether the latest transaction was executed by the leader before its entries were in the log.
+    pub(crate) is_executing_ahead: bool,
+}
+
+/// What has happened since the WAL last restarted. The head reports each restart, which begins a new cycle.
+#[derive(Default)]
+struct WalCycle {
+    /// See [`WalPosition::restarts`].
+    restarts: u64,
+    /// WAL size at the latest call to [`Checkpoints::advance`].
+    frames: u32,
+    /// Number of consecutive calls that found this size unchanged.
+    idle_calls: u32,
+    /// The most frames that were added between two calls.
+    largest_write_frames: u32,
+    /// Number of frames known to have been copied to the database file.
+    backfilled: u32,
+    /// If a backfill of the current checkpoint has finished, the number of frames that it had to copy.
+    last_backfill_frames: Option<u32>,
+    /// No checkpoint is attempted until the WAL has this many frames.
+    retry_at_frames: u32,
+    /// Whether the latest call could not finish a checkpoint because commits were pending.
+    needs_empty_pipeline: bool,
+    transactions: TransactionPolicy,
+}
+
+/// The connection that copies frames.
+#[derive(Default)]
+enum Worker {
+    #[default]
+    Closed,
+    Idle(Checkpointer),
+    Backfilling {
+        thread: BackfillThread,
+        /// The cycle in which the backfill started.
+        restarts: u64,
+        /// Number of frames that were uncopied at that time.
+        frames: u32,
+    },
+}
+
+/// The thread of a running backfill. The thread returns its [`Checkpointer`] for reuse, together with the result.
+type BackfillThread = JoinHandle<(Checkpointer, Result<Option<CheckpointProgress>, Error>)>;
+
+impl Checkpoints {
+    /// Returns the initial state for the database of `writer`.
+    pub(crate) fn new(options: CheckpointOptions, writer: &DatabaseWriter) -> Self {
+        Self {
+            options,
+            opened_at: writer.wal_position(),
+            cycle: WalCycle::default(),
+            worker: Worker::Closed,
+            outside_reader_at: None,
+            is_disk_space_low: false,
+            is_executing_ahead: false,
+        }
+    }
+
+    pub(crate) fn options(&self) -> &CheckpointOptions {
+        &self.options
+    }
+
+    /// Returns whether a checkpoint is waiting for the pending commits to be published.
+    pub(crate) fn needs_empty_pipeline(&self) -> bool {
+        self.cycle.needs_empty_pipeline
+    }
+
+    /// Looks for readers in other processes, and returns whether they have pinned the WAL: they were present at every
+    /// call while the WAL grew by more than the checkpoint threshold without restarting. Unlike the node's own readers,
+    /// they cannot be canceled.
+    pub(crate) fn check_outside_readers(&mut self, writer: &DatabaseWriter) -> bool {
+        let end = writer.wal_position();
+        let threshold = self.options.threshold_frames;
+        let found = (end.frames > threshold).then(|| writer.find_outside_reader()).flatten();
+        let earlier = self.outside_reader_at.filter(|at| at.restarts == end.restarts);
+        self.outside_reader_at = found.map(|found| earlier.unwrap_or(found));
+        self.outside_reader_at
+            .is_some_and(|at| end.frames.saturating_sub(at.frames) > threshold)
+    }
+
+    /// Advances the checkpoint as far as possible without waiting for a background backfill. Must be called between two
+    /// batches. Calls `before_copy` before it copies frames, which also makes those frames durable.
+    ///
+    /// If there is no disk space for the database to grow, the frames stay in the WAL until a later attempt.
+    pub(crate) fn advance(
+        &mut self,
+        writer: &mut DatabaseWriter,
+        before_copy: impl FnOnce() -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let advanced = match self.prepare_copy(writer.wal_position()) {
+            Ok(true) => before_copy().and_then(|()| self.copy_frames(writer)),
+            other => other.map(drop),
+        };
+        match advanced {
+            Err(error) if error.is_retryable() => {
+                warn!(%error, "could not checkpoint the WAL; the WAL will keep growing until disk space or memory becomes \
+                     available");
+                self.back_off();
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
+    /// Updates the state for a WAL that ends at `position`, and returns whether frames should be copied now.
+    fn prepare_copy(&mut self, position: WalPosition) -> Result<bool, Error> {
+        self.cycle.needs_empty_pipeline = false;
+        // Leave a database alone until it has been written, because the node may have started in quarantine.
+        if position == self.opened_at {
+            return Ok(false);
+        }
+        self.observe_wal(position);
+        let is_due = self.is_checkpoint_due();
+        self.poll_backfill()?;
+        if matches!(self.worker, Worker::Backfilling { .. }) {
+            return Ok(false);
+        }
+        let Self { options, cycle, .. } = self;
+        if !options.pause.is_active() {
+            let is_backing_off = cycle.frames < cycle.retry_at_frames;
+            let is_oversized = cycle.frames > options.wal_frames_max();
+            if !is_due || (is_backing_off && !is_oversized) {
+                return Ok(false);
+            }
+            if cycle.idle_calls == 0 && !is_backing_off {
+                cycle.transactions.limit_growth(options, cycle.frames);
+            }
+            if is_oversized && options.has_open_forks() {
+                let progress = CheckpointProgress {
+                    log_frames: cycle.frames,
+                    backfilled: cycle.backfilled,
+                };
+                if !cycle.transactions.try_pause(options, progress) && self.is_disk_space_low {
+                    cycle.transactions.free_disk_space(options, cycle.frames);
+                }
+            }
+        }
+        // During a pause, wait for the open transactions. A backfill would still be running when they finish.
+        Ok(!(options.pause.is_active() && options.has_open_forks()))
+    }
+
+    fn observe_wal(&mut self, position: WalPosition) {
+        let Self { options, cycle, .. } = self;
+        if position.restarts != cycle.restarts {
+            *cycle = WalCycle {
+                restarts: position.restarts,
+                ..WalCycle::default()
+            };
+            options.pause.end();
+        }
+        let before = mem::replace(&mut cycle.frames, position.frames);
+        cycle.idle_calls = if cycle.frames == before {
+            cycle.idle_calls.saturating_add(1)
+        } else {
+            0
+        };
+        // The WAL is shorter after pending commits were discarded.
+        let added = cycle.frames.saturating_sub(before);
+        cycle.largest_write_frames = cycle.largest_write_frames.max(added);
+        if added > options.wal_frames_max() {
+            cycle.transactions.record_large_write(options, before..cycle.frames);
+        }
+    }
+
+    /// Returns whether to attempt a checkpoint. The backoff after an attempt normally ends when the WAL has grown
+    /// further. An oversized WAL that has stopped growing is retried regardless, because the next write may never come.
+    fn is_checkpoint_due(&self) -> bool {
+        let cycle = &self.cycle;
+        let is_idle = cycle.idle_calls >= 2;
+        let is_deferred =
+            self.is_executing_ahead && !is_idle && !self.is_disk_space_low && cycle.last_backfill_frames.is_none();
+        let factor = if is_deferred { BUSY_LEADER_WAL_FACTOR } else { 1 };
+        cycle.frames >= self.options.scale_threshold(factor).max(cycle.retry_at_frames)
+            || (is_idle && cycle.frames > self.options.wal_frames_max())
+    }
+
+    /// Copies frames to the database file, on this thread if few remain, and otherwise with a backfill.
+    fn copy_frames(&mut self, writer: &mut DatabaseWriter) -> Result<(), Error> {
+        self.options.close_idle_snapshots();
+        let remaining = self.cycle.frames.saturating_sub(self.cycle.backfilled);
+        // If writes have added many frames during a backfill, another backfill would not help much. Pause the writer for
+        // longer instead, and finish the checkpoint now. Do the same while new transactions are waiting.
+        let is_urgent = self.cycle.last_backfill_frames.is_some() || self.options.pause.is_active();
+        let remaining_max = if is_urgent {
+            FORCED_FINISH_FRAMES_MAX
+        } else {
+            FINISH_FRAMES_MAX
+        };
+        if remaining <= remaining_max || self.needs_backpressure(remaining) {
+            return self.finish_checkpoint(writer);
+        }
+        let mut checkpointer = self.take_checkpointer(writer)?;
+        let published_index = writer.published_index();
+        if self.options.backfill == BackfillMode::Inline {
+            let progress = checkpointer.backfill(published_index)?;
+            self.worker = Worker::Idle(checkpointer);
+            self.record_backfill(progress, remaining);
+            return self.finish_checkpoint(writer);
+        }
+        let spawned = thread::Builder::new().name("checkpoint".to_owned()).spawn(move || {
+            let result = checkpointer.backfill(published_index);
+            (checkpointer, result)
+        });
+        self.worker = Worker::Backfilling {
+            thread: spawned.map_err(Error::io("start the checkpoint thread"))?,
+            restarts: self.cycle.restarts,
+            frames: remaining,
+        };
+        Ok(())
+    }
+
+    /// Returns whether the WAL keeps growing because writes outpace the backfills, which have left `remaining` frames.
+    /// One large write, such as VACUUM, does not count, so the writes that follow it do not wait for its checkpoint.
+    fn needs_backpressure(&self, remaining: u32) -> bool {
+        let cycle = &self.cycle;
+        let is_outpaced = cycle.last_backfill_frames.is_some_and(|frames| remaining > frames / 2);
+        let frames_max = self.options.scale_threshold(BACKPRESSURE_WAL_FACTOR);
+        is_outpaced && cycle.frames > frames_max.max(cycle.largest_write_frames.saturating_mul(2))
+    }
+
+    /// Handles the result of a background backfill, if it has finished.
+    fn poll_backfill(&mut self) -> Result<(), Error> {
+        match mem::take(&mut self.worker) {
+            Worker::Backfilling {
+                thread,
+                restarts,
+                frames,
+            } if thread.is_finished() => {
+                let (checkpointer, progress) = join_backfill(thread)?;
+                self.worker = Worker::Idle(checkpointer);
+                // A backfill that catches up lets the next write restart the WAL. Its progress is then obsolete.
+                if restarts == self.cycle.restarts {
+                    self.record_backfill(progress, frames);
+                    if progress.is_some_and(|progress| progress.is_blocked_by_reader()) {
+                        self.back_off();
+                    }
+                }
+            }
+            worker => self.worker = worker,
+        }
+        Ok(())
+    }
+
+    /// Records the `progress` of a backfill that had to copy `frames` frames.
+    fn record_backfill(&mut self, progress: Option<CheckpointProgress>, frames: u32) {
+        if let Some(progress) = progress {
+            self.cycle.backfilled = progress.backfilled;
+            self.cycle.last_backfill_frames = Some(frames);
+        }
+    }
+
+    /// Takes the idle connection, or opens one. No backfill may be running.
+    fn take_checkpointer(&mut self, writer: &DatabaseWriter) -> Result<Checkpointer, Error> {
+        match mem::take(&mut self.worker) {
+            Worker::Idle(checkpointer) => Ok(checkpointer),
+            Worker::Closed | Worker::Backfilling { .. } => Checkpointer::open(writer.path(), writer.options()),
+        }
+    }
+
+    fn finish_checkpoint(&mut self, writer: &mut DatabaseWriter) -> Result<(), Error> {
+        if writer.pending_frames().is_some() {
+            self.cycle.needs_empty_pipeline = true;
+            return Ok(());
+        }
+        let mut checkpointer = self.take_checkpointer(writer)?;
+        let progress = checkpointer.finish(writer.published_index())?;
+        self.options.close_idle_snapshots();
+        self.cycle.backfilled = progress.map_or(self.cycle.backfilled, |progress| progress.backfilled);
+        let frames_max = self.options.wal_frames_max();
+        writer.set_wal_size_limit(frames_max)?;
+        // A commit that cannot restart the WAL would append to it. New readers would then need the WAL again, so
+        // overlapping readers could keep it oversized forever.
+        let is_complete = progress.is_some_and(|progress| !progress.is_blocked_by_reader());
+        if self.cycle.frames > frames_max && is_complete && !checkpointer.has_wal_readers() {
+            writer.restart_wal()?;
+            self.options.pause.end();
+        }
+        self.worker = Worker::Idle(checkpointer);
+        // The next transaction restarts the WAL, unless a reader still needs it. In that case, wait for the WAL to grow
+        // before trying again.
+        self.back_off();
+        Ok(())
+    }
+
+    /// Postpones the next checkpoint attempt until the WAL has grown further. If a reader blocked this attempt, that
+    /// reader may have finished by then.
+    fn back_off(&mut self) {
+        self.cycle.retry_at_frames = self.cycle.frames + self.options.threshold_frames / RETRY_GROWTH_DIVISOR;
+        self.cycle.last_backfill_frames = None;
+    }
+
+    /// Waits for a running backfill, and closes the checkpoint connection.
+    ///
+    /// # Errors
+    ///
+    /// Returns the backfill's error, unless it only ran out of resources.
+    pub(crate) fn close(&mut self) -> Result<(), Error> {
+        let Worker::Backfilling { thread, .. } = mem::take(&mut self.worker) else {
+            return Ok(());
+        };
+        match join_backfill(thread) {
+            Err(error) if !error.is_retryable() => Err(error),
+            Ok(_) | Err(_) => Ok(()),
+        }
+    }
+
+    /// Waits for a running backfill to finish. The next [`Self::advance`] handles its result.
+    #[cfg(test)]
+    pub(crate) fn wait_for_backfill(&self) {
+        while matches!(&self.worker, Worker::Backfilling { thread, .. } if !thread.is_finished()) {
+            thread::yield_now();
+        }
+    }
+}
+
+impl Drop for Checkpoints {
+    fn drop(&mut self) {
+        // There is no caller left to handle an error, and the next startup recovers from the intact WAL.
+        drop(self.close());
+    }
+}
+
+fn join_backfill(thread: BackfillThread) -> Result<(Checkpointer, Option<CheckpointProgress>), Error> {
+    let (checkpointer, result) = thread.join().map_err(|_| Error::NodeFailure {
+        what: "checkpoint".to_owned(),
+        message: "the checkpoint thread panicked".to_owned(),
+    })?;
+    Ok((checkpointer, result?))
+}

@@ -1,0 +1,538 @@
+//! Idempotency keys make it safe to retry a write (invariant D9).
+//!
+//! If a connection drops after a write was sent, the sender cannot know whether the write was committed. For example,
+//! the leader may have replicated `UPDATE account SET balance = balance - 10` and crashed before it responded. A blind
+//! retry would subtract twice. The sender therefore attaches a unique key. When an entry carries a key that is already
+//! stored, every node skips its statements and returns the stored reply.
+//!
+//! There are two kinds of keys, and both are part of the replicated state:
+//!
+//! * A *client key* is chosen by a client. It is stored with its reply, by default for a day if the size limit allows.
+//! * A *forward key* is attached by a node that forwards a write to the leader, so that the node can retry if the
+//!   leader's response is lost. The key is a sequence number, stored as one bit in a sliding window. The reply is
+//!   cached only in memory. Each process generates several independently numbered series of forward keys, and each
+//!   series has its own window.
+//!
+//! ```text
+//!  forward keys    highest ──────────────────── highest − WINDOW_SIZE
+//!                  1 0 1 1 1 0 …     1 = applied       older: rejected, outcome unknown
+//!
+//!  client keys     oldest ──────────────────────────────────► newest
+//!                  hash   hash   hash   hash   hash   hash   hash
+//!                                              reply  reply  reply      at most a quarter of the size limit
+//! ```
+//!
+//! Windows do not expire. Once there are [`WINDOWS_MAX`] windows, a new window evicts the least recently used window.
+//!
+//! An evicted client key is indistinguishable from a new key. A client can therefore also state when it first sent the
+//! write, which lets the applier determine whether the key may have been evicted.
+//!
+//! Invariants:
+//!
+//! * Which keys are stored and evicted depends only on the log, because each entry carries the age and size limits
+//!   (invariant D3).
+//! * A forwarded write, or a write that states when it was first sent, never runs if its key may have been evicted. It
+//!   is rejected with an error that reports its outcome as unknown.
+//! * A clock jump cannot expire all keys, because stored keys age by at most [`AGE_STEP_MAX_US`] each time a new key is
+//!   added.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use memory::{Reservation, Share};
+use prost::Message;
+use protocol::fault;
+use protocol::request::{
+    ClientKey, ForwardKey, IdempotencyKey, KEY_EXPIRED, KEY_REUSED, KeyOrigin, REPLY_NOT_KEPT, WriteReply,
+};
+use sqlite::{DatabaseWriter, Error};
+use sqlite::{StoredKey, StoredReply, StoredWindow};
+
+/// Maximum size of a stored reply. A larger reply is stored [without its results](WriteReply::without_results).
+const STORED_REPLY_BYTES_MAX: usize = 16 * 1024;
+// Stored replies are replicated state, so no node may omit rows from a reply that is small enough (invariant D3).
+const _: () = assert!(STORED_REPLY_BYTES_MAX <= sqlite::UNRESERVED_ROWS_BYTES_MAX);
+/// Number of sequence numbers that a sliding window of forward keys covers. The forwarding node keeps its pending
+/// writes inside the window.
+const WINDOW_SIZE: u64 = ForwardKey::WINDOW_SIZE;
+/// Maximum number of forward key windows. After each restart, a node uses a new window for each of its series of
+/// forward keys, typically two.
+const WINDOWS_MAX: usize = 1024;
+/// Maximum number of replies to forwarded writes that are cached in memory.
+const FORWARD_REPLIES_MAX: usize = 1024;
+/// Maximum total size of those replies.
+const FORWARD_REPLIES_BYTES_MAX: usize = 4 << 20;
+
+const REPLY_NOT_STORED_MESSAGE: &str =
+    "this request was already executed, but its response is not stored; check the data to see whether it succeeded";
+const RESULTS_TOO_LARGE_REASON: &str = "its results are too large to store for a retry";
+const OTHER_ATTEMPT_REASON: &str = "another attempt of the request received its results";
+const KEY_TOO_OLD_MESSAGE: &str =
+    "could not determine whether this request was applied: its idempotency key is too old";
+
+/// The range of client idempotency keys that are still stored. The oldest keys are evicted first, so the range always
+/// ends at the most recent key.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct KnownKeys {
+    /// The client keys of all writes after this log index are still stored. This field is 0 if no key has ever been
+    /// evicted.
+    pub since_index: u64,
+    /// Timestamp of the oldest stored key, in microseconds since the Unix epoch. 0 if no key has ever been evicted.
+    pub since_us: i64,
+    /// Number of stored keys.
+    pub count: u64,
+}
+
+/// The result of looking up a write's idempotency key.
+pub(crate) enum KeyLookup {
+    /// The key is new or the write has no key, so the write should run.
+    New,
+    /// The write must not run. Contains its stored reply, or the error that rejects it.
+    Resolved(WriteReply),
+}
+
+/// Identifies a window by the `incarnation` (the forwarding process) and the `series_id` of its forward keys.
+type WindowKey = (u64, u64);
+
+/// Tracks the idempotency keys in the database, and caches recent replies to forwarded writes.
+pub(crate) struct IdempotencyKeys {
+    /// The range of stored client keys as of the last commit.
+    known: KnownKeys,
+    /// The range of stored client keys, including the keys added by the current transaction, or `None` if the
+    /// transaction has not added a key.
+    known_pending: Option<KnownKeys>,
+    windows: BTreeMap<WindowKey, StoredWindow>,
+    /// Undo log: the previous state of each window that the current transaction has changed, or `None` for a new
+    /// window.
+    undo_log: BTreeMap<WindowKey, Option<StoredWindow>>,
+    replies: VecDeque<CachedReply>,
+    /// The total size of the encoded `replies`.
+    replies_memory: Reservation,
+}
+
+/// The reply to a forwarded write. It is kept encoded, because a reply with many results is ten times larger otherwise.
+struct CachedReply {
+    key: ForwardKey,
+    index: u64,
+    encoded: Vec<u8>,
+}
+
+impl KnownKeys {
+    fn new(first: &StoredKey, last: &StoredKey) -> Self {
+        Self {
+            since_index: keys_complete_since(first),
+            since_us: if first.number == 1 { 0 } else { first.clock_us },
+            count: last.number + 1 - first.number,
+        }
+    }
+}
+
+/// Returns the log index after which no client key has been evicted, or 0 if `first`, the oldest stored key, is the
+/// first key that was ever stored.
+fn keys_complete_since(first: &StoredKey) -> u64 {
+    if first.number == 1 { 0 } else { first.index - 1 }
+}
+
+impl IdempotencyKeys {
+    /// Loads the windows and the range of client keys from the database.
+    pub(crate) fn load(writer: &DatabaseWriter) -> Result<Self, Error> {
+        let windows = writer.windows()?;
+        Ok(Self {
+            known: read_known_keys(writer)?,
+            known_pending: None,
+            windows: windows
+                .into_iter()
+                .map(|window| ((window.incarnation, window.boot), window))
+                .collect(),
+            undo_log: BTreeMap::new(),
+            replies: VecDeque::new(),
+            replies_memory: Reservation::new(Share::Caches),
+        })
+    }
+
+    /// Reloads the state after pending commits were discarded. Keeps the cached replies to the remaining entries, because
+    /// the nodes that forwarded those writes may still retry them.
+    pub(crate) fn reload(&mut self, writer: &DatabaseWriter) -> Result<(), Error> {
+        self.on_rollback(writer.committed().applied.map_or(0, |at| at.index));
+        let loaded = Self::load(writer)?;
+        self.known = loaded.known;
+        self.windows = loaded.windows;
+        Ok(())
+    }
+
+    /// Returns the range of stored client keys as of the last commit.
+    pub(crate) fn known_keys(&self) -> KnownKeys {
+        self.known
+    }
+
+    /// Checks whether the write with `key` at log index `index` should run.
+    pub(crate) fn check_key(
+        &mut self,
+        writer: &DatabaseWriter,
+        index: u64,
+        key: Option<&IdempotencyKey>,
+    ) -> Result<KeyLookup, Error> {
+        match key_origin(key) {
+            None => Ok(KeyLookup::New),
+            Some(KeyOrigin::Client(key)) => check_client_key(writer, index, key),
+            Some(KeyOrigin::Forward(key)) => {
+                fault!(IgnoreForwardKey, return Ok(KeyLookup::New));
+                Ok(self.check_forward_key(index, key))
+            }
+        }
+    }
+
+    /// Stores the key and the reply of a write that has run.
+    pub(crate) fn store_key(
+        &mut self,
+        writer: &DatabaseWriter,
+        index: u64,
+        key: Option<&IdempotencyKey>,
+        reply: &WriteReply,
+    ) -> Result<(), Error> {
+        match key_origin(key) {
+            None => Ok(()),
+            Some(KeyOrigin::Client(key)) => {
+                self.known_pending = Some(store_client_key(writer, index, key, reply)?);
+                Ok(())
+            }
+            Some(KeyOrigin::Forward(key)) => {
+                self.mark_forward_key_applied(index, key);
+                self.cache_reply(CachedReply {
+                    key: *key,
+                    index,
+                    encoded: encode_for_retry(reply),
+                });
+                Ok(())
+            }
+        }
+    }
+
+    /// Adds `reply` to the cache, and evicts the oldest replies that exceed its limits.
+    fn cache_reply(&mut self, reply: CachedReply) {
+        let mut bytes = self.replies_memory.bytes() + reply.encoded.len();
+        while (self.replies.len() >= FORWARD_REPLIES_MAX || bytes > FORWARD_REPLIES_BYTES_MAX)
+            && let Some(oldest) = self.replies.pop_front()
+        {
+            bytes -= oldest.encoded.len();
+        }
+        self.replies.push_back(reply);
+        self.replies_memory.resize(bytes);
+    }
+
+    /// Writes the changed windows to the database within the current transaction.
+    pub(crate) fn write_windows(&self, writer: &DatabaseWriter) -> Result<(), Error> {
+        for key @ (incarnation, boot) in self.undo_log.keys() {
+            match self.windows.get(key) {
+                Some(window) => writer.store_window(window)?,
+                None => writer.delete_window(*incarnation, *boot)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Finalizes the in-memory state after a commit.
+    pub(crate) fn on_commit(&mut self) {
+        self.undo_log.clear();
+        self.known = self.known_pending.take().unwrap_or(self.known);
+    }
+
+    /// Restores the in-memory state after a rollback to log index `applied`.
+    pub(crate) fn on_rollback(&mut self, applied: u64) {
+        for (key, window) in std::mem::take(&mut self.undo_log) {
+            match window {
+                Some(window) => self.windows.insert(key, window),
+                None => self.windows.remove(&key),
+            };
+        }
+        while let Some(reply) = self.replies.pop_back_if(|reply| reply.index > applied) {
+            let bytes = self.replies_memory.bytes() - reply.encoded.len();
+            self.replies_memory.resize(bytes);
+        }
+        self.known_pending = None;
+    }
+
+    fn check_forward_key(&self, index: u64, key: &ForwardKey) -> KeyLookup {
+        let window = self.windows.get(&(key.incarnation, key.series_id));
+        if window.is_some_and(|window| key.sequence + WINDOW_SIZE <= window.highest) {
+            return reject_write(index, KEY_TOO_OLD_MESSAGE, KEY_EXPIRED);
+        }
+        if window.is_some_and(|window| is_sequence_applied(window, key.sequence)) {
+            let known = self
+                .replies
+                .iter()
+                .rev()
+                .find(|known| is_same_forward_key(&known.key, key));
+            return match known.map(|known| WriteReply::decode(&known.encoded[..])) {
+                Some(Ok(reply)) => KeyLookup::Resolved(reply),
+                Some(Err(_)) | None => reject_write(index, REPLY_NOT_STORED_MESSAGE, REPLY_NOT_KEPT),
+            };
+        }
+        // The bit is not set, but an earlier attempt may have been recorded in a window that has since been evicted.
+        if key.issued_at < self.windows_complete_since() {
+            return reject_write(index, KEY_TOO_OLD_MESSAGE, KEY_EXPIRED);
+        }
+        KeyLookup::New
+    }
+
+    /// Returns the log index after which no forward key has been lost to window eviction, or 0 if no window can have
+    /// been evicted yet.
+    ///
+    /// The least recently used window is evicted first, so an evicted window's last write is older than the last write
+    /// of every remaining window.
+    fn windows_complete_since(&self) -> u64 {
+        if self.windows.len() < WINDOWS_MAX {
+            return 0;
+        }
+        self.windows
+            .values()
+            .map(|window| window.last_used_index)
+            .min()
+            .unwrap_or(0)
+    }
+
+    /// Evicts the least recently used window of forward keys.
+    fn evict_oldest_window(&mut self) {
+        let oldest = self.windows.iter().min_by_key(|(_, window)| window.last_used_index);
+        if let Some(key) = oldest.map(|(key, _)| *key) {
+            let window = self.windows.remove(&key);
+            self.undo_log.entry(key).or_insert(window);
+        }
+    }
+
+    fn mark_forward_key_applied(&mut self, index: u64, key: &ForwardKey) {
+        let window_key = (key.incarnation, key.series_id);
+        if !self.windows.contains_key(&window_key) && self.windows.len() >= WINDOWS_MAX {
+            self.evict_oldest_window();
+        }
+        let before = self.windows.get(&window_key).cloned();
+        self.undo_log.entry(window_key).or_insert(before);
+        let window = self.windows.entry(window_key).or_insert_with(|| StoredWindow {
+            incarnation: key.incarnation,
+            boot: key.series_id,
+            last_used_index: index,
+            highest: key.sequence,
+            bits: vec![0; (WINDOW_SIZE / 8) as usize],
+        });
+        window.last_used_index = index;
+        // The bitmap is a ring buffer, so sequence numbers that are `WINDOW_SIZE` apart share a bit. Clear the bits
+        // that the window slides over.
+        let new_sequences = window.highest + 1..=key.sequence;
+        for sequence in new_sequences.clone().take(WINDOW_SIZE as usize) {
+            set_sequence_bit(window, sequence, false);
+        }
+        if key.sequence > window.highest + WINDOW_SIZE {
+            window.bits.fill(0);
+        }
+        window.highest = window.highest.max(key.sequence);
+        set_sequence_bit(window, key.sequence, true);
+    }
+}
+
+fn key_origin(key: Option<&IdempotencyKey>) -> Option<&KeyOrigin> {
+    key.and_then(|key| key.origin.as_ref())
+}
+
+fn is_same_forward_key(one: &ForwardKey, other: &ForwardKey) -> bool {
+    (one.incarnation, one.series_id, one.sequence) == (other.incarnation, other.series_id, other.sequence)
+}
+
+fn reject_write(index: u64, message: &str, code: &str) -> KeyLookup {
+    let mut reply = WriteReply::failed(message, code);
+    reply.index = index;
+    KeyLookup::Resolved(reply)
+}
+
+fn bit_position(sequence: u64) -> (usize, u8) {
+    let bit = sequence % WINDOW_SIZE;
+    ((bit / 8) as usize, 1 << (bit % 8))
+}
+
+fn is_sequence_applied(window: &StoredWindow, sequence: u64) -> bool {
+    let (byte, mask) = bit_position(sequence);
+    sequence <= window.highest && window.bits.get(byte).is_some_and(|bits| bits & mask != 0)
+}
+
+fn set_sequence_bit(window: &mut StoredWindow, sequence: u64, is_applied: bool) {
+    let (byte, mask) = bit_position(sequence);
+    if let Some(bits) = window.bits.get_mut(byte) {
+        *bits = if is_applied { *bits | mask } else { *bits & !mask };
+    }
+}
+
+/// Default retention time for client keys, in microseconds.
+const DEFAULT_KEY_AGE_MAX_US: u64 = 24 * 3600 * 1_000_000;
+/// Default size limit for client keys and their replies.
+const DEFAULT_KEYS_BYTES_MAX: u64 = 256 * 1024 * 1024;
+
+/// Stored replies may use at most `1 / REPLY_BYTES_DIVISOR` of the size limit. The rest is reserved for keys.
+const REPLY_BYTES_DIVISOR: u64 = 4;
+/// Estimated size of a key in the database: its row plus its entry in the index on key hashes, assuming that index
+/// pages are two-thirds full.
+const ESTIMATED_KEY_BYTES: u64 = 100;
+/// Storage overhead of a reply, in addition to its content.
+const REPLY_OVERHEAD_BYTES: u64 = 16;
+/// Maximum amount, in microseconds, by which the stored keys age when a new key is added. This cap prevents a forward
+/// clock jump from expiring all keys.
+const AGE_STEP_MAX_US: i64 = 60 * 1_000_000;
+/// Maximum number of keys that a single write evicts. The same limit applies separately to evicted replies. Evicting
+/// this many replies of minimal size frees enough space for one reply of maximum size.
+const EVICTIONS_PER_WRITE_MAX: usize = STORED_REPLY_BYTES_MAX / REPLY_OVERHEAD_BYTES as usize;
+/// How far a client's clock may be ahead of the cluster's clock, in microseconds.
+const CLIENT_CLOCK_SKEW_MAX_US: i64 = 10 * 1_000_000;
+
+const KEY_REUSED_MESSAGE: &str = "this idempotency key was already used with a different request";
+
+/// Reads the range of stored client keys from the database.
+fn read_known_keys(writer: &DatabaseWriter) -> Result<KnownKeys, Error> {
+    let first = writer.first_key()?;
+    let last = writer.last_key()?;
+    let known = first.zip(last).map(|(first, last)| KnownKeys::new(&first, &last));
+    Ok(known.unwrap_or_default())
+}
+
+/// Checks whether the write with the client key `key` at log index `index` should run.
+fn check_client_key(writer: &DatabaseWriter, index: u64, key: &ClientKey) -> Result<KeyLookup, Error> {
+    let Some(stored) = writer.find_key(&key.key)? else {
+        return Ok(if may_have_been_evicted(writer, key)? {
+            reject_write(index, KEY_TOO_OLD_MESSAGE, KEY_EXPIRED)
+        } else {
+            KeyLookup::New
+        });
+    };
+    if stored.body_hash != key.body_hash {
+        return Ok(reject_write(index, KEY_REUSED_MESSAGE, KEY_REUSED));
+    }
+    let reply = writer.find_reply(stored.index)?;
+    Ok(match reply.as_deref().map(WriteReply::decode) {
+        Some(Ok(reply)) if reply.attempt_id != key.attempt_id && key.is_single_attempt => {
+            reject_write(index, KEY_REUSED_MESSAGE, KEY_REUSED)
+        }
+        // The client has seen the results of this attempt's transaction, which is not the transaction that committed.
+        Some(Ok(reply)) if reply.attempt_id != key.attempt_id => {
+            KeyLookup::Resolved(reply.without_results(OTHER_ATTEMPT_REASON))
+        }
+        Some(Ok(reply)) => KeyLookup::Resolved(reply),
+        Some(Err(_)) | None => reject_write(stored.index, REPLY_NOT_STORED_MESSAGE, REPLY_NOT_KEPT),
+    })
+}
+
+/// Stores a client key with the reply of its write, and evicts keys that exceed the age or size limit.
+fn store_client_key(
+    writer: &DatabaseWriter,
+    index: u64,
+    key: &ClientKey,
+    reply: &WriteReply,
+) -> Result<KnownKeys, Error> {
+    let clock_us = writer.state().clock_us;
+    let last = writer.last_key()?.unwrap_or(StoredKey {
+        clock_us,
+        ..StoredKey::default()
+    });
+    // Key ages use a logical clock that never goes backward and advances by a bounded step, so that a leader with an
+    // incorrect system clock cannot expire all keys.
+    let elapsed_us = clock_us.saturating_sub(last.clock_us).max(0);
+    let step_us = elapsed_us.min(AGE_STEP_MAX_US);
+    fault!(AgeByClock, let step_us = elapsed_us);
+    let stored = StoredKey {
+        index,
+        body_hash: key.body_hash,
+        number: last.number + 1,
+        age_us: last.age_us.saturating_add(step_us),
+        clock_us,
+    };
+    writer.store_key(&key.key, &stored)?;
+    let bytes_max = nonzero_or(key.bytes_max, DEFAULT_KEYS_BYTES_MAX);
+    let reply = WriteReply {
+        attempt_id: key.attempt_id,
+        ..without_timings(reply)
+    };
+    store_reply(writer, index, &reply, bytes_max / REPLY_BYTES_DIVISOR)?;
+    let keys_max = (bytes_max - bytes_max / REPLY_BYTES_DIVISOR) / ESTIMATED_KEY_BYTES;
+    let age_max_us = i64::try_from(nonzero_or(key.age_max_us, DEFAULT_KEY_AGE_MAX_US)).unwrap_or(i64::MAX);
+    let mut first = writer.first_key()?.unwrap_or(stored);
+    for _ in 0..EVICTIONS_PER_WRITE_MAX {
+        let is_old = stored.age_us - first.age_us > age_max_us;
+        let is_within_limit = stored.number - first.number < keys_max;
+        if first == stored || (is_within_limit && !is_old) {
+            break;
+        }
+        writer.delete_key(first.index)?;
+        first = writer.first_key()?.unwrap_or(stored);
+    }
+    Ok(KnownKeys::new(&first, &stored))
+}
+
+/// Encodes what a retry receives: `reply` itself, or its summary if it is too large.
+fn encode_for_retry(reply: &WriteReply) -> Vec<u8> {
+    if reply.encoded_len() <= STORED_REPLY_BYTES_MAX && !reply.has_omitted_rows() {
+        return reply.encode_to_vec();
+    }
+    let summary = WriteReply {
+        attempt_id: reply.attempt_id,
+        ..reply.without_results(RESULTS_TOO_LARGE_REASON)
+    };
+    summary.encode_to_vec()
+}
+
+fn store_reply(writer: &DatabaseWriter, index: u64, reply: &WriteReply, bytes_max: u64) -> Result<(), Error> {
+    let bytes = encode_for_retry(reply);
+    // `cumulative_bytes` is a running total of reply sizes, so subtracting the totals of two rows gives the space that
+    // the replies between them use.
+    let before = writer.last_reply()?.map_or(0, |last| last.cumulative_bytes);
+    let cumulative_bytes = before + bytes.len() as u64 + REPLY_OVERHEAD_BYTES;
+    writer.store_reply(
+        StoredReply {
+            index,
+            cumulative_bytes,
+        },
+        &bytes,
+    )?;
+    for _ in 0..EVICTIONS_PER_WRITE_MAX {
+        match writer.first_reply()? {
+            Some(first) if cumulative_bytes - first.cumulative_bytes > bytes_max => writer.delete_reply(first.index)?,
+            Some(_) | None => break,
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether `key`, which is not stored, may have been stored earlier and then evicted. Always false if the write
+/// does not state when it was first sent.
+fn may_have_been_evicted(writer: &DatabaseWriter, key: &ClientKey) -> Result<bool, Error> {
+    if key.since_index == 0 && key.sent_us == 0 {
+        return Ok(false);
+    }
+    let Some(first) = writer.first_key()? else {
+        return Ok(false);
+    };
+    let since_index = keys_complete_since(&first);
+    if since_index == 0 {
+        return Ok(false);
+    }
+    if key.since_index > 0 {
+        return Ok(key.since_index < since_index);
+    }
+    // The oldest key's timestamp may be in the future if an earlier leader's clock was ahead. In that case, estimate
+    // the timestamp from the key's age.
+    let now = writer.state().clock_us;
+    let since_us = if first.clock_us <= now {
+        first.clock_us
+    } else {
+        let last = writer.last_key()?.unwrap_or(first);
+        now.saturating_sub(last.age_us - first.age_us)
+    };
+    Ok(key.sent_us < since_us.saturating_add(CLIENT_CLOCK_SKEW_MAX_US))
+}
+
+fn nonzero_or(value: u64, default: u64) -> u64 {
+    if value == 0 { default } else { value }
+}
+
+/// Returns a copy of `reply` without timings, which differ between nodes and must not become replicated state.
+fn without_timings(reply: &WriteReply) -> WriteReply {
+    let mut reply = reply.clone();
+    for outcome in &mut reply.outcomes {
+        outcome.elapsed_ns = 0;
+    }
+    reply
+}

@@ -1,0 +1,205 @@
+//! Keeps recent hashes of this node's database, which nodes compare to detect divergence (see the `health` module).
+//!
+//! All nodes hash at the same log indexes. For example, each node records its effect hash, a running hash of the
+//! results of all entries, after entries 256, 512 and so on. If two nodes report different hashes for index 512, at
+//! least one of them has diverged.
+//!
+//! The hashes are kept only in memory, because after a restart they could not be trusted to describe the database on
+//! disk. They are cleared when the database is replaced.
+//!
+//! Invariant: a hash describes the state right after the entry at its index, regardless of batch boundaries. It is
+//! visible to other nodes only after that entry has been published.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::mem;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use sqlite::ReplicaState;
+
+#[cfg(test)]
+mod tests;
+
+/// A hash of the database state right after one log entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StateHash {
+    /// Which part of the state was hashed.
+    pub kind: HashKind,
+    /// The log index of the entry after which the state was hashed.
+    pub index: u64,
+    /// The hash value.
+    pub hash: u64,
+}
+
+/// What a [`StateHash`] covers. All kinds except `Effect` are recorded during a *verification*, in which `Verify`
+/// entries make every node check one range of its database after another, each at the same index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub enum HashKind {
+    /// The effects of all entries so far. Recorded at every multiple of the configured interval.
+    Effect,
+    /// The rows in the range that a `Verify` entry names.
+    Range,
+    /// The hashes of all ranges of a pass, which cover the entire database. Recorded at the last range.
+    Content,
+    /// The replicated state other than user data: idempotency keys and loads in progress. Recorded at the last
+    /// range.
+    InternalState,
+    /// The result of SQLite's integrity checks in a pass. [`INTACT`] is recorded only at the last range. [`CORRUPT`] is
+    /// recorded at the range that finds corruption, and at every later range of the pass.
+    IntegrityCheck,
+}
+
+/// Value of [`HashKind::IntegrityCheck`] if SQLite's integrity check passed.
+pub const INTACT: u64 = 1;
+/// Value of [`HashKind::IntegrityCheck`] if SQLite found corrupt pages, or an index that does not match its table.
+pub const CORRUPT: u64 = 0;
+
+/// Number of effect hashes to keep. If a node lags so far behind that it shares no hashed index with the other nodes,
+/// the node cannot be compared with them until it catches up.
+const EFFECT_HASHES_MAX: usize = 64;
+
+/// Number of verifications whose hashes are kept.
+const VERIFICATIONS_MAX: usize = 8;
+
+/// Number of ranges whose hashes are kept. The leader proposes at most one range per comparison.
+const RANGES_MAX: usize = 16;
+
+/// The most recent hashes of a node's database.
+#[derive(Debug, Default)]
+pub struct StateHashes(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// Incremented whenever the database is replaced.
+    epoch: u64,
+    /// The recent `(index, hash)` pairs of each kind, oldest first.
+    rings: BTreeMap<HashKind, VecDeque<(u64, u64)>>,
+}
+
+impl StateHashes {
+    /// Records a hash, replacing any existing hash with the same kind and index.
+    pub fn record(&self, state_hash: StateHash) {
+        self.0.lock().record(state_hash);
+    }
+
+    /// Returns the epoch, a counter that is incremented whenever the database is replaced. Pass the epoch to
+    /// [`Self::record_in_epoch`].
+    pub fn epoch(&self) -> u64 {
+        self.0.lock().epoch
+    }
+
+    /// Like [`Self::record`], but ignores the hash if the database has been replaced since `epoch` was obtained.
+    pub fn record_in_epoch(&self, epoch: u64, state_hash: StateHash) {
+        let mut state = self.0.lock();
+        if state.epoch == epoch {
+            state.record(state_hash);
+        }
+    }
+
+    /// Clears all hashes and starts a new epoch. Called when the database is replaced.
+    pub fn clear(&self) {
+        let mut state = self.0.lock();
+        state.epoch += 1;
+        state.rings.clear();
+    }
+
+    pub fn all(&self) -> Vec<StateHash> {
+        let state = self.0.lock();
+        let state_hashes = state.rings.iter().flat_map(|(kind, ring)| {
+            ring.iter().map(|(index, hash)| StateHash {
+                kind: *kind,
+                index: *index,
+                hash: *hash,
+            })
+        });
+        state_hashes.collect()
+    }
+
+    /// Returns the most recent hash of the given kind.
+    pub fn last(&self, kind: HashKind) -> Option<StateHash> {
+        let (index, hash) = *self.0.lock().rings.get(&kind)?.back()?;
+        Some(StateHash { kind, index, hash })
+    }
+}
+
+impl State {
+    fn record(&mut self, state_hash: StateHash) {
+        let StateHash { kind, index, hash } = state_hash;
+        let ring = self.rings.entry(kind).or_default();
+        ring.retain(|(known, _)| *known != index);
+        ring.push_back((index, hash));
+        let capacity = match kind {
+            HashKind::Effect => EFFECT_HASHES_MAX,
+            HashKind::Range | HashKind::IntegrityCheck => RANGES_MAX,
+            HashKind::Content | HashKind::InternalState => VERIFICATIONS_MAX,
+        };
+        if ring.len() > capacity {
+            ring.pop_front();
+        }
+    }
+}
+
+/// Default number of entries between two effect hashes.
+const DEFAULT_HASH_INTERVAL: u64 = 256;
+
+/// The part of the applier that records the effect hash at regular log indexes.
+pub struct EffectHashes {
+    interval: u64,
+    destination: Arc<StateHashes>,
+    /// The hashes of the open transaction.
+    uncommitted: Vec<StateHash>,
+}
+
+/// The effect hashes of one commit, which other nodes cannot see yet.
+pub(crate) struct PendingHashes {
+    hashes: Vec<StateHash>,
+    destination: Arc<StateHashes>,
+}
+
+impl Default for EffectHashes {
+    fn default() -> Self {
+        Self::new(DEFAULT_HASH_INTERVAL, Arc::default())
+    }
+}
+
+impl EffectHashes {
+    /// Records a hash in `destination` at every log index that is a multiple of `interval`.
+    pub fn new(interval: u64, destination: Arc<StateHashes>) -> Self {
+        Self {
+            interval: interval.max(1),
+            destination,
+            uncommitted: Vec::new(),
+        }
+    }
+
+    /// Records the effect hash of `state` if its applied index is a multiple of the interval.
+    pub(crate) fn record(&mut self, state: &ReplicaState) {
+        let index = state.applied.map_or(0, |at| at.index);
+        if index > 0 && index.is_multiple_of(self.interval) {
+            self.uncommitted.push(StateHash {
+                kind: HashKind::Effect,
+                index,
+                hash: state.effect,
+            });
+        }
+    }
+
+    /// Returns the hashes of the transaction that has just committed.
+    pub(crate) fn commit(&mut self) -> PendingHashes {
+        PendingHashes {
+            hashes: mem::take(&mut self.uncommitted),
+            destination: Arc::clone(&self.destination),
+        }
+    }
+
+    pub(crate) fn rollback(&mut self) {
+        self.uncommitted.clear();
+    }
+}
+
+impl PendingHashes {
+    /// Makes the hashes visible to other nodes.
+    pub(crate) fn publish(&self) {
+        self.hashes.iter().for_each(|hash| self.destination.record(*hash));
+    }
+}

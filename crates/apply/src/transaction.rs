@@ -1,0 +1,75 @@
+//! Applies the commit or abort of an interactive transaction.
+//!
+//! The `Transaction` entry (the commit) and the `Abort` entry both carry the transaction's idempotency key, so
+//! whichever comes first in the log decides the outcome. For example, if the response to a COMMIT is lost, an abort
+//! with the same key either returns the stored result of the COMMIT or guarantees that the COMMIT never takes effect.
+//!
+//! ```text
+//!  Transaction ──► key stored? ──yes──► return the stored outcome
+//!                      │ no
+//!                      ▼
+//!          replay and compare the results ──► committed, or a conflict with no effect
+//!
+//!  Abort ────────► key stored? ──yes──► return the stored outcome
+//!                      │ no
+//!                      └──► aborted: a later COMMIT with this key has no effect
+//! ```
+
+use protocol::entry::{AbortTransaction, TransactionCommit};
+use protocol::request::{ABORTED_CODE, IdempotencyKey, WriteReply};
+use sqlite::{Error, ReplayOutcome, RetryState, SavepointPolicy};
+
+use crate::applier::{Entry, EntryOutcome, with_entry_index};
+use crate::idempotency::KeyLookup;
+use crate::replica::ReplicaDatabase;
+
+const ABORTED_MESSAGE: &str = "the transaction was aborted before its COMMIT and had no effect";
+
+impl ReplicaDatabase {
+    /// Replays an interactive transaction within the current SQLite transaction.
+    pub(crate) fn apply_transaction(
+        &mut self,
+        entry: &Entry,
+        transaction: &TransactionCommit,
+        retry_state: RetryState,
+    ) -> Result<EntryOutcome, Error> {
+        if let KeyLookup::Resolved(reply) = self.lookup_key(entry, transaction.key.as_ref())? {
+            return Ok(EntryOutcome::Applied(reply));
+        }
+        let is_unchanged = self.writer.state().content_id() == transaction.base;
+        let outcome = self.writer.run_transaction(transaction, is_unchanged, retry_state)?;
+        let executed = match outcome {
+            ReplayOutcome::Committed(executed) | ReplayOutcome::Conflict(executed) => executed,
+            ReplayOutcome::RolledBack(retry_state) => {
+                return Ok(EntryOutcome::Retry(SavepointPolicy::Always, retry_state));
+            }
+        };
+        self.writer.state_mut().effect = executed.effect;
+        self.store_outcome(entry, transaction.key.as_ref(), executed.reply)
+            .map(EntryOutcome::Applied)
+    }
+
+    /// Aborts an interactive transaction by storing its key, so that a later COMMIT is treated as a duplicate.
+    pub(crate) fn apply_abort(&mut self, entry: &Entry, abort: &AbortTransaction) -> Result<EntryOutcome, Error> {
+        let reply = match self.lookup_key(entry, abort.key.as_ref())? {
+            KeyLookup::Resolved(reply) => reply,
+            KeyLookup::New => {
+                let reply = WriteReply::failed(ABORTED_MESSAGE, ABORTED_CODE);
+                self.store_outcome(entry, abort.key.as_ref(), reply)?
+            }
+        };
+        Ok(EntryOutcome::Applied(reply))
+    }
+
+    /// Stores the outcome of a transaction under its idempotency key, and returns the stored reply.
+    fn store_outcome(
+        &mut self,
+        entry: &Entry,
+        key: Option<&IdempotencyKey>,
+        reply: WriteReply,
+    ) -> Result<WriteReply, Error> {
+        let reply = with_entry_index(reply, entry);
+        self.store_key(entry, key, &reply)?;
+        Ok(reply)
+    }
+}
