@@ -20,25 +20,21 @@ pub(crate) mod pipeline;
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use metrics::Counter;
 use protocol::Position;
-use protocol::entry::{ClusterSettings, Command, CommandAction};
 use protocol::error::SqlError;
 use protocol::fault;
-use protocol::request::{WriteReply, WriteRequest};
-use sqlite::Error;
-use sqlite::{DatabaseWriter, Finality, RetryState, SavepointPolicy};
+use sqlite::{Error, Finality};
 
-use crate::applier::load::as_load;
 use crate::changes::ChangeWriter;
 use crate::changes::capture::ChangeCapture;
 use crate::checkpoint::{CheckpointOptions, Checkpoints};
+use crate::entry::as_load;
 use crate::hooks::{BatchGuard, ClockObserver};
 use crate::publisher::{ExecutedEntries, Publication, Publisher};
 use crate::recovery_hints::RecoveryHints;
-use crate::replica::ReplicaDatabase;
-use crate::staging::Loads;
+use crate::replica::{LastApplied, ReplicaDatabase};
+use crate::staging::{GenerationSwitch, Loads};
 use crate::state_hash::EffectHashes;
 use crate::status::ApplyStatus;
 
@@ -100,53 +96,6 @@ enum State {
     Discarding,
     /// The database could not be replaced or reopened. Only [`Applier::applied`] may be called.
     Stopped,
-}
-
-/// A committed log entry.
-#[derive(Clone, Debug)]
-pub struct Entry {
-    /// The entry's position in the log.
-    pub position: Position,
-    /// The entry's payload.
-    pub body: EntryBody,
-}
-
-/// The payload of an entry.
-#[derive(Clone, Debug)]
-pub enum EntryBody {
-    /// An empty entry, which a new leader appends at the start of its term.
-    Blank,
-    /// A cluster membership, encoded by the Raft module.
-    Membership(Bytes),
-    /// A command for the state machine, e.g. a write.
-    Command(Arc<Command>),
-}
-
-/// The state as of the last entry that was applied and published.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct LastApplied {
-    /// The position of the last applied entry, or `None` if no entry has been applied.
-    pub position: Option<Position>,
-    /// The latest cluster membership, encoded by the Raft module.
-    pub membership: Option<Bytes>,
-    /// The position of the entry that set `membership`.
-    pub membership_at: Option<Position>,
-    /// The cluster settings, or `None` until they are initialized.
-    pub settings: Option<ClusterSettings>,
-    /// The effect hash: a rolling hash over the effects of all applied entries. Replicas compare this hash to detect
-    /// divergence.
-    pub effect: u64,
-    /// The timestamp of the latest applied write, in microseconds since the Unix epoch, or 0 if nothing has been
-    /// written.
-    pub clock_us: i64,
-}
-
-/// The outcome of applying an entry within a transaction.
-enum EntryOutcome {
-    /// The entry's effects are part of the transaction.
-    Applied(WriteReply),
-    /// The transaction must be rolled back, and the entry retried with this savepoint policy and retry state.
-    Retry(SavepointPolicy, RetryState),
 }
 
 /// The outcome of committing the open SQLite transaction. Unless it is `Committed`, the caller must undo the transaction.
@@ -297,7 +246,11 @@ impl Applier {
     /// See [`Self::undo_transaction`].
     pub fn discard_pending_commits(&mut self) -> Result<(), Error> {
         let pending = self.publisher.take_pending();
-        fault!(KeepPendingCommits, self.database.publish_without_entries(&pending)?);
+        fault!(
+            KeepPendingCommits,
+            self.database
+                .publish_without_entries(pending.iter().map(|it| &it.commit))?
+        );
         if !pending.is_empty() {
             self.state = State::Discarding;
             self.mispredicted_batches.inc();
@@ -478,50 +431,5 @@ impl Drop for Applier {
         {
             guard.on_panic();
         }
-    }
-}
-
-impl Entry {
-    /// Returns the entry's action, or `None` if the entry is not a command or the command is empty.
-    pub fn action(&self) -> Option<&CommandAction> {
-        match &self.body {
-            EntryBody::Blank | EntryBody::Membership(_) => None,
-            EntryBody::Command(command) => command.action.as_ref(),
-        }
-    }
-
-    /// Returns whether the entry operates on user data, and may therefore need the cluster's extensions.
-    fn runs_client_sql(&self) -> bool {
-        matches!(
-            self.action(),
-            Some(CommandAction::Write(_) | CommandAction::Load(_) | CommandAction::Transaction(_))
-        )
-    }
-}
-
-fn runs_outside_transaction(entry: &Entry) -> bool {
-    as_load(entry).is_some()
-        || entry.action().is_some_and(reconfigures_connection)
-        || as_write(entry).is_some_and(DatabaseWriter::runs_outside_transaction)
-}
-
-fn as_write(entry: &Entry) -> Option<&WriteRequest> {
-    let Some(CommandAction::Write(write)) = entry.action() else {
-        return None;
-    };
-    Some(write)
-}
-
-fn with_entry_index(mut reply: WriteReply, entry: &Entry) -> WriteReply {
-    reply.index = entry.position.index;
-    reply
-}
-
-/// Returns whether `action` may change the enabled extensions or turn change capture on or off.
-fn reconfigures_connection(action: &CommandAction) -> bool {
-    match action {
-        CommandAction::Settings(_) => true,
-        CommandAction::ChangeSettings(change) => change.extensions.is_some() || change.captures_changes.is_some(),
-        _ => false,
     }
 }

@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-use crate::applier::Entry;
+use crate::entry::Entry;
 
 /// A simulator hook that observes each batch. It is thread-local because the simulator runs all nodes on one thread.
 type BatchListener = Box<dyn FnMut(&[Entry])>;

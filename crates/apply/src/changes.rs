@@ -132,7 +132,7 @@ struct Segment {
 
 impl Segment {
     fn path(&self, dir: &Path) -> PathBuf {
-        transfer::segment_path(dir, self.after)
+        segment_path(dir, self.after)
     }
 
     /// Reads the file, and counts this segment's entries after index `after` that have changes.
@@ -379,7 +379,7 @@ impl ChangeLog {
 /// Recovers the segments in `dir`, and truncates everything after index `applied`.
 fn recover_segments(dir: &Path, applied: u64) -> io::Result<VecDeque<Segment>> {
     let mut segments = VecDeque::<Segment>::new();
-    for (_, path) in transfer::list_segments(dir)? {
+    for (_, path) in list_segments(dir)? {
         let (segment, previous_through) = match Segment::read_header(&path) {
             Ok(read) => read,
             // A crash can leave a file with an incomplete header.
@@ -744,4 +744,27 @@ impl ChangeWriter {
 struct EntryStamp {
     index: u64,
     clock_us: i64,
+}
+
+/// Returns the path of the segment in `dir` that starts after index `after`.
+fn segment_path(dir: &Path, after: u64) -> PathBuf {
+    dir.join(format!("{after:020}.{SEGMENT_FILE_EXTENSION}"))
+}
+
+/// Lists the segment files in `dir` in log order. Each path is paired with the index that precedes the segment's first
+/// entry.
+fn list_segments(dir: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
+    let mut files = Vec::new();
+    for found in fs::read_dir(dir)? {
+        let path = found?.path();
+        let is_segment = path
+            .extension()
+            .is_some_and(|extension| extension == SEGMENT_FILE_EXTENSION);
+        let after = path.file_stem().and_then(|name| name.to_str()?.parse().ok());
+        if is_segment && let Some(after) = after {
+            files.push((after, path));
+        }
+    }
+    files.sort();
+    Ok(files)
 }

@@ -30,21 +30,19 @@
 //! Reads are never delayed or aborted here (invariant D10). If they overlap, an oversized WAL restarts once writes stop
 //! for as long as two reads take.
 
+mod options;
 mod transactions;
 
 use std::mem;
-use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
-use sqlite::{CheckpointProgress, Checkpointer, DatabaseWriter, Error, ForkPool, ReaderPool, WalPosition};
+use sqlite::{CheckpointProgress, Checkpointer, DatabaseWriter, Error, WalPosition};
 use tracing::warn;
 
 use crate::checkpoint::transactions::TransactionPolicy;
-use crate::transaction_pause::TransactionPause;
 
-/// Default WAL size that triggers a checkpoint, in frames (8 MiB with 4 KiB pages). The WAL, which crash recovery must
-/// read, normally stays within a few times this size.
-pub const DEFAULT_THRESHOLD_FRAMES: u32 = 2048;
+pub use crate::checkpoint::options::{BackfillMode, CheckpointOptions, DEFAULT_THRESHOLD_FRAMES};
+
 /// The writer finishes a checkpoint itself once at most this many frames remain to be copied. With 4 KiB pages this is
 /// 1 MiB, which typically takes no longer to copy than the checkpoint's two fsyncs take.
 const FINISH_FRAMES_MAX: u32 = 256;
@@ -53,72 +51,11 @@ const FORCED_FINISH_FRAMES_MAX: u32 = 4096;
 /// If backfills are not catching up when the WAL reaches this multiple of the checkpoint threshold, the writer copies
 /// any number of frames itself. With the server's default threshold, this is 256 MiB.
 const BACKPRESSURE_WAL_FACTOR: u32 = 64;
-/// A WAL is oversized if it exceeds this multiple of the checkpoint threshold. Steady writes stay below this size, so
-/// they do not pay for growing the file again after each restart.
-const OVERSIZED_WAL_FACTOR: u32 = 8;
 /// The multiple of the checkpoint threshold at which a leader that is receiving writes starts a checkpoint.
 const BUSY_LEADER_WAL_FACTOR: u32 = 4;
 /// After a reader blocks a checkpoint, the next attempt waits until the WAL has grown by `threshold_frames /
 /// RETRY_GROWTH_DIVISOR` frames.
 const RETRY_GROWTH_DIVISOR: u32 = 2;
-
-/// Where a backfill, which copies frames from the WAL into the database file, runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BackfillMode {
-    /// On its own thread, while writes continue.
-    Thread,
-    /// On the applier's thread, e.g. in the simulator.
-    Inline,
-}
-
-/// When and how a database is checkpointed.
-#[derive(Clone)]
-pub struct CheckpointOptions {
-    /// WAL size that triggers a checkpoint.
-    pub threshold_frames: u32,
-    /// Where backfills run.
-    pub backfill: BackfillMode,
-    /// The read connections, whose idle snapshots are closed before a checkpoint.
-    pub readers: Option<Arc<ReaderPool>>,
-    /// The forks of interactive transactions, whose snapshots prevent the WAL from restarting.
-    pub forks: Option<Arc<ForkPool>>,
-    /// Delays new transactions.
-    pub pause: Arc<TransactionPause>,
-}
-
-impl Default for CheckpointOptions {
-    fn default() -> Self {
-        Self {
-            threshold_frames: DEFAULT_THRESHOLD_FRAMES,
-            backfill: BackfillMode::Inline,
-            readers: None,
-            forks: None,
-            pause: Arc::default(),
-        }
-    }
-}
-
-impl CheckpointOptions {
-    /// Returns `factor` times the checkpoint threshold.
-    fn scale_threshold(&self, factor: u32) -> u32 {
-        self.threshold_frames.saturating_mul(factor)
-    }
-
-    /// Returns the number of frames above which a WAL is oversized.
-    fn wal_frames_max(&self) -> u32 {
-        self.scale_threshold(OVERSIZED_WAL_FACTOR)
-    }
-
-    fn close_idle_snapshots(&self) {
-        if let Some(readers) = &self.readers {
-            readers.release_idle_snapshots();
-        }
-    }
-
-    fn has_open_forks(&self) -> bool {
-        self.forks.as_ref().is_some_and(|forks| forks.has_open_snapshots())
-    }
-}
 
 /// The checkpoint state of one database.
 pub(crate) struct Checkpoints {

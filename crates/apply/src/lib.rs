@@ -28,6 +28,7 @@ mod applier;
 mod batch_listener;
 pub mod changes;
 pub mod checkpoint;
+mod entry;
 mod hooks;
 mod idempotency;
 pub mod lineage;
@@ -40,12 +41,14 @@ mod status;
 mod transaction;
 pub mod transaction_pause;
 
-pub use crate::applier::load::{BOOT_FILE_HINT, GenerationSwitch, Generations};
+pub use crate::applier::load::BOOT_FILE_HINT;
 pub use crate::applier::pipeline::{BatchStep, Batching};
-pub use crate::applier::{Applier, ApplierParts, Entry, EntryBody, LastApplied};
+pub use crate::applier::{Applier, ApplierParts};
 #[cfg(all(debug_assertions, feature = "mutations"))]
 pub use crate::batch_listener::set_batch_listener;
+pub use crate::entry::{Entry, EntryBody};
 pub use crate::hooks::{BatchGuard, ClockObserver};
 pub use crate::idempotency::KnownKeys;
-pub use crate::replica::ReplicaDatabase;
+pub use crate::replica::{LastApplied, ReplicaDatabase};
+pub use crate::staging::{GenerationSwitch, Generations};
 pub use crate::status::{ApplyStatus, MaintenanceTimes};

@@ -22,8 +22,8 @@ use protocol::fault;
 use protocol::request::WriteReply;
 use sqlite::{Error, PendingCommit};
 
-use crate::applier::{Entry, EntryBody, as_write};
 use crate::changes::PendingChanges;
+use crate::entry::{Entry, EntryBody, as_write};
 use crate::hooks::ClockObserver;
 use crate::idempotency::KnownKeys;
 use crate::state_hash::PendingHashes;

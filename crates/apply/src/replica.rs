@@ -12,9 +12,28 @@ use protocol::entry::{ClusterSettings, SettingsChange};
 use protocol::request::{IdempotencyKey, WriteReply};
 use sqlite::{DatabaseOptions, DatabaseWriter, Error};
 
-use crate::applier::{Entry, LastApplied};
+use crate::entry::Entry;
 use crate::idempotency::{IdempotencyKeys, KeyLookup, KnownKeys};
 use crate::lineage;
+
+/// The state as of the last entry that was applied and published.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct LastApplied {
+    /// The position of the last applied entry, or `None` if no entry has been applied.
+    pub position: Option<Position>,
+    /// The latest cluster membership, encoded by the Raft module.
+    pub membership: Option<Bytes>,
+    /// The position of the entry that set `membership`.
+    pub membership_at: Option<Position>,
+    /// The cluster settings, or `None` until they are initialized.
+    pub settings: Option<ClusterSettings>,
+    /// The effect hash: a rolling hash over the effects of all applied entries. Replicas compare this hash to detect
+    /// divergence.
+    pub effect: u64,
+    /// The timestamp of the latest applied write, in microseconds since the Unix epoch, or 0 if nothing has been
+    /// written.
+    pub clock_us: i64,
+}
 
 /// The write connection, and the idempotency keys that are cached from it. Both commit and roll back together.
 pub struct ReplicaDatabase {
@@ -179,13 +198,16 @@ impl ReplicaDatabase {
     }
 
     /// Keeps the data of entries that Raft did not commit.
-    pub(crate) fn publish_without_entries(&mut self, pending: &[crate::publisher::Publication]) -> Result<(), Error> {
-        if pending.is_empty() {
+    pub(crate) fn publish_without_entries<'c>(
+        &mut self,
+        mut pending: impl ExactSizeIterator<Item = &'c sqlite::PendingCommit>,
+    ) -> Result<(), Error> {
+        if pending.len() == 0 {
             return Ok(());
         }
         let before = self.writer.published();
         self.writer.rollback()?;
-        pending.iter().try_for_each(|it| it.commit.publish())?;
+        pending.try_for_each(sqlite::PendingCommit::publish)?;
         self.writer.begin()?;
         *self.writer.state_mut() = before;
         self.writer.commit().map(drop)

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use protocol::entry::LoadChunk;
 use protocol::request::WriteReply;
 use sqlite::transfer::staging::{LoadFiles, StoredLoad};
-use sqlite::{DatabaseWriter, Error};
+use sqlite::{DatabaseWriter, Error, Generation, PendingGeneration};
 
-use crate::applier::load::{Generations, LOAD_REJECTED_CODE};
 use crate::replica::ReplicaDatabase;
 
 /// Maximum number of loads in progress. At this limit, a new load evicts the load that has gone longest without a
@@ -17,6 +16,35 @@ const LOADS_MAX: usize = 2;
 
 const CHUNK_OUT_OF_SEQUENCE_MESSAGE: &str =
     "load chunk is out of sequence: the load was abandoned or an earlier chunk is missing";
+
+/// Error code for a rejected load.
+pub(crate) const LOAD_REJECTED_CODE: &str = "load_rejected";
+
+/// Stores a node's database generations, each in its own directory. A load or a snapshot replaces the database by
+/// creating a new generation.
+pub trait Generations: Send + Sync {
+    /// Returns the directory that contains all generations.
+    fn root_dir(&self) -> PathBuf;
+    /// Creates an empty directory for the next generation.
+    fn begin(&self) -> Result<PendingGeneration, Error>;
+    /// Durably makes `pending` the current generation.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Io`]. If the cause is resource exhaustion, such as a full disk, nothing has changed. Any other
+    /// error is fatal.
+    fn switch(&self, pending: PendingGeneration) -> Result<GenerationSwitch, Error>;
+    /// Returns whether `membership`, as encoded by the Raft module, contains exactly one node.
+    fn is_single_node(&self, membership: &[u8]) -> bool;
+}
+
+/// The result of switching to a new database generation.
+pub struct GenerationSwitch {
+    /// The new generation.
+    pub current: Generation,
+    /// The replaced generation. Its directory is not deleted while this handle exists.
+    pub previous: Generation,
+}
 
 /// The part of the applier that stages loads. The default stores no files, so it cannot complete a load.
 #[derive(Default)]

@@ -19,7 +19,7 @@ use protocol::entry::{AbortTransaction, TransactionCommit};
 use protocol::request::{ABORTED_CODE, IdempotencyKey, WriteReply};
 use sqlite::{Error, ReplayOutcome, RetryState, SavepointPolicy};
 
-use crate::applier::{Entry, EntryOutcome, with_entry_index};
+use crate::entry::{Entry, EntryOutcome, with_entry_index};
 use crate::idempotency::KeyLookup;
 use crate::replica::ReplicaDatabase;
 

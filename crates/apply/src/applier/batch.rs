@@ -21,11 +21,8 @@ use protocol::request::WriteReply;
 use sqlite::{Error, Finality, RetryState, SavepointPolicy, reply_bytes};
 use tokio::time::Instant;
 
-use crate::applier::load::as_load;
-use crate::applier::{
-    Applier, Entry, EntryOutcome, REPLIES_BYTES_MAX, SqliteCommitResult, State, as_write, runs_outside_transaction,
-    with_entry_index,
-};
+use crate::applier::{Applier, REPLIES_BYTES_MAX, SqliteCommitResult, State};
+use crate::entry::{Entry, EntryOutcome, as_load, as_write, runs_outside_transaction, with_entry_index};
 use crate::idempotency::KeyLookup;
 use crate::replica::ReplicaDatabase;
 

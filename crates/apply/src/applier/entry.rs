@@ -5,7 +5,8 @@ use protocol::entry::CommandAction;
 use protocol::request::{KeyOrigin, WriteReply, WriteRequest};
 use sqlite::{AttemptOutcome, Error, RetryState, SavepointPolicy};
 
-use crate::applier::{Applier, Entry, EntryBody, EntryOutcome, State, with_entry_index};
+use crate::applier::{Applier, State};
+use crate::entry::{Entry, EntryBody, EntryOutcome, with_entry_index};
 use crate::idempotency::KeyLookup;
 
 impl Applier {

@@ -22,16 +22,18 @@
 
 use std::fs::File;
 use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use protocol::entry::{CommandAction, LoadEntry, LoadFormat, SettingsChange};
+use protocol::entry::{LoadEntry, LoadFormat, SettingsChange};
 use protocol::request::WriteReply;
 use sqlite::transfer::load;
 use sqlite::transfer::staging::with_exclusive_access;
-use sqlite::{Error, Finality, Generation, PendingGeneration, ScriptOutcome, clock};
+use sqlite::{Error, Finality, ScriptOutcome, clock};
 
-use crate::applier::{Applier, Entry, with_entry_index};
+use crate::applier::Applier;
+use crate::entry::{Entry, with_entry_index};
 use crate::idempotency::KeyLookup;
+use crate::staging::LOAD_REJECTED_CODE;
 
 const LOAD_INCOMPLETE_MESSAGE: &str = "the data for this load is missing or incomplete; start the load again";
 const NOT_SINGLE_NODE_MESSAGE: &str = "not single-node";
@@ -40,35 +42,6 @@ const DATABASE_NOT_EMPTY_MESSAGE: &str = "could not restore from the backup: the
 /// Part of the error message for a missing load file. A `/boot` import bypasses the log, so other nodes never receive
 /// its file.
 pub const BOOT_FILE_HINT: &str = "only the node that received the /boot request has this file";
-
-/// Error code for a rejected load.
-const LOAD_REJECTED_CODE: &str = "load_rejected";
-
-/// Stores a node's database generations, each in its own directory. A load or a snapshot replaces the database by
-/// creating a new generation.
-pub trait Generations: Send + Sync {
-    /// Returns the directory that contains all generations.
-    fn root_dir(&self) -> PathBuf;
-    /// Creates an empty directory for the next generation.
-    fn begin(&self) -> Result<PendingGeneration, Error>;
-    /// Durably makes `pending` the current generation.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::Io`]. If the cause is resource exhaustion, such as a full disk, nothing has changed. Any other
-    /// error is fatal.
-    fn switch(&self, pending: PendingGeneration) -> Result<GenerationSwitch, Error>;
-    /// Returns whether `membership`, as encoded by the Raft module, contains exactly one node.
-    fn is_single_node(&self, membership: &[u8]) -> bool;
-}
-
-/// The result of switching to a new database generation.
-pub struct GenerationSwitch {
-    /// The new generation.
-    pub current: Generation,
-    /// The replaced generation. Its directory is not deleted while this handle exists.
-    pub previous: Generation,
-}
 
 /// The outcome of the final entry of a load.
 pub(super) enum LoadOutcome {
@@ -219,14 +192,6 @@ impl Applier {
         let writer = &mut self.database.writer;
         writer.state_mut().clock_us = clock::next_timestamp(writer.committed().clock_us, clock_us);
     }
-}
-
-/// Returns the `LoadEntry` if `entry` is the final entry of a load.
-pub(super) fn as_load(entry: &Entry) -> Option<&LoadEntry> {
-    let Some(CommandAction::Load(load)) = entry.action() else {
-        return None;
-    };
-    Some(load)
 }
 
 /// Returns the error for a load whose file was deleted or never existed on this node.

@@ -24,8 +24,9 @@ use protocol::request::{RecordedFailure, WriteReply};
 use sqlite::{DatabaseWriter, Error, Finality, Interrupt, RetryState, SavepointPolicy, reply_bytes};
 use tokio::time::Instant;
 
-use crate::applier::load::{LoadOutcome, as_load};
-use crate::applier::{Applier, Entry, EntryBody, EntryOutcome, REPLIES_BYTES_MAX, State, reconfigures_connection};
+use crate::applier::load::LoadOutcome;
+use crate::applier::{Applier, REPLIES_BYTES_MAX, State};
+use crate::entry::{Entry, EntryBody, EntryOutcome, as_load, reconfigures_connection};
 
 /// Maximum number of [`RecordedFailure`]s in an entry. Each one takes another attempt, and up to 300 bytes in the log.
 const RECORDED_FAILURES_MAX: usize = 1024;

@@ -9,8 +9,9 @@ use protocol::entry::{Command, CommandAction};
 use protocol::request::{IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, WriteReply, WriteRequest};
 use sqlite::{ContentSnapshot, DatabaseOptions, GenerationStore, QueryCancelToken, SnapshotLimits};
 
-use super::{Applier, ApplierParts, Entry, EntryBody, Position, ReplicaDatabase};
+use super::{Applier, ApplierParts, Position, ReplicaDatabase};
 use crate::checkpoint::CheckpointOptions;
+use crate::entry::{Entry, EntryBody};
 
 mod changes;
 mod checkpoints;

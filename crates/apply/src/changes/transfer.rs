@@ -20,7 +20,7 @@ use bytes::Bytes;
 use prost::Message;
 use tracing::warn;
 
-use crate::changes::{CHANGES_DIR, ChangeWriter, SEGMENT_FILE_EXTENSION, recover_segments};
+use crate::changes::{CHANGES_DIR, ChangeWriter, list_segments, recover_segments, segment_path};
 
 /// A chunk of a segment file in a snapshot transfer.
 #[derive(Clone, PartialEq, Message)]
@@ -39,29 +39,6 @@ pub struct ChangesChunk {
 /// databases.
 pub fn changes_dir(databases: &Path) -> PathBuf {
     databases.with_file_name(CHANGES_DIR)
-}
-
-/// Returns the path of the segment in `dir` that starts after index `after`.
-pub(super) fn segment_path(dir: &Path, after: u64) -> PathBuf {
-    dir.join(format!("{after:020}.{SEGMENT_FILE_EXTENSION}"))
-}
-
-/// Lists the segment files in `dir` in log order. Each path is paired with the index that precedes the segment's first
-/// entry.
-pub(super) fn list_segments(dir: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
-    let mut files = Vec::new();
-    for found in fs::read_dir(dir)? {
-        let path = found?.path();
-        let is_segment = path
-            .extension()
-            .is_some_and(|extension| extension == SEGMENT_FILE_EXTENSION);
-        let after = path.file_stem().and_then(|name| name.to_str()?.parse().ok());
-        if is_segment && let Some(after) = after {
-            files.push((after, path));
-        }
-    }
-    files.sort();
-    Ok(files)
 }
 
 /// Returns the index that precedes the first entry of the last segment in `dir`, or 0 if there are no segments.

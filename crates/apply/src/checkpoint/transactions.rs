@@ -15,7 +15,7 @@ use std::time::Duration;
 use sqlite::CheckpointProgress;
 use tracing::{debug, warn};
 
-use crate::checkpoint::CheckpointOptions;
+use crate::checkpoint::options::CheckpointOptions;
 
 /// When the WAL has grown by this multiple of the checkpoint threshold, old interactive transactions are aborted,
 /// because their read snapshots prevent the checkpoint from completing. With the server's default threshold of 4 MiB,

@@ -14,8 +14,9 @@ use protocol::request::{ClientKey, KeyOrigin, RequestKind, WriteRequest};
 use sqlite::DatabaseOptions;
 
 use super::{Entry, Fixture, ReplicaState, make_write_entry, make_write_request, with_key, without_timings};
+use crate::applier::Applier;
 use crate::applier::pipeline::{BatchStep, Batching};
-use crate::applier::{Applier, EntryBody};
+use crate::entry::EntryBody;
 
 const SEEDS: RangeInclusive<u64> = 1..=16;
 const RANDOM_ENTRIES_PER_SCRIPT: usize = 160;
