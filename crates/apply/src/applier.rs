@@ -65,10 +65,13 @@ pub struct Applier {
 /// database, e.g. to replay an archive.
 #[derive(Default)]
 pub struct ApplierParts {
+    /// When and how the database is checkpointed.
     pub checkpoints: CheckpointOptions,
     /// The destination for captured row changes. Without it, they are discarded.
     pub changes: Option<ChangeWriter>,
+    /// Stages the chunks of loads.
     pub loads: Loads,
+    /// Records the effect hashes that replicas compare.
     pub hashes: EffectHashes,
     /// Updated after each commit.
     pub status: Arc<ApplyStatus>,
@@ -138,6 +141,7 @@ impl Applier {
         self.database.applied()
     }
 
+    /// Returns the pending commits, which another thread can publish while the applier is busy.
     pub fn publisher(&self) -> &Arc<Publisher> {
         &self.publisher
     }

@@ -4,8 +4,8 @@
 //! On the leader, the entries have usually been executed and committed in SQLite before Raft commits them, and only need
 //! to be published; see [`Applier::execute_ahead`] and [`publisher`].
 //!
-//! This code is synchronous and single-threaded, and does not depend on Raft. The caller drives it, either on a thread or
-//! in the simulator.
+//! This code is synchronous and single-threaded, and does not depend on Raft. The caller drives it, either on a thread
+//! or in the simulator.
 //!
 //! Invariants:
 //!
@@ -15,7 +15,7 @@
 //!   (invariant D3).
 //! * Statements follow the cluster settings stored in the database, never this node's command-line flags (invariant
 //!   D3).
-//! * An [`Error`] is a failure of this node and stops apply. A failed statement is reported in its reply instead
+//! * A [`sqlite::Error`] is a failure of this node and stops apply. A failed statement is reported in its reply instead
 //!   (invariant D4).
 //! * Running out of disk space or memory is not fatal. It is not recorded as the statement's result either, because the
 //!   entry may have succeeded on other replicas. The batch is rolled back and retried when resources are available.

@@ -20,6 +20,7 @@ use protocol::Position;
 use sqlite::{Error, ReplicaState};
 
 const HINTS_FILE_NAME: &str = "recall";
+/// The format of the recovery hints file.
 pub const HINTS_FORMAT: StateFileFormat = StateFileFormat {
     magic: *b"QUORLRCL",
     version: 1,

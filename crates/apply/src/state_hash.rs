@@ -103,6 +103,7 @@ impl StateHashes {
         state.rings.clear();
     }
 
+    /// Returns all retained hashes.
     pub fn all(&self) -> Vec<StateHash> {
         let state = self.0.lock();
         let state_hashes = state.rings.iter().flat_map(|(kind, ring)| {

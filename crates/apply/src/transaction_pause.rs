@@ -41,6 +41,7 @@ impl TransactionPause {
         self.expires_at.send_replace(None);
     }
 
+    /// Returns whether new transactions must wait.
     pub fn is_active(&self) -> bool {
         self.expires_at.borrow().is_some_and(|at| Instant::now() < at)
     }

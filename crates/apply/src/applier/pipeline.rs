@@ -68,6 +68,7 @@ pub enum BatchStep {
 }
 
 impl Batching {
+    /// Returns how the leader must batch `command`.
     pub fn for_command(command: &Command) -> Self {
         match &command.action {
             Some(CommandAction::Load(load)) if matches!(load.form(), LoadFormat::Sql | LoadFormat::Tables) => {
@@ -107,6 +108,7 @@ impl Applier {
         self.database.writer.state().applied
     }
 
+    /// Returns whether any commit has not been published yet.
     pub fn has_pending_commits(&self) -> bool {
         self.publisher.last_pending_index().is_some()
     }

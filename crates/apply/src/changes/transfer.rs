@@ -31,6 +31,7 @@ pub struct ChangesChunk {
     /// Offset of the chunk within the file.
     #[prost(uint64, tag = "2")]
     pub offset: u64,
+    /// The contents of the file at `offset`.
     #[prost(bytes = "bytes", tag = "3")]
     pub bytes: Bytes,
 }

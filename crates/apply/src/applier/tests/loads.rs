@@ -15,10 +15,9 @@ use sqlite::{
     SnapshotLimits,
 };
 
-use super::super::load::Generations;
-use super::super::load::staging::Loads;
-use super::super::{ApplierParts, Entry, GenerationSwitch};
 use super::{Fixture, command_entry, make_execute_request};
+use crate::staging::Loads;
+use crate::{ApplierParts, Entry, GenerationSwitch, Generations};
 
 const LOAD_ID: u64 = 7;
 
