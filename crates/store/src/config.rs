@@ -9,6 +9,9 @@ use tracing::warn;
 
 use crate::member::RecoveryMember;
 
+/// The subdirectory of the data directory that contains the log.
+pub(crate) const LOG_DIR: &str = "log";
+
 /// The subdirectory of the data directory that contains the shared libraries of SQLite extensions.
 pub const EXTENSIONS_DIR: &str = "extensions";
 

@@ -23,6 +23,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 use tracing::warn;
 
+use crate::config::LOG_DIR;
 use crate::environment::crash_guard::CrashGuard;
 use crate::error::Error;
 use crate::member::{ClusterMember, NodeId, Peer};
@@ -31,9 +32,6 @@ pub use net::{BoxFuture, Channel, Duplex, FRAME_BYTES_MAX, QUEUED_FRAMES_MAX};
 
 #[cfg(test)]
 pub(crate) mod tests;
-
-/// The subdirectory of the data directory that contains the log.
-const LOG_DIR: &str = "log";
 
 /// The external dependencies of a node.
 #[derive(Clone)]

@@ -41,7 +41,7 @@ use sqlite::Error;
 use tracing::{error, warn};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::environment::{Clock, Environment, LOG_DIR};
+use crate::config::LOG_DIR;
 use crate::error;
 
 #[cfg(test)]
@@ -97,6 +97,16 @@ struct State {
     request_crashes: Vec<RequestCrash>,
     /// Set once the process has started to exit, after which the `applying` file no longer changes.
     is_exiting: bool,
+}
+
+/// Describes the process that is starting.
+pub(crate) struct ProcessStart<'a> {
+    /// A random number that identifies the process.
+    pub id: u64,
+    /// An identifier that changes with every reboot of the machine.
+    pub boot_id: &'a str,
+    /// The current time in microseconds since the Unix epoch.
+    pub now_us: i64,
 }
 
 /// Identifies a request across retries. A hash of 0 matches nothing.
@@ -207,18 +217,24 @@ impl CrashGuard {
     }
 
     /// Checks whether the previous process in `dir` crashed while it was executing SQL, and starts recording for this
-    /// process. `applied` is the index of the last entry in the database.
+    /// process. `disk` stores the log, and `applied` is the index of the last entry in the database.
     ///
     /// # Errors
     ///
     /// Returns [`error::Error::InvalidDataDir`] if a newer version wrote the `crash` file.
-    pub(crate) fn attach(&self, dir: &Path, environment: &Environment, applied: u64) -> Result<(), error::Error> {
+    pub(crate) fn attach(
+        &self,
+        dir: &Path,
+        disk: &dyn LogDisk,
+        process: &ProcessStart<'_>,
+        applied: u64,
+    ) -> Result<(), error::Error> {
         let io_error = |verb: &str| {
-            let what = format!("could not {verb} {}", environment.disk.describe(APPLYING_FILE));
+            let what = format!("could not {verb} {}", disk.describe(APPLYING_FILE));
             |source| error::Error::Io { what, source }
         };
-        let (file, previous) = open_applying_file(environment.disk.as_ref()).map_err(io_error("open"))?;
-        let boot_id_hash = xxh3_64(environment.machine.boot_id.as_bytes());
+        let (file, previous) = open_applying_file(disk).map_err(io_error("open"))?;
+        let boot_id_hash = xxh3_64(process.boot_id.as_bytes());
         let path = dir.join(CRASH_FILE);
         let stored = match CRASH_FORMAT.read::<CrashHistory>(&path) {
             Err(state_file::Error::Corrupt { .. }) => CrashHistory::default(),
@@ -233,7 +249,7 @@ impl CrashGuard {
             if previous.first == previous.last && previous.last > applied {
                 state.blocked = history.count_entry_crash(&previous);
             }
-            history.count_request_crash(&previous, environment.clock.now_us());
+            history.count_request_crash(&previous, process.now_us);
         }
         // A full disk must not prevent the node from starting.
         if history != stored
@@ -241,7 +257,7 @@ impl CrashGuard {
         {
             warn!(%error, "could not write the crash history file; the previous crash will be forgotten after the next restart");
         }
-        let header = encode_fields([MAGIC, environment.random.next(), boot_id_hash, 0]);
+        let header = encode_fields([MAGIC, process.id, boot_id_hash, 0]);
         file.write_at(&[header, [0; 32]].concat(), 0)
             .map_err(io_error("write"))?;
         state.file = Some(file);
@@ -260,11 +276,14 @@ impl CrashGuard {
     /// # Errors
     ///
     /// Returns [`error::Error::WriteCrashes`] if the request must not be executed.
-    pub(crate) fn begin_request(&self, request: RequestFingerprint, clock: &dyn Clock) -> Result<(), error::Error> {
+    pub(crate) fn begin_request(
+        &self,
+        request: RequestFingerprint,
+        now_us: impl Fn() -> i64,
+    ) -> Result<(), error::Error> {
         let mut state = self.state.lock();
-        let is_match = |crash: &&RequestCrash| {
-            [request.content, request.keyed].contains(&crash.hash) && crash.is_recent(clock.now_us())
-        };
+        let is_match =
+            |crash: &&RequestCrash| [request.content, request.keyed].contains(&crash.hash) && crash.is_recent(now_us());
         if state.request_crashes.iter().filter(is_match).count() >= CRASHES_MAX as usize {
             return Err(error::Error::WriteCrashes);
         }

@@ -26,6 +26,7 @@ use tracing::info;
 
 use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
+use crate::environment::crash_guard::ProcessStart;
 use crate::environment::{Clock, Environment, Random, Runner};
 use crate::error::{Error, error_chain};
 use crate::executor::Executor;
@@ -353,8 +354,18 @@ fn start_executor(
 ) -> Result<Executor, Error> {
     let applied = applier.applied().position;
     info!(applied = applied.map_or(0, |at| at.index), "database opened");
+    let process = ProcessStart {
+        id: environment.random.next(),
+        boot_id: &environment.machine.boot_id,
+        now_us: environment.clock.now_us(),
+    };
     let guard = &environment.crash_guard;
-    guard.attach(&config.dir, environment, applied.map_or(0, |at| at.index))?;
+    guard.attach(
+        &config.dir,
+        environment.disk.as_ref(),
+        &process,
+        applied.map_or(0, |at| at.index),
+    )?;
     state.applied.send_replace(applied.map_or(0, |at| at.index));
     let has_database = environment.metrics.gauge(
         "quorlite_started_with_database",

@@ -1,88 +1,53 @@
 //! Tests which crashes are attributed to an entry or a request, and when that entry or request is blocked.
 
-use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::cell::Cell;
 
 use apply::BatchGuard;
-use metrics::Registry;
-use net::{BoxFuture, Channel, Duplex};
 use protocol::entry::{Command, CommandAction};
 use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, Statement, WriteRequest};
 use raft_log::testing::MemDisk;
 
-use super::{CrashGuard, Environment, Error, RequestFingerprint};
-use crate::environment::{Clock, HostMachine, Random, Runner, Transport};
-use crate::member::Peer;
+use super::{CrashGuard, Error, ProcessStart, RequestFingerprint};
 
 const MINUTE_US: i64 = 60_000_000;
-
-struct NoTransport;
-
-impl Transport for NoTransport {
-    fn connect(&self, _peer: &Peer, _channel: Channel) -> BoxFuture<'static, io::Result<Duplex>> {
-        Box::pin(async { Err(io::ErrorKind::ConnectionRefused.into()) })
-    }
-}
-
-#[derive(Default)]
-struct ManualClock(AtomicI64);
-
-impl Clock for ManualClock {
-    fn now_us(&self) -> i64 {
-        self.0.load(Ordering::Relaxed)
-    }
-}
-
-#[derive(Default)]
-struct SequentialRandom(AtomicU64);
-
-impl Random for SequentialRandom {
-    fn next(&self) -> u64 {
-        self.0.fetch_add(1, Ordering::Relaxed)
-    }
-}
 
 /// A node's files, shared by a sequence of simulated processes.
 struct Fixture {
     dir: tempfile::TempDir,
-    clock: Arc<ManualClock>,
-    environment: Environment,
+    disk: MemDisk,
+    boot_id: String,
+    now_us: Cell<i64>,
+    next_process_id: Cell<u64>,
 }
 
 impl Fixture {
     fn new() -> Self {
-        let clock = Arc::<ManualClock>::default();
         Self {
             dir: tempfile::tempdir().expect("a temporary directory"),
-            clock: clock.clone(),
-            environment: Environment {
-                transport: Arc::new(NoTransport),
-                disk: Arc::new(MemDisk::new()),
-                clock,
-                random: Arc::new(SequentialRandom::default()),
-                runner: Runner::Inline,
-                machine: HostMachine {
-                    boot_id: "first".to_owned(),
-                },
-                crash_guard: Arc::default(),
-                metrics: Registry::default(),
-            },
+            disk: MemDisk::new(),
+            boot_id: "first".to_owned(),
+            now_us: Cell::new(0),
+            next_process_id: Cell::new(0),
         }
     }
 
     /// Starts a process whose database has applied all entries through `applied`.
     fn start_process(&self, applied: u64) -> CrashGuard {
+        let process = ProcessStart {
+            id: self.next_process_id.replace(self.next_process_id.get() + 1),
+            boot_id: &self.boot_id,
+            now_us: self.now_us.get(),
+        };
         let guard = CrashGuard::default();
         guard
-            .attach(self.dir.path(), &self.environment, applied)
+            .attach(self.dir.path(), &self.disk, &process, applied)
             .expect("readable files");
         guard
     }
 
     /// Returns whether `guard` lets `request` run.
     fn begin_request(&self, guard: &CrashGuard, request: RequestFingerprint) -> bool {
-        guard.begin_request(request, self.clock.as_ref()).is_ok()
+        guard.begin_request(request, || self.now_us.get()).is_ok()
     }
 }
 
@@ -130,7 +95,7 @@ fn exits_unrelated_to_the_entry_are_not_counted_as_crashes() {
         stopped.expect_exit();
         stopped.begin_batch(7, 7);
         fixture.start_process(6).begin_batch(7, 7);
-        fixture.environment.machine.boot_id.push('x');
+        fixture.boot_id.push('x');
     }
     assert!(!is_blocked(&fixture.start_process(6), 7));
 }
@@ -165,8 +130,8 @@ fn make_request(sql: &str, key: &str) -> RequestFingerprint {
 fn request_is_rejected_for_ten_minutes_after_crashing_any_two_nodes() {
     let fixture = Fixture::new();
     let peer = Fixture::new();
-    // Advance the peer's random sequence, so that its process IDs differ from this node's.
-    peer.environment.random.next();
+    // The peer's process IDs must differ from this node's.
+    peer.next_process_id.set(1);
     for (node, key) in [(&fixture, "first"), (&peer, "second")] {
         let guard = node.start_process(6);
         assert!(node.begin_request(&guard, make_request("crash", key)));
@@ -178,7 +143,7 @@ fn request_is_rejected_for_ten_minutes_after_crashing_any_two_nodes() {
     guard.merge_request_crashes(peer.start_process(6).request_crashes().iter(), 0);
     assert!(!fixture.begin_request(&guard, retry));
     assert!(fixture.begin_request(&guard, make_request("other", "third")));
-    fixture.clock.0.fetch_add(10 * MINUTE_US, Ordering::Relaxed);
+    fixture.now_us.set(10 * MINUTE_US);
     assert!(fixture.begin_request(&guard, retry));
 }
 

@@ -293,7 +293,7 @@ impl BatchBuilder {
         }
         let guard = &self.environment.crash_guard;
         let fingerprint = RequestFingerprint::new(&item.command);
-        guard.begin_request(fingerprint, self.environment.clock.as_ref())?;
+        guard.begin_request(fingerprint, || self.environment.clock.now_us())?;
         let entry = Entry {
             position: item.position,
             body: EntryBody::Command(item.command.clone()),
