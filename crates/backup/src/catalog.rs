@@ -6,9 +6,7 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 
 use futures_util::TryStreamExt;
-use service::backup_storage::{BackupCatalog, BackupListing, DownloadedBackup, ListedBackup, Progress, Stage};
 use store::Node;
-use store::environment::BoxFuture;
 use store::history::Relation;
 use store::node::backup::Revision;
 use tokio::sync::Semaphore;
@@ -18,6 +16,7 @@ use crate::download::{check_sqlite_header, consume_download, decompress_into_fil
 use crate::error::Error;
 use crate::inventory::{InventoryEntry, InventoryReader, RelatedInventory};
 use crate::local_database::SCRATCH_PREFIX;
+use crate::reports::{BackupListing, DownloadedBackup, ListedBackup, Progress, Stage};
 use crate::storage::Destination;
 
 /// The backups at the destination of `-auto-backup`.
@@ -31,7 +30,7 @@ pub struct StoredBackups {
 
 impl StoredBackups {
     /// Creates a catalog that downloads backups to temporary directories next to the database of `node`.
-    pub fn new(config: &AutoBackup, node: Node) -> Self {
+    pub(crate) fn new(config: &AutoBackup, node: Node) -> Self {
         Self {
             destination: Arc::clone(&config.destination),
             inventory: InventoryReader::new(config),
@@ -40,7 +39,13 @@ impl StoredBackups {
         }
     }
 
-    async fn list_backups(&self) -> Result<BackupListing, Error> {
+    /// Describes the location of the backups.
+    pub fn describe(&self) -> String {
+        self.destination.describe()
+    }
+
+    /// Lists the backups of all clusters that use the location.
+    pub async fn list(&self) -> Result<BackupListing, Error> {
         let inventory = self.inventory.read(|_| true).await?;
         // Read the revision last, so that it includes the timeline of every backup of this cluster.
         let revision = self.node.backups().fetch_revision().await?;
@@ -68,7 +73,8 @@ impl StoredBackups {
         Ok(BackupListing { backups, default })
     }
 
-    async fn download_backup(&self, backup: &ListedBackup, progress: &Progress) -> Result<DownloadedBackup, Error> {
+    /// Downloads, decrypts and decompresses a backup.
+    pub(crate) async fn download(&self, backup: &ListedBackup, progress: &Progress) -> Result<DownloadedBackup, Error> {
         let permit = Arc::clone(&self.download_lock).acquire_owned().await;
         let permit = permit.map_err(|_| Error::Stopped)?;
         // The size after decompression is unknown, so assume that it is similar to the size of the current database.
@@ -103,26 +109,9 @@ impl StoredBackups {
         check_sqlite_header(&mut file, &backup.name)?;
         Ok(DownloadedBackup {
             path,
-            dir_guard: Box::new((dir, permit)),
+            _dir: dir,
+            _permit: permit,
         })
-    }
-}
-
-impl BackupCatalog for StoredBackups {
-    fn describe(&self) -> String {
-        self.destination.describe()
-    }
-
-    fn list(&self) -> BoxFuture<'_, Result<BackupListing, service::Error>> {
-        Box::pin(async move { Ok(self.list_backups().await?) })
-    }
-
-    fn download<'a>(
-        &'a self,
-        backup: &'a ListedBackup,
-        progress: &'a Progress,
-    ) -> BoxFuture<'a, Result<DownloadedBackup, service::Error>> {
-        Box::pin(async move { Ok(self.download_backup(backup, progress).await?) })
     }
 }
 

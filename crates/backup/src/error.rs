@@ -92,6 +92,11 @@ impl Error {
         }
     }
 
+    /// Returns the error for a failure to read this node's database.
+    pub(crate) fn copy(error: impl Into<service::Error>) -> Self {
+        Self::Copy(error.into().to_string())
+    }
+
     /// Returns whether this error means that the object or file does not exist.
     pub(crate) fn is_not_found(&self) -> bool {
         match self {

@@ -3,13 +3,14 @@
 //! ```text
 //!  config ──► Uploader: backs up this node's database on a schedule ──► Destination: a bucket or a directory
 //!         ├─► Restore: downloads a backup, which the first leader of a new cluster loads through the Raft log
-//!         ├─► StoredBackups: lists and downloads the backups, for `quorlite backup` and `quorlite restore`
+//!         ├─► Backups: takes, lists, verifies and restores backups on request, for the HTTP API
 //!         └─► archive: uploads the Raft log, from which any past state can be rebuilt
 //! ```
 //!
 //! A module imports only modules that are on the same line or below it:
 //!
 //! ```text
+//!  operations                     the tasks that an operator starts on a running node
 //!  check, restore, catalog        `quorlited backup check`, `-auto-restore`, and the list of stored backups
 //!  uploader                       scheduled backups
 //!  inventory                      which backups are stored, and whose they are
@@ -18,6 +19,7 @@
 //!  retention                      which backups have expired
 //!  local_database, download       the data before an upload, and after a download
 //!  storage                        buckets and directories, with their credentials and encryption
+//!  status, reports                the state of the tasks, and their results
 //!  error, blocking, timestamp     errors, time formats, and disk I/O outside of the async runtime
 //! ```
 //!
@@ -43,16 +45,22 @@ mod error;
 mod history_selector;
 mod inventory;
 mod local_database;
+mod operations;
+pub mod reports;
 mod restore;
 mod retention;
+pub mod status;
 mod storage;
 mod timestamp;
 mod uploader;
+
+pub use sqlite::transfer::table_restore::TableChange;
 
 pub use crate::catalog::StoredBackups;
 pub use crate::check::check;
 pub use crate::config::{AutoBackup, AutoRestore};
 pub use crate::error::Error;
+pub use crate::operations::{Backups, DrillPlan, DrillReport, TableRestoreReport, TableRestoreRequest};
 pub use crate::restore::Restore;
 pub use crate::storage::encryption::create_key_file;
 pub use crate::uploader::Uploader;

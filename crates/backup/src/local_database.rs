@@ -1,9 +1,12 @@
 //! This node's database as the source of scheduled backups and base backups: its size, whether it is corrupt, and the
 //! stream that copies it.
 
+use std::path::PathBuf;
+
 use futures_util::{StreamExt, stream};
-use service::BodyStream;
-use service::{ResponseBody, Service, TruncatedBody};
+use service::{BodyStream, CancelOnDrop, ResponseBody, TruncatedBody};
+use sqlite::QueryCancelToken;
+use store::Node;
 use tokio::sync::watch;
 
 /// Name prefix of the temporary directories that are created next to a node's databases. The node deletes any leftover
@@ -11,15 +14,25 @@ use tokio::sync::watch;
 pub(crate) const SCRATCH_PREFIX: &str = "scratch-";
 
 /// Returns the size of the database file, as an estimate of the size of a backup.
-pub(crate) fn database_bytes(service: &Service) -> u64 {
-    let path = service.status().map(|status| status.database);
-    let metadata = path.ok().and_then(|path| std::fs::metadata(path).ok());
-    metadata.map_or(0, |metadata| metadata.len())
+pub(crate) fn database_bytes(node: &Node) -> u64 {
+    std::fs::metadata(node.status().database).map_or(0, |metadata| metadata.len())
 }
 
 /// Returns whether the latest verification found corruption in this node's database.
-pub(crate) fn is_database_corrupt(service: &Service) -> bool {
-    service.status().is_ok_and(|status| status.health.corruption.is_some())
+pub(crate) fn is_database_corrupt(node: &Node) -> bool {
+    node.status().health.corruption.is_some()
+}
+
+/// Returns whether automatic backups are enabled for the cluster.
+pub(crate) async fn auto_backups_enabled(node: &Node) -> Result<bool, store::Error> {
+    let settings = node.writer().cluster_settings().await?;
+    Ok(settings.is_none_or(|settings| !settings.auto_backups_off))
+}
+
+/// Runs the checks that precede a load on the SQLite file at `path`. Dropping the future cancels them.
+pub(crate) async fn validate_database_file(node: &Node, path: PathBuf) -> Result<(), store::Error> {
+    let cancel = CancelOnDrop(QueryCancelToken::new());
+    node.loader().validate_database_file(path, cancel.0.clone()).await
 }
 
 /// Converts `body` to a stream that returns an error as soon as the sender of `stop` is dropped, which aborts the

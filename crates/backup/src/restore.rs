@@ -49,7 +49,8 @@ use crate::download::{READ_BACKUP_CONTEXT, check_sqlite_header, consume_download
 use crate::error::Error;
 use crate::history_selector::HistorySelector;
 use crate::inventory::{InventoryReader, REPLACED_MARKER};
-use crate::local_database::SCRATCH_PREFIX;
+use crate::local_database::{SCRATCH_PREFIX, auto_backups_enabled};
+use crate::status::BackupStatus;
 use crate::uploader::BACKUPS_DISABLED_MESSAGE;
 
 #[cfg(test)]
@@ -188,7 +189,7 @@ impl Restore {
     ///
     /// Fails if the backup can never be loaded, e.g. because it is corrupt. Nothing has been written in that case, so a
     /// restart downloads the backup again.
-    pub async fn install(self, node: Node, service: Service) -> Result<(), Error> {
+    pub async fn install(self, node: Node, service: Service, status: BackupStatus) -> Result<(), Error> {
         let metrics = RestoreMetrics::register(node.metrics());
         let is_backup = !matches!(self.0, InitialDatabase::Empty);
         let mut was_follower = false;
@@ -225,7 +226,7 @@ impl Restore {
             if is_backup {
                 metrics.attempts.inc();
             }
-            let error = match self.initialize_database(&node, &service).await {
+            let error = match self.initialize_database(&node, &status).await {
                 Ok(()) => break,
                 Err(AttemptError::Transient(error)) => error,
                 Err(AttemptError::Permanent(error)) => {
@@ -247,12 +248,12 @@ impl Restore {
                 last_logged = message;
             }
         }
-        service.finish_restore();
+        service.directory().finish_restore();
         Ok(())
     }
 
     /// Initializes the cluster's database, unless it has been written to in the meantime.
-    async fn initialize_database(&self, node: &Node, service: &Service) -> Result<(), AttemptError> {
+    async fn initialize_database(&self, node: &Node, status: &BackupStatus) -> Result<(), AttemptError> {
         let barrier = ReadRequest::new(ReadLevel::Strong, LOG_ENTRY_TIMEOUT);
         // Wait until this node has applied all committed entries, because a previous leader may already have restored
         // the backup.
@@ -280,8 +281,7 @@ impl Restore {
             InitialDatabase::Empty => {
                 suspend_auto_backups(node).await?;
                 warn!("{BACKUPS_DISABLED_MESSAGE}");
-                let shared_status = service.auto_backup();
-                shared_status.update(|status| status.error = Some(BACKUPS_DISABLED_MESSAGE.to_owned()));
+                status.update(|status| status.error = Some(BACKUPS_DISABLED_MESSAGE.to_owned()));
                 return Ok(());
             }
         };
@@ -304,8 +304,7 @@ impl Restore {
 
 /// Disables automatic backups for the cluster, unless they are already disabled.
 async fn suspend_auto_backups(node: &Node) -> Result<(), store::Error> {
-    let settings = node.writer().cluster_settings().await?;
-    if settings.is_none_or(|settings| !settings.auto_backups_off) {
+    if auto_backups_enabled(node).await? {
         let change = SettingsChange {
             auto_backups: Some(false),
             ..SettingsChange::default()

@@ -22,13 +22,12 @@ use common::duration;
 use futures_util::{StreamExt, stream};
 use metrics::{Counter, Gauge, Registry, Scrape};
 use service::BodyStream;
-use service::activity::{Event, EventKind};
-use service::backup_storage::BackupWaiter;
+use service::backup_requests::BackupWaiter;
 use service::message::{BackupFormat, BackupRequest};
-use service::status::{AutoBackupState as BackupStatus, CompletedBackup};
-use service::transfer::BackupStream;
+use service::transfer::{BackupStream, stream_local_backup};
 use service::{Service, TruncatedBody};
 use store::Node;
+use store::events::{Event, EventKind};
 use store::history::{Lineage, Relation};
 use store::member::Leadership;
 use store::node::backup::Revision;
@@ -40,8 +39,9 @@ use tracing::{debug, info, warn};
 use crate::config::AutoBackup;
 use crate::error::Error;
 use crate::inventory::{CORRUPT_MARKER, InventoryEntry, InventoryReader, REPLACED_MARKER, RelatedInventory};
-use crate::local_database::{abort_on_stop, database_bytes, is_database_corrupt};
+use crate::local_database::{abort_on_stop, auto_backups_enabled, database_bytes, is_database_corrupt};
 use crate::retention::{Retention, timestamped_name};
+use crate::status::{AutoBackupState, BackupStatus, CompletedBackup};
 use crate::storage::Destination;
 use crate::storage::clock::ClockSource;
 use crate::storage::object::{BackupMetadata, ObjectUpload, Stamp, StoredBackup};
@@ -97,6 +97,7 @@ pub struct Uploader {
     config: AutoBackup,
     node: Node,
     service: Service,
+    status: BackupStatus,
     inventory: InventoryReader,
     last: Option<LastUpload>,
     schedule: Schedule,
@@ -168,7 +169,7 @@ impl UploaderMetrics {
 }
 
 /// Reports the status of automatic backups, and on the leader the status of the log archive.
-fn report_status(status: &BackupStatus, scrape: &mut Scrape<'_>) {
+fn report_status(status: &AutoBackupState, scrape: &mut Scrape<'_>) {
     let unix_time = |last: CompletedBackup| last.time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     scrape.gauge(
         "quorlite_auto_backup_last_time_seconds",
@@ -241,18 +242,19 @@ enum Trigger {
 impl Uploader {
     /// Creates an uploader for the database of `service`. The first backup is scheduled from `formed_at`, the time at
     /// which the cluster was formed.
-    pub fn new(config: AutoBackup, node: Node, service: Service, formed_at: SystemTime) -> Self {
-        let previous = service.auto_backup().current_state();
-        // The service already has a backup status only if the previous uploader panicked and this uploader replaces it.
+    pub fn new(config: AutoBackup, service: Service, status: BackupStatus, formed_at: SystemTime) -> Self {
+        let node = service.node().clone();
+        let previous = status.current_state();
+        // There already is a status only if the previous uploader panicked and this uploader replaces it.
         if previous.is_none() {
-            let status = service.auto_backup().clone();
+            let status = status.clone();
             node.metrics().collect(move |scrape| {
                 if let Some(status) = status.current_state() {
                     report_status(&status, scrape);
                 }
             });
         }
-        service.auto_backup().set_initial_state(BackupStatus {
+        status.set_initial_state(AutoBackupState {
             destination: config.destination.describe(),
             status_destination: config.destination.describe_for_status(),
             interval: config.interval,
@@ -275,6 +277,7 @@ impl Uploader {
             config,
             node,
             service,
+            status,
             last: None,
             repair_index: 0,
             foreign_backup_seen: None,
@@ -292,7 +295,7 @@ impl Uploader {
             let (term, waiters) = tokio::select! {
                 biased;
                 _ = stop.changed() => return,
-                waiters = service.backup_requests().receive() => (service.leader_term(Leadership::Current), waiters),
+                waiters = service.backup_requests().receive() => (service.node().leader_term(Leadership::Current), waiters),
                 term = self.wait_until_due() => (Some(term), Vec::new()),
             };
             let Some(term) = term else {
@@ -313,7 +316,7 @@ impl Uploader {
                 Err(error) => {
                     warn!(%error, %destination, "automatic backup failed; retrying later");
                     let event = Event::warning(EventKind::Backup, "automatic backup failed");
-                    self.service.record_event(event.with_detail(error.to_string()));
+                    self.node.events().record(event.with_detail(error.to_string()));
                     self.update_status(|status| status.error = Some(error.to_string()));
                     self.backup_watchdog.record_failure(error);
                 }
@@ -353,7 +356,7 @@ impl Uploader {
         let mut refresh_at = TokioInstant::now();
         loop {
             // Until a leader is current, its database may be older than the stored backup.
-            let leader_term = self.service.leader_term(Leadership::Current);
+            let leader_term = self.node.leader_term(Leadership::Current);
             if leader_term.is_some() && self.has_new_repair().await {
                 // The latest backup may have become suspect, so compute the schedule again.
                 self.due = None;
@@ -380,7 +383,7 @@ impl Uploader {
 
     /// Returns whether a node has been repaired since the previous call.
     async fn has_new_repair(&mut self) -> bool {
-        let Ok(revision) = self.service.revision().await else {
+        let Ok(revision) = self.node.backups().fetch_revision().await else {
             return false;
         };
         let index = revision.lineage.last_repair_index();
@@ -390,7 +393,7 @@ impl Uploader {
     /// Updates the schedule and the shared status. Returns false if this node cannot do so yet, e.g. because it has not
     /// joined a cluster.
     async fn refresh_status(&mut self, leader_term: Option<u64>) -> bool {
-        let revision = self.service.revision().await;
+        let revision = self.node.backups().fetch_revision().await;
         let Some(revision) = revision.ok().filter(|revision| revision.index > 0) else {
             return false;
         };
@@ -419,7 +422,7 @@ impl Uploader {
             } else {
                 None
             };
-            if !self.service.is_leader(Leadership::Active) {
+            if !self.node.is_leader(Leadership::Active) {
                 status.error = None;
             }
         });
@@ -459,27 +462,30 @@ impl Uploader {
         true
     }
 
-    fn update_status(&self, change: impl FnOnce(&mut BackupStatus)) {
-        self.service.auto_backup().update(change);
+    fn update_status(&self, change: impl FnOnce(&mut AutoBackupState)) {
+        self.status.update(change);
     }
 
     /// Takes a backup if this node is the leader. Returns its log index, or `None` if the backup was skipped.
     async fn back_up(&mut self, trigger: Trigger, stop: &watch::Receiver<()>) -> Result<Option<u64>, Error> {
-        if !self.service.is_leader(Leadership::Active) {
+        if !self.node.is_leader(Leadership::Active) {
             return match trigger {
                 Trigger::Schedule => Ok(None),
                 Trigger::Request => Err(Error::Invalid(LEADER_CHANGED_MESSAGE.to_owned())),
             };
         }
         self.metrics.checks.inc();
-        let copy_error = |error: service::Error| Error::Copy(error.to_string());
-        self.service.confirm_backup().await.map_err(copy_error)?;
-        if !self.service.auto_backups_enabled().await.map_err(copy_error)? {
+        self.node
+            .reader()
+            .confirm_backup(self.node.membership().progress_timeout())
+            .await
+            .map_err(Error::copy)?;
+        if !auto_backups_enabled(&self.node).await.map_err(Error::copy)? {
             return Err(Error::Invalid(BACKUPS_DISABLED_MESSAGE.to_owned()));
         }
-        let revision = self.service.revision().await.map_err(copy_error)?;
-        let term = self.service.status().map_err(copy_error)?.term;
-        let kind = if is_database_corrupt(&self.service) {
+        let revision = self.node.backups().fetch_revision().await.map_err(Error::copy)?;
+        let term = self.node.status().term;
+        let kind = if is_database_corrupt(&self.node) {
             BackupKind::Corrupt
         } else {
             BackupKind::Regular
@@ -506,10 +512,10 @@ impl Uploader {
             self.preserve_lineage(&revision.lineage).await?;
         }
         self.node.archive().ensure_timeline().await?;
-        let revision = self.service.revision().await.map_err(copy_error)?;
+        let revision = self.node.backups().fetch_revision().await.map_err(Error::copy)?;
         let target = self.prepare_target(kind, &revision).await?;
         let revision = self.upload_and_record(stop, term, kind, &target).await?;
-        if kind == BackupKind::Regular && !is_database_corrupt(&self.service) {
+        if kind == BackupKind::Regular && !is_database_corrupt(&self.node) {
             self.remove_expired_backups(&target.name, &revision).await;
         }
         Ok(Some(revision.index))
@@ -654,7 +660,7 @@ impl Uploader {
                 Some(_) => copy_name = format!("{first_name}-{number}"),
             }
         }
-        let bytes = database_bytes(&self.service);
+        let bytes = database_bytes(&self.node);
         let progress = |sent| self.backup_watchdog.begin_step(destination.upload_pause_max(sent));
         destination
             .copy(name, &copy_name, metadata.clone(), bytes, &progress)
@@ -712,7 +718,7 @@ impl Uploader {
         let copying = self.start_database_copy(kind);
         let BackupStream { revision, body } = self.backup_watchdog.suspend_during(copying).await?;
         let log_due = AtomicU64::new(PROGRESS_LOG_INTERVAL_S);
-        let service = self.service.clone();
+        let node = self.node.clone();
         let name = &target.name;
         if revision
             .lineage
@@ -729,12 +735,12 @@ impl Uploader {
         let mut body = abort_on_stop(stop.clone(), body);
         body = fail_if_replaced(body, Arc::clone(&self.config.destination), target);
         if kind == BackupKind::Regular {
-            body = fail_if_corrupt(body, self.service.clone());
+            body = fail_if_corrupt(body, self.node.clone());
         }
         let upload = ObjectUpload {
             metadata: Some(metadata.clone()),
-            body: fail_if_leadership_lost(body, move || service.leader_term(Leadership::Active) == Some(term)),
-            bytes: database_bytes(&self.service),
+            body: fail_if_leadership_lost(body, move || node.leader_term(Leadership::Active) == Some(term)),
+            bytes: database_bytes(&self.node),
             progress: &|sent| {
                 let pause_max = self.config.destination.upload_pause_max(sent);
                 self.backup_watchdog.begin_step(pause_max);
@@ -767,8 +773,9 @@ impl Uploader {
             "backup uploaded"
         );
         let detail = format!("{name}, {bytes} bytes, at log index {}", revision.index);
-        self.service
-            .record_event(Event::info(EventKind::Backup, "backup uploaded").with_detail(detail));
+        self.node
+            .events()
+            .record(Event::info(EventKind::Backup, "backup uploaded").with_detail(detail));
         Ok((metadata, revision))
     }
 
@@ -787,7 +794,7 @@ impl Uploader {
         };
         let mut attempts = 1;
         loop {
-            match self.service.stream_local_backup(request.clone()).await {
+            match stream_local_backup(&self.node, request.clone()).await {
                 Ok(copy) => return Ok(copy),
                 Err(error)
                     if error.kind() == service::FailureKind::DiskFull && request.form() == BackupFormat::Compact =>
@@ -871,13 +878,13 @@ fn fail_if_replaced(body: BodyStream, destination: Arc<Destination>, target: &Up
 }
 
 /// Appends an error to the end of `body` if the database is known to be corrupt by then, which aborts the upload.
-fn fail_if_corrupt(body: BodyStream, service: Service) -> BodyStream {
+fn fail_if_corrupt(body: BodyStream, node: Node) -> BodyStream {
     let corrupt = || {
         Err(TruncatedBody(
             "the database was found to be corrupt during the backup".to_owned(),
         ))
     };
-    let end = stream::once(async move { is_database_corrupt(&service).then(corrupt) });
+    let end = stream::once(async move { is_database_corrupt(&node).then(corrupt) });
     Box::pin(body.chain(end.filter_map(std::future::ready)))
 }
 

@@ -8,18 +8,18 @@
 //! been delivered, and also past entries that contain no changes to deliver.
 
 use std::io::{self, Write};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use http_api::cdc_status::{CdcSink, CdcStatus};
 use http_api::json::changes::{CellFormat, ChangeView, PartCounter, write_gap};
 use http_api::json::writer::{JsonWriter, Pretty};
 use memory::Exhausted;
 use metrics::{Counter, Registry};
 use reqwest::StatusCode;
 use reqwest::header::CONTENT_TYPE;
-use service::Service;
-use service::changes::{ChangeItem, ChangeReader};
-use service::status::CdcSink;
+use service::changes::{ChangeItem, ChangeReader, enable_change_capture};
 use store::Node;
 use store::member::Leadership;
 use store::problems::{Finding, ProblemKind, Watchdog};
@@ -50,7 +50,7 @@ pub struct CdcSender {
     config: Config,
     view: ChangeView,
     node: Node,
-    service: Service,
+    status: Arc<CdcStatus>,
     /// The time at which the high watermark was last written to disk, and the log index that was written.
     persisted: (Instant, u64),
     /// Numbers the parts of an entry whose changes are split across several change groups.
@@ -138,7 +138,7 @@ impl Document {
 
 impl CdcSender {
     /// Creates the sender for the changes of `node`.
-    pub fn new(config: Config, node: Node, service: Service) -> Self {
+    pub fn new(config: Config, node: Node, status: Arc<CdcStatus>) -> Self {
         let filter = config.table_filter.clone();
         let view = ChangeView {
             tables: Box::new(move |table| filter.as_ref().is_none_or(|filter| filter.is_match(table))),
@@ -148,7 +148,7 @@ impl CdcSender {
             format: CellFormat::Base64Blobs,
         };
         node.changes().retain_until_delivered(config.watermark_interval);
-        service.cdc().set_sink(CdcSink {
+        status.set_sink(CdcSink {
             endpoint: config.endpoint.name(),
             service_id: config.service_id.clone(),
             last_error: None,
@@ -167,7 +167,7 @@ impl CdcSender {
             config,
             view,
             node,
-            service,
+            status,
             parts: PartCounter::default(),
         }
     }
@@ -178,7 +178,7 @@ impl CdcSender {
         while stop.has_changed().is_ok() {
             self.persist_watermark(false);
             if self.node.is_leader(Leadership::Active) {
-                let enabling = self.service.enable_change_capture(ENABLE_CAPTURE_TIMEOUT);
+                let enabling = enable_change_capture(&self.node, ENABLE_CAPTURE_TIMEOUT);
                 if self.capture_watchdog.watch(enabling).await.is_ok() {
                     self.run_as_leader(&mut stop).await;
                 }
@@ -245,8 +245,7 @@ impl CdcSender {
                     if !std::mem::replace(&mut has_warned, true) {
                         warn!(%error, "could not read row changes; retrying");
                     }
-                    self.service
-                        .cdc()
+                    self.status
                         .set_error(Some(format!("could not read row changes: {error}")));
                     self.wait_before_retry(READ_RETRY_DELAY, stop).await;
                     continue;
@@ -315,7 +314,7 @@ impl CdcSender {
 
     /// Sends a document, and retries failed attempts according to the configured retry policy.
     async fn deliver(&self, document: Bytes, stop: &mut watch::Receiver<()>) -> DeliveryOutcome {
-        let cdc = self.service.cdc();
+        let cdc = &self.status;
         let mut attempts = 0;
         let mut backoff = self.config.backoff;
         loop {

@@ -27,6 +27,7 @@ use tracing::info;
 
 use crate::client::PeerClient;
 use crate::search::wait_for_leader;
+use crate::search_status::ClusterSearchStatus;
 
 /// How often to check for a leader.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -41,8 +42,10 @@ pub struct LeaderWatch {
     pub node: Node,
     /// Sends requests to the voters.
     pub client: PeerClient,
-    /// Receives the reason for `/readyz` and `/status`.
+    /// Describes the voters.
     pub service: Service,
+    /// Receives the reason for `/readyz` and `/status`.
+    pub search_status: ClusterSearchStatus,
     /// Where the node looks for its cluster; see [`crate::FormationPlan::location`].
     pub location: String,
 }
@@ -67,7 +70,7 @@ impl LeaderWatch {
     /// Runs until it is dropped.
     pub async fn run(&self, phase: FormationPhase) -> Infallible {
         let reporter = self.node.monitor().problems().add_reporter();
-        let search = self.service.cluster_search();
+        let search = &self.search_status;
         let mut last_check = Instant::now();
         let mut has_set_reason = false;
         loop {
@@ -83,7 +86,7 @@ impl LeaderWatch {
             } else if last_check.elapsed() >= DIAGNOSIS_DELAY {
                 let diagnosis = tokio::select! {
                     biased;
-                    () = wait_for_leader(&self.service) => None,
+                    () = wait_for_leader(&self.node) => None,
                     diagnosis = self.diagnose(phase) => diagnosis,
                 };
                 reporter.report(
@@ -109,7 +112,7 @@ impl LeaderWatch {
             return None;
         }
         let location = &self.location;
-        let description = match (phase, self.service.cluster_search().waiting_reason()) {
+        let description = match (phase, self.search_status.waiting_reason()) {
             (FormationPhase::Searching, Some(reason)) => reason,
             (FormationPhase::Searching, None) => format!("waiting for a response from {location}"),
             (FormationPhase::Finished, _) => format!(
@@ -204,7 +207,7 @@ fn select_voters(members: Vec<ClusterMember>) -> Vec<Peer> {
 type DescribeResult = Option<Result<NodeDescription, PeerError>>;
 
 async fn describe_voter(service: &Service, voter: Peer, timeout: Duration) -> (Peer, DescribeResult) {
-    let request = service.describe_peer(&voter.address, timeout);
+    let request = service.directory().describe_peer(&voter.address, timeout);
     let result = tokio::time::timeout(timeout, request).await;
     (voter, result.ok())
 }

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use service::Service;
 use store::Node;
 use store::environment::Random;
 
 use crate::bootstrap::Bootstrap;
 use crate::client::PeerClient;
+use crate::search_status::ClusterSearchStatus;
 
 /// A node that is starting. [`Formation::run`] brings it into its cluster.
 pub struct Formation {
@@ -17,8 +17,10 @@ pub struct Formation {
     pub bootstrap: Arc<Bootstrap>,
     /// Sends requests to the other nodes.
     pub client: PeerClient,
-    /// The node's service layer. While the node is waiting for a cluster, the reason is reported to this service.
-    pub service: Service,
+    /// Receives the reason why the node is still waiting for a cluster.
+    pub search_status: ClusterSearchStatus,
+    /// The URL of the node's HTTP API.
+    pub api_url: String,
     /// Provides jitter, so that nodes that started together do not retry in lockstep.
     pub random: Arc<dyn Random>,
     /// True for a voter, false for a read replica (`-raft-non-voter`).

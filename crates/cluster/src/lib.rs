@@ -25,6 +25,7 @@
 //!  bootstrap               forms a new cluster
 //!  client                  sends requests to other nodes
 //!  message, secret         the RPC messages and the cluster secret
+//!  search_status           the progress of the search, for `/status` and `/readyz`
 //!  membership, error       this node's own membership, and errors
 //! ```
 //!
@@ -48,6 +49,7 @@ pub mod message;
 mod plan;
 pub mod registry;
 pub mod search;
+pub mod search_status;
 pub mod secret;
 pub mod server;
 pub mod split;

@@ -56,9 +56,9 @@ impl Formation {
                 "node address changed; waiting for a leader to admit this node"
             );
         }
-        let service = self.service.clone();
+        let search_status = self.search_status.clone();
         let result = self.execute_plan(plan).await;
-        service.cluster_search().clear_waiting_reason();
+        search_status.clear_waiting_reason();
         result
     }
 
@@ -74,8 +74,7 @@ impl Formation {
             FormationPlan::Resume => Err(Error::ReplicaWithoutCluster),
             FormationPlan::Join(options) => {
                 let targets = options.targets.join(", ");
-                self.service
-                    .cluster_search()
+                self.search_status
                     .set_waiting_reason(format!("joining through {targets}"));
                 join::reject_http_addresses(&options.targets).await?;
                 join::join(&self.node, &self.bootstrap, &self.client, self.is_voter, &options).await

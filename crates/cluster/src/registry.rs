@@ -20,7 +20,6 @@ use std::time::Duration;
 
 use net::BoxFuture;
 use serde::{Deserialize, Serialize};
-use service::Service;
 use store::Node;
 use store::member::{Leadership, Peer};
 use tokio::time::Instant;
@@ -107,7 +106,7 @@ impl RegistrySearch<'_> {
                 Ok(Some(record)) => self.join_or_form_from_record(&record).await?,
             };
             if node.leader().is_none() {
-                self.formation.service.cluster_search().set_waiting_reason(reason);
+                self.formation.search_status.set_waiting_reason(reason);
                 let jitter = Duration::from_micros(self.formation.random.next() % 1_000_000);
                 self.wait_for_leader(KEY_READ_INTERVAL_MAX - jitter).await;
             }
@@ -140,7 +139,7 @@ impl RegistrySearch<'_> {
         }
         let forming = LeaderRecord {
             is_forming: true,
-            ..make_leader_record(&formation.node, &formation.service)
+            ..make_leader_record(&formation.node, &formation.api_url)
         };
         match self.registry.create(&forming).await {
             Ok(true) => self.form_cluster().await,
@@ -211,7 +210,7 @@ impl RegistrySearch<'_> {
 
 /// Writes the key when this node becomes the leader, and every [`KEY_WRITE_INTERVAL`] after that. Logs a warning if
 /// another cluster also writes the key. Runs until the task is aborted.
-pub async fn publish_leader(node: Node, client: PeerClient, service: Service, registry: Arc<dyn Registry>) {
+pub async fn publish_leader(node: Node, client: PeerClient, api_url: String, registry: Arc<dyn Registry>) {
     let mut last_write: Option<Instant> = None;
     let mut reported_conflict = String::new();
     let watchdog = add_discovery_watchdog(&node, &registry.location());
@@ -227,7 +226,7 @@ pub async fn publish_leader(node: Node, client: PeerClient, service: Service, re
         }
         watchdog.start();
         let previous = registry.read().await;
-        match registry.write(&make_leader_record(&node, &service)).await {
+        match registry.write(&make_leader_record(&node, &api_url)).await {
             Ok(()) => {
                 last_write = Some(Instant::now());
                 watchdog.clear();
@@ -252,11 +251,11 @@ pub async fn publish_leader(node: Node, client: PeerClient, service: Service, re
 }
 
 /// Returns the record that names this node as the leader.
-pub(crate) fn make_leader_record(node: &Node, service: &Service) -> LeaderRecord {
+pub(crate) fn make_leader_record(node: &Node, api_url: &str) -> LeaderRecord {
     let Peer { id, name, address } = node.peer();
     LeaderRecord {
         id: name.clone(),
-        api_addr: service.options().api_url.clone(),
+        api_addr: api_url.to_owned(),
         addr: address.clone(),
         incarnation: id.to_string(),
         is_forming: false,

@@ -17,7 +17,6 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use net::BoxFuture;
-use service::Service;
 use store::Node;
 use store::member::Peer;
 use store::problems::{ProblemKind, Watchdog};
@@ -131,7 +130,7 @@ impl ClusterSearch<'_> {
         if is_member_at_any_address(node) || node.leader().is_some() {
             return std::future::pending().await;
         }
-        let reason = self.formation.service.cluster_search().waiting_reason();
+        let reason = self.formation.search_status.waiting_reason();
         Error::FormationTimeout {
             seconds: self.timeout.as_secs(),
             reason: reason.unwrap_or_else(|| format!("no response from {}", self.targets.location())),
@@ -143,7 +142,7 @@ impl ClusterSearch<'_> {
         tokio::select! {
             biased;
             looked_up = watchdog.watch(self.targets.resolve_addresses()) => Some(looked_up),
-            () = wait_for_leader(&self.formation.service) => None,
+            () = wait_for_leader(&self.formation.node) => None,
         }
     }
 
@@ -170,7 +169,7 @@ impl ClusterSearch<'_> {
             let probes = tokio::select! {
                 biased;
                 probes = join::probe_targets(&self.formation.client, &others) => probes,
-                () = wait_for_leader(&self.formation.service) => break,
+                () = wait_for_leader(&self.formation.node) => break,
             };
             let JoinRoundOutcome::Failed {
                 mut reasons,
@@ -201,7 +200,7 @@ impl ClusterSearch<'_> {
             }
             was_rejected = is_rejected;
             if self.formation.node.leader().is_none() {
-                self.formation.service.cluster_search().set_waiting_reason(reason);
+                self.formation.search_status.set_waiting_reason(reason);
             }
             self.sleep_between_rounds(deadline).await;
         }
@@ -409,8 +408,8 @@ impl ClusterSearch<'_> {
     }
 }
 
-pub(crate) async fn wait_for_leader(service: &Service) {
-    while service.leader().is_none() {
+pub(crate) async fn wait_for_leader(node: &Node) {
+    while node.leader().is_none() {
         tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
     }
 }

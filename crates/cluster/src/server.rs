@@ -381,15 +381,11 @@ impl PeerServer {
         match kind {
             Some(PeerRequestKind::Describe(_)) => {
                 self.metrics.describes.inc();
-                match self.service.describe() {
-                    Ok(description) => PeerResponseKind::Description(Box::new(description)),
-                    Err(error) => PeerResponseKind::rejected(error.to_string()),
-                }
+                PeerResponseKind::Description(Box::new(self.service.directory().describe()))
             }
-            Some(PeerRequestKind::Activity(request)) => match self.service.report_activity(request) {
-                Ok(activity) => PeerResponseKind::Activity(Box::new(activity)),
-                Err(error) => PeerResponseKind::rejected(error.to_string()),
-            },
+            Some(PeerRequestKind::Activity(request)) => {
+                PeerResponseKind::Activity(Box::new(self.service.activity().report(request)))
+            }
             Some(PeerRequestKind::Join(join)) => {
                 let outcome = join::handle_join_request(&self.node, &self.client, join).await;
                 if let JoinOutcome::Joined(joined) = &outcome {

@@ -14,7 +14,6 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
-use service::Service;
 use store::Node;
 use tokio::time::Instant;
 use tracing::warn;
@@ -26,6 +25,7 @@ use crate::membership::is_single_node;
 use crate::plan::FormationPlan;
 use crate::registry::{Registry, make_leader_record};
 use crate::search::{TargetSource, add_discovery_watchdog, look_up_once};
+use crate::search_status::ClusterSearchStatus;
 
 /// How long a node waits after writing the leader key, for the nodes that have read the key at the same moment to write
 /// it too.
@@ -55,7 +55,7 @@ pub async fn check_at_startup(
     bootstrap_expect: usize,
     node: &Node,
     client: &PeerClient,
-    service: &Service,
+    api_url: &str,
 ) -> Result<(), Error> {
     if !is_single_node(node) {
         return Ok(());
@@ -66,7 +66,7 @@ pub async fn check_at_startup(
         FormationPlan::Bootstrap { targets, timeout } => {
             check_targets(targets.as_ref(), bootstrap_expect, *timeout, node, client).await
         }
-        FormationPlan::DiscoverLeader(registry) => check_leader_key(registry.as_ref(), node, client, service).await,
+        FormationPlan::DiscoverLeader(registry) => check_leader_key(registry.as_ref(), node, client, api_url).await,
     }
 }
 
@@ -122,9 +122,9 @@ async fn check_leader_key(
     registry: &dyn Registry,
     node: &Node,
     client: &PeerClient,
-    service: &Service,
+    api_url: &str,
 ) -> Result<(), Error> {
-    let own = make_leader_record(node, service);
+    let own = make_leader_record(node, api_url);
     let watchdog = add_discovery_watchdog(node, &registry.location());
     let Ok(first) = watchdog.watch(registry.read()).await else {
         return Ok(());
@@ -156,7 +156,12 @@ async fn check_leader_key(
 
 /// Reports any `targets` that belong to other clusters, in the log and in the discovery section of `/status`. This can
 /// happen when an address is reassigned or two clusters share a configuration. Runs until it is aborted.
-pub async fn watch_other_clusters(node: Node, client: PeerClient, service: Service, targets: Arc<dyn TargetSource>) {
+pub async fn watch_other_clusters(
+    node: Node,
+    client: PeerClient,
+    search_status: ClusterSearchStatus,
+    targets: Arc<dyn TargetSource>,
+) {
     // A node that has just joined learns its cluster ID only with the first membership that it receives. Until then, its
     // own cluster would look like another one.
     while node.membership().cluster_id() == 0 {
@@ -180,7 +185,7 @@ pub async fn watch_other_clusters(node: Node, client: PeerClient, service: Servi
             if others != reported {
                 warn!("{text}");
             }
-            service.cluster_search().record_error(text);
+            search_status.record_error(text);
         }
         reported = others;
         tokio::time::sleep(WATCH_INTERVAL).await;

@@ -18,7 +18,7 @@ use net::{BoxFuture, Channel, Dial, Duplex, NodeSecrets, PeerListener, TcpTransp
 use parking_lot::Mutex;
 use protocol::request::{Statement, WriteReply};
 use protocol::rows::{CellRef, Columns, ReplayProgress, ResultEnd, RowEncoder, RowSink, replay};
-use service::testing::{TEST_TIMEOUT, open_node, test_options};
+use service::testing::{TEST_TIMEOUT, open_node, start_service};
 use service::{Caller, Error, ResponseBody, Served, Service, SqlRequest};
 use store::Node;
 use store::environment::Random;
@@ -28,6 +28,7 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
+use crate::search_status::ClusterSearchStatus;
 use crate::{Bootstrap, Formation, PeerClient, PeerServer, SecretFile};
 
 pub fn make_peer(id: u64, name: &str, address: &str) -> Peer {
@@ -93,10 +94,13 @@ impl Dial for LossyTransport {
     }
 }
 
+const API_URL: &str = "http://here:4001";
+
 /// A node with its service, RPC client and RPC server.
 struct TestNode {
     node: Node,
     service: Service,
+    search_status: ClusterSearchStatus,
     bootstrap: Arc<Bootstrap>,
     client: PeerClient,
     drop_next_response: Arc<AtomicBool>,
@@ -129,8 +133,7 @@ impl TestNode {
         let drop_next_response = Arc::clone(&transport.drop_next_response);
         let node = open_node(&dir, name, &address, transport.clone()).await;
         let client = PeerClient::new(transport, node.metrics());
-        let service = Service::new(test_options());
-        service.open(node.clone(), Arc::new(client.clone()), node.peer().id.0);
+        let service = start_service(node.clone(), Arc::new(client.clone()), node.peer().id.0);
         let bootstrap = Bootstrap::open(dir.path(), node.peer().clone(), expect, client.clone(), secret).unwrap();
         let bootstrap = Arc::new(bootstrap);
         let server = PeerServer::new(node.clone(), service.clone(), Arc::clone(&bootstrap), client.clone());
@@ -138,6 +141,7 @@ impl TestNode {
         Self {
             node,
             service,
+            search_status: ClusterSearchStatus::default(),
             bootstrap,
             client,
             drop_next_response,
@@ -160,7 +164,8 @@ impl TestNode {
             node: self.node.clone(),
             bootstrap: self.bootstrap.clone(),
             client: self.client.clone(),
-            service: self.service.clone(),
+            search_status: self.search_status.clone(),
+            api_url: API_URL.to_owned(),
             random: sequential_random(),
             is_voter: voter,
         }

@@ -8,6 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, SystemTime};
 
 use cluster::search::TargetSource;
+use cluster::search_status::{ClusterSearchStatus, DiscoverySource};
 use common::config_file::{ConfigObject, ConfigResult};
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{
@@ -17,8 +18,6 @@ use hickory_resolver::net::NetError;
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::RData;
 use net::BoxFuture;
-use service::Service;
-use service::status::DiscoverySource;
 use tokio::task::JoinSet;
 
 /// Minimum timeout for a DNS query. With the usual 5 s, a name server that takes that long would never be usable.
@@ -31,7 +30,7 @@ const DEFAULT_NAME: &str = "rqlite";
 pub(crate) struct Dns {
     query: DnsQuery,
     server: Option<SocketAddr>,
-    service: Service,
+    status: ClusterSearchStatus,
 }
 
 enum DnsQuery {
@@ -51,12 +50,12 @@ impl Dns {
         config: &ConfigObject,
         port: u16,
         hosts: &str,
-        service: &Service,
+        status: &ClusterSearchStatus,
     ) -> ConfigResult<Self> {
         let name = name_or_default(config, "name")?;
         let configured_port = config.field("port", "a port number", |value| u16::try_from(value.as_u64()?).ok())?;
         let port = configured_port.unwrap_or(port);
-        service.cluster_search().set_discovery_source(DiscoverySource::Dns {
+        status.set_discovery_source(DiscoverySource::Dns {
             name: name.clone(),
             port,
         });
@@ -70,14 +69,14 @@ impl Dns {
         } else {
             DnsQuery::Static(static_addresses)
         };
-        Self::new(query, config, service)
+        Self::new(query, config, status)
     }
 
     /// Creates a lookup that uses SRV records.
-    pub(crate) fn from_srv_records(config: &ConfigObject, service: &Service) -> ConfigResult<Self> {
+    pub(crate) fn from_srv_records(config: &ConfigObject, status: &ClusterSearchStatus) -> ConfigResult<Self> {
         let name = name_or_default(config, "name")?;
         let service_name = name_or_default(config, "service")?;
-        service.cluster_search().set_discovery_source(DiscoverySource::DnsSrv {
+        status.set_discovery_source(DiscoverySource::DnsSrv {
             name: name.clone(),
             service: service_name.clone(),
         });
@@ -85,12 +84,12 @@ impl Dns {
             name,
             service: service_name,
         };
-        Self::new(query, config, service)
+        Self::new(query, config, status)
     }
 
     /// Creates a lookup for `query`. If `config` has a `server` field, the lookup uses that name server instead of the
     /// system's resolver.
-    fn new(query: DnsQuery, config: &ConfigObject, service: &Service) -> ConfigResult<Self> {
+    fn new(query: DnsQuery, config: &ConfigObject, status: &ClusterSearchStatus) -> ConfigResult<Self> {
         let server = config.raw_string("server")?.map(|text| {
             let invalid = |_| format!("`server` must be the IP address and port of a name server, not \"{text}\"");
             text.parse().map_err(invalid)
@@ -98,7 +97,7 @@ impl Dns {
         Ok(Self {
             query,
             server: server.transpose()?,
-            service: service.clone(),
+            status: status.clone(),
         })
     }
 
@@ -176,7 +175,7 @@ async fn resolve_host(resolver: &TokioResolver, name: &str, port: u16) -> Result
 impl TargetSource for Dns {
     fn resolve_addresses(&self) -> BoxFuture<'_, io::Result<Vec<String>>> {
         Box::pin(async {
-            let search = self.service.cluster_search();
+            let search = &self.status;
             match self.resolve().await {
                 Ok(addresses) => {
                     let used_dns = !matches!(self.query, DnsQuery::Static(_));

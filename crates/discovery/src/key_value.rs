@@ -14,6 +14,7 @@ use std::time::{Duration, SystemTime};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cluster::registry::{KEY_READ_INTERVAL_MAX, KEY_WRITE_INTERVAL, LeaderRecord, Registry};
+use cluster::search_status::{ClusterSearchStatus, DiscoverySource};
 use common::config_file::{ConfigObject, ConfigResult, read_file};
 use common::error_chain;
 use net::BoxFuture;
@@ -21,8 +22,6 @@ use net::http_client::TlsSettings;
 use reqwest::{Client, Method, RequestBuilder, StatusCode, Url};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
-use service::Service;
-use service::status::DiscoverySource;
 
 use crate::DiscoveryBackend;
 
@@ -42,18 +41,16 @@ const BODY_BYTES_MAX: usize = 1024 * 1024;
 const ERROR_BODY_CHARS_MAX: usize = 300;
 
 /// Creates a discovery backend that keeps the leader key in `store`, under `prefix` (`-disco-key`).
-pub(crate) fn open<S: KeyValueStore>(store: S, prefix: &str, service: &Service) -> DiscoveryBackend {
-    service
-        .cluster_search()
-        .set_discovery_source(DiscoverySource::Registry {
-            mode: S::MODE,
-            register_interval: KEY_READ_INTERVAL_MAX,
-            report_interval: KEY_WRITE_INTERVAL,
-        });
+pub(crate) fn open<S: KeyValueStore>(store: S, prefix: &str, status: &ClusterSearchStatus) -> DiscoveryBackend {
+    status.set_discovery_source(DiscoverySource::Registry {
+        mode: S::MODE,
+        register_interval: KEY_READ_INTERVAL_MAX,
+        report_interval: KEY_WRITE_INTERVAL,
+    });
     DiscoveryBackend::Registry(Arc::new(LeaderKey {
         key: store.leader_key(prefix),
         store,
-        service: service.clone(),
+        status: status.clone(),
     }))
 }
 
@@ -61,14 +58,14 @@ pub(crate) fn open<S: KeyValueStore>(store: S, prefix: &str, service: &Service) 
 struct LeaderKey<S> {
     store: S,
     key: String,
-    service: Service,
+    status: ClusterSearchStatus,
 }
 
 impl<S: KeyValueStore> LeaderKey<S> {
     /// Records the outcome of an operation for `/status`, and returns `result` unchanged. `leader` extracts the
     /// leader's address from a successful result.
     fn record_status<T>(&self, result: io::Result<T>, leader: impl Fn(&T) -> Option<String>) -> io::Result<T> {
-        let search = self.service.cluster_search();
+        let search = &self.status;
         match &result {
             Ok(value) => search.record_addresses(Some(SystemTime::now()), leader(value).as_slice()),
             Err(error) => search.record_error(error.to_string()),

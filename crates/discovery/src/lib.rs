@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 use cluster::registry::Registry;
 use cluster::search::TargetSource;
+use cluster::search_status::ClusterSearchStatus;
 use common::config_file::{self, ConfigObject, ConfigResult};
-use service::Service;
 
 use crate::dns::Dns;
 use crate::key_value::{Consul, Etcd};
@@ -77,11 +77,11 @@ impl DiscoveryMode {
 }
 
 /// Reads the configuration and creates the backend. No queries are sent yet.
-pub fn open(options: &DiscoveryOptions, service: &Service) -> Result<DiscoveryBackend, Error> {
-    open_backend(options, service).map_err(Error)
+pub fn open(options: &DiscoveryOptions, status: &ClusterSearchStatus) -> Result<DiscoveryBackend, Error> {
+    open_backend(options, status).map_err(Error)
 }
 
-fn open_backend(options: &DiscoveryOptions, service: &Service) -> ConfigResult<DiscoveryBackend> {
+fn open_backend(options: &DiscoveryOptions, status: &ClusterSearchStatus) -> ConfigResult<DiscoveryBackend> {
     let text = config_file::expand(&read_config(&options.config)?);
     let config = (!text.trim().is_empty())
         .then(|| ConfigObject::parse(&text))
@@ -95,12 +95,12 @@ fn open_backend(options: &DiscoveryOptions, service: &Service) -> ConfigResult<D
                 fields,
                 options.port,
                 &hosts,
-                service,
+                status,
             )?))
         }
-        DiscoveryMode::DnsSrv => DiscoveryBackend::Targets(Arc::new(Dns::from_srv_records(fields, service)?)),
-        DiscoveryMode::Consul => key_value::open(Consul::new(fields)?, &options.key, service),
-        DiscoveryMode::Etcd => key_value::open(Etcd::new(config.as_ref())?, &options.key, service),
+        DiscoveryMode::DnsSrv => DiscoveryBackend::Targets(Arc::new(Dns::from_srv_records(fields, status)?)),
+        DiscoveryMode::Consul => key_value::open(Consul::new(fields)?, &options.key, status),
+        DiscoveryMode::Etcd => key_value::open(Etcd::new(config.as_ref())?, &options.key, status),
     };
     fields.log_warnings("-disco-config");
     Ok(backend)

@@ -2,21 +2,20 @@
 
 use std::time::Duration;
 
-use service::status::DiscoverySource;
-use service::{Service, testing};
+use cluster::search_status::{ClusterSearchStatus, DiscoverySource};
 
 use crate::{DiscoveryBackend, DiscoveryMode, DiscoveryOptions, open};
 
-fn open_backend(mode: DiscoveryMode, config: &str) -> Result<(DiscoveryBackend, Service), String> {
+fn open_backend(mode: DiscoveryMode, config: &str) -> Result<(DiscoveryBackend, ClusterSearchStatus), String> {
     let options = DiscoveryOptions {
         mode,
         key: "rqlite".to_owned(),
         config: config.to_owned(),
         port: 4002,
     };
-    let service = Service::new(testing::test_options());
-    let backend = open(&options, &service).map_err(|error| error.to_string())?;
-    Ok((backend, service))
+    let status = ClusterSearchStatus::default();
+    let backend = open(&options, &status).map_err(|error| error.to_string())?;
+    Ok((backend, status))
 }
 
 fn expect_config_error(mode: DiscoveryMode, config: &str) -> String {
@@ -32,8 +31,8 @@ fn registry_location(mode: DiscoveryMode, config: &str) -> String {
 
 #[test]
 fn empty_config_uses_defaults() {
-    let (_, service) = open_backend(DiscoveryMode::Dns, "").unwrap();
-    let source = service.cluster_search().discovery().unwrap().source;
+    let (_, status) = open_backend(DiscoveryMode::Dns, "").unwrap();
+    let source = status.discovery().unwrap().source;
     let name = "rqlite".to_owned();
     assert_eq!(source, DiscoverySource::Dns { name, port: 4002 });
     assert_eq!(
@@ -48,12 +47,12 @@ fn empty_config_uses_defaults() {
 
 #[test]
 fn unknown_config_fields_are_ignored() {
-    let (_, service) = open_backend(
+    let (_, status) = open_backend(
         DiscoveryMode::DnsSrv,
         r#"{"name":"a.b","service":"raft","colour":"red"}"#,
     )
     .unwrap();
-    let source = service.cluster_search().discovery().unwrap().source;
+    let source = status.discovery().unwrap().source;
     let name = "a.b".to_owned();
     let service = "raft".to_owned();
     assert_eq!(source, DiscoverySource::DnsSrv { name, service });
@@ -119,7 +118,7 @@ async fn config_file_is_read_and_unreachable_server_is_reported() {
         .local_addr()
         .unwrap();
     std::fs::write(&path, format!(r#"{{"endpoints":["{closed}"]}}"#)).unwrap();
-    let (backend, service) = open_backend(DiscoveryMode::Etcd, path.to_str().unwrap()).unwrap();
+    let (backend, status) = open_backend(DiscoveryMode::Etcd, path.to_str().unwrap()).unwrap();
     let DiscoveryBackend::Registry(registry) = backend else {
         panic!("expected a registry")
     };
@@ -128,5 +127,5 @@ async fn config_file_is_read_and_unreachable_server_is_reported() {
         .unwrap();
     let error = read.unwrap_err().to_string();
     assert!(error.starts_with(&format!("{closed}: ")), "{error}");
-    assert_eq!(service.cluster_search().discovery().unwrap().last_error, Some(error));
+    assert_eq!(status.discovery().unwrap().last_error, Some(error));
 }

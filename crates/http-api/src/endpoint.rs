@@ -22,6 +22,7 @@ use hyper::{Method, StatusCode};
 use net::BoxFuture;
 use service::Permission;
 
+use crate::phase::Backend;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
 
@@ -43,8 +44,14 @@ pub const ANY_METHOD: &[Method] = &[];
 /// the first failure. The error is boxed because an `ApiResponse` is large.
 pub type HandlerResult = Result<ApiResponse, Box<ApiResponse>>;
 
-/// A function that handles a request.
-pub type RouteHandler = for<'c> fn(&'c mut ApiRequest) -> BoxFuture<'c, HandlerResult>;
+/// The function that handles a route's requests.
+#[derive(Clone, Copy)]
+pub enum RouteHandler {
+    /// Handles requests from the start of the process, e.g. for the console's files.
+    Always(for<'c> fn(&'c mut ApiRequest) -> BoxFuture<'c, HandlerResult>),
+    /// Needs an open store. Until the node is serving, `startup` responds instead.
+    Open(for<'c> fn(&'c mut ApiRequest, &'c Backend) -> BoxFuture<'c, HandlerResult>),
+}
 
 /// A path, with its allowed methods, its required permission and its handler.
 pub struct ApiRoute {

@@ -2,7 +2,7 @@
 //!
 //! This crate defines everything that HTTP clients see: routes, parameters, request bodies, the JSON format of
 //! responses, and the mapping from errors to status codes. It does not execute SQL or take part in consensus; it calls
-//! the `service` crate for both.
+//! the `service` crate for both, and `backup` for restores. Status pages read the `store::Node` directly.
 //!
 //! ```text
 //!  server ──► route ──► endpoint ──► service
@@ -18,6 +18,7 @@
 //! * A SQL request receives status 503 only if it definitely was not appended to the Raft log (invariant D9); see
 //!   `failure::sql_error`.
 
+pub mod cdc_status;
 mod connection_limits;
 pub mod endpoint;
 mod failure;
@@ -25,10 +26,12 @@ mod history;
 pub mod json;
 mod libsql;
 mod live;
+mod phase;
 pub mod request;
 pub mod response;
 pub mod route;
 pub mod server;
+mod startup;
 mod stream_limits;
 
 use std::sync::Arc;
@@ -36,14 +39,16 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant, SystemTime};
 
 use parking_lot::Mutex;
-use service::Service;
-use service::node::Config;
+use service::Ingress;
+use store::config::Config;
 use tokio::sync::watch;
 
 use crate::endpoint::sql::SqlMetrics;
 use crate::history::MetricsHistory;
 use crate::live::LiveQueries;
 use crate::route::RouteMetrics;
+
+pub use crate::phase::{Backend, Phase, Startup};
 
 #[cfg(test)]
 mod tests;
@@ -89,8 +94,10 @@ pub struct ApiOptions {
 pub struct ApiState {
     /// The API's configuration.
     pub options: ApiOptions,
-    /// Executes client operations.
-    pub service: Service,
+    /// The access control, metrics and write queue, which the service shares once it exists.
+    pub ingress: Ingress,
+    /// How far the node has started.
+    pub startup: Arc<Startup>,
     /// The wall-clock time when the process started.
     pub started: SystemTime,
     /// The monotonic time when the process started.
@@ -110,15 +117,16 @@ pub struct ApiState {
 }
 
 impl ApiState {
-    /// Creates the API state for `service`.
-    pub fn new(options: ApiOptions, service: Service) -> Self {
-        let metrics = service.metrics();
+    /// Creates the API state in [`Phase::OpeningStore`].
+    pub fn new(options: ApiOptions, ingress: Ingress) -> Self {
+        let metrics = &ingress.metrics;
         Self {
             history: Arc::new(MetricsHistory::new(metrics.clone())),
             route_metrics: RouteMetrics::register(metrics),
             sql_metrics: SqlMetrics::register(metrics),
             options,
-            service,
+            startup: Startup::new(&ingress),
+            ingress,
             started: SystemTime::now(),
             started_at: Instant::now(),
             last_backup: Mutex::default(),

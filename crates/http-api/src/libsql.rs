@@ -19,17 +19,17 @@ mod stored_sql;
 mod stream;
 mod transport;
 
-use std::sync::Arc;
-
 use futures_util::stream::{iter, unfold};
 use futures_util::{Stream, StreamExt};
 use hyper::StatusCode;
 use memory::{OutputBuffer, Share};
 use service::session::AttemptError;
+use service::{Error, Service};
 use service::{Permission, ResponseBody};
 use tokio::sync::mpsc;
 
 use crate::endpoint::PathMatch::Exactly;
+use crate::endpoint::RouteHandler::{Always, Open};
 use crate::endpoint::{ApiRoute, GET, POST, json_route, plain_route};
 use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody, StreamRequest};
 use crate::libsql::plan::plan_request;
@@ -47,11 +47,13 @@ mod tests;
 /// Converts a function with the arguments of a [`transport::BodyHandler`] to the handler of a route.
 macro_rules! body_route {
     ($handler:path) => {
-        |request| {
-            Box::pin(serve_request(request, |request, body, keyed| {
-                Box::pin($handler(request, body, keyed))
-            }))
-        }
+        Open(|request, backend| {
+            Box::pin(serve_request(
+                request,
+                &backend.service,
+                |request, service, body, keyed| Box::pin($handler(request, service, body, keyed)),
+            ))
+        })
     };
 }
 
@@ -63,10 +65,10 @@ pub const ROUTES: &[ApiRoute] = &[
     json_route("/v3/cursor", Exactly, POST, Permission::Query, body_route!(handle_cursor)),
     json_route("/v1/execute", Exactly, POST, Permission::Query, body_route!(legacy::handle_execute)),
     json_route("/v1/batch", Exactly, POST, Permission::Query, body_route!(legacy::handle_batch)),
-    plain_route("/version", Exactly, GET, Permission::Public, |_| Box::pin(async { Ok(legacy::version_response()) })),
-    plain_route("/v2", Exactly, GET, Permission::Public, |_| Box::pin(async { Ok(version_probe_response("2")) })),
-    plain_route("/v3", Exactly, GET, Permission::Public, |_| Box::pin(async { Ok(version_probe_response("3")) })),
-    plain_route("/health", Exactly, GET, Permission::Public, |_| Box::pin(async { Ok(ApiResponse::empty(StatusCode::OK)) })),
+    plain_route("/version", Exactly, GET, Permission::Public, Always(|_| Box::pin(async { Ok(legacy::version_response()) }))),
+    plain_route("/v2", Exactly, GET, Permission::Public, Always(|_| Box::pin(async { Ok(version_probe_response("2")) }))),
+    plain_route("/v3", Exactly, GET, Permission::Public, Always(|_| Box::pin(async { Ok(version_probe_response("3")) }))),
+    plain_route("/health", Exactly, GET, Permission::Public, Always(|_| Box::pin(async { Ok(ApiResponse::empty(StatusCode::OK)) }))),
 ];
 
 /// The legacy `POST /` endpoint. Requests to `/` with other methods go to the web console.
@@ -83,6 +85,16 @@ const CURSOR_CONTENT_TYPE: &str = "text/plain";
 
 /// The initial size in bytes of the buffer for a pipeline response, which is enough for a small result and a baton.
 const PIPELINE_RESPONSE_CAPACITY: usize = 1024;
+
+/// Returns whether `route_path` is the path of a libSQL endpoint.
+pub fn has_route(route_path: &str) -> bool {
+    ROUTES.iter().chain(ROOT_ROUTES).any(|route| route.path == route_path)
+}
+
+/// Returns the response for a request that was not executed because of a temporary `error`.
+pub fn unavailable_response(error: Error) -> ApiResponse {
+    transport::error_response(StatusCode::SERVICE_UNAVAILABLE, &error.into())
+}
 
 /// Responds to a client's probe for a protocol version.
 fn version_probe_response(version: &str) -> ApiResponse {
@@ -103,9 +115,14 @@ fn requested_value_encoding(request: &ApiRequest) -> ValueEncoding {
 
 /// Handles `/v2/pipeline` and `/v3/pipeline`: runs the requests on one stream, in order. A failed request does not stop
 /// later requests.
-async fn handle_pipeline(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Result<ApiResponse, AttemptError> {
+async fn handle_pipeline(
+    request: &ApiRequest,
+    service: &Service,
+    body: &[u8],
+    keyed: Keyed,
+) -> Result<ApiResponse, AttemptError> {
     let parsed = message::parse_message(body).and_then(|message: PipelineBody<'_>| {
-        let stream = HranaStream::open(request, message.baton.as_deref())?;
+        let stream = HranaStream::open(request, service, message.baton.as_deref())?;
         let requests = message.into_requests()?;
         let keyed = plan_request(keyed, &stream, body.len(), |planner| planner.add_requests(&requests));
         Ok((stream.with_key(keyed), requests))
@@ -155,9 +172,14 @@ async fn handle_pipeline(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Res
 }
 
 /// Handles `/v3/cursor`: runs a batch and responds with newline-delimited JSON, in which each row has its own line.
-async fn handle_cursor(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Result<ApiResponse, AttemptError> {
+async fn handle_cursor(
+    request: &ApiRequest,
+    service: &Service,
+    body: &[u8],
+    keyed: Keyed,
+) -> Result<ApiResponse, AttemptError> {
     let parsed = message::parse_message(body).and_then(|message: CursorBody<'_>| {
-        let mut stream = HranaStream::open(request, message.baton.as_deref())?;
+        let mut stream = HranaStream::open(request, service, message.baton.as_deref())?;
         let mut steps = message.into_steps()?;
         let expanded = stream.expand_stored_sql(steps.iter_mut().map(|step| &mut step.statement.text));
         expanded.map_err(|error| HranaProtocolError(error.message))?;
@@ -168,7 +190,7 @@ async fn handle_cursor(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Resul
         Err(error) => return Ok(protocol_error_response(&error)),
     };
     if stream.is_unchanged_by(&steps) {
-        return stream_cursor_response(request, stream.into_state(), keyed, steps).await;
+        return stream_cursor_response(request, service, stream.into_state(), keyed, steps).await;
     }
     let keyed = plan_request(keyed, &stream, body.len(), |planner| planner.add_batch(&steps));
     let mut stream = stream.with_key(keyed);
@@ -202,6 +224,7 @@ const BUFFERED_CHUNKS_MAX: usize = 2;
 /// before any step has run, so `steps` must not change that state.
 async fn stream_cursor_response(
     request: &ApiRequest,
+    service: &Service,
     stream: stream::StreamState,
     keyed: Keyed,
     steps: Vec<BatchStep>,
@@ -209,11 +232,11 @@ async fn stream_cursor_response(
     let (sender, mut chunks) = mpsc::channel(BUFFERED_CHUNKS_MAX);
     let mut results = ResultWriter::streaming(sender.clone());
     results.values = requested_value_encoding(request);
-    let state = Arc::clone(&request.state);
+    let service = service.clone();
     let caller = request.caller.clone();
     let consistency = requested_consistency(&request.params);
     let mut work = Box::pin(async move {
-        let mut stream = HranaStream::resume(&state.service, &caller, stream, consistency).with_key(keyed);
+        let mut stream = HranaStream::resume(&service, &caller, stream, consistency).with_key(keyed);
         results.json = cursor_first_line(&stream);
         stream.run_batch(steps, &mut results).await;
         results.json.extend_from_slice(CURSOR_LAST_LINE);

@@ -24,6 +24,7 @@ use prost::Message;
 use protocol::changes::Change;
 use protocol::request::Statement;
 use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
+use service::changes::enable_change_capture;
 use service::changes::{ChangeItem, ChangeReader, EventId, WithoutValues};
 use service::read::{CHUNK_BYTES, run_cpu_bound};
 use service::{
@@ -218,7 +219,7 @@ impl Subscription {
                 "the key parameter names too many columns; list only the columns that identify a row",
             ));
         }
-        service.enable_change_capture(caller.timeout).await?;
+        enable_change_capture(service.node(), caller.timeout).await?;
         let required_index = wait_for_read_consistency(service, caller, &read).await?;
         let tables = caller.identity.tables().cloned();
         let query_key = QueryKey {
@@ -324,7 +325,7 @@ async fn wait_for_read_consistency(service: &Service, caller: &Caller, read: &Sq
         ..SqlRequest::default()
     };
     service.confirm_local_read(caller, &confirmation).await?;
-    Ok(service.status()?.applied.index)
+    Ok(service.node().status().applied.index)
 }
 
 /// Spawns a task that reruns a query whenever its tables change, until it has no subscribers.
@@ -346,7 +347,10 @@ fn start_live_query(
     })?;
     // Make the fallible calls before creating the `LiveQuery`. An early return after that would drop it and deadlock,
     // because its `Drop` takes the `by_query_key` lock, which the caller holds.
-    let reader = service.change_log()?.read_after(service.status()?.applied.index);
+    let reader = service
+        .node()
+        .changes()
+        .read_after(service.node().status().applied.index);
     let (version_sender, versions) = watch::channel(Arc::new(ResultVersion {
         number: 0,
         result: Ok(ResultSet::default()),
@@ -427,7 +431,7 @@ impl LiveQueryRunner {
     }
 
     fn applied_index(&self) -> u64 {
-        self.service.status().map_or(0, |status| status.applied.index)
+        self.service.node().status().applied.index
     }
 
     /// Reads the changes since the last call, and returns whether any of them could affect the result.

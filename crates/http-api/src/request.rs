@@ -20,7 +20,8 @@ use memory::{Exhausted, Reservation, Share};
 use protocol::request::{ClientKey, IdempotencyKey, KEY_EXPIRED, KeyOrigin, Statement};
 use service::read::run_cpu_bound;
 use service::session::{Attempt, KeyedRequest};
-use service::{Caller, ReadLevel, Service};
+use service::{Caller, ReadLevel};
+use store::Node;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout};
 
@@ -78,11 +79,6 @@ pub struct ApiRequest {
 }
 
 impl ApiRequest {
-    /// Returns the service that executes client operations.
-    pub fn service(&self) -> &Service {
-        &self.state.service
-    }
-
     /// Returns the path and query string as they were received.
     pub fn target(&self) -> &str {
         self.uri.path_and_query().map_or("/", |target| target.as_str())
@@ -653,6 +649,7 @@ pub fn parse_idempotency_key(
 /// marked as a first attempt needs a newer [`KEY_SINCE_HEADER`].
 pub fn start_keyed_request(
     request: &ApiRequest,
+    node: &Node,
     key: Option<IdempotencyKey>,
 ) -> Result<Option<Box<KeyedRequest>>, Box<ApiResponse>> {
     let Some(KeyOrigin::Client(key)) = key.and_then(|key| key.origin) else {
@@ -668,7 +665,7 @@ pub fn start_keyed_request(
     // The log would reject the write with an unknown outcome. Only the client can tell whether it has merely been idle,
     // or whether this attempt was delayed and a later one has been applied. In the second case, it ignores the response.
     let is_marked_first = attempt == Attempt::First && headers.contains_key(&ATTEMPT_HEADER);
-    if is_marked_first && key.since_index > 0 && request.service().may_have_evicted_keys_since(key.since_index) {
+    if is_marked_first && key.since_index > 0 && key.since_index < node.known_keys().since_index {
         return Err(Box::new(ApiResponse {
             status: StatusCode::PRECONDITION_FAILED,
             ..response::request_failed(request.params.style(), STALE_SINCE_MESSAGE, Some(KEY_EXPIRED))

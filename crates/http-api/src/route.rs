@@ -3,8 +3,8 @@
 //! The checks run in the following order. Below each check is the status of the response if the request stops there.
 //!
 //! ```text
-//!  OPTIONS? ─► cross-site? ─► query string ─► route? ─► permission ─► method ─► endpoint
-//!    200          403            400           404         401          405
+//!  OPTIONS? ─► cross-site? ─► query string ─► route? ─► permission ─► method ─► starting? ─► endpoint
+//!    200          403            400           404         401          405         503
 //! ```
 
 use std::borrow::Cow;
@@ -25,14 +25,14 @@ use net::BoxFuture;
 use service::{AccessDenied, Authorization, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
 
 use crate::endpoint::{
-    ApiRoute, HandlerResult, PathMatch, READYZ_PATH, activity, changes, cluster, console, debug, dry_run, recovery,
-    sql, status, transaction, transfer,
+    ApiRoute, HandlerResult, PathMatch, READYZ_PATH, RouteHandler, activity, changes, cluster, console, debug, dry_run,
+    recovery, sql, status, transaction, transfer,
 };
-use crate::failure;
 use crate::libsql::{self, socket};
 use crate::request::{ApiRequest, Params, RequestBody};
 use crate::response::ApiResponse;
-use crate::{ApiOptions, ApiState};
+use crate::{ApiOptions, ApiState, Backend};
+use crate::{failure, startup};
 
 #[cfg(test)]
 mod tests {
@@ -110,12 +110,17 @@ impl ApiRoute {
         Some(matching.find(|route| !route.rejects_method(method)).unwrap_or(first))
     }
 
-    fn handle<'r>(&self, request: &'r mut ApiRequest) -> BoxFuture<'r, HandlerResult> {
-        if dry_run::is_requested(&request.params) {
-            Box::pin(dry_run::handle(request, self.path))
-        } else {
+    fn handle<'r>(&self, request: &'r mut ApiRequest, backend: Option<&'r Backend>) -> BoxFuture<'r, HandlerResult> {
+        let is_dry_run = dry_run::is_requested(&request.params);
+        if !is_dry_run {
             request.state.route_metrics.count_request(self);
-            (self.handler)(request)
+        }
+        match (self.handler, backend) {
+            (_, Some(backend)) if is_dry_run => Box::pin(dry_run::handle(request, &backend.service, self.path)),
+            (_, None) if is_dry_run => Box::pin(startup::reject(request, self.path)),
+            (RouteHandler::Always(handler), _) => handler(request),
+            (RouteHandler::Open(handler), Some(backend)) => handler(request, backend),
+            (RouteHandler::Open(_), None) => Box::pin(startup::handle(request, self.path)),
         }
     }
 }
@@ -164,7 +169,12 @@ pub async fn dispatch(
         Ok(params) if socket::is_upgrade(&head) && dry_run::is_requested(&params) => {
             return dry_run::unsupported_response();
         }
-        Ok(params) if socket::is_upgrade(&head) => return socket::accept_upgrade(&state, &mut head, &params, client),
+        Ok(params) if socket::is_upgrade(&head) => {
+            return match state.startup.backend() {
+                Some(backend) => socket::accept_upgrade(&state, &backend.service, &mut head, &params, client),
+                None => startup::reject_upgrade(),
+            };
+        }
         Ok(params) => params,
         Err(invalid) => return ApiResponse::failure(StatusCode::BAD_REQUEST, invalid),
     };
@@ -196,13 +206,13 @@ pub async fn dispatch(
         body,
         memory: Reservation::new(Share::Requests),
     };
-    let access = request.service().access();
+    let access = &request.state.ingress.access;
     let admission = match changes::parse_ticket(&request) {
         Some(ticket) => Authorization::Decided(access.authorize_ticket(&ticket, SystemTime::now())),
         None => access.authorize(parse_credentials(&request.headers), permission, client),
     };
     let admitted = admission.await;
-    if request.service().access().is_enabled() {
+    if request.state.ingress.access.is_enabled() {
         let metrics = &request.state.route_metrics;
         match admitted {
             Ok(_) => metrics.allowed.inc(),
@@ -221,9 +231,11 @@ pub async fn dispatch(
     if route.rejects_method(&request.method) {
         return route.method_not_allowed_response(&request.method);
     }
-    let mut response = route.handle(&mut request).await.unwrap_or_else(|response| *response);
+    let backend = request.state.startup.backend();
+    let handled = route.handle(&mut request, backend.as_deref()).await;
+    let mut response = handled.unwrap_or_else(|response| *response);
     if request.headers.contains_key(&crate::request::ATTEMPT_HEADER) {
-        response.key_since = request.service().fresh_key_since();
+        response.key_since = backend.map_or(0, |backend| backend.service.node().applied());
     }
     response
 }
@@ -382,7 +394,7 @@ fn is_browser(headers: &HeaderMap) -> bool {
 /// anonymous clients may use are exposed to DNS rebinding, because the browser has no saved password for the attacker's
 /// host name.
 fn allows_anonymous(state: &ApiState, permission: Permission) -> bool {
-    permission != Permission::Public && state.service.access().allows_anonymous(permission)
+    permission != Permission::Public && state.ingress.access.allows_anonymous(permission)
 }
 
 /// Checks whether routes that require `permission` can run SQL or modify state, even when they are requested with GET.
@@ -393,7 +405,7 @@ fn can_run_sql_or_modify_state(permission: Permission) -> bool {
 
 /// Checks whether the request has a bearer token from the users file. Browsers never attach a token automatically.
 fn has_valid_token(state: &ApiState, headers: &HeaderMap) -> bool {
-    parse_credentials(headers).is_some_and(|credentials| state.service.access().is_valid_token(&credentials))
+    parse_credentials(headers).is_some_and(|credentials| state.ingress.access.is_valid_token(&credentials))
 }
 
 /// Checks whether `name` is safe from DNS rebinding: a configured host name of this node or cluster, an IP address, or
@@ -410,11 +422,10 @@ fn is_trusted_host_name(state: &ApiState, name: &str) -> bool {
     is_named(&options.bind)
         || is_named(&options.advertised)
         || allowed_origins(options).any(|allowed| allowed == ANY_ORIGIN || is_named(strip_scheme(allowed)))
-        || state
-            .service
-            .members()
-            .iter()
-            .any(|member| is_named(&member.peer.address))
+        || state.startup.backend().is_some_and(|backend| {
+            let members = backend.service.node().membership().members();
+            members.iter().any(|member| is_named(&member.peer.address))
+        })
 }
 
 /// Returns a header's value as text.

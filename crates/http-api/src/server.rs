@@ -174,7 +174,7 @@ impl HttpListener {
 
 /// Returns `-http-stall-timeout`, which is how long a client may stall while it sends a request.
 fn stall_timeout(state: &ApiState) -> Duration {
-    state.service.options().reads.stall_timeout
+    state.ingress.options.reads.stall_timeout
 }
 
 /// Serves one HTTP/1.1 connection over any byte stream, until it closes or `stop` fires.
@@ -339,7 +339,7 @@ fn into_http_response(state: &ApiState, response: ApiResponse, allow_origin: Opt
         header::ACCESS_CONTROL_ALLOW_METHODS,
         const { HeaderValue::from_static("OPTIONS, GET, POST") },
     );
-    let allowed_headers = if state.service.access().is_enabled() {
+    let allowed_headers = if state.ingress.access.is_enabled() {
         headers.insert(
             header::WWW_AUTHENTICATE,
             HeaderValue::from_static("Basic realm=\"rqlite\""),

@@ -9,12 +9,13 @@ use hyper::{HeaderMap, Method, Request};
 use hyper_util::rt::TokioIo;
 use metrics::Registry;
 use parking_lot::Mutex;
-use service::node::Config;
+use service::queue::BatchReceiver;
 use service::testing::{self, SingleNode, TEST_TIMEOUT};
-use service::{AccessControl, Service};
+use service::{AccessControl, Ingress, Service, ServiceOptions};
+use store::config::Config;
 use tokio::net::TcpStream;
 
-use super::{ApiOptions, ApiState};
+use super::{ApiOptions, ApiState, Backend, Phase};
 use crate::server::{HttpListener, ShutdownHandle, shutdown_channel};
 
 /// A response whose body has been read completely.
@@ -55,6 +56,8 @@ pub fn test_api_options() -> ApiOptions {
 pub struct TestServer {
     pub node: Option<SingleNode>,
     pub api: Arc<ApiState>,
+    /// The queued writes, until the store is opened.
+    batches: Option<BatchReceiver>,
     address: std::sync::OnceLock<std::net::SocketAddr>,
     shutdown: Mutex<Option<ShutdownHandle>>,
     task: Mutex<Option<tokio::task::JoinHandle<()>>>,
@@ -67,9 +70,9 @@ impl TestServer {
     }
 
     /// Like [`Self::start_leader`], with modified options.
-    pub async fn start_leader_with(configure: impl FnOnce(&mut ApiOptions, &mut service::ServiceOptions)) -> Self {
+    pub async fn start_leader_with(configure: impl FnOnce(&mut ApiOptions, &mut ServiceOptions)) -> Self {
         let mut server = Self::with_unopened_store_and_options(configure);
-        server.node = Some(SingleNode::start(server.service().clone()).await);
+        server.open_store().await.bootstrap().await;
         server
     }
 
@@ -79,9 +82,9 @@ impl TestServer {
     }
 
     /// Like [`Self::without_leader`], with modified options.
-    pub async fn without_leader_with(configure: impl FnOnce(&mut ApiOptions, &mut service::ServiceOptions)) -> Self {
+    pub async fn without_leader_with(configure: impl FnOnce(&mut ApiOptions, &mut ServiceOptions)) -> Self {
         let mut server = Self::with_unopened_store_and_options(configure);
-        server.node = Some(SingleNode::start_without_cluster(server.service().clone()).await);
+        server.open_store().await;
         server
     }
 
@@ -96,28 +99,38 @@ impl TestServer {
         let path = dir.path().join("users.json");
         std::fs::write(&path, file).unwrap();
         let access = AccessControl::from_file(&path, "").unwrap();
-        let service = Service::with_access(testing::test_options(), Arc::new(access), Registry::default());
-        Self {
-            api: Arc::new(ApiState::new(test_api_options(), service)),
-            ..Self::with_unopened_store()
-        }
+        Self::new(test_api_options(), testing::test_options(), access)
     }
 
-    fn with_unopened_store_and_options(configure: impl FnOnce(&mut ApiOptions, &mut service::ServiceOptions)) -> Self {
+    fn with_unopened_store_and_options(configure: impl FnOnce(&mut ApiOptions, &mut ServiceOptions)) -> Self {
         let mut options = test_api_options();
         let mut service = testing::test_options();
         configure(&mut options, &mut service);
+        Self::new(options, service, AccessControl::disabled())
+    }
+
+    fn new(options: ApiOptions, service: ServiceOptions, access: AccessControl) -> Self {
+        let (ingress, batches) = Ingress::new(service, Arc::new(access), Registry::default());
         Self {
             node: None,
-            api: Arc::new(ApiState::new(options, Service::new(service))),
+            api: Arc::new(ApiState::new(options, ingress)),
+            batches: Some(batches),
             address: std::sync::OnceLock::new(),
             shutdown: Mutex::default(),
             task: Mutex::default(),
         }
     }
 
+    /// Opens the store of a node that is not in a cluster, and serves all requests.
+    pub async fn open_store(&mut self) -> &SingleNode {
+        let node = SingleNode::start_behind(self.api.ingress.clone(), self.batches.take().unwrap()).await;
+        let backend = Backend::new(node.service.clone());
+        self.api.startup.enter(Phase::Serving(Arc::new(backend)));
+        self.node.insert(node)
+    }
+
     pub fn service(&self) -> &Service {
-        &self.api.service
+        &self.node.as_ref().unwrap().service
     }
 
     pub async fn post(&self, target: &str, body: &str) -> TestResponse {

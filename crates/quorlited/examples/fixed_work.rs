@@ -17,10 +17,10 @@ use anyhow::{Context as _, Result, bail, ensure};
 use clap::Parser;
 use cluster::PeerClient as Peers;
 use http_api::server::{self, HttpListener};
-use http_api::{ApiOptions, ApiState};
+use http_api::{ApiOptions, ApiState, Backend, Phase};
 use metrics::Registry;
 use net::{BoxFuture, Channel, Dial, Duplex};
-use service::{AccessControl, Service, queue, read};
+use service::{AccessControl, Ingress, Service, flusher, queue, read};
 use store::Node;
 use store::config::Config;
 use store::environment::{Clock, Environment, HostMachine, Random, Runner, open_log_disk};
@@ -249,6 +249,7 @@ fn service_options() -> service::ServiceOptions {
         },
         transaction_idle_timeout: Duration::from_secs(600),
         slow_query_threshold: Duration::ZERO,
+        takes_auto_backups: false,
     }
 }
 
@@ -395,14 +396,16 @@ async fn run_workload(work: Workload, operations: u64) -> Result<()> {
     };
     let dir = tempfile::tempdir()?;
     let node = open_single_node(dir.path(), pace).await?;
-    let service = Service::with_access(
+    let (ingress, batches) = Ingress::new(
         service_options(),
         Arc::new(AccessControl::disabled()),
         node.metrics().clone(),
     );
     let peers = Peers::new(NoPeers, node.metrics());
-    service.open(node.clone(), Arc::new(peers), 1);
-    let api = Arc::new(ApiState::new(api_options(dir.path()), service));
+    let service = Service::new(ingress.clone(), node.clone(), Arc::new(peers), 1);
+    flusher::spawn(&service, batches);
+    let api = Arc::new(ApiState::new(api_options(dir.path()), ingress));
+    api.startup.enter(Phase::Serving(Arc::new(Backend::new(service))));
     let listener = HttpListener::bind("127.0.0.1:0").await?;
     let address = listener.local_addr()?;
     let (_stopper, stop) = server::shutdown_channel();

@@ -295,6 +295,7 @@ fn build_service_options(parsed: &ParsedArgs, identity: &NodeIdentity) -> servic
         },
         transaction_idle_timeout: parsed.duration("txn-idle-timeout"),
         slow_query_threshold: parsed.duration("slow-query-threshold"),
+        takes_auto_backups: path_flag_value(parsed, "auto-backup").is_some(),
     }
 }
 

@@ -635,7 +635,7 @@ pub fn version_line() -> String {
         service::VERSION,
         std::env::consts::OS,
         std::env::consts::ARCH,
-        service::node::sqlite_version(),
+        service::sqlite_version(),
         option_env!("QUORLITE_COMMIT").unwrap_or("unknown"),
     )
 }

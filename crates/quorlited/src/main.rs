@@ -19,7 +19,7 @@ const EXIT_FAILURE: u8 = 1;
 const EXIT_USAGE: u8 = 2;
 
 fn main() -> ExitCode {
-    if let Err(error) = service::node::check_sqlite_patches() {
+    if let Err(error) = service::check_sqlite_patches() {
         return print_stderr(&format!("fatal: {error}"), EXIT_FAILURE);
     }
     process::raise_main_stack_limit();

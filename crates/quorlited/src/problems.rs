@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use auth::AccessControl;
+use backup::status::BackupStatus;
 use common::duration::format_duration;
 use net::{TcpTransport, tls};
-use service::Service;
 use store::Node;
 use store::problems::{Finding, ProblemKind};
 use store::supervisor::{panic_counts, restart_on_panic};
@@ -21,7 +22,8 @@ const BACKUP_OVERDUE_AGE_MIN: Duration = Duration::from_secs(20);
 /// The components whose state the checks read.
 pub struct ProcessChecks {
     pub node: Node,
-    pub service: Service,
+    pub access: Arc<AccessControl>,
+    pub backup_status: BackupStatus,
     pub transport: TcpTransport,
     /// The acceptors of the ports that use TLS, by port name.
     pub tls_ports: Vec<(&'static str, tls::Acceptor)>,
@@ -46,7 +48,7 @@ impl ProcessChecks {
             }
             let mut findings = self.check_host_names();
             findings.extend(self.check_backup_age());
-            if self.service.access().is_enabled() || !self.tls_ports.is_empty() {
+            if self.access.is_enabled() || !self.tls_ports.is_empty() {
                 let checks = Arc::clone(&self);
                 let checked = tokio::task::spawn_blocking(move || checks.check_files()).await;
                 findings.extend(checked.unwrap_or_default());
@@ -73,7 +75,7 @@ impl ProcessChecks {
     }
 
     fn check_backup_age(&self) -> Option<Finding> {
-        let backups = self.service.auto_backup().current_state()?;
+        let backups = self.backup_status.current_state()?;
         let age = backups.changed_since?.elapsed().ok()?;
         if age < BACKUP_OVERDUE_AGE_MIN || !backups.is_overdue(SystemTime::now()) {
             return None;
@@ -90,7 +92,7 @@ impl ProcessChecks {
     fn check_files(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         // The error is not included, because it may quote a password.
-        if self.service.access().reload_error().is_some() {
+        if self.access.reload_error().is_some() {
             let description = "the -auth file could not be reloaded, so its last valid version remains in effect";
             findings.push(Finding::new(ProblemKind::UsersFileInvalid, description));
         }

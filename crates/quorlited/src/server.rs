@@ -32,17 +32,20 @@ use std::time::Duration;
 
 use anyhow::{Error, Result, anyhow};
 use auth::{AccessControl, AuditLog};
-use backup::archive::{Archiver, PastStateBuilder};
-use backup::{AutoBackup, AutoRestore, Restore, StoredBackups, Uploader};
+use backup::archive::Archiver;
+use backup::status::BackupStatus;
+use backup::{AutoBackup, AutoRestore, Backups, Restore, Uploader};
 use cluster::diagnosis::{FormationPhase, LeaderWatch};
 use cluster::join::{self, JoinOptions};
 use cluster::registry::{self, Registry};
+use cluster::search_status::ClusterSearchStatus;
 use cluster::{Bootstrap, Formation, FormationPlan, PeerClient, PeerServer, SecretFile, split};
 use discovery::DiscoveryBackend;
+use http_api::cdc_status::CdcStatus;
 use http_api::server::{self, ShutdownHandle};
-use http_api::{ApiOptions, ApiState};
+use http_api::{ApiOptions, ApiState, Backend, Phase};
 use net::{Channel, ClusterId, ClusterSecret, Duplex, NodeSecrets, TcpTransport, tls};
-use service::{Service, VERSION};
+use service::{Ingress, Service, VERSION, flusher};
 use store::environment::crash_guard::CrashGuard;
 use store::environment::{self, Environment, Random, Runner, open_log_disk};
 use store::error::error_chain;
@@ -126,7 +129,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     reject_rqlite_dir(&config.store.dir).map_err(error_with_causes)?;
     log_startup(&config);
     let fd_budget = apply_resource_limits(&mut config)?;
-    let backups = BackupConfigs::read(&config)?;
+    let backup_configs = BackupConfigs::read(&config)?;
     let cdc = read_cdc_config(&config)?;
     let cluster_id = ClusterId::default();
     let secrets = NodeSecrets::new(read_cluster_secret(&config)?);
@@ -140,9 +143,9 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
         Arc::clone(&access),
         listeners.tls_ports.clone(),
     );
-    let service = Service::with_access(config.service.clone(), Arc::clone(&access), metrics.clone());
-    let join_method = JoinMethod::from_config(&config, &service)?;
-    let api = build_api_state(&config, &listeners, &service);
+    let (ingress, batches) = Ingress::new(config.service.clone(), Arc::clone(&access), metrics.clone());
+    let join_method = JoinMethod::from_config(&config)?;
+    let api = build_api_state(&config, &listeners, ingress.clone());
     let (http_shutdown, stop) = server::shutdown_channel();
     let http = spawn_listener("HTTP listener", listeners.http.serve(Arc::clone(&api), stop));
 
@@ -152,17 +155,25 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
         .with_cluster(cluster_id)
         .with_tls(listeners.connector);
     let environment = build_environment(&config, transport.clone(), &random, &crash_guard, metrics)?;
-    let node = open_store(&config, &backups, environment, &mut signals).await?;
-    service.attach_node(&node);
+    let node = open_store(&config, &backup_configs, environment, &mut signals).await?;
+    let client = PeerClient::with_access(transport.clone(), node.metrics(), Arc::clone(&access));
+    let service = Service::new(ingress, node.clone(), Arc::new(client.clone()), random.next());
+    let backend = Arc::new(Backend {
+        service: service.clone(),
+        backups: Backups::new(backup_configs.backup.as_ref(), service.clone()),
+        search_status: join_method.search_status.clone(),
+        cdc_status: Arc::default(),
+    });
+    api.startup.enter(Phase::Preparing(service.clone()));
     let checks = ProcessChecks {
         node: node.clone(),
-        service: service.clone(),
-        transport: transport.clone(),
+        access,
+        backup_status: backend.backups.status().clone(),
+        transport,
         tls_ports: listeners.tls_ports,
     };
     checks.start();
 
-    let client = PeerClient::with_access(transport, node.metrics(), access);
     let dir = &config.store.dir;
     let me = node.peer().clone();
     let bootstrap = Bootstrap::open(dir, me, join_method.bootstrap_expect, client.clone(), secret_file);
@@ -171,32 +182,36 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let (inter_node, is_open) = serve_inter_node(listeners.inter_node, node.clone(), server);
     let prepare = async {
         let expect = join_method.bootstrap_expect;
-        let checked = split::check_at_startup(&join_method.plan, expect, &node, &client, &service).await;
+        let checked = split::check_at_startup(&join_method.plan, expect, &node, &client, &config.service.api_url).await;
         checked
             .inspect_err(|_| crash_guard.expect_exit())
             .map_err(error_with_causes)?;
         let find_cluster = join_method.find_cluster(&node, &client);
-        anyhow::Ok(backups.download_backup(dir, &node, find_cluster).await?)
+        anyhow::Ok(backup_configs.download_backup(dir, &node, find_cluster).await?)
     };
     let restore = tokio::select! {
         prepared = prepare => prepared?,
         name = signals.next() => return Err(interrupted_error(name)),
     };
-    service.open(node.clone(), Arc::new(client.clone()), random.next());
+    flusher::spawn(&service, batches);
+    api.startup.enter(Phase::Serving(Arc::clone(&backend)));
     is_open.send_replace(true);
     let formation = Formation {
         node: node.clone(),
         bootstrap,
         client,
-        service: service.clone(),
+        search_status: join_method.search_status.clone(),
+        api_url: config.service.api_url.clone(),
         random,
         is_voter: config.store.voter,
     };
-    let backups = backups.start(dir, &node, &service);
-    let restore_task = restore.map(|restore| tokio::spawn(restore.install(node.clone(), service.clone())));
+    let backup_status = backend.backups.status();
+    let backups = backup_configs.start(dir, &service, backup_status);
+    let restore_task =
+        restore.map(|restore| tokio::spawn(restore.install(node.clone(), service.clone(), backup_status.clone())));
     let running = RunningServer {
         backups,
-        cdc: cdc.map(|config| start_cdc(config, &node, &service)),
+        cdc: cdc.map(|config| start_cdc(config, node.clone(), Arc::clone(&backend.cdc_status))),
         node,
         service,
         api,
@@ -249,11 +264,9 @@ fn read_cdc_config(config: &Config) -> Result<Option<cdc::Config>> {
 }
 
 /// Starts the task that delivers row changes to the configured endpoint.
-fn start_cdc(config: cdc::Config, node: &Node, service: &Service) -> BackgroundTask {
-    let node = node.clone();
-    let service = service.clone();
+fn start_cdc(config: cdc::Config, node: Node, status: Arc<CdcStatus>) -> BackgroundTask {
     BackgroundTask::start("change data capture", move |stop| {
-        cdc::CdcSender::new(config.clone(), node.clone(), service.clone()).run(stop)
+        cdc::CdcSender::new(config.clone(), node.clone(), Arc::clone(&status)).run(stop)
     })
 }
 
@@ -323,6 +336,7 @@ impl RunningServer {
             node: self.node.clone(),
             client: formation.client.clone(),
             service: self.service.clone(),
+            search_status: join.search_status.clone(),
             location: join.plan.location(),
         };
         tokio::select! {
@@ -354,9 +368,8 @@ impl RunningServer {
 
     /// Waits until the node accepts writes, and then prints its URL for the program that started the node.
     async fn print_url_when_ready(&self, url: &str) -> Infallible {
-        let is_ready =
-            || self.node.is_leader(Leadership::Current) && self.service.status().is_ok_and(|status| status.ready);
-        while !is_ready() || self.service.is_restoring() {
+        let is_ready = || self.node.is_leader(Leadership::Current) && self.node.status().ready;
+        while !is_ready() || self.node.writer().check_not_restoring().is_err() {
             tokio::time::sleep(READY_POLL_INTERVAL).await;
         }
         let _ = writeln!(io::stdout(), "{url}");
@@ -401,7 +414,7 @@ impl RunningServer {
         }
         let budget = DrainBudget::start(shutdown.drain_timeout);
         let (is_drained, ()) = tokio::join!(
-            self.service.drain_transactions(budget.transactions_deadline()),
+            self.service.transactions().drain(budget.transactions_deadline()),
             self.backups.stop_uploader()
         );
         if !is_drained {
@@ -599,7 +612,7 @@ impl Listeners {
 /// Spawns the task that accepts connections from other nodes. It passes each connection to the handler for its channel,
 /// which identifies the type of traffic, e.g. Raft messages or join requests.
 ///
-/// Connections wait until the returned sender reports that the service is open. Probes are the exception, because nodes
+/// Connections wait until the returned sender reports that the node is serving. Probes are the exception, because nodes
 /// that start together would otherwise wait for each other's responses until their probes time out.
 fn serve_inter_node(
     listener: net::PeerListener,
@@ -666,7 +679,7 @@ fn load_access_control(config: &Config, secrets: NodeSecrets) -> Result<AccessCo
     Ok(access.with_audit_log(audit_log.map_err(could_not("open the audit log (-audit-log)"))?))
 }
 
-fn build_api_state(config: &Config, listeners: &Listeners, service: &Service) -> Arc<ApiState> {
+fn build_api_state(config: &Config, listeners: &Listeners, ingress: Ingress) -> Arc<ApiState> {
     let options = ApiOptions {
         bind: config.http.bind.clone(),
         is_loopback: listeners
@@ -686,7 +699,7 @@ fn build_api_state(config: &Config, listeners: &Listeners, service: &Service) ->
         is_in_kubernetes: config.is_in_kubernetes,
         command_line: process::redacted_command_line(),
     };
-    Arc::new(ApiState::new(options, service.clone()))
+    Arc::new(ApiState::new(options, ingress))
 }
 
 /// Returns the `quorlite` command that connects to this node.
@@ -704,7 +717,7 @@ fn log_startup(config: &Config) {
     }
     info!(
         version = VERSION,
-        sqlite = service::node::sqlite_version(),
+        sqlite = service::sqlite_version(),
         os = std::env::consts::OS,
         arch = std::env::consts::ARCH,
         command = process::redacted_command_line().join(" "),
@@ -744,17 +757,19 @@ struct JoinMethod {
     bootstrap_expect: usize,
     /// The Consul or etcd registry that this node updates while it is the leader.
     registry: Option<Arc<dyn Registry>>,
+    search_status: ClusterSearchStatus,
 }
 
 impl JoinMethod {
     /// Selects the join method from the flags, and reads the discovery configuration if there is one.
-    fn from_config(config: &Config, service: &Service) -> Result<Self> {
+    fn from_config(config: &Config) -> Result<Self> {
+        let search_status = ClusterSearchStatus::default();
         let flags = &config.cluster;
         let bootstrap_expect = usize::try_from(flags.bootstrap_expect).unwrap_or(usize::MAX);
         let timeout = flags.bootstrap_expect_timeout;
         let discovery_options = flags.discovery.as_ref();
         let (plan, registry) = match discovery_options
-            .map(|options| discovery::open(options, service))
+            .map(|options| discovery::open(options, &search_status))
             .transpose()?
         {
             None => {
@@ -779,6 +794,7 @@ impl JoinMethod {
             plan,
             bootstrap_expect,
             registry,
+            search_status,
         })
     }
 
@@ -800,7 +816,8 @@ impl JoinMethod {
     async fn run(self, formation: Formation) -> Result<(), cluster::Error> {
         let node = formation.node.clone();
         let client = formation.client.clone();
-        let service = formation.service.clone();
+        let api_url = formation.api_url.clone();
+        let status = self.search_status;
         let targets = match &self.plan {
             FormationPlan::Bootstrap { targets, .. } => Some(Arc::clone(targets)),
             // A new node is about to join the cluster at these addresses.
@@ -811,13 +828,12 @@ impl JoinMethod {
         };
         formation.run(self.plan).await?;
         if let Some(targets) = targets {
-            let watch = move || {
-                split::watch_other_clusters(node.clone(), client.clone(), service.clone(), Arc::clone(&targets))
-            };
+            let watch =
+                move || split::watch_other_clusters(node.clone(), client.clone(), status.clone(), Arc::clone(&targets));
             tokio::spawn(restart_on_panic("discovery check", watch));
         } else if let Some(registry) = self.registry {
             let report =
-                move || registry::publish_leader(node.clone(), client.clone(), service.clone(), Arc::clone(&registry));
+                move || registry::publish_leader(node.clone(), client.clone(), api_url.clone(), Arc::clone(&registry));
             tokio::spawn(restart_on_panic("discovery report", report));
         }
         Ok(())
@@ -889,18 +905,16 @@ impl BackupConfigs {
     }
 
     /// Starts the backup and log archiving tasks. `dir` is the data directory.
-    fn start(self, dir: &Path, node: &Node, service: &Service) -> RunningBackups {
+    fn start(self, dir: &Path, service: &Service, status: &BackupStatus) -> RunningBackups {
         let Some(config) = self.backup else {
             return RunningBackups::default();
         };
-        service.set_backup_catalog(Box::new(StoredBackups::new(&config, node.clone())));
         let archiver = config.archive_delay.map(|delay| {
-            service.set_log_archive(Box::new(PastStateBuilder::new(&config, node.clone())));
             let config = config.clone();
-            let node = node.clone();
-            let service = service.clone();
+            let node = service.node().clone();
+            let status = status.clone();
             BackgroundTask::start("archive", move |stop| {
-                Archiver::new(&config, delay, node.clone(), service.clone()).run(stop)
+                Archiver::new(&config, delay, node.clone(), status.clone()).run(stop)
             })
         });
         // The cluster does not record when it was formed. The identity file is written when a node first starts, so a
@@ -908,9 +922,9 @@ impl BackupConfigs {
         let identity = std::fs::metadata(dir.join(IDENTITY_FILE)).and_then(|file| file.modified());
         let formed_at = identity.unwrap_or_else(|_| std::time::SystemTime::now());
         let service = service.clone();
-        let node = node.clone();
+        let status = status.clone();
         let uploader = BackgroundTask::start("automatic backups", move |stop| {
-            Uploader::new(config.clone(), node.clone(), service.clone(), formed_at).run(stop)
+            Uploader::new(config.clone(), service.clone(), status.clone(), formed_at).run(stop)
         });
         RunningBackups {
             uploader: Some(uploader),

@@ -5,21 +5,25 @@
 //! member, and combines the responses. A member that does not respond is named in the result instead of failing it,
 //! because this information matters most during an outage.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use auth::AccessControl;
 use futures_util::{StreamExt, stream};
 use sqlite::statistics::StatementStatistics;
+use store::Node;
 use store::events;
 use store::member::Peer;
 
-use crate::caller::Caller;
+use crate::caller::{Caller, audit};
 use crate::error::{Error, FailureKind};
+use crate::peers::Peers;
 use crate::problems::{self, Problem, ProblemKind, ReportedProblem};
-use crate::service::Service;
+use crate::read::Reads;
 
 pub use crate::peers::{ActivityRequest, NodeActivity, QueryKind, QuerySummary};
 pub use sqlite::statistics::{StatementCounters, StatementSummary, StatisticsSnapshot};
-pub use store::events::{Event, EventKind, ReportedEvent};
+pub use store::events::ReportedEvent;
 
 /// Maximum number of members to query at a time. Each response can take about a megabyte (invariant D12).
 const CONCURRENT_REQUESTS_MAX: usize = 8;
@@ -56,25 +60,56 @@ pub struct ClusterActivity {
     pub members: Vec<MemberResponse>,
 }
 
-impl Service {
-    /// Adds `event` to this node's recent events. Does nothing if the store is not open.
-    pub fn record_event(&self, event: Event) {
-        if let Ok(backend) = self.backend() {
-            backend.node.events().record(event);
+impl ClusterActivity {
+    /// Returns the `activity` of the node `name` alone.
+    pub fn from_node(name: &str, activity: NodeActivity) -> Self {
+        let name = name.to_owned();
+        Self {
+            statistics: activity.statistics.unwrap_or_default(),
+            events: events::merge(activity.events.into_iter().map(|it| (name.clone(), it)).collect()),
+            problems: problems::merge(activity.problems.into_iter().map(|it| (name.clone(), it)).collect()),
+            queries: activity.queries.into_iter().map(|it| (name.clone(), it)).collect(),
+            query_count: activity.query_count,
+            has_canceled_query: activity.has_canceled_query,
+            members: vec![MemberResponse { name, error: None }],
         }
+    }
+}
+
+/// Reports the activity of this node or of the whole cluster, and cancels queries.
+pub struct ActivityMonitor {
+    node: Node,
+    peers: Arc<dyn Peers>,
+    reads: Arc<Reads>,
+    access: Arc<AccessControl>,
+}
+
+impl ActivityMonitor {
+    pub(crate) fn new(node: Node, peers: Arc<dyn Peers>, reads: Arc<Reads>, access: Arc<AccessControl>) -> Self {
+        Self {
+            node,
+            peers,
+            reads,
+            access,
+        }
+    }
+
+    /// Cancels the read or write with this ID. Returns false if it has finished or can no longer be canceled.
+    pub fn cancel_query(&self, id: u64) -> bool {
+        self.reads.queries.cancel(id) || self.node.proposal_queue().cancel_write(id)
     }
 
     /// Returns the reads and writes that are in progress on this node, oldest first.
     pub fn list_queries(&self) -> Vec<QuerySummary> {
         let to_ns = |age: Duration| u64::try_from(age.as_nanos()).unwrap_or(u64::MAX);
-        let reads = self.reads().queries.all().into_iter().map(|read| QuerySummary {
+        let reads = self.reads.queries.all().into_iter().map(|read| QuerySummary {
             id: read.id,
             kind: QueryKind::Read.into(),
             sql: read.sql(),
             age_ns: to_ns(read.started_at.elapsed()),
             client: read.client.map(|client| client.to_string()),
         });
-        let writes = self.active_writes().into_iter().map(|write| {
+        let writes = self.node.proposal_queue().active_writes().into_iter().map(|write| {
             let kind = match (write.is_read_only, write.is_running) {
                 (true, _) => QueryKind::Read,
                 (false, true) => QueryKind::Write,
@@ -93,12 +128,11 @@ impl Service {
         queries
     }
 
-    /// Carries out `request` on this node. Only the problems are available before the store has been opened.
-    pub fn report_activity(&self, request: ActivityRequest) -> Result<NodeActivity, Error> {
-        let node = || self.0.local_node.get().ok_or_else(|| Error::from(FailureKind::NotOpen));
+    /// Carries out `request` on this node.
+    pub fn report(&self, request: ActivityRequest) -> NodeActivity {
         let mut activity = NodeActivity::default();
         if request.resets_statistics {
-            node()?.reader().statement_statistics().reset();
+            self.node.reader().statement_statistics().reset();
         }
         if let Some(id) = request.cancels_query {
             activity.has_canceled_query = self.cancel_query(id);
@@ -114,15 +148,15 @@ impl Service {
             activity.queries = queries;
         }
         if request.wants_statistics {
-            activity.statistics = Some(node()?.reader().statement_statistics().snapshot());
+            activity.statistics = Some(self.node.reader().statement_statistics().snapshot());
         }
         if request.wants_events {
-            activity.events = node()?.events().list();
+            activity.events = self.node.events().list();
         }
         if request.wants_problems {
-            activity.problems = self.list_problems();
+            activity.problems = self.node.monitor().list_problems();
         }
-        Ok(activity)
+        activity
     }
 
     /// Carries out `request` on the member named `only`, or on all members, and combines their responses. Waits for at
@@ -131,18 +165,15 @@ impl Service {
     /// # Errors
     ///
     /// Returns [`FailureKind::Rejected`] if no member is named `only`.
-    pub async fn collect_activity(
+    pub async fn collect(
         &self,
         caller: &Caller,
         request: ActivityRequest,
         only: Option<&str>,
     ) -> Result<ClusterActivity, Error> {
-        let Ok(backend) = self.backend() else {
-            return self.collect_own_activity(request);
-        };
-        let me = backend.node.peer();
+        let me = self.node.peer();
         // Include this node even if it has not joined yet or was removed.
-        let others = self.members().into_iter().map(|member| member.peer);
+        let others = self.node.membership().members().into_iter().map(|member| member.peer);
         let mut peers: Vec<Peer> = others.filter(|peer| peer.id != me.id).chain([me.clone()]).collect();
         peers.retain(|peer| only.is_none_or(|name| peer.name == name));
         if let Some(name) = only
@@ -166,7 +197,7 @@ impl Service {
             if request.wants_problems
                 && let Some(error) = &error
             {
-                let now_us = backend.node.monitor().problems().now_us();
+                let now_us = self.node.monitor().problems().now_us();
                 let problem = Problem::new(ProblemKind::NodeUnreachable, &name, now_us, error);
                 // This report comes first, because the members' own reports do not include the error.
                 problems.insert(0, (me.name.clone(), problem));
@@ -183,7 +214,7 @@ impl Service {
         queries.sort_by_key(|(_, query)| query.rank());
         members.sort_by(|a, b| a.name.cmp(&b.name));
         if request.resets_statistics {
-            self.audit(caller, "reset the statement statistics", &Ok(()));
+            audit(&self.access, caller, "reset the statement statistics", &Ok(()));
         }
         Ok(ClusterActivity {
             statistics: statistics.snapshot(),
@@ -196,21 +227,6 @@ impl Service {
         })
     }
 
-    /// Carries out `request` on this node only, which cannot contact the other members before the service is open.
-    fn collect_own_activity(&self, request: ActivityRequest) -> Result<ClusterActivity, Error> {
-        let activity = self.report_activity(request)?;
-        let name = self.local_name().to_owned();
-        Ok(ClusterActivity {
-            statistics: activity.statistics.unwrap_or_default(),
-            events: events::merge(activity.events.into_iter().map(|it| (name.clone(), it)).collect()),
-            problems: problems::merge(activity.problems.into_iter().map(|it| (name.clone(), it)).collect()),
-            queries: activity.queries.into_iter().map(|it| (name.clone(), it)).collect(),
-            query_count: activity.query_count,
-            has_canceled_query: activity.has_canceled_query,
-            members: vec![MemberResponse { name, error: None }],
-        })
-    }
-
     /// Returns the name of `peer`, and its response to `request` or an error message.
     async fn fetch_activity(
         &self,
@@ -218,12 +234,11 @@ impl Service {
         request: ActivityRequest,
         timeout: Duration,
     ) -> (String, Result<NodeActivity, String>) {
-        let response = match self.backend() {
-            Ok(backend) if backend.node.peer().id != peer.id => {
-                let response = backend.peers.fetch_activity(&peer.address, request, timeout).await;
-                response.map_err(|error| error.to_string())
-            }
-            Ok(_) | Err(_) => self.report_activity(request).map_err(|error| error.to_string()),
+        let response = if peer.id == self.node.peer().id {
+            Ok(self.report(request))
+        } else {
+            let response = self.peers.fetch_activity(&peer.address, request, timeout).await;
+            response.map_err(|error| error.to_string())
         };
         (peer.name, response)
     }

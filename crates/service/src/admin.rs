@@ -1,19 +1,27 @@
-//! The operations that manage the cluster. All of them run on the leader.
+//! The operations that manage the cluster. All of them except a resync run on the leader.
 
 use std::time::Duration;
 
 use auth::Permission;
 use protocol::entry::SettingsChange;
-use protocol::request::WriteReply;
+use protocol::request::{ReadLevel, WriteReply};
 use store::Node;
 use store::member::RemovalPolicy;
+use store::node::ReadRequest;
 use tracing::info;
 
-use crate::caller::{Caller, Served};
+use crate::backup_requests::AUTO_BACKUPS_OFF_MESSAGE;
+use crate::caller::{Caller, Served, audit};
 use crate::error::{Error, FailureKind, RouteError};
-use crate::message::{ExpediteRequest, OperationMessage, RemoveNodeRequest, StepDownRequest, VerifyRequest};
+use crate::message::{
+    ExpediteRequest, OperationMessage, RemoveNodeRequest, StepDownRequest, TakeBackupRequest, VerifyRequest,
+};
 use crate::operation::{Operation, Policy, Resend};
-use crate::service::{Backend, Service};
+use crate::service::Service;
+
+/// Stands for "no timeout" while a follower waits for the leader's backup, whose duration depends on the size of the
+/// database. The upload has its own timeouts, and the follower notices if the leader fails.
+const BACKUP_WAIT_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// After an error from any of these methods, [`Error::outcome`] reports whether the operation may have taken effect.
 impl Service {
@@ -32,6 +40,33 @@ impl Service {
         self.authorize_and_run(caller, VerifyRequest {}).await
     }
 
+    /// Makes the leader upload an automatic backup now, even if nothing has changed. Returns the backup's log index, or
+    /// `None` if the database has never been written to. The caller's timeout limits only the wait for a leader.
+    pub async fn take_backup(&self, caller: &Caller) -> Result<Option<u64>, Error> {
+        self.wait_and_check_leadership(caller).await?;
+        let caller = Caller {
+            timeout: BACKUP_WAIT_MAX,
+            ..caller.clone()
+        };
+        let served = self.authorize_and_run(&caller, TakeBackupRequest {}).await?;
+        Ok(Some(served.response).filter(|index| *index > 0))
+    }
+
+    /// Starts a resync, in which this node discards its database and downloads a fresh copy from the leader.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`FailureKind::Conflict`] if no other node can provide a database.
+    pub fn resync(&self, caller: &Caller) -> Result<(), Error> {
+        let result = match self.node().integrity().request_resync() {
+            Ok(()) => Ok(()),
+            Err(store::Error::Membership(reason)) => Err(Error::new(FailureKind::Conflict, reason)),
+            Err(error) => Err(error.into()),
+        };
+        audit(self.access(), caller, "resync this node", &result);
+        result
+    }
+
     /// Changes cluster settings.
     pub async fn change_settings(&self, caller: &Caller, change: SettingsChange) -> Result<Served<WriteReply>, Error> {
         self.authorize_and_run(caller, change).await
@@ -45,13 +80,13 @@ impl Operation for RemoveNodeRequest {
         Policy::new("remove node", Permission::Remove, Resend::Always)
     }
 
-    async fn run(&mut self, _: &Service, backend: &Backend, _: &Caller) -> Result<(), RouteError> {
+    async fn run(&mut self, service: &Service, _: &Caller) -> Result<(), RouteError> {
         let policy = if self.force {
             RemovalPolicy::Force
         } else {
             RemovalPolicy::PreserveQuorum
         };
-        Ok(backend
+        Ok(service
             .require_leader()?
             .membership()
             .remove_member(&self.name, policy)
@@ -80,8 +115,8 @@ impl Operation for StepDownRequest {
         Policy::new("stepdown", Permission::LeaderOps, Resend::Never)
     }
 
-    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<(), RouteError> {
-        step_down(backend.require_leader()?, self, caller.timeout).await
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<(), RouteError> {
+        step_down(service.require_leader()?, self, caller.timeout).await
     }
 
     fn take_message(&mut self) -> OperationMessage {
@@ -103,8 +138,8 @@ impl Operation for VerifyRequest {
         Policy::new("verify", Permission::Snapshot, Resend::Always)
     }
 
-    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<u64, RouteError> {
-        Ok(backend
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<u64, RouteError> {
+        Ok(service
             .require_leader()?
             .integrity()
             .verify(caller.timeout)
@@ -121,6 +156,38 @@ impl Operation for VerifyRequest {
     }
 }
 
+impl Operation for TakeBackupRequest {
+    type Response = u64;
+
+    fn policy(&self) -> Policy {
+        Policy {
+            is_read: true,
+            ..Policy::new("backup", Permission::Snapshot, Resend::Always)
+        }
+    }
+
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<u64, RouteError> {
+        let node = service.require_leader()?;
+        if !service.0.ingress.options.takes_auto_backups {
+            return Err(Error::new(FailureKind::Rejected, AUTO_BACKUPS_OFF_MESSAGE).into());
+        }
+        // A new leader may not have applied all acknowledged writes yet.
+        let confirmed = node
+            .reader()
+            .confirm_read(ReadRequest::new(ReadLevel::Linearizable, caller.timeout));
+        confirmed.await.map_err(Error::from)?;
+        Ok(service.backup_requests().submit().await?)
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::TakeBackup(*self)
+    }
+
+    fn audit_description(&self) -> Option<String> {
+        Some("take an automatic backup".to_owned())
+    }
+}
+
 impl Operation for SettingsChange {
     type Response = WriteReply;
 
@@ -128,8 +195,8 @@ impl Operation for SettingsChange {
         Policy::new("change settings", Permission::Load, Resend::Always)
     }
 
-    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
-        Ok(backend
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<WriteReply, RouteError> {
+        Ok(service
             .require_leader()?
             .writer()
             .change_settings(self.clone(), caller.timeout)
@@ -153,9 +220,9 @@ impl Operation for ExpediteRequest {
         Policy::new("expedite", Permission::Public, Resend::Always)
     }
 
-    async fn run(&mut self, _: &Service, backend: &Backend, _: &Caller) -> Result<(), RouteError> {
+    async fn run(&mut self, service: &Service, _: &Caller) -> Result<(), RouteError> {
         let time_max = self.execution_time_max_us.map_or(Duration::MAX, Duration::from_micros);
-        backend
+        service
             .require_leader()?
             .proposal_queue()
             .expedite_writes(self.series_id, time_max);

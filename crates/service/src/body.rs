@@ -61,7 +61,7 @@ impl Stream for BodyReceiver {
 }
 
 /// Cancels a read or a backup when dropped.
-pub(crate) struct CancelOnDrop(pub QueryCancelToken);
+pub struct CancelOnDrop(pub QueryCancelToken);
 
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {

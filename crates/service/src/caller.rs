@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use auth::{CallerIdentity, Permission};
+use auth::{AccessControl, CallerIdentity, Permission};
 
 use crate::error::{Error, FailureKind};
 
@@ -62,6 +62,14 @@ impl Caller {
 pub fn authorize(caller: &Caller, permission: Permission) -> Result<(), Error> {
     let required = caller.identity.require(permission);
     required.map_err(|denied| Error::new(FailureKind::Unauthorized, denied.to_string()))
+}
+
+/// Writes an operation of `caller` and its result to the audit log, if audit logging is enabled.
+pub fn audit<T>(access: &AccessControl, caller: &Caller, action: &str, result: &Result<T, Error>) {
+    if let Some(log) = access.audit_log() {
+        let outcome = result.as_ref().map(drop).map_err(ToString::to_string);
+        log.log_action(caller.identity.name(), caller.client, action, outcome);
+    }
 }
 
 /// A result, and the node that produced it.

@@ -1,18 +1,17 @@
-//! Provides access to captured row changes and to the status of change data capture (CDC).
+//! Provides access to this node's captured row changes. Nothing here is forwarded to the leader.
 
 use std::fmt;
 use std::time::Duration;
 
 use auth::Permission;
 use protocol::request::ReadLevel;
+use store::Node;
 use store::member::Leadership;
 use store::node::ReadRequest;
 use tokio::time::Instant;
 
 use crate::caller::{Caller, authorize};
 use crate::error::{Error, FailureKind};
-use crate::service::Service;
-use crate::status::CdcStatus;
 
 pub use apply::changes::ChangeLog;
 pub use apply::changes::reader::{ChangeItem, ChangeReader, ChangeSelection, WithoutValues};
@@ -54,88 +53,69 @@ impl fmt::Display for EventId {
     }
 }
 
-impl Service {
-    /// Returns a reader for the row changes made after `after`, or for future changes only if `after` is `None`. Also
-    /// returns the cluster ID for the reader's [`EventId`]s.
-    ///
-    /// If change capture is disabled, this call enables it for the whole cluster, which can take a few seconds.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`FailureKind::Busy`] if change capture is not enabled within the caller's timeout, and
-    /// [`FailureKind::Conflict`] if `after` is not part of this cluster's history.
-    pub async fn open_change_reader(
-        &self,
-        caller: &Caller,
-        after: Option<EventId>,
-    ) -> Result<(ChangeReader, u64), Error> {
-        authorize(caller, Permission::Query)?;
-        let node = &self.backend()?.node;
-        self.enable_change_capture(caller.timeout).await?;
-        let is_known = |id: &EventId| {
-            id.cluster
-                .is_none_or(|cluster| cluster == node.membership().cluster_id())
-                && id.index <= node.applied()
-        };
-        if let Some(after) = after.filter(|after| !is_known(after)) {
-            // This node may only be lagging, possibly even behind the recovery that changed the cluster ID. Catch up
-            // with the leader and check again.
-            let linearizable_read = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
-            node.reader().confirm_read(linearizable_read).await.map_err(|error| {
-                Error::new(
-                    FailureKind::Busy,
-                    format!("could not catch up with the leader: {error}; try again later"),
-                )
-            })?;
-            if !is_known(&after) {
-                let message = format!(
-                    "cannot resume the change feed after {after}: that position is from a different cluster, or from \
-                     before a restore or recovery; start again from a backup"
-                );
-                return Err(Error::new(FailureKind::Conflict, message));
-            }
+/// Returns a reader for the row changes made after `after`, or for future changes only if `after` is `None`. Also
+/// returns the cluster ID for the reader's [`EventId`]s.
+///
+/// If change capture is disabled, this call enables it for the whole cluster, which can take a few seconds.
+///
+/// # Errors
+///
+/// Returns [`FailureKind::Busy`] if change capture is not enabled within the caller's timeout, and
+/// [`FailureKind::Conflict`] if `after` is not part of this cluster's history.
+pub async fn open_change_reader(
+    node: &Node,
+    caller: &Caller,
+    after: Option<EventId>,
+) -> Result<(ChangeReader, u64), Error> {
+    authorize(caller, Permission::Query)?;
+    enable_change_capture(node, caller.timeout).await?;
+    let is_known = |id: &EventId| {
+        id.cluster
+            .is_none_or(|cluster| cluster == node.membership().cluster_id())
+            && id.index <= node.applied()
+    };
+    if let Some(after) = after.filter(|after| !is_known(after)) {
+        // This node may only be lagging, possibly even behind the recovery that changed the cluster ID. Catch up
+        // with the leader and check again.
+        let linearizable_read = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
+        node.reader().confirm_read(linearizable_read).await.map_err(|error| {
+            Error::new(
+                FailureKind::Busy,
+                format!("could not catch up with the leader: {error}; try again later"),
+            )
+        })?;
+        if !is_known(&after) {
+            let message = format!(
+                "cannot resume the change feed after {after}: that position is from a different cluster, or from \
+                 before a restore or recovery; start again from a backup"
+            );
+            return Err(Error::new(FailureKind::Conflict, message));
         }
-        let index = after.map_or_else(|| node.applied(), |after| after.index);
-        Ok((node.changes().read_after(index), node.membership().cluster_id()))
     }
+    let index = after.map_or_else(|| node.applied(), |after| after.index);
+    Ok((node.changes().read_after(index), node.membership().cluster_id()))
+}
 
-    /// Enables change capture for the cluster, and waits until it is active on this node.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`FailureKind::Busy`] if change capture does not become active within `timeout`.
-    pub async fn enable_change_capture(&self, timeout: Duration) -> Result<(), Error> {
-        let node = &self.backend()?.node;
-        let deadline = Instant::now() + timeout;
-        while !node.captures_changes() {
-            // Set a flag that requests change capture from the leader. The leader polls every node for this flag every
-            // few seconds.
-            node.request_change_capture();
-            if node.is_leader(Leadership::Active) {
-                node.enable_change_capture(timeout).await?;
-            }
-            if Instant::now() >= deadline {
-                let message =
-                    "change capture is not enabled yet, possibly because the cluster has no leader; try again later";
-                return Err(Error::new(FailureKind::Busy, message));
-            }
-            tokio::time::sleep(CAPTURE_POLL_INTERVAL).await;
+/// Enables change capture for the cluster, and waits until it is active on this node.
+///
+/// # Errors
+///
+/// Returns [`FailureKind::Busy`] if change capture does not become active within `timeout`.
+pub async fn enable_change_capture(node: &Node, timeout: Duration) -> Result<(), Error> {
+    let deadline = Instant::now() + timeout;
+    while !node.captures_changes() {
+        // Set a flag that requests change capture from the leader. The leader polls every node for this flag every
+        // few seconds.
+        node.request_change_capture();
+        if node.is_leader(Leadership::Active) {
+            node.enable_change_capture(timeout).await?;
         }
-        Ok(())
+        if Instant::now() >= deadline {
+            let message =
+                "change capture is not enabled yet, possibly because the cluster has no leader; try again later";
+            return Err(Error::new(FailureKind::Busy, message));
+        }
+        tokio::time::sleep(CAPTURE_POLL_INTERVAL).await;
     }
-
-    /// Returns this node's log of row changes.
-    pub fn change_log(&self) -> Result<&ChangeLog, Error> {
-        Ok(self.backend()?.node.changes())
-    }
-
-    /// Returns whether change capture is active on this node.
-    pub fn captures_changes(&self) -> Result<bool, Error> {
-        Ok(self.backend()?.node.captures_changes())
-    }
-
-    /// Returns the CDC status.
-    pub fn cdc(&self) -> &CdcStatus {
-        &self.0.cdc
-    }
+    Ok(())
 }

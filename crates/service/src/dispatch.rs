@@ -72,7 +72,6 @@ struct ForwardContext<'s> {
 
 impl ForwardContext<'_> {
     async fn run(self, mut operation: impl Operation) -> Result<Payload, RouteError> {
-        let backend = self.service.backend()?;
         let policy = operation.policy();
         let authorized = self
             .service
@@ -86,7 +85,7 @@ impl ForwardContext<'_> {
             identity,
             ..Caller::internal(self.timeout)
         };
-        let mut response = operation.run(self.service, backend, &caller).await?;
+        let mut response = operation.run(self.service, &caller).await?;
         if !policy.wants_timings {
             response.clear_timings();
         }

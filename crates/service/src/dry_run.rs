@@ -2,37 +2,34 @@
 
 use auth::Permission;
 use protocol::request::{RequestKind, WriteReply};
+use store::Node;
+use store::member::Leadership;
 
 use crate::caller::{Caller, authorize};
 use crate::error::Error;
 use crate::message::SqlRequest;
-use crate::service::Service;
 use crate::sql::check_pragmas;
 
-impl Service {
-    /// Executes `sql` on this node in a fork (a private copy-on-write view of the database), and ignores the request's
-    /// idempotency key. The request is never forwarded, so no other node can mistake it for a real write.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the real request would be rejected, or as described for
-    /// [`store::node::transaction::Transactions::dry_run`].
-    pub async fn dry_run(&self, caller: &Caller, kind: RequestKind, sql: SqlRequest) -> Result<WriteReply, Error> {
-        let permission = match kind {
-            RequestKind::Execute => Permission::Execute,
-            RequestKind::Request | RequestKind::Query => Permission::Request,
-        };
-        authorize(caller, permission)?;
-        check_pragmas(&sql.statements)?;
-        if self.is_restoring() {
-            return Err(store::Error::Restoring.into());
-        }
-        let node = &self.backend()?.node;
-        let execution_time_max = sql.execution_time_max(node);
-        let request = node.writer().stamp(sql.statements, kind, sql.atomic);
-        Ok(node
-            .transactions()
-            .dry_run(request, caller.timeout, execution_time_max)
-            .await?)
+/// Executes `sql` on this node in a fork (a private copy-on-write view of the database), and ignores the request's
+/// idempotency key. The request is never forwarded, so no other node can mistake it for a real write.
+///
+/// # Errors
+///
+/// Fails if the real request would be rejected, or as described for [`store::node::transaction::Transactions::dry_run`].
+pub async fn dry_run(node: &Node, caller: &Caller, kind: RequestKind, sql: SqlRequest) -> Result<WriteReply, Error> {
+    let permission = match kind {
+        RequestKind::Execute => Permission::Execute,
+        RequestKind::Request | RequestKind::Query => Permission::Request,
+    };
+    authorize(caller, permission)?;
+    check_pragmas(&sql.statements)?;
+    if node.is_leader(Leadership::Active) {
+        node.writer().check_not_restoring()?;
     }
+    let execution_time_max = sql.execution_time_max(node);
+    let request = node.writer().stamp(sql.statements, kind, sql.atomic);
+    Ok(node
+        .transactions()
+        .dry_run(request, caller.timeout, execution_time_max)
+        .await?)
 }

@@ -16,7 +16,7 @@
 //!   later batches.
 
 use std::mem;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use auth::CallerIdentity;
@@ -24,6 +24,7 @@ use common::Backoff;
 use protocol::request::{IdempotencyKey, OutcomeKind, ReplyOutcome, Statement, WriteReply};
 use store::error::WriteOutcome;
 use store::problems::{Finding, ProblemKind, Watchdog};
+use store::supervisor::stop_on_panic;
 use tracing::{debug, error, warn};
 
 use crate::caller::Caller;
@@ -52,8 +53,18 @@ const RESOURCE_RETRIES_MAX: u32 = 8;
 /// almost always the cause, and each retry delays all other writes.
 const LIMIT_RETRIES_MAX: u32 = 1;
 
-/// Flushes batches until the service is dropped. An idle flusher does not keep the service alive.
-pub(crate) async fn run(service: Weak<ServiceInner>, mut batches: BatchReceiver, watchdog: Watchdog) {
+/// Starts the task that flushes `batches` through `service`. The task ends when the write queue has been dropped, and
+/// does not keep the service alive while it is idle.
+pub fn spawn(service: &Service, batches: BatchReceiver) {
+    let problems = service.node().monitor().problems();
+    let watchdog = problems.add_watchdog(ProblemKind::QueuedWritesStalled, "submitting a batch of queued writes");
+    tokio::spawn(stop_on_panic(
+        "queued writes",
+        run(Arc::downgrade(&service.0), batches, watchdog),
+    ));
+}
+
+async fn run(service: Weak<ServiceInner>, mut batches: BatchReceiver, watchdog: Watchdog) {
     while let Some(batch) = batches.receive().await
         && let Some(service) = service.upgrade().map(Service)
     {
@@ -139,15 +150,10 @@ fn record_batch_result(service: &Service, result: &QueueResult, requests: &[Batc
     };
     let first_sequence = requests.first().map(|request| request.sequence);
     error!(%message, %code, first_sequence, requests = requests.len(), "dropping queued writes after a permanent failure");
-    if let Ok(backend) = service.backend() {
-        // The message is not included, because it may quote SQL.
-        let description = format!("writes that had been acknowledged failed with the code {code}");
-        backend
-            .node
-            .monitor()
-            .problems()
-            .report_incident(Finding::new(ProblemKind::QueuedWritesDropped, description));
-    }
+    // The message is not included, because it may quote SQL.
+    let description = format!("writes that had been acknowledged failed with the code {code}");
+    let finding = Finding::new(ProblemKind::QueuedWritesDropped, description);
+    service.node().monitor().problems().report_incident(finding);
 }
 
 /// Proposes a batch, retrying until it is applied or fails permanently.
@@ -178,11 +184,9 @@ async fn propose_batch(
     loop {
         // The store rejects idempotency keys that are too old, so each attempt normally gets a new key. If an earlier
         // attempt may have taken effect, however, the key must stay the same, so that the batch is not applied twice.
-        if earlier.lost().is_none()
-            && let Ok(backend) = service.backend()
-        {
+        if earlier.lost().is_none() {
             // Only one batch is pending at a time, so no other key can overtake this key.
-            execute.0.key = Some(backend.queue_keys.next_key(&backend.node).0);
+            execute.0.key = Some(service.0.queue_keys.next_key(service.node()).0);
         }
         let error = match service.run(&caller, &mut execute).await {
             Ok(served) => return Ok(reply_to_batch_result(served.response)),

@@ -14,46 +14,43 @@ use crate::error::{Error, FailureKind};
 use crate::read::query::{now, read_error, run_query, thread_exited_error};
 use crate::service::Service;
 
+/// Runs `statements` on the local database without enforcing any consistency level, so it works even if there is no
+/// leader. Blocks the calling thread.
+///
+/// # Errors
+///
+/// The error of an individual statement is passed to `sink`. This function returns an error only if the read as a
+/// whole fails, e.g. because it has timed out.
+pub fn query_local(
+    node: &Node,
+    statements: &[Statement],
+    timeout: Option<Duration>,
+    sink: &mut dyn RowSink,
+) -> Result<(), Error> {
+    let options = QueryOptions {
+        deadline: timeout.and_then(|timeout| now().checked_add(timeout)),
+        is_internal: true,
+        ..QueryOptions::default()
+    };
+    let result = run_query(node, statements, &options, sink, &QueryCancelToken::new());
+    result.map_err(|error| Error::new(FailureKind::Rejected, error.to_string()))
+}
+
+/// Checks the syntax of `statements`. A reference to a table or column that does not exist is not an error. Returns
+/// the statements, and one result for each of them.
+pub async fn check_syntax(
+    node: &Node,
+    statements: Vec<Statement>,
+) -> Result<(Vec<Statement>, Vec<SyntaxCheck>), Error> {
+    let node = node.clone();
+    let checked = node.storage().runner().run_blocking(move || {
+        let syntaxes = check_syntax_of_each(&node, &statements)?;
+        Ok((statements, syntaxes))
+    });
+    checked.await.map_err(|_| thread_exited_error())?.map_err(read_error)
+}
+
 impl Service {
-    /// Runs `statements` on the local database without enforcing any consistency level, so it works even if there is no
-    /// leader. Blocks the calling thread.
-    ///
-    /// # Errors
-    ///
-    /// The error of an individual statement is passed to `sink`. This method returns an error only if the read as a
-    /// whole fails, e.g. because the store is not open.
-    pub fn query_local(
-        &self,
-        statements: &[Statement],
-        timeout: Option<Duration>,
-        sink: &mut dyn RowSink,
-    ) -> Result<(), Error> {
-        let options = QueryOptions {
-            deadline: timeout.and_then(|timeout| now().checked_add(timeout)),
-            is_internal: true,
-            ..QueryOptions::default()
-        };
-        let result = run_query(
-            &self.backend()?.node,
-            statements,
-            &options,
-            sink,
-            &QueryCancelToken::new(),
-        );
-        result.map_err(|error| Error::new(FailureKind::Rejected, error.to_string()))
-    }
-
-    /// Checks the syntax of `statements`. A reference to a table or column that does not exist is not an error. Returns
-    /// the statements, and one result for each of them.
-    pub async fn check_syntax(&self, statements: Vec<Statement>) -> Result<(Vec<Statement>, Vec<SyntaxCheck>), Error> {
-        let node = self.backend()?.node.clone();
-        let checked = node.storage().runner().run_blocking(move || {
-            let syntaxes = check_syntax_of_each(&node, &statements)?;
-            Ok((statements, syntaxes))
-        });
-        checked.await.map_err(|_| thread_exited_error())?.map_err(read_error)
-    }
-
     /// Describes the first statement of `sql` without running it. The schema reflects every write acknowledged before
     /// the call.
     ///
@@ -65,7 +62,7 @@ impl Service {
         // Wait until there is a leader, which the linearizable read below needs. This node does not have to be the
         // leader itself, so ignore the return value, which reports whether it is.
         self.wait_and_check_leadership(caller).await?;
-        let node = self.backend()?.node.clone();
+        let node = self.node().clone();
         let linearizable = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
         node.reader().confirm_read(linearizable).await?;
         let sql = sql.to_owned();
@@ -74,12 +71,6 @@ impl Service {
             reader.describe(&sql).map_err(Error::from)
         });
         described.await.map_err(|_| thread_exited_error())?
-    }
-
-    /// Returns the number of open read connections and the configured maximum. A maximum of 0 means no limit.
-    pub fn read_connection_counts(&self) -> Result<(usize, usize), Error> {
-        let readers = self.backend()?.node.reader().pool();
-        Ok((readers.open_count(), readers.options().connections_max))
     }
 }
 

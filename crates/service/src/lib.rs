@@ -9,6 +9,9 @@
 //!                                               └─ runs on the leader ──► Peers ══ network ══► the leader's Service
 //! ```
 //!
+//! A [`Service`] needs an open store. What a front end needs earlier, such as the write queue, is in [`Ingress`]. Code
+//! that only uses the local store and never forwards, such as [`changes`] or [`dry_run()`], takes a [`store::Node`].
+//!
 //! The modules form three layers. The lowest has the messages and the state, such as [`message`], [`queue`] and
 //! [`read`], and does not know the [`Service`]. `service` combines that state, and `route` runs any `Operation` on it.
 //! The modules of the top layer, such as [`sql`], [`transaction`] and [`transfer`], define the operations.
@@ -22,17 +25,21 @@
 
 pub mod activity;
 mod admin;
-pub mod backup_storage;
+pub mod backup_requests;
 mod body;
 mod caller;
 pub mod changes;
+mod directory;
 mod dispatch;
+mod drain;
 mod dry_run;
 mod error;
-mod flusher;
+mod executor;
+pub mod flusher;
 mod forward_keys;
+mod forwarder;
+mod ingress;
 mod inspect;
-mod lifecycle;
 pub mod message;
 mod open_transactions;
 mod operation;
@@ -41,48 +48,31 @@ pub mod peers;
 pub mod problems;
 pub mod queue;
 pub mod read;
-pub mod recovery;
 mod route;
 mod service;
 pub mod session;
 pub mod sql;
-pub mod status;
 #[cfg(any(test, debug_assertions))]
 pub mod testing;
 pub mod transaction;
 pub mod transfer;
 
-pub use crate::body::{BodyStream, ResponseBody, TruncatedBody};
-pub use crate::caller::{Caller, NonLeaderPolicy, Served, authorize};
+pub use crate::body::{BodyStream, CancelOnDrop, ResponseBody, TruncatedBody};
+pub use crate::caller::{Caller, NonLeaderPolicy, Served, audit, authorize};
+pub use crate::directory::{NodeDirectory, VERSION};
+pub use crate::dry_run::dry_run;
 pub use crate::error::{Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN, RouteError};
-pub use crate::inspect::SyntaxCheck;
+pub use crate::ingress::{Ingress, ServiceOptions};
+pub use crate::inspect::{SyntaxCheck, check_syntax, query_local};
 pub use crate::message::{ReadConsistency, SqlRequest};
 pub use crate::read::{EncodeError, ResultEncoder};
-pub use crate::service::{Service, ServiceOptions, VERSION};
+pub use crate::service::Service;
 pub use crate::transfer::{BootUpload, LoadUpload};
 pub use auth::{
     AccessControl, AccessDenied, Authorization, CallerIdentity, Credentials, Permission, Permissions, Ticket,
     client_network,
 };
 pub use protocol::request::ReadLevel;
-pub use sqlite::reply_bytes;
 pub use sqlite::transfer::load::is_database;
+pub use sqlite::{check_patches as check_sqlite_patches, reply_bytes, version as sqlite_version};
 pub use store::error::WriteOutcome;
-
-/// Re-exports the store's status types for front ends.
-pub mod node {
-    pub use apply::KnownKeys;
-    pub use apply::state_hash::{INTACT, StateHash};
-    pub use sqlite::{check_patches as check_sqlite_patches, version as sqlite_version};
-    pub use store::config::Config;
-    pub use store::environment::free_disk_bytes;
-    pub use store::health::DatabaseHealth;
-    pub use store::health::verification::ProgressEstimate;
-    pub use store::jobs::JobStatus;
-    pub use store::member::{ClusterMember, NodeId, Peer};
-    pub use store::member::{Leadership, Role};
-    pub use store::node::active_write::ActiveWrite;
-    pub use store::node::status::NodeStatus;
-    pub use store::register_write_stage;
-    pub use store::supervisor::{PanicCounts, panic_counts};
-}

@@ -14,10 +14,11 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use common::duration;
-use metrics::{Counter, Registry};
+use metrics::Counter;
 use parking_lot::{Mutex, MutexGuard};
+use store::Node;
 use store::node::transaction::InteractiveTransaction;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::caller::Caller;
 use crate::error::{Error, FailureKind};
@@ -29,8 +30,13 @@ const CACHED_OUTCOMES_MAX: usize = 4096;
 /// Delay before rechecking a transaction that is past its idle timeout but is still running a statement.
 const BUSY_RECHECK_DELAY: Duration = Duration::from_secs(1);
 
+/// How often a node that is shutting down checks whether its transactions have ended.
+const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
 /// A node's open transactions, and the outcomes of recently finished transactions.
 pub struct Transactions {
+    pub(crate) node: Node,
+    pub(crate) idle_timeout: Duration,
     state: Mutex<TransactionTable>,
     /// Held while a transaction is admitted, so that two transactions cannot take the same free slot.
     admission: Mutex<()>,
@@ -104,12 +110,16 @@ pub(crate) fn lost_error(reason: &str) -> Error {
 }
 
 impl Transactions {
-    pub(crate) fn new(registry: &Registry) -> Arc<Self> {
+    /// Creates the empty transaction table of `node`. A transaction is aborted after being idle for `idle_timeout`.
+    pub(crate) fn new(node: Node, idle_timeout: Duration) -> Arc<Self> {
+        let registry = node.metrics().clone();
         let outcomes = registry.counter_family(
             "quorlite_transactions_total",
             "Total number of finished interactive transactions, by outcome.",
         );
         let transactions = Arc::new(Self {
+            node,
+            idle_timeout,
             state: Mutex::default(),
             admission: Mutex::default(),
             resends: resends::RecentResends::default(),
@@ -130,9 +140,20 @@ impl Transactions {
         transactions
     }
 
-    /// Makes the node reject new transactions from now on.
-    pub(crate) fn begin_drain(&self) {
+    /// Makes this node reject new transactions, and waits until the open ones have ended. Returns false if `deadline`
+    /// passes first.
+    pub async fn drain(&self, deadline: Instant) -> bool {
         self.is_draining.store(true, Ordering::Release);
+        let drained = async {
+            // Wait before the first check too, so that a BEGIN that was admitted a moment ago is counted.
+            loop {
+                sleep(DRAIN_POLL_INTERVAL).await;
+                if self.is_drained() {
+                    return;
+                }
+            }
+        };
+        timeout_at(deadline, drained).await.is_ok() || self.is_drained()
     }
 
     pub(crate) fn is_draining(&self) -> bool {
@@ -140,7 +161,7 @@ impl Transactions {
     }
 
     /// Returns whether no transaction is open on this node, or was begun through it on another node.
-    pub(crate) fn is_drained(&self) -> bool {
+    fn is_drained(&self) -> bool {
         self.lock_table().open.is_empty() && self.relayed.is_empty()
     }
 
@@ -255,7 +276,7 @@ impl OpenTransaction {
 pub(crate) async fn expire_idle_transactions(transactions: Weak<Transactions>, idle_timeout: Duration) {
     let mut next_check = Some(idle_timeout);
     while let Some(delay) = next_check {
-        tokio::time::sleep(delay).await;
+        sleep(delay).await;
         next_check = transactions
             .upgrade()
             .and_then(|transactions| transactions.abort_idle_transactions(idle_timeout));

@@ -22,7 +22,7 @@ use crate::error::{Error, RouteError};
 use crate::message::OperationMessage;
 use crate::message::transaction::TransactionReply;
 use crate::peers::Payload;
-use crate::service::{Backend, Service};
+use crate::service::Service;
 
 /// A response of up to this size is sent whether or not memory is left for it.
 const SMALL_RESPONSE_BYTES_MAX: usize = 64 * 1024;
@@ -41,12 +41,7 @@ pub(crate) trait Operation {
     ///
     /// After any error other than [`RouteError::Failed`], the operation has had no effect, and `self` is unchanged, so
     /// that it can be forwarded.
-    async fn run(
-        &mut self,
-        service: &Service,
-        backend: &Backend,
-        caller: &Caller,
-    ) -> Result<Self::Response, RouteError>;
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<Self::Response, RouteError>;
 
     /// Returns the operation's wire form. Large arguments are moved instead of cloned, until [`Self::restore_message`].
     fn take_message(&mut self) -> OperationMessage;

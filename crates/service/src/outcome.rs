@@ -25,7 +25,7 @@ use crate::caller::Caller;
 use crate::error::{Error, FailureKind, RouteError};
 use crate::message::OperationMessage;
 use crate::operation::{Operation, Policy, Resend};
-use crate::service::{Backend, Service};
+use crate::service::Service;
 
 #[cfg(test)]
 mod tests;
@@ -59,8 +59,8 @@ impl Operation for AbortTransaction {
         Policy::new("Execute", Permission::Execute, Resend::Always)
     }
 
-    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
-        Ok(backend
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<WriteReply, RouteError> {
+        Ok(service
             .require_leader()?
             .writer()
             .resolve_write_outcome(self.clone(), caller.timeout)

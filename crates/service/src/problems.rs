@@ -1,10 +1,4 @@
-//! Lists this node's [problems](store::problems), and combines the lists of all members.
-
-use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::time::UNIX_EPOCH;
-
-use crate::service::Service;
+//! Combines the [problems](store::problems) that the members of a cluster report.
 
 pub use store::problems::{Finding, Problem, ProblemKind, Severity};
 
@@ -15,53 +9,6 @@ pub struct ReportedProblem {
     pub problem: Problem,
     /// The names of the reporting nodes, sorted.
     pub nodes: Vec<String>,
-}
-
-impl Service {
-    /// Returns the problems that this node observes. Needs no leader, and never waits for the writer or the disk.
-    pub fn list_problems(&self) -> Vec<Problem> {
-        let node = self.0.local_node.get();
-        let mut problems = node.map(|node| node.monitor().list_problems()).unwrap_or_default();
-        if self.check_open().is_err() {
-            let description = match node {
-                Some(_) => "the node is looking for its cluster or downloading the -auto-restore backup",
-                None => "the node is opening its database",
-            };
-            let since = self.0.created_at.duration_since(UNIX_EPOCH).unwrap_or_default();
-            let since_us = i64::try_from(since.as_micros()).unwrap_or(0);
-            problems.push(Problem::new(
-                ProblemKind::NotReady,
-                self.local_name(),
-                since_us,
-                description,
-            ));
-        }
-        problems
-    }
-
-    /// Reports [`Self::list_problems`] during each scrape, without keeping the service alive.
-    pub(crate) fn register_problem_metric(&self) {
-        let service = Arc::downgrade(&self.0);
-        self.metrics().collect(move |scrape| {
-            let Some(service) = service.upgrade().map(Self) else {
-                return;
-            };
-            // A member can have several problems with one name, but a series must not be repeated.
-            let problems = service.list_problems().into_iter();
-            let series = problems.map(|it| ([("name", it.name), ("severity", it.severity), ("member", it.node)], 1));
-            scrape.gauge_family(
-                "quorlite_problem",
-                "1 for each current problem that this node observes; member is the affected node.",
-                BTreeSet::from_iter(series),
-            );
-        });
-    }
-
-    /// Returns this node's name, or its API URL until the store has been opened.
-    pub(crate) fn local_name(&self) -> &str {
-        let node = self.0.local_node.get();
-        node.map_or(&self.options().api_url, |node| &node.peer().name)
-    }
 }
 
 /// Combines the problems of several nodes, each paired with its reporter's name. A problem that several nodes have

@@ -342,7 +342,7 @@ impl QueuedRequest {
 }
 
 /// The receiving end of the queue, which groups requests into batches.
-pub(crate) struct BatchReceiver {
+pub struct BatchReceiver {
     rx: mpsc::Receiver<QueuedRequest>,
     /// A dequeued request that did not fit in the previous batch.
     leftover: Option<QueuedRequest>,
@@ -352,7 +352,7 @@ pub(crate) struct BatchReceiver {
 
 impl BatchReceiver {
     /// Waits for the next batch. Returns `None` once the queue has been dropped.
-    pub async fn receive(&mut self) -> Option<Batch> {
+    pub(crate) async fn receive(&mut self) -> Option<Batch> {
         // A request left over from the previous batch has already waited, so flush immediately.
         if let Some(leftover) = self.leftover.take() {
             let queue = self.queue.upgrade()?;

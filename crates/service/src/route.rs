@@ -23,22 +23,22 @@
 //! * SQL that got no response is resent at most once, because it may be what crashed the leader. Resending after a
 //!   response that guarantees "no effect" is unlimited.
 
-use std::io;
 use std::time::Duration;
 
-use metrics::{Counter, Registry};
+use store::Node;
 use store::error::WriteOutcome;
 use store::member::{Leadership, NodeId, Peer};
 use tokio::time::Instant;
 use tracing::debug;
 
-use crate::caller::{Caller, NonLeaderPolicy, Served, authorize};
+use crate::caller::{Caller, NonLeaderPolicy, Served, audit, authorize};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::forward_keys::PendingKey;
+use crate::forwarder::Outgoing;
 use crate::message::ForwardedRequest;
 use crate::operation::{Operation, Policy, Resend, Response, RunsOn};
 use crate::peers::{Payload, PeerError};
-use crate::service::{Backend, Service};
+use crate::service::Service;
 
 /// Delay between attempts, so that a leader that is shutting down is not flooded with retries.
 const RETRY_DELAY: Duration = Duration::from_millis(10);
@@ -46,53 +46,6 @@ const RETRY_DELAY: Duration = Duration::from_millis(10);
 /// An operation that executes SQL is no longer resent once this many attempts have received no response, because the
 /// SQL may be what crashed the leader.
 const ATTEMPTS_WITHOUT_RESPONSE_MAX: u32 = 2;
-
-/// A peer that is not the leader is considered failed if it does not respond to a probe within this time, plus
-/// [`PROBE_ROUND_TRIPS`].
-const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// Number of round trips that a probe takes if it has to open a connection with TLS.
-const PROBE_ROUND_TRIPS: u32 = 6;
-
-/// On a slow link, a request of more than this many bytes can take longer than its timeout to reach the leader and then
-/// the leader's followers.
-const SLOW_REQUEST_BYTES_MIN: usize = 64 * 1024;
-
-/// Replaces [`PROBE_TIMEOUT`] for an operation that can be resent to a new leader. The former leader was already silent
-/// for an election timeout before the probe, and abandoning it costs only a retry.
-const REPLACED_LEADER_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// How often a node checks that a peer is still alive while it waits for the peer's response.
-const PEER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
-
-/// The timeout that is used when the execution time is unlimited but a finite deadline is required.
-const EXECUTION_WAIT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
-
-/// Counts the operations that this node has forwarded to the leader. Retries are not counted.
-pub(crate) struct ForwardMetrics {
-    ok: Counter,
-    failed: Counter,
-}
-
-impl ForwardMetrics {
-    pub(crate) fn register(registry: &Registry) -> Self {
-        let forwarded = registry.counter_family(
-            "quorlite_forwarded_requests_total",
-            "Total number of client requests that this node forwarded to the leader, by outcome.",
-        );
-        Self {
-            ok: forwarded.with_labels(&[("outcome", "ok")]),
-            failed: forwarded.with_labels(&[("outcome", "failed")]),
-        }
-    }
-
-    fn count<T>(&self, result: &Result<T, Error>) {
-        match result {
-            Ok(_) => self.ok.inc(),
-            Err(_) => self.failed.inc(),
-        };
-    }
-}
 
 impl Service {
     /// Checks the caller's permission, runs `operation`, and records it in the audit log if it is audited.
@@ -105,7 +58,7 @@ impl Service {
         let action = self.access().audit_log().and_then(|_| operation.audit_description());
         let served = self.run(caller, &mut operation).await;
         if let Some(action) = action {
-            self.audit(caller, &action, &served);
+            audit(self.access(), caller, &action, &served);
         }
         served
     }
@@ -117,33 +70,66 @@ impl Service {
         caller: &Caller,
         operation: &mut O,
     ) -> Result<Served<O::Response>, Error> {
-        let backend = self.backend()?;
+        let node = self.node();
         // The futures that forward are boxed, so that they do not enlarge this function's future in the common case of
         // an operation that runs locally.
         let attempt = match operation.policy().runs_on {
-            RunsOn::Node(id) if id != backend.node.peer().id => {
-                return Box::pin(backend.forward_to_owner(caller, operation, id)).await;
+            RunsOn::Node(id) if id != node.peer().id => {
+                return Box::pin(self.forward_to_owner(caller, operation, id)).await;
             }
-            RunsOn::Leader if !backend.node.is_leader(Leadership::Active) => Err(RouteError::NotLeader(None)),
-            RunsOn::AnyNode | RunsOn::Leader | RunsOn::Node(_) => operation.run(self, backend, caller).await,
+            RunsOn::Leader if !node.is_leader(Leadership::Active) => Err(RouteError::NotLeader(None)),
+            RunsOn::AnyNode | RunsOn::Leader | RunsOn::Node(_) => operation.run(self, caller).await,
         };
         let route_error = match attempt {
             Ok(response) => return Ok(Served::locally(response)),
             Err(RouteError::Failed(error)) => return Err(error),
             Err(route_error) => route_error,
         };
-        Box::pin(self.forward_to_leader(backend, caller, operation, route_error)).await
+        Box::pin(self.forward_to_leader(caller, operation, route_error)).await
+    }
+
+    /// Forwards an operation to the node `id`, which owns the operation's transaction. Does not retry.
+    ///
+    /// Without a response from that node, the outcome is unknown even if this request was never delivered, because an
+    /// earlier request may have committed the transaction.
+    async fn forward_to_owner<O: Operation>(
+        &self,
+        caller: &Caller,
+        operation: &mut O,
+        id: NodeId,
+    ) -> Result<Served<O::Response>, Error> {
+        let Some(owner) = self
+            .node()
+            .membership()
+            .members()
+            .into_iter()
+            .find(|member| member.peer.id == id)
+        else {
+            let text = "the node that owns the transaction is no longer a cluster member";
+            return Err(Error::new(FailureKind::Unknown, text));
+        };
+        let mut outgoing = take_outgoing(operation, self.node(), caller, caller.timeout);
+        let result = self
+            .0
+            .forwarder
+            .forward(&owner.peer, &mut outgoing, 0, Instant::now() + caller.timeout)
+            .await;
+        restore_operation(operation, outgoing);
+        let payload = result.map_err(|error| {
+            let text = format!("request to the node that owns the transaction failed: {error}");
+            Error::new(FailureKind::Unknown, text)
+        })??;
+        decode_response(payload, owner.peer)
     }
 
     /// Runs an operation on the leader, following leader changes until the timeout expires.
     async fn forward_to_leader<O: Operation>(
         &self,
-        backend: &Backend,
         caller: &Caller,
         operation: &mut O,
         route_error: RouteError,
     ) -> Result<Served<O::Response>, Error> {
-        let mut retry = RetryState::new(self, backend, caller);
+        let mut retry = RetryState::new(self, caller);
         retry.record_leader_hint(&route_error);
         let result = loop {
             let leader = match retry.wait_for_leader().await {
@@ -152,12 +138,12 @@ impl Service {
             };
             let remaining = retry.deadline.saturating_duration_since(Instant::now());
             // This node may have won an election since the previous attempt.
-            let attempt = if leader.id == backend.node.peer().id {
+            let attempt = if leader.id == self.node().peer().id {
                 let caller = Caller {
                     timeout: remaining,
                     ..caller.clone()
                 };
-                operation.run(self, backend, &caller).await.map(Served::locally)
+                operation.run(self, &caller).await.map(Served::locally)
             } else if caller.non_leader_policy == NonLeaderPolicy::Redirect {
                 return Err(self.build_redirect_error(&leader, remaining).await);
             } else {
@@ -177,7 +163,7 @@ impl Service {
             }
         };
         if retry.was_sent {
-            self.0.forward_metrics.count(&result);
+            self.0.forwarder.count(&result);
         }
         result
     }
@@ -189,9 +175,9 @@ impl Service {
     /// Returns [`FailureKind::NoLeader`] if there is no leader, or [`FailureKind::Redirect`] if another node is the
     /// leader and the caller requested a redirect.
     pub(crate) async fn wait_and_check_leadership(&self, caller: &Caller) -> Result<bool, Error> {
-        let backend = self.backend()?;
-        let leader = RetryState::new(self, backend, caller).wait_for_leader().await?;
-        if leader.id == backend.node.peer().id {
+        let node = self.node();
+        let leader = RetryState::new(self, caller).wait_for_leader().await?;
+        if leader.id == node.peer().id {
             return Ok(true);
         }
         match caller.non_leader_policy {
@@ -203,7 +189,7 @@ impl Service {
     /// Returns [`FailureKind::Redirect`] with the leader's API URL, or [`FailureKind::NoRedirect`] if the URL is
     /// unknown.
     async fn build_redirect_error(&self, leader: &Peer, timeout: Duration) -> Error {
-        match self.describe_peer(&leader.address, timeout).await {
+        match self.directory().describe_peer(&leader.address, timeout).await {
             Ok(description) if !description.api_url.is_empty() => Error {
                 address: description.api_url,
                 ..FailureKind::Redirect.into()
@@ -213,31 +199,22 @@ impl Service {
     }
 }
 
-/// An operation in its wire form, with the properties that determine how long to wait for its response.
-struct Outgoing {
-    request: ForwardedRequest,
-    policy: Policy,
-    execution_time_max: Duration,
+/// Takes the arguments out of `operation`. [`restore_operation`] puts them back.
+fn take_outgoing(operation: &mut impl Operation, node: &Node, caller: &Caller, timeout: Duration) -> Outgoing {
+    Outgoing {
+        can_run_elsewhere: operation.policy().resend != Resend::Never,
+        execution_time_max: operation.execution_time_max(node),
+        request: ForwardedRequest {
+            operation: Some(operation.take_message()),
+            timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX).max(1),
+            credentials: caller.identity.credentials().cloned(),
+        },
+    }
 }
 
-impl Outgoing {
-    /// Takes the arguments out of `operation`. [`Self::restore`] puts them back.
-    fn take(operation: &mut impl Operation, backend: &Backend, caller: &Caller, timeout: Duration) -> Self {
-        Self {
-            policy: operation.policy(),
-            execution_time_max: operation.execution_time_max(&backend.node),
-            request: ForwardedRequest {
-                operation: Some(operation.take_message()),
-                timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX).max(1),
-                credentials: caller.identity.credentials().cloned(),
-            },
-        }
-    }
-
-    fn restore(self, operation: &mut impl Operation) {
-        if let Some(message) = self.request.operation {
-            operation.restore_message(message);
-        }
+fn restore_operation(operation: &mut impl Operation, outgoing: Outgoing) {
+    if let Some(message) = outgoing.request.operation {
+        operation.restore_message(message);
     }
 }
 
@@ -255,119 +232,9 @@ fn decode_response<R: Response>(payload: Payload, peer: Peer) -> Result<Served<R
     }
 }
 
-impl Backend {
-    /// Forwards an operation to the node `id`, which owns the operation's transaction. Does not retry.
-    ///
-    /// Without a response from that node, the outcome is unknown even if this request was never delivered, because an
-    /// earlier request may have committed the transaction.
-    async fn forward_to_owner<O: Operation>(
-        &self,
-        caller: &Caller,
-        operation: &mut O,
-        id: NodeId,
-    ) -> Result<Served<O::Response>, Error> {
-        let Some(owner) = self
-            .node
-            .membership()
-            .members()
-            .into_iter()
-            .find(|member| member.peer.id == id)
-        else {
-            let text = "the node that owns the transaction is no longer a cluster member";
-            return Err(Error::new(FailureKind::Unknown, text));
-        };
-        let mut outgoing = Outgoing::take(operation, self, caller, caller.timeout);
-        let result = self
-            .forward(&owner.peer, &mut outgoing, 0, Instant::now() + caller.timeout)
-            .await;
-        outgoing.restore(operation);
-        let payload = result.map_err(|error| {
-            let text = format!("request to the node that owns the transaction failed: {error}");
-            Error::new(FailureKind::Unknown, text)
-        })??;
-        decode_response(payload, owner.peer)
-    }
-
-    /// Like `Peers::forward`, but the time to wait for a response depends on whether `peer` is alive. The wait ends
-    /// before `deadline` if the peer is frozen or partitioned, and continues after `deadline` while the leader may
-    /// still be executing the operation's SQL, or receiving and replicating a large request.
-    async fn forward(
-        &self,
-        peer: &Peer,
-        outgoing: &mut Outgoing,
-        attempts: u32,
-        deadline: Instant,
-    ) -> Result<Result<Payload, RouteError>, PeerError> {
-        // The peer receives a request as a whole before it can reject it, and may have less memory than this node.
-        let bytes = outgoing.request.size();
-        if bytes > store::SMALL_COMMAND_BYTES_MAX {
-            let limit = Box::pin(self.node.writer().fetch_command_bytes_max(peer)).await;
-            let limit = limit.map_err(|cause| PeerError::Unreachable {
-                address: peer.address.clone(),
-                cause,
-            })?;
-            if bytes > limit {
-                return Ok(Err(store::Error::TooLarge { bytes, limit }.into()));
-            }
-        }
-        let execution_time = if bytes > SLOW_REQUEST_BYTES_MIN {
-            EXECUTION_WAIT_MAX
-        } else {
-            outgoing.execution_time_max.min(EXECUTION_WAIT_MAX)
-        };
-        let extended = deadline + execution_time;
-        let can_run_elsewhere = outgoing.policy.resend != Resend::Never;
-        let peer_failed = async {
-            loop {
-                tokio::time::sleep(PEER_CHECK_INTERVAL).await;
-                // Raft's heartbeats show that the leader is alive, and the leader enforces the timeouts itself. Any
-                // other peer, such as a former leader, must respond to a probe.
-                if self.node.leader().is_none_or(|leader| leader.id != peer.id)
-                    && (Instant::now() >= deadline || !self.responds_to_probe(peer, can_run_elsewhere).await)
-                    && !self.is_receiving_request(peer)
-                {
-                    return;
-                }
-            }
-        };
-        tokio::select! {
-            biased;
-            result = self.peers.forward(peer, &mut outgoing.request, attempts, extended) => result,
-            () = peer_failed => Err(PeerError::NoResponse {
-                address: peer.address.clone(),
-                cause: io::Error::new(io::ErrorKind::TimedOut, "timed out waiting for response"),
-            }),
-        }
-    }
-
-    /// Returns whether a large request is still on its way to `peer`. A probe has to wait behind such a request.
-    fn is_receiving_request(&self, peer: &Peer) -> bool {
-        let progress_at = self.peers.last_delivery_at(&peer.address);
-        progress_at.is_some_and(|at| at.elapsed() < PROBE_TIMEOUT)
-    }
-
-    /// Returns whether a probe of `peer` ends in time. `can_run_elsewhere` is true if the waiting operation can be
-    /// resent to a new leader.
-    async fn responds_to_probe(&self, peer: &Peer, can_run_elsewhere: bool) -> bool {
-        let latency = self.node.membership().latency_to(peer);
-        let timeout = PROBE_TIMEOUT + PROBE_ROUND_TRIPS * latency;
-        let deadline = Instant::now() + timeout;
-        let mut probe = self.peers.describe(&peer.address, 2 * timeout);
-        if tokio::time::timeout(REPLACED_LEADER_PROBE_TIMEOUT + latency, &mut probe)
-            .await
-            .is_ok()
-        {
-            return true;
-        }
-        let is_replaced = self.node.leader().is_some_and(|leader| leader.id != peer.id);
-        !(can_run_elsewhere && is_replaced) && tokio::time::timeout_at(deadline, probe).await.is_ok()
-    }
-}
-
 /// The retry state of one forwarded operation.
 struct RetryState<'s> {
     service: &'s Service,
-    backend: &'s Backend,
     caller: &'s Caller,
     deadline: Instant,
     /// Whether the operation has been sent to another node.
@@ -392,10 +259,9 @@ struct RetryState<'s> {
 }
 
 impl<'s> RetryState<'s> {
-    fn new(service: &'s Service, backend: &'s Backend, caller: &'s Caller) -> Self {
+    fn new(service: &'s Service, caller: &'s Caller) -> Self {
         Self {
             service,
-            backend,
             caller,
             deadline: Instant::now() + caller.timeout,
             was_sent: false,
@@ -415,12 +281,12 @@ impl<'s> RetryState<'s> {
     /// election is expected to finish or an earlier attempt got no response.
     async fn wait_for_leader(&mut self) -> Result<Peer, Error> {
         loop {
-            if let Some(leader) = self.leader_hint.take().or_else(|| self.backend.node.leader()) {
+            if let Some(leader) = self.leader_hint.take().or_else(|| self.service.node().leader()) {
                 return Ok(leader);
             }
             // Fail immediately unless an election is expected to finish. After an attempt with an unknown outcome,
             // always wait for a leader, because only a retry can determine the outcome.
-            let should_wait = self.earlier.lost().is_some() || self.backend.node.expects_leader();
+            let should_wait = self.earlier.lost().is_some() || self.service.node().expects_leader();
             if !should_wait || Instant::now() >= self.deadline {
                 let kind = match self.caller.non_leader_policy {
                     NonLeaderPolicy::Forward | NonLeaderPolicy::ForwardWithoutResend => FailureKind::NoLeader,
@@ -439,24 +305,23 @@ impl<'s> RetryState<'s> {
         operation: &mut O,
     ) -> Result<Served<O::Response>, RouteError> {
         if let Some(key @ None) = operation.key_mut() {
-            let (new_key, pending) = self.backend.forward_keys.next_key(&self.backend.node);
+            let (new_key, pending) = self.service.0.forwarder.next_key();
             *key = Some(new_key);
             self.pending_key = Some(pending);
         }
         let remaining = self.deadline.saturating_duration_since(Instant::now());
-        let mut outgoing = Outgoing::take(operation, self.backend, self.caller, remaining);
-        let payload = self.send(&leader, &mut outgoing).await;
-        outgoing.restore(operation);
+        let policy = operation.policy();
+        let mut outgoing = take_outgoing(operation, self.service.node(), self.caller, remaining);
+        let payload = self.send(&leader, &mut outgoing, policy).await;
+        restore_operation(operation, outgoing);
         Ok(decode_response(payload?, leader)?)
     }
 
     /// Makes one attempt, and records what a failure means for later attempts.
-    async fn send(&mut self, leader: &Peer, outgoing: &mut Outgoing) -> Result<Payload, RouteError> {
+    async fn send(&mut self, leader: &Peer, outgoing: &mut Outgoing, policy: Policy) -> Result<Payload, RouteError> {
         self.was_sent = true;
-        let result = self
-            .backend
-            .forward(leader, outgoing, self.attempts, self.deadline)
-            .await;
+        let forwarder = &self.service.0.forwarder;
+        let result = forwarder.forward(leader, outgoing, self.attempts, self.deadline).await;
         self.attempts += 1;
         match result {
             Ok(Ok(payload)) => Ok(payload),
@@ -484,7 +349,7 @@ impl<'s> RetryState<'s> {
                 // itself needs to see an unknown outcome even for a read, so that it can count the attempts that got no
                 // response.
                 let lost = format!("no response from leader at {address}");
-                if outgoing.policy.is_read && !self.is_resent_by_caller {
+                if policy.is_read && !self.is_resent_by_caller {
                     self.earlier.record_lost_read(format!("{lost}: {cause}"));
                 } else {
                     let text = format!("{lost}; the request may or may not have taken effect: {cause}");
@@ -507,7 +372,7 @@ impl<'s> RetryState<'s> {
             }
             RouteError::Transferring => {
                 self.transfer_deadline
-                    .get_or_insert(Instant::now() + self.backend.node.membership().progress_timeout());
+                    .get_or_insert(Instant::now() + self.service.node().membership().progress_timeout());
             }
             RouteError::Failed(_) => {}
         }

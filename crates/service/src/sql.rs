@@ -12,27 +12,23 @@ use std::mem;
 use std::time::{Duration, Instant};
 
 use auth::Permission;
-use metrics::{Histogram, Registry};
 use protocol::error::{SQLITE_INTERRUPT, SqlError};
 use protocol::request::{
     IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, RequestKind, Statement, StatementResult, WriteReply,
-    WriteRequest,
 };
-use sqlite::QueryOptions;
 use store::Node;
-use store::node::ReadRequest;
-use store::node::proposal_queue::WriteOptions;
 
 use crate::body::ResponseBody;
 use crate::caller::{Caller, Served, authorize};
 use crate::error::{Error, FailureKind, RouteError};
+use crate::executor::make_read_request;
 use crate::message::{OperationMessage, SqlRequest};
 use crate::operation::{Operation, Policy, Resend, Response, RunsOn};
 use crate::outcome::Outcome;
 use crate::peers::Payload;
-use crate::read::query::{ConfirmedRead, ExecutionPath, classify_execution_path, now, read_error, thread_exited_error};
-use crate::read::{self, ResultEncoder, SlowQueryLog};
-use crate::service::{Backend, Service};
+use crate::read::query::{ExecutionPath, now};
+use crate::read::{self, ResultEncoder};
+use crate::service::Service;
 
 #[cfg(test)]
 mod tests;
@@ -88,11 +84,10 @@ impl Operation for Execute {
         }
     }
 
-    async fn run(&mut self, service: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
-        let result = service
-            .run_write(backend, caller, &mut self.0, RequestKind::Execute)
-            .await;
-        service.record_latency(RequestKind::Execute, caller, result)
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<WriteReply, RouteError> {
+        let executor = &service.0.executor;
+        let result = executor.run_write(caller, &mut self.0, RequestKind::Execute).await;
+        executor.record_latency(RequestKind::Execute, caller, result)
     }
 
     fn take_message(&mut self) -> OperationMessage {
@@ -132,9 +127,10 @@ impl<E: ResultEncoder, F: Fn() -> E> Operation for Query<F> {
         }
     }
 
-    async fn run(&mut self, service: &Service, backend: &Backend, caller: &Caller) -> Result<ResponseBody, RouteError> {
-        let result = service.run_read(backend, caller, &mut self.sql, &self.encoder).await;
-        service.record_latency(RequestKind::Query, caller, result)
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<ResponseBody, RouteError> {
+        let executor = &service.0.executor;
+        let result = executor.run_read(caller, &mut self.sql, &self.encoder).await;
+        executor.record_latency(RequestKind::Query, caller, result)
     }
 
     fn take_message(&mut self) -> OperationMessage {
@@ -178,20 +174,18 @@ impl<E: ResultEncoder, F: Fn() -> E> Operation for Request<F> {
         }
     }
 
-    async fn run(&mut self, service: &Service, backend: &Backend, caller: &Caller) -> Result<SqlResponse, RouteError> {
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<SqlResponse, RouteError> {
         let Self { sql, encoder } = self;
-        let result = match service.choose_execution_path(backend, sql).await {
-            Ok(ExecutionPath::Readers) => service
-                .run_read(backend, caller, sql, &*encoder)
-                .await
-                .map(SqlResponse::Rows),
-            Ok(ExecutionPath::Log) => service
-                .run_write(backend, caller, sql, RequestKind::Request)
+        let executor = &service.0.executor;
+        let result = match executor.choose_execution_path(sql).await {
+            Ok(ExecutionPath::Readers) => executor.run_read(caller, sql, &*encoder).await.map(SqlResponse::Rows),
+            Ok(ExecutionPath::Log) => executor
+                .run_write(caller, sql, RequestKind::Request)
                 .await
                 .map(SqlResponse::Reply),
             Err(error) => Err(error.into()),
         };
-        service.record_latency(RequestKind::Request, caller, result)
+        executor.record_latency(RequestKind::Request, caller, result)
     }
 
     fn take_message(&mut self) -> OperationMessage {
@@ -231,35 +225,6 @@ fn locate_read(sql: &SqlRequest) -> RunsOn {
     match sql.read.unwrap_or_default().level() {
         ReadLevel::None | ReadLevel::Auto | ReadLevel::Linearizable => RunsOn::AnyNode,
         ReadLevel::Weak | ReadLevel::Strong => RunsOn::Leader,
-    }
-}
-
-/// The latency of the SQL requests that ran on this node, by kind.
-pub(crate) struct RequestDurations {
-    execute: Histogram,
-    query: Histogram,
-    request: Histogram,
-}
-
-impl RequestDurations {
-    pub(crate) fn register(registry: &Registry) -> Self {
-        let durations = registry.histogram_family(
-            "quorlite_request_duration_seconds",
-            "Time in seconds until the response starts, for requests executed on this node.",
-        );
-        Self {
-            execute: durations.with_labels(&[("operation", "execute")]),
-            query: durations.with_labels(&[("operation", "query")]),
-            request: durations.with_labels(&[("operation", "request")]),
-        }
-    }
-
-    fn select(&self, kind: RequestKind) -> &Histogram {
-        match kind {
-            RequestKind::Execute => &self.execute,
-            RequestKind::Query => &self.query,
-            RequestKind::Request => &self.request,
-        }
     }
 }
 
@@ -376,130 +341,8 @@ impl Service {
     /// Fails with [`FailureKind::NoLeader`] if the level requires a leader and none can confirm the read.
     pub async fn confirm_local_read(&self, caller: &Caller, sql: &SqlRequest) -> Result<(), Error> {
         let request = make_read_request(caller, sql);
-        self.backend()?.node.reader().confirm_read(request).await?;
+        self.node().reader().confirm_read(request).await?;
         Ok(())
-    }
-
-    /// Proposes a write and waits until it is applied. The statements and the idempotency key are moved out of `sql`.
-    /// On failure, they are moved back, so that the request can be forwarded to another node.
-    async fn run_write(
-        &self,
-        backend: &Backend,
-        caller: &Caller,
-        sql: &mut SqlRequest,
-        kind: RequestKind,
-    ) -> Result<WriteReply, RouteError> {
-        let options = WriteOptions {
-            execution_time_max: sql.execution_time_max(&backend.node),
-            busy_timeout_ms: sql.busy_timeout_ms,
-            client_id: sql.client_id,
-            client: caller.client,
-        };
-        let write = WriteRequest {
-            key: sql.key.take(),
-            session: sql.session,
-            ..backend
-                .node
-                .writer()
-                .stamp(mem::take(&mut sql.statements), kind, sql.atomic)
-        };
-        let (result, submitted) = backend
-            .node
-            .writer()
-            .write_with_options(write, options, caller.timeout)
-            .await;
-        match result {
-            Ok(reply) => {
-                let ns = reply.outcomes.iter().map(|outcome| outcome.elapsed_ns).sum();
-                let time = Duration::from_nanos(ns);
-                if self.reads().slow_queries.is_slow(time) {
-                    SlowQueryLog::log_in_background(
-                        &backend.node,
-                        submitted.into_write().statements,
-                        time,
-                        caller.client,
-                    );
-                }
-                Ok(reply)
-            }
-            Err(error) => {
-                let write = submitted.into_write();
-                sql.statements = write.statements;
-                sql.key = write.key;
-                Err(error.into())
-            }
-        }
-    }
-
-    /// Waits until this node satisfies the requested consistency level, and then runs the reads locally.
-    async fn run_read<E: ResultEncoder>(
-        &self,
-        backend: &Backend,
-        caller: &Caller,
-        sql: &mut SqlRequest,
-        encoder: impl Fn() -> E,
-    ) -> Result<ResponseBody, RouteError> {
-        let confirmed = backend
-            .node
-            .reader()
-            .confirm_read(make_read_request(caller, sql))
-            .await?;
-        let mut session = sql.session.unwrap_or_default();
-        let bit = sql_syntax::Setting::ForeignKeys.bit();
-        if session.setting(bit).is_none() {
-            session.set(bit, backend.node.transactions().enforces_foreign_keys());
-        }
-        let query = ConfirmedRead {
-            options: QueryOptions {
-                first_only: false,
-                transaction: sql.atomic,
-                deadline: query_deadline(sql),
-                tables: caller.identity.tables().cloned(),
-                is_internal: sql.skips_statistics,
-                session,
-            },
-            statements: mem::take(&mut sql.statements),
-            index: confirmed.index,
-            caller,
-        };
-        Ok(read::run(&self.0.reads, &backend.node, query, encoder).await?)
-    }
-
-    /// Determines whether a request can run on read connections or must go through the log.
-    async fn choose_execution_path(&self, backend: &Backend, sql: &mut SqlRequest) -> Result<ExecutionPath, Error> {
-        if is_obvious_write(&sql.statements) {
-            return Ok(ExecutionPath::Log);
-        }
-        if backend.node.reader().pool().are_all_short(&sql.statements) {
-            return Ok(ExecutionPath::Readers);
-        }
-        // Classifying prepares each statement, which needs a read connection and may block.
-        let _permit = self.reads().admit(query_deadline(sql)).await?;
-        let node = backend.node.clone();
-        let statements = mem::take(&mut sql.statements);
-        let classified = node
-            .storage()
-            .runner()
-            .run_blocking(move || (classify_execution_path(&node, &statements), statements));
-        let (execution_path, statements) = classified.await.map_err(|_| thread_exited_error())?;
-        sql.statements = statements;
-        execution_path.map_err(read_error)
-    }
-
-    /// Records the latency of a request that has ended on this node with `result`, and returns `result`.
-    fn record_latency<T>(
-        &self,
-        kind: RequestKind,
-        caller: &Caller,
-        result: Result<T, RouteError>,
-    ) -> Result<T, RouteError> {
-        if matches!(result, Ok(_) | Err(RouteError::Failed(_))) {
-            self.0
-                .request_durations
-                .select(kind)
-                .observe(caller.started_at.elapsed());
-        }
-        result
     }
 }
 
@@ -511,38 +354,6 @@ pub(crate) fn make_rejected_reply(sql: &SqlRequest, error: SqlError) -> WriteRep
     WriteReply {
         outcomes: vec![StatementResult::new(OutcomeKind::Error(error)); count],
         ..WriteReply::default()
-    }
-}
-
-/// Returns whether any statement is recognizable as a write because of its first keyword or because it has a row count
-/// condition. In the common case, this avoids preparing the statements to classify them.
-fn is_obvious_write(statements: &[Statement]) -> bool {
-    const WRITE_KEYWORDS: [&str; 7] = ["INSERT", "REPLACE", "UPDATE", "DELETE", "CREATE", "DROP", "ALTER"];
-    let is_write = |statement: &Statement| {
-        statement.condition.is_some() || sql_syntax::begins_with(&statement.sql, &WRITE_KEYWORDS)
-    };
-    statements.iter().any(is_write)
-}
-
-fn make_read_request(caller: &Caller, sql: &SqlRequest) -> ReadRequest {
-    let read = sql.read.unwrap_or_default();
-    ReadRequest {
-        level: read.level(),
-        freshness: (read.freshness_us > 0).then(|| Duration::from_micros(read.freshness_us)),
-        freshness_strict: read.freshness_strict,
-        min_index: read.min_index,
-        timeout: match read.wait_us {
-            0 => caller.timeout,
-            wait_us => Duration::from_micros(wait_us),
-        },
-    }
-}
-
-/// Returns the deadline for a read that starts now, or `None` if the request has no `db_timeout`.
-fn query_deadline(sql: &SqlRequest) -> Option<Instant> {
-    match sql.db_timeout_us {
-        0 => None,
-        us => now().checked_add(Duration::from_micros(us)),
     }
 }
 

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use auth::AccessControl;
 use metrics::Registry;
 use net::{BoxFuture, Channel, Dial, Duplex};
 use store::Node;
@@ -20,7 +21,8 @@ use tokio::time::Instant;
 
 use crate::message::ForwardedRequest;
 use crate::peers::{ActivityRequest, NodeActivity, NodeDescription, Payload, PeerError, Peers};
-use crate::{RouteError, Service, ServiceOptions, queue, read};
+use crate::queue::BatchReceiver;
+use crate::{Ingress, RouteError, Service, ServiceOptions, flusher, queue, read};
 
 /// Timeout for any condition that a test waits for.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(120);
@@ -36,9 +38,9 @@ pub struct SingleNode {
 }
 
 impl SingleNode {
-    /// Starts a node, opens `service` with that node as its store, and bootstraps a single-node cluster.
-    pub async fn start(service: Service) -> Self {
-        let single_node = Self::start_without_cluster(service).await;
+    /// Starts a node, and bootstraps a single-node cluster.
+    pub async fn start(options: ServiceOptions) -> Self {
+        let single_node = Self::start_without_cluster(options).await;
         single_node.bootstrap().await;
         single_node
     }
@@ -58,7 +60,13 @@ impl SingleNode {
     }
 
     /// Starts a node that is not in a cluster and therefore has no leader.
-    pub async fn start_without_cluster(service: Service) -> Self {
+    pub async fn start_without_cluster(options: ServiceOptions) -> Self {
+        let (ingress, batches) = Ingress::new(options, Arc::new(AccessControl::disabled()), Registry::default());
+        Self::start_behind(ingress, batches).await
+    }
+
+    /// Like [`Self::start_without_cluster`], for an ingress that may already have queued writes.
+    pub async fn start_behind(ingress: Ingress, batches: BatchReceiver) -> Self {
         let dir = tempfile::tempdir().expect("could not create a temporary directory");
         let clock = Arc::<WallClock>::default();
         let node = open_node_with_clock(
@@ -67,10 +75,11 @@ impl SingleNode {
             "here:4002",
             NoPeers,
             clock.clone(),
-            service.metrics().clone(),
+            ingress.metrics.clone(),
         )
         .await;
-        service.open(node.clone(), Arc::new(NoPeers), 1);
+        let service = Service::new(ingress, node.clone(), Arc::new(NoPeers), 1);
+        flusher::spawn(&service, batches);
         Self {
             node,
             service,
@@ -83,6 +92,18 @@ impl SingleNode {
     pub fn set_clock_offset_us(&self, offset_us: i64) {
         self.clock.offset_us.store(offset_us, Ordering::Relaxed);
     }
+}
+
+/// Starts a service with [`test_options`] and without authentication. See [`Service::new`] for the arguments.
+pub fn start_service(node: Node, peers: Arc<dyn Peers>, boot_id: u64) -> Service {
+    let (ingress, batches) = Ingress::new(
+        test_options(),
+        Arc::new(AccessControl::disabled()),
+        node.metrics().clone(),
+    );
+    let service = Service::new(ingress, node, peers, boot_id);
+    flusher::spawn(&service, batches);
+    service
 }
 
 /// Opens a node that is not yet in a cluster.
@@ -131,6 +152,7 @@ pub fn test_options() -> ServiceOptions {
         },
         transaction_idle_timeout: Duration::from_secs(600),
         slow_query_threshold: Duration::ZERO,
+        takes_auto_backups: false,
     }
 }
 

@@ -45,7 +45,7 @@ use crate::message::OperationMessage;
 use crate::message::transaction::is_read_only;
 use crate::open_transactions::{TransactionEnd, aborted_error, expire_idle_transactions, lock_transaction, lost_error};
 use crate::operation::{Operation, Policy, Resend, RunsOn};
-use crate::service::{Backend, Service};
+use crate::service::Service;
 
 pub use crate::message::transaction::{
     BeginAttempt, BeginTransaction, EndTransaction, TransactionReply, TransactionStatements, TransactionToken,
@@ -66,17 +66,12 @@ const RESULTS_LOST_REASON: &str = "it was rolled back and had no effect, because
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Service {
-    /// Returns this node's transactions.
-    pub fn transactions(&self) -> &Transactions {
-        &self.0.transactions
-    }
-
     /// Begins a transaction and returns its token in the reply.
     ///
     /// # Errors
     ///
     /// After an error, the client has nothing to clean up. If a transaction was started anyway, it is aborted after the
-    /// idle timeout. Returns [`FailureKind::Stopping`] after [`Self::drain_transactions`].
+    /// idle timeout. Returns [`FailureKind::Stopping`] after [`Transactions::drain`].
     pub async fn begin(&self, caller: &Caller, mut begin: BeginTransaction) -> Result<Served<TransactionReply>, Error> {
         authorize_transaction(caller, begin.required_permission())?;
         if self.0.transactions.is_draining() {
@@ -245,125 +240,6 @@ impl Service {
         commit_outcome_to_reply(self.resolve_commit(&caller, token.commit_key(request_key)).await?)
     }
 
-    async fn begin_locally(
-        &self,
-        backend: &Backend,
-        caller: &Caller,
-        begin: BeginTransaction,
-    ) -> Result<TransactionReply, RouteError> {
-        let node = &backend.node;
-        self.check_not_draining(caller)?;
-        if let Some(attempt) = begin.attempt {
-            self.0.transactions.start_attempt(attempt, caller).await?;
-        }
-        self.0
-            .transactions
-            .check_capacity(caller, node.transactions().open_max())?;
-        let counters = begin.counters.unwrap_or_default();
-        let busy_timeout = begin.busy_timeout_ms.map(|ms| Duration::from_millis(ms.into()));
-        let lock_timeout = caller.timeout.min(busy_timeout.unwrap_or(Duration::MAX));
-        let mut transaction = node.transactions().begin(begin.mode(), counters, lock_timeout).await?;
-        self.check_not_draining(caller)?;
-        if let Some(on) = begin.foreign_keys {
-            transaction.enforce_foreign_keys(on);
-        }
-        let high = node.writer().generate_random_id();
-        let low = node.writer().generate_random_id();
-        let token = TransactionToken {
-            node: node.peer().id.0,
-            high,
-            low: user_tag(caller, high) << 32
-                | (low << 1 & u64::from(u32::MAX))
-                | u64::from(begin.mode() == TransactionMode::Read),
-            since_index: node.applied(),
-        };
-        let transactions = &self.0.transactions;
-        if transactions.admit(
-            caller,
-            node.transactions().open_max(),
-            token.id(),
-            transaction,
-            begin.attempt,
-        )? {
-            let idle_timeout = self.0.options.transaction_idle_timeout;
-            tokio::spawn(expire_idle_transactions(Arc::downgrade(transactions), idle_timeout));
-        }
-        if let Some(attempt) = begin.attempt {
-            self.0.transactions.abort_if_replaced(attempt, caller).await?;
-        }
-        Ok(TransactionReply {
-            token: Some(token),
-            counters: Some(counters),
-            ..TransactionReply::default()
-        })
-    }
-
-    /// Rejects a BEGIN if this node is shutting down. A BEGIN that another node has forwarded waits for the next leader
-    /// instead, because its client has no better node to try.
-    fn check_not_draining(&self, caller: &Caller) -> Result<(), RouteError> {
-        if !self.0.transactions.is_draining() {
-            return Ok(());
-        }
-        Err(match caller.client {
-            Some(_) => stopping_error().into(),
-            None => RouteError::Transferring,
-        })
-    }
-
-    async fn transact_locally(
-        &self,
-        backend: &Backend,
-        caller: &Caller,
-        request: &TransactionStatements,
-    ) -> Result<TransactionReply, Error> {
-        let id = request.token.id();
-        let open = self.0.transactions.find(id).map_err(not_open_error)?;
-        let mut guard = lock_transaction(&open, caller).await?;
-        let Some(transaction) = guard.as_mut() else {
-            return Err(not_open_error(self.0.transactions.find(id).err().flatten()));
-        };
-        let mut reply = TransactionReply::default();
-        let last_number = open.last_number.fetch_max(request.number, Ordering::Relaxed);
-        let ran = match &request.describe {
-            _ if (1..=last_number).contains(&request.number) => Err(lost_error(
-                "it was aborted and had no effect, because the response to one of its statements was lost",
-            )),
-            Some(statement) => match transaction.describe(statement.clone()).await {
-                Ok(described) => described.transpose().map_err(Error::from),
-                Err(error) => Err(error.into()),
-            }
-            .map(|description| reply.description = description),
-            None => {
-                transaction.set_execution_timeout(request.execution_timeout());
-                transaction.set_busy_timeout_ms(request.busy_timeout_ms);
-                transaction.set_client(caller.client);
-                let running = transaction.run(request.statements.clone(), request.kind(), caller.timeout);
-                let results = running.await.map_err(Error::from);
-                results.map(|results| reply.results = results)
-            }
-        };
-        open.reset_idle_timer();
-        reply.counters = Some(transaction.counters());
-        let end_error = match (&ran, transaction.abort_reason()) {
-            (Err(error), _) if is_rolled_back(error) => error.clone(),
-            // The transaction needed a newer snapshot, but no leader could confirm one.
-            (Err(error), Some(reason)) if error.outcome() == WriteOutcome::NotAppended => lost_error(&reason),
-            (_, Some(reason)) => aborted_error(&reason),
-            (_, None) => {
-                reply.token = Some(TransactionToken {
-                    since_index: backend.node.applied(),
-                    ..request.token
-                });
-                return ran.map(|()| reply);
-            }
-        };
-        guard.take();
-        self.0
-            .transactions
-            .record_end(id, TransactionEnd::Failed(end_error.clone()));
-        ran.map(|()| reply).map_err(|_| end_error)
-    }
-
     /// Calls [`Self::commit_locally`] in a boxed future, which that method needs to call itself.
     fn commit_boxed<'a>(
         &'a self,
@@ -478,6 +354,112 @@ impl Service {
     }
 }
 
+/// The steps that run on the node that owns a transaction, and need no other node.
+impl Transactions {
+    async fn begin(self: &Arc<Self>, caller: &Caller, begin: BeginTransaction) -> Result<TransactionReply, RouteError> {
+        let node = &self.node;
+        self.check_not_draining(caller)?;
+        if let Some(attempt) = begin.attempt {
+            self.start_attempt(attempt, caller).await?;
+        }
+        self.check_capacity(caller, node.transactions().open_max())?;
+        let counters = begin.counters.unwrap_or_default();
+        let busy_timeout = begin.busy_timeout_ms.map(|ms| Duration::from_millis(ms.into()));
+        let lock_timeout = caller.timeout.min(busy_timeout.unwrap_or(Duration::MAX));
+        let mut transaction = node.transactions().begin(begin.mode(), counters, lock_timeout).await?;
+        self.check_not_draining(caller)?;
+        if let Some(on) = begin.foreign_keys {
+            transaction.enforce_foreign_keys(on);
+        }
+        let high = node.writer().generate_random_id();
+        let low = node.writer().generate_random_id();
+        let token = TransactionToken {
+            node: node.peer().id.0,
+            high,
+            low: user_tag(caller, high) << 32
+                | (low << 1 & u64::from(u32::MAX))
+                | u64::from(begin.mode() == TransactionMode::Read),
+            since_index: node.applied(),
+        };
+        if self.admit(
+            caller,
+            node.transactions().open_max(),
+            token.id(),
+            transaction,
+            begin.attempt,
+        )? {
+            tokio::spawn(expire_idle_transactions(Arc::downgrade(self), self.idle_timeout));
+        }
+        if let Some(attempt) = begin.attempt {
+            self.abort_if_replaced(attempt, caller).await?;
+        }
+        Ok(TransactionReply {
+            token: Some(token),
+            counters: Some(counters),
+            ..TransactionReply::default()
+        })
+    }
+
+    /// Rejects a BEGIN if this node is shutting down. A BEGIN that another node has forwarded waits for the next leader
+    /// instead, because its client has no better node to try.
+    fn check_not_draining(&self, caller: &Caller) -> Result<(), RouteError> {
+        if !self.is_draining() {
+            return Ok(());
+        }
+        Err(match caller.client {
+            Some(_) => stopping_error().into(),
+            None => RouteError::Transferring,
+        })
+    }
+
+    async fn transact(&self, caller: &Caller, request: &TransactionStatements) -> Result<TransactionReply, Error> {
+        let id = request.token.id();
+        let open = self.find(id).map_err(not_open_error)?;
+        let mut guard = lock_transaction(&open, caller).await?;
+        let Some(transaction) = guard.as_mut() else {
+            return Err(not_open_error(self.find(id).err().flatten()));
+        };
+        let mut reply = TransactionReply::default();
+        let last_number = open.last_number.fetch_max(request.number, Ordering::Relaxed);
+        let ran = match &request.describe {
+            _ if (1..=last_number).contains(&request.number) => Err(lost_error(
+                "it was aborted and had no effect, because the response to one of its statements was lost",
+            )),
+            Some(statement) => match transaction.describe(statement.clone()).await {
+                Ok(described) => described.transpose().map_err(Error::from),
+                Err(error) => Err(error.into()),
+            }
+            .map(|description| reply.description = description),
+            None => {
+                transaction.set_execution_timeout(request.execution_timeout());
+                transaction.set_busy_timeout_ms(request.busy_timeout_ms);
+                transaction.set_client(caller.client);
+                let running = transaction.run(request.statements.clone(), request.kind(), caller.timeout);
+                let results = running.await.map_err(Error::from);
+                results.map(|results| reply.results = results)
+            }
+        };
+        open.reset_idle_timer();
+        reply.counters = Some(transaction.counters());
+        let end_error = match (&ran, transaction.abort_reason()) {
+            (Err(error), _) if is_rolled_back(error) => error.clone(),
+            // The transaction needed a newer snapshot, but no leader could confirm one.
+            (Err(error), Some(reason)) if error.outcome() == WriteOutcome::NotAppended => lost_error(&reason),
+            (_, Some(reason)) => aborted_error(&reason),
+            (_, None) => {
+                reply.token = Some(TransactionToken {
+                    since_index: self.node.applied(),
+                    ..request.token
+                });
+                return ran.map(|()| reply);
+            }
+        };
+        guard.take();
+        self.record_end(id, TransactionEnd::Failed(end_error.clone()));
+        ran.map(|()| reply).map_err(|_| end_error)
+    }
+}
+
 impl Operation for BeginTransaction {
     type Response = TransactionReply;
 
@@ -494,14 +476,9 @@ impl Operation for BeginTransaction {
         }
     }
 
-    async fn run(
-        &mut self,
-        service: &Service,
-        backend: &Backend,
-        caller: &Caller,
-    ) -> Result<TransactionReply, RouteError> {
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<TransactionReply, RouteError> {
         authorize_transaction(caller, self.required_permission())?;
-        service.begin_locally(backend, caller, *self).await
+        service.0.transactions.begin(caller, *self).await
     }
 
     fn take_message(&mut self) -> OperationMessage {
@@ -519,14 +496,9 @@ impl Operation for TransactionStatements {
         }
     }
 
-    async fn run(
-        &mut self,
-        service: &Service,
-        backend: &Backend,
-        caller: &Caller,
-    ) -> Result<TransactionReply, RouteError> {
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<TransactionReply, RouteError> {
         authorize_transaction(caller, self.token.required_permission())?;
-        Ok(service.transact_locally(backend, caller, self).await?)
+        Ok(service.transactions().transact(caller, self).await?)
     }
 
     fn take_message(&mut self) -> OperationMessage {
@@ -552,7 +524,7 @@ impl Operation for EndTransaction {
         owner_policy(self.token)
     }
 
-    async fn run(&mut self, service: &Service, _: &Backend, caller: &Caller) -> Result<TransactionReply, RouteError> {
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<TransactionReply, RouteError> {
         authorize_transaction(caller, self.token.required_permission())?;
         if !self.is_commit {
             return Ok(service.rollback_locally(caller, self.token).await?);
@@ -583,9 +555,13 @@ impl Operation for TransactionCommit {
         Policy::new(OPERATION_NAME, Permission::Request, Resend::Once)
     }
 
-    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<u64, RouteError> {
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<u64, RouteError> {
         authorize_transaction(caller, Permission::Request)?;
-        let outcome = backend.node.transactions().commit(self.clone(), caller.timeout).await?;
+        let outcome = service
+            .node()
+            .transactions()
+            .commit(self.clone(), caller.timeout)
+            .await?;
         Ok(commit_outcome_to_reply(outcome)?.index)
     }
 

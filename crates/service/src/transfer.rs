@@ -1,4 +1,4 @@
-//! Backups, including point-in-time backups, and loads of whole databases.
+//! Backups and loads of whole databases.
 //!
 //! A backup runs on its own thread and streams its bytes as they are read. To offload the leader, a follower that
 //! receives a backup request takes the backup itself. The follower first applies everything that the leader had
@@ -34,15 +34,12 @@ use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::{mpsc, oneshot};
 use tracing::{info, warn};
 
-use crate::backup_storage::{
-    ArchiveFilter, ArchiveListing, LogArchiveReader, Progress, RecoveredDatabase, RecoveryOptions,
-};
 use crate::body::{BodyChunk, BodyReceiver, CHUNKS_MAX, CancelOnDrop, ResponseBody, TruncatedBody};
-use crate::caller::{Caller, NonLeaderPolicy, Served, authorize};
+use crate::caller::{Caller, NonLeaderPolicy, Served, audit, authorize};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::message::{BackupFormat, BackupRequest, FinishLoadRequest, OperationMessage};
 use crate::operation::{Operation, Policy, Resend};
-use crate::service::{Backend, Service};
+use crate::service::Service;
 
 /// Size of the chunks in which a backup is sent. Smaller writes are buffered until they fill a chunk.
 const CHUNK_BYTES: usize = 64 * 1024;
@@ -81,7 +78,7 @@ impl Service {
     ) -> Result<(ResponseBody, u64), Error> {
         authorize(caller, Permission::Backup)?;
         let result = self.begin_backup(caller, backup, source).await;
-        self.audit(caller, "back up", &result);
+        audit(self.access(), caller, "back up", &result);
         result
     }
 
@@ -91,60 +88,24 @@ impl Service {
         mut backup: BackupRequest,
         source: BackupSource,
     ) -> Result<(ResponseBody, u64), Error> {
-        let backend = self.backend()?;
+        let node = self.node();
         if source == BackupSource::Node {
-            let result = start_local_backup(&backend.node, &backup).await?;
+            let result = start_local_backup(node, &backup).await?;
             return Ok((result.body, result.revision.index));
         }
         if self.wait_and_check_leadership(caller).await? {
-            match start_confirmed_backup(&backend.node, &backup, caller.timeout).await {
+            match start_confirmed_backup(node, &backup, caller.timeout).await {
                 Ok(result) => return Ok((result.body, result.revision.index)),
                 // Leadership is moving to another node.
                 Err(store::Error::NotLeader { .. }) => {}
                 Err(error) => return Err(error.into()),
             }
-        } else if let Some(result) = try_backup_on_follower(&backend.node, &backup, caller.timeout).await {
+        } else if let Some(result) = try_backup_on_follower(node, &backup, caller.timeout).await {
             return result;
         }
         // The leader's backup includes every committed entry, and therefore everything that this node has applied.
-        let applied = backend.node.applied();
+        let applied = node.applied();
         Ok((self.run(caller, &mut backup).await?.response, applied))
-    }
-
-    /// Waits until the local database has every write that was acknowledged before this call.
-    ///
-    /// # Errors
-    ///
-    /// Fails if there is no quorum, or if this node does not catch up within the progress timeout.
-    pub async fn confirm_backup(&self) -> Result<(), Error> {
-        let node = &self.backend()?.node;
-        Ok(node
-            .reader()
-            .confirm_backup(node.membership().progress_timeout())
-            .await?)
-    }
-
-    /// Starts a backup of the local database. Returns the backup's byte stream together with its revision, which
-    /// identifies the version of the database's content.
-    pub async fn stream_local_backup(&self, backup: BackupRequest) -> Result<BackupStream, Error> {
-        let node = &self.backend()?.node;
-        check_vacuum_space(node, &backup)?;
-        Ok(stream_backup(node.clone(), backup_kind(&backup), backup.compress, None).await?)
-    }
-
-    /// Starts a gzip-compressed backup of the local database for use as a base backup in the log archive. Returns the
-    /// backup's byte stream together with its revision, which identifies the version of the database's content.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the database cannot be read, or if a load is in progress.
-    pub async fn stream_base_backup(&self) -> Result<BackupStream, Error> {
-        Ok(stream_backup(self.backend()?.node.clone(), BackupKind::Archive, true, None).await?)
-    }
-
-    /// Returns the revision of the local database, which identifies the version of its content.
-    pub async fn revision(&self) -> Result<Revision, Error> {
-        Ok(self.backend()?.node.backups().fetch_revision().await?)
     }
 }
 
@@ -158,8 +119,8 @@ impl Operation for BackupRequest {
         }
     }
 
-    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<ResponseBody, RouteError> {
-        Ok(start_confirmed_backup(backend.require_leader()?, self, caller.timeout)
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<ResponseBody, RouteError> {
+        Ok(start_confirmed_backup(service.require_leader()?, self, caller.timeout)
             .await?
             .body)
     }
@@ -190,6 +151,29 @@ pub struct BackupStream {
     pub revision: Revision,
     /// The bytes of the backup.
     pub body: ResponseBody,
+}
+
+/// Starts a backup of the local database. Returns the backup's byte stream together with its revision, which
+/// identifies the version of the database's content.
+pub async fn stream_local_backup(node: &Node, backup: BackupRequest) -> Result<BackupStream, Error> {
+    check_vacuum_space(node, &backup)?;
+    Ok(stream_backup(node.clone(), backup_kind(&backup), backup.compress, None).await?)
+}
+
+/// Starts a gzip-compressed backup of the local database for use as a base backup in the log archive. Returns the
+/// backup's byte stream together with its revision, which identifies the version of the database's content.
+///
+/// # Errors
+///
+/// Fails if the database cannot be read, or if a load is in progress.
+pub async fn stream_base_backup(node: &Node) -> Result<BackupStream, Error> {
+    Ok(stream_backup(node.clone(), BackupKind::Archive, true, None).await?)
+}
+
+/// Starts a backup of `origin` for a client. Returns as soon as the first bytes are ready.
+pub async fn stream_backup_of(origin: impl BackupOrigin, backup: &BackupRequest) -> Result<BackupStream, store::Error> {
+    let memory = reserve_backup_memory()?;
+    stream_backup(origin, backup_kind(backup), backup.compress, Some(memory)).await
 }
 
 /// Takes a backup on a follower after catching up with the leader. Returns `None` if the leader must take the backup
@@ -233,13 +217,12 @@ async fn start_confirmed_backup(
 /// Starts a backup of the local database for a client. Resolves when the first bytes are ready.
 async fn start_local_backup(node: &Node, backup: &BackupRequest) -> Result<BackupStream, store::Error> {
     check_vacuum_space(node, backup)?;
-    let memory = reserve_backup_memory()?;
-    stream_backup(node.clone(), backup_kind(backup), backup.compress, Some(memory)).await
+    stream_backup_of(node.clone(), backup).await
 }
 
 /// Reserves memory for a backup that a client has requested. The node's own backups need no reservation, because there
 /// is a fixed number of them, and clients must not be able to prevent them.
-pub(crate) fn reserve_backup_memory() -> Result<Reservation, store::Error> {
+pub fn reserve_backup_memory() -> Result<Reservation, store::Error> {
     let reserved = Share::Results.reserve(BACKUP_MEMORY_BYTES);
     reserved.map_err(|_| store::Error::Overloaded("not enough memory for another backup; try again later"))
 }
@@ -322,7 +305,7 @@ async fn stream_backup(
 }
 
 /// A database that can be backed up: the live database, or a database rebuilt by point-in-time recovery.
-trait BackupOrigin: Send + 'static {
+pub trait BackupOrigin: Send + 'static {
     /// Opens a consistent snapshot of the database for the backup. Blocks the calling thread.
     fn begin(&self, kind: &BackupKind, cancel: &QueryCancelToken) -> Result<BackupSnapshot, sqlite::Error>;
 }
@@ -428,67 +411,6 @@ impl Write for BackupSink {
 }
 
 impl Service {
-    /// Sets the reader through which this service accesses the log archive. Later calls are ignored.
-    pub fn set_log_archive(&self, reader: Box<dyn LogArchiveReader>) {
-        self.log_archive().set(reader).ok();
-    }
-
-    /// Starts a point-in-time backup. `at` is a timestamp or a log index. Returns as soon as the first bytes are ready.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`FailureKind::Rejected`] if there is no log archive, or if the archive does not go back as far as `at`.
-    pub async fn point_in_time_backup(
-        &self,
-        caller: &Caller,
-        backup: BackupRequest,
-        at: &str,
-        options: &RecoveryOptions,
-    ) -> Result<ResponseBody, Error> {
-        authorize(caller, Permission::Backup)?;
-        let result = async {
-            let archive = self.require_log_archive()?;
-            let state = archive.build(at, options, &Progress::default()).await?;
-            let memory = Some(reserve_backup_memory()?);
-            Ok(stream_backup(state, backup_kind(&backup), backup.compress, memory)
-                .await?
-                .body)
-        };
-        let result = result.await;
-        self.audit(caller, "take a point-in-time backup", &result);
-        result
-    }
-
-    /// Lists entries in the log archive, with their statements and timestamps. Returns the same errors as
-    /// [`Self::point_in_time_backup`].
-    pub async fn list_archived_entries(
-        &self,
-        caller: &Caller,
-        filter: ArchiveFilter<'_>,
-    ) -> Result<ArchiveListing, Error> {
-        authorize(caller, Permission::Backup)?;
-        self.require_log_archive()?.list(filter).await
-    }
-
-    /// Returns the log archive, or fails with [`FailureKind::Rejected`] if archiving is not enabled.
-    pub fn require_log_archive(&self) -> Result<&dyn LogArchiveReader, Error> {
-        let reader = self.log_archive().get().ok_or_else(|| {
-            let reason =
-                "log archiving is not enabled; start the nodes with -auto-backup and set \"continuous\": true in \
-                 the backup configuration file";
-            Error::new(FailureKind::Rejected, reason.to_owned())
-        })?;
-        Ok(&**reader)
-    }
-}
-
-impl BackupOrigin for RecoveredDatabase {
-    fn begin(&self, kind: &BackupKind, cancel: &QueryCancelToken) -> Result<BackupSnapshot, sqlite::Error> {
-        self.replay.begin_backup(kind, cancel)
-    }
-}
-
-impl Service {
     /// Waits until a leader is known, and starts a `/db/load` import.
     ///
     /// # Errors
@@ -506,9 +428,9 @@ impl Service {
                 non_leader_policy: NonLeaderPolicy::Forward,
                 ..caller.clone()
             },
-            load_id: self.backend()?.node.writer().generate_random_id(),
+            load_id: self.node().writer().generate_random_id(),
             bytes: 0,
-            job: self.backend()?.node.monitor().begin_job(JobKind::Restore),
+            job: self.node().monitor().begin_job(JobKind::Restore),
             expected_bytes: 0,
             timings: false,
             db_timeout_us: 0,
@@ -522,31 +444,31 @@ impl Service {
     /// Returns [`FailureKind::Rejected`] if the cluster has other nodes.
     pub fn begin_boot(&self, caller: &Caller) -> Result<BootUpload, Error> {
         authorize(caller, Permission::Load)?;
-        let boot = self.backend()?.node.loader().begin_boot()?;
+        let boot = self.node().loader().begin_boot()?;
         Ok(BootUpload {
             service: self.clone(),
             caller: caller.clone(),
             boot,
-            job: self.backend()?.node.monitor().begin_job(JobKind::Restore),
+            job: self.node().monitor().begin_job(JobKind::Restore),
             expected_bytes: 0,
         })
     }
+}
 
-    /// Fails with [`FailureKind::DiskFull`] unless the database's disk can store `bytes` more bytes without using the
-    /// space that is reserved for writes.
-    pub fn check_disk_space(&self, bytes: u64) -> Result<(), Error> {
-        let available = self.backend()?.node.storage().disk_headroom_bytes();
-        if bytes <= available {
-            return Ok(());
-        }
-        Err(Error::new(
-            FailureKind::DiskFull,
-            format!(
-                "not enough disk space on this node: {bytes} bytes needed, {available} available without using the \
-                 space reserved for writes"
-            ),
-        ))
+/// Fails with [`FailureKind::DiskFull`] unless the database's disk can store `bytes` more bytes without using the
+/// space that is reserved for writes.
+pub fn check_disk_space(node: &Node, bytes: u64) -> Result<(), Error> {
+    let available = node.storage().disk_headroom_bytes();
+    if bytes <= available {
+        return Ok(());
     }
+    Err(Error::new(
+        FailureKind::DiskFull,
+        format!(
+            "not enough disk space on this node: {bytes} bytes needed, {available} available without using the \
+             space reserved for writes"
+        ),
+    ))
 }
 
 /// A `/db/load` import in progress. The uploaded data is a SQLite file that replaces the cluster's database, or SQL
@@ -663,8 +585,8 @@ impl Operation for entry::LoadChunk {
         Policy::new("load", Permission::Load, Resend::Always)
     }
 
-    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
-        let node = backend.require_leader()?;
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<WriteReply, RouteError> {
+        let node = service.require_leader()?;
         // The chunks of a client's load could evict the chunks of a pending restore.
         node.writer().check_not_restoring()?;
         Ok(node.loader().append_chunk(self.clone(), caller.timeout).await?)
@@ -689,8 +611,8 @@ impl Operation for FinishLoadRequest {
         }
     }
 
-    async fn run(&mut self, _: &Service, backend: &Backend, caller: &Caller) -> Result<WriteReply, RouteError> {
-        Ok(backend
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<WriteReply, RouteError> {
+        Ok(service
             .require_leader()?
             .loader()
             .finish_load((&*self).into(), caller.timeout)
@@ -748,15 +670,9 @@ impl BootUpload {
     /// Returns [`FailureKind::InvalidDatabase`] if the file is not a database that this node can use.
     pub async fn finish(self) -> Result<(), Error> {
         self.job.set_progress(JobPhase::Installing, 0, 0);
-        let booted = self
-            .service
-            .backend()?
-            .node
-            .loader()
-            .boot(self.boot, self.caller.timeout)
-            .await;
+        let booted = self.service.node().loader().boot(self.boot, self.caller.timeout).await;
         let booted = booted.map_err(Error::from);
-        self.service.audit(&self.caller, "boot", &booted);
+        audit(self.service.access(), &self.caller, "boot", &booted);
         booted
     }
 }

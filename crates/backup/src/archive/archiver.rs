@@ -16,9 +16,7 @@ use std::time::{Duration, SystemTime};
 
 use common::{Backoff, duration};
 use futures_util::TryStreamExt;
-use service::Service;
-use service::status::LogArchiveStatus as ArchiveStatus;
-use service::transfer::BackupStream;
+use service::transfer::{BackupStream, stream_base_backup};
 use store::Node;
 use store::history::{Histories, History, Lineage, Point, StoredPoint, Timeline};
 use store::member::Leadership;
@@ -37,8 +35,9 @@ use crate::archive::objects::{Archive, Stored};
 use crate::config::AutoBackup;
 use crate::error::Error;
 use crate::history_selector::describe_heads;
-use crate::local_database::{SCRATCH_PREFIX, abort_on_stop, database_bytes, is_database_corrupt};
+use crate::local_database::{SCRATCH_PREFIX, abort_on_stop, auto_backups_enabled, database_bytes, is_database_corrupt};
 use crate::retention::Retention;
+use crate::status::{BackupStatus, LogArchiveStatus as ArchiveStatus};
 
 #[cfg(test)]
 mod tests;
@@ -86,7 +85,7 @@ pub struct Archiver {
     delay: Duration,
     retention: Retention,
     node: Node,
-    service: Service,
+    status: BackupStatus,
     state: Option<ArchiveState>,
     upload: Option<BaseBackupUpload>,
     /// The earliest start time for the next base backup.
@@ -150,7 +149,7 @@ struct BaseBackupUpload {
 
 impl Archiver {
     /// Creates an archiver that uploads new log entries at intervals of `delay`.
-    pub fn new(config: &AutoBackup, delay: Duration, node: Node, service: Service) -> Self {
+    pub fn new(config: &AutoBackup, delay: Duration, node: Node, status: BackupStatus) -> Self {
         let archive = Archive::new(config.destination.clone());
         let task = format!("archiving the log to {}", archive.describe());
         Self {
@@ -162,7 +161,7 @@ impl Archiver {
             delay,
             retention: config.retention,
             node,
-            service,
+            status,
             state: None,
             upload: None,
             next_upload_at: Instant::now(),
@@ -221,7 +220,7 @@ impl Archiver {
     }
 
     fn update_status(&self, change: impl FnOnce(&mut ArchiveStatus)) {
-        let shared_status = self.service.auto_backup();
+        let shared_status = &self.status;
         shared_status.update(|status| change(status.archive.get_or_insert_default()));
     }
 
@@ -235,7 +234,7 @@ impl Archiver {
             self.state = None;
             self.upload = None;
             self.conflict = None;
-            self.service.auto_backup().update(|backup| backup.archive = None);
+            self.status.update(|backup| backup.archive = None);
             return Ok(());
         }
         let revision = self
@@ -632,7 +631,7 @@ impl Archiver {
         // ahead.
         let age_us = chrono::Utc::now().timestamp_micros().abs_diff(base.time_us);
         let is_old = u128::from(age_us) > BASE_BACKUP_AGE_MAX.as_micros();
-        state.bytes_since_base > BASE_BACKUP_LOG_BYTES_MIN.max(database_bytes(&self.service))
+        state.bytes_since_base > BASE_BACKUP_LOG_BYTES_MIN.max(database_bytes(&self.node))
             || is_old && revision.clock_us != base.time_us
     }
 
@@ -642,9 +641,8 @@ impl Archiver {
         if Instant::now() < self.next_upload_at {
             return Ok(false);
         }
-        let copy_error = |error: service::Error| Error::Copy(error.to_string());
         self.next_upload_at = Instant::now() + BASE_BACKUP_RETRY_DELAY;
-        let BackupStream { revision, body } = match self.service.stream_base_backup().await {
+        let BackupStream { revision, body } = match stream_base_backup(&self.node).await {
             Ok(stream) => stream,
             Err(error) => {
                 self.upload_error = Some(error.to_string());
@@ -688,14 +686,14 @@ impl Archiver {
         // Do not delete expired objects while automatic backups are disabled. Backups are disabled after a failed
         // `-auto-restore`, in which case another cluster's objects may be the very data that this cluster failed to
         // restore. Likewise, the old base backups of a corrupt database may be its only intact copies.
-        let is_enabled = self.service.auto_backups_enabled().await.map_err(copy_error)?;
-        let retention = if is_enabled && !is_database_corrupt(&self.service) {
+        let is_enabled = auto_backups_enabled(&self.node).await.map_err(Error::copy)?;
+        let retention = if is_enabled && !is_database_corrupt(&self.node) {
             self.retention
         } else {
             Retention::default()
         };
         let archive = self.archive.clone();
-        let bytes = database_bytes(&self.service);
+        let bytes = database_bytes(&self.node);
         let task = format!("uploading a base backup to {}", archive.describe());
         let watchdog = self
             .node

@@ -8,9 +8,9 @@
 
 use std::ops::RangeInclusive;
 
-use service::backup_storage::{SearchGap, SearchGapKind};
 use store::node::archive::RecoveryTarget;
 
+use crate::reports::{SearchGap, SearchGapKind};
 use crate::timestamp::format_utc;
 
 #[cfg(test)]

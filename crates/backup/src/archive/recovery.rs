@@ -18,9 +18,7 @@ use std::time::{Duration, SystemTime};
 use flate2::read::MultiGzDecoder;
 use futures_util::{Stream, StreamExt, TryStreamExt, future};
 use protocol::Position;
-use service::backup_storage::{ArchiveFilter, ArchivedEntrySummary, LogArchiveReader, RecoveredDatabase};
-use service::backup_storage::{ArchiveListing, ArchiveRehearsal, Progress, RecoveryOptions, SearchGap, Stage};
-use store::environment::{BoxFuture, Runner};
+use store::environment::Runner;
 use store::history::{History, Origin, Point, StoredPoint, Timeline};
 use store::node::archive::{
     ArchiveReplay, ArchiveSegment, ClockRegression, MonotonicRange, RecoveryTarget, ReplayStop,
@@ -41,7 +39,11 @@ use crate::config::{self, AutoBackup, AutoRestore};
 use crate::download::consume_download;
 use crate::error::Error;
 use crate::history_selector::HistorySelector;
-use crate::local_database::SCRATCH_PREFIX;
+use crate::local_database::{SCRATCH_PREFIX, database_bytes, validate_database_file};
+use crate::reports::{
+    ArchiveFilter, ArchiveListing, ArchiveRehearsal, ArchivedEntrySummary, Progress, RecoveredDatabase,
+    RecoveryOptions, SearchGap, Stage,
+};
 use crate::storage::Destination;
 use crate::timestamp::{format_utc, parse_time};
 
@@ -720,15 +722,42 @@ impl PastStateBuilder {
         }
     }
 
-    fn database_bytes(&self) -> u64 {
-        let metadata = std::fs::metadata(self.node.status().database);
-        metadata.map_or(0, |metadata| metadata.len())
+    /// Rebuilds the database as of `at`, a timestamp or a log index. The live database is not affected.
+    pub(crate) async fn build(
+        &self,
+        at: &str,
+        options: &RecoveryOptions,
+        progress: &Progress,
+    ) -> Result<RecoveredDatabase, service::Error> {
+        let built = self.build_until(parse_target(at)?, options, progress).await;
+        built.map_err(to_rejected_error)
+    }
+
+    /// Replays this database's history to the end of the archive, and checks the result. Fails with
+    /// [`service::FailureKind::InvalidDatabase`] if the archive cannot be restored.
+    pub(crate) async fn rehearse(&self, progress: &Progress) -> Result<ArchiveRehearsal, service::Error> {
+        let (_permit, dir) = self.reserve_scratch_dir().await.map_err(to_rejected_error)?;
+        let current = self.node.backups().fetch_revision().await?;
+        Ok(self.replay_and_check(&current, dir.path(), progress).await?)
+    }
+
+    /// Lists matching entries, oldest first.
+    pub(crate) async fn list(&self, filter: ArchiveFilter<'_>) -> Result<ArchiveListing, service::Error> {
+        let since = Some(filter.since).filter(|since| !since.is_empty());
+        let since_us = since.map(parse_time).transpose().map_err(to_rejected_error)?;
+        let until = match filter.at {
+            "" => RecoveryTarget::End,
+            at => parse_target(at)?,
+        };
+        self.list_range(since_us, until, filter)
+            .await
+            .map_err(to_rejected_error)
     }
 
     /// Waits until no other recovery is running, and creates a directory for the next one.
     async fn reserve_scratch_dir(&self) -> Result<(SemaphorePermit<'_>, TempDir), Error> {
         let permit = self.build_lock.acquire().await.map_err(|_| Error::Stopped)?;
-        let needed = RECOVERY_DISK_SPACE_FACTOR * self.database_bytes();
+        let needed = RECOVERY_DISK_SPACE_FACTOR * database_bytes(&self.node);
         let available = self.node.storage().disk_headroom_bytes();
         if needed > available {
             let message = format!(
@@ -743,7 +772,7 @@ impl PastStateBuilder {
         Ok((permit, dir))
     }
 
-    async fn build(
+    async fn build_until(
         &self,
         until: RecoveryTarget,
         options: &RecoveryOptions,
@@ -779,14 +808,16 @@ impl PastStateBuilder {
                 format_utc(reached.clock_us)
             )));
         }
-        Ok(RecoveredDatabase {
-            replay,
-            dir_guard: Box::new(dir),
-        })
+        Ok(RecoveredDatabase { replay, _dir: dir })
     }
 
     /// Replays the history of `current` to the end of the archive in `dir`, and runs the checks that precede a load.
-    async fn rehearse(&self, current: &Revision, dir: &Path, progress: &Progress) -> Result<ArchiveRehearsal, Error> {
+    async fn replay_and_check(
+        &self,
+        current: &Revision,
+        dir: &Path,
+        progress: &Progress,
+    ) -> Result<ArchiveRehearsal, Error> {
         let recovery = self.open_recovery(current, "").await?;
         let mut report = |index, _| progress.set(Stage::Replaying { index });
         let extensions = self.node.storage().extensions();
@@ -810,7 +841,7 @@ impl PastStateBuilder {
         saved
             .await
             .map_err(Error::file(format!("write {}", path.display())))??;
-        service::recovery::validate_database_file(&self.node, path).await?;
+        validate_database_file(&self.node, path).await?;
         Ok(ArchiveRehearsal {
             index: reached.index,
             time: SystemTime::UNIX_EPOCH + Duration::from_micros(reached.clock_us.max(0).unsigned_abs()),
@@ -846,7 +877,7 @@ impl PastStateBuilder {
         Ok(base.index >= index || archive.find_last_segment_in(&log, index - 1).await?.is_some())
     }
 
-    async fn list(
+    async fn list_range(
         &self,
         since_us: Option<i64>,
         until: RecoveryTarget,
@@ -901,39 +932,4 @@ fn parse_target(at: &str) -> Result<RecoveryTarget, service::Error> {
 
 fn to_rejected_error(error: impl Display) -> service::Error {
     service::Error::new(service::FailureKind::Rejected, error.to_string())
-}
-
-impl LogArchiveReader for PastStateBuilder {
-    fn build<'a>(
-        &'a self,
-        at: &'a str,
-        options: &'a RecoveryOptions,
-        progress: &'a Progress,
-    ) -> BoxFuture<'a, Result<RecoveredDatabase, service::Error>> {
-        Box::pin(async move {
-            self.build(parse_target(at)?, options, progress)
-                .await
-                .map_err(to_rejected_error)
-        })
-    }
-
-    fn rehearse<'a>(&'a self, progress: &'a Progress) -> BoxFuture<'a, Result<ArchiveRehearsal, service::Error>> {
-        Box::pin(async move {
-            let (_permit, dir) = self.reserve_scratch_dir().await.map_err(to_rejected_error)?;
-            let current = self.node.backups().fetch_revision().await?;
-            Ok(self.rehearse(&current, dir.path(), progress).await?)
-        })
-    }
-
-    fn list<'a>(&'a self, filter: ArchiveFilter<'a>) -> BoxFuture<'a, Result<ArchiveListing, service::Error>> {
-        Box::pin(async move {
-            let since = Some(filter.since).filter(|since| !since.is_empty());
-            let since_us = since.map(parse_time).transpose().map_err(to_rejected_error)?;
-            let until = match filter.at {
-                "" => RecoveryTarget::End,
-                at => parse_target(at)?,
-            };
-            self.list(since_us, until, filter).await.map_err(to_rejected_error)
-        })
-    }
 }

@@ -8,13 +8,16 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures_util::StreamExt;
 use protocol::request::{RequestKind, Statement};
+use service::ResponseBody;
 use service::message::BackupRequest;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
-use service::{ResponseBody, Service};
+use service::transfer::stream_local_backup;
 
 use super::{Restore, suspend_auto_backups};
 use crate::config::AutoRestore;
 use crate::error::Error;
+use crate::local_database::auto_backups_enabled;
+use crate::status::BackupStatus;
 
 /// Executes a write and returns its error message, if any.
 async fn execute_write(node: &SingleNode, sql: &str) -> Option<String> {
@@ -28,13 +31,9 @@ async fn execute_write(node: &SingleNode, sql: &str) -> Option<String> {
 
 /// Returns a backup of a non-empty database, and its content hash.
 async fn make_backup() -> (Vec<u8>, u64) {
-    let node = SingleNode::start(Service::new(test_options())).await;
+    let node = SingleNode::start(test_options()).await;
     execute_write(&node, "CREATE TABLE t AS SELECT randomblob(3000000) AS v").await;
-    let copy = node
-        .service
-        .stream_local_backup(BackupRequest::default())
-        .await
-        .unwrap();
+    let copy = stream_local_backup(&node.node, BackupRequest::default()).await.unwrap();
     let ResponseBody::Stream(mut chunks) = copy.body else {
         panic!("expected a streamed backup")
     };
@@ -92,7 +91,7 @@ async fn new_node_restores_plain_or_gzipped_backup_before_accepting_writes() {
     let bucket = TestBucket::start().await;
     for bytes in [bytes, compressed.finish().unwrap()] {
         bucket.put("main.sqlite", make_object(bytes));
-        let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
+        let node = SingleNode::start_without_cluster(test_options()).await;
         let restore = fetch_restore(&make_restore_config(&bucket, ""), &node)
             .await
             .unwrap()
@@ -106,8 +105,11 @@ async fn new_node_restores_plain_or_gzipped_backup_before_accepting_writes() {
         };
         let error = node.service.execute(&caller, sql).await.unwrap_err();
         assert!(error.to_string().contains("being restored"), "{error}");
-        restore.install(node.node.clone(), node.service.clone()).await.unwrap();
-        assert!(!node.service.is_restoring());
+        restore
+            .install(node.node.clone(), node.service.clone(), BackupStatus::default())
+            .await
+            .unwrap();
+        assert!(node.node.writer().check_not_restoring().is_ok());
         assert_eq!(content_hash(&node).await, content);
         assert_eq!(read_counters(&node), [1, 0, 1, 0, 0]);
 
@@ -125,7 +127,7 @@ async fn new_node_restores_plain_or_gzipped_backup_before_accepting_writes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn failed_download_is_fatal_unless_continue_on_failure_is_set() {
     let bucket = TestBucket::start().await;
-    let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
+    let node = SingleNode::start_without_cluster(test_options()).await;
     let error = fetch_restore(&make_restore_config(&bucket, ""), &node)
         .await
         .unwrap_err()
@@ -165,23 +167,25 @@ async fn suspended_backups_resume_only_when_the_restore_takes_effect() {
     corrupt[300 * 4096..][..4].fill(0xff);
     let bucket = TestBucket::start().await;
     let config = make_restore_config(&bucket, "");
-    let node = SingleNode::start(Service::new(test_options())).await;
+    let node = SingleNode::start(test_options()).await;
     // An earlier leader could not download the backup.
     suspend_auto_backups(&node.node).await.unwrap();
 
     for (bytes, is_valid) in [(corrupt, false), (valid, true)] {
         bucket.put("main.sqlite", make_object(bytes));
         let restore = fetch_restore(&config, &node).await.unwrap().unwrap();
-        let installed = restore.install(node.node.clone(), node.service.clone()).await;
+        let installed = restore
+            .install(node.node.clone(), node.service.clone(), BackupStatus::default())
+            .await;
         assert_eq!(installed.is_ok(), is_valid, "{installed:?}");
-        assert_eq!(node.service.auto_backups_enabled().await.unwrap(), is_valid);
+        assert_eq!(auto_backups_enabled(&node.node).await.unwrap(), is_valid);
     }
     assert_eq!(content_hash(&node).await, content);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pending_restore_rejects_a_write_that_was_routed_before_the_election() {
-    let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
+    let node = SingleNode::start_without_cluster(test_options()).await;
     node.node.writer().set_restoring(true);
     let write = node.node.writer().stamp(
         vec![Statement::new("CREATE TABLE early(v)")],
@@ -203,7 +207,11 @@ async fn pending_restore_rejects_a_write_that_was_routed_before_the_election() {
 async fn install_deferred(config: &AutoRestore, node: &SingleNode) -> Result<(), Error> {
     node.node.writer().set_restoring(true);
     node.bootstrap().await;
-    let install = Restore::deferred(config, &std::env::temp_dir()).install(node.node.clone(), node.service.clone());
+    let install = Restore::deferred(config, &std::env::temp_dir()).install(
+        node.node.clone(),
+        node.service.clone(),
+        BackupStatus::default(),
+    );
     let result = tokio::time::timeout(TEST_TIMEOUT, install).await;
     result.expect("the restore should not retry forever")
 }
@@ -211,10 +219,10 @@ async fn install_deferred(config: &AutoRestore, node: &SingleNode) -> Result<(),
 #[tokio::test(flavor = "multi_thread")]
 async fn deferred_restore_enables_writes_if_no_backup_exists_and_continue_on_failure_is_set() {
     let bucket = TestBucket::start().await;
-    let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
+    let node = SingleNode::start_without_cluster(test_options()).await;
     let config = make_restore_config(&bucket, r#""continue_on_failure": true,"#);
     install_deferred(&config, &node).await.unwrap();
-    assert!(!node.service.is_restoring());
+    assert!(node.node.writer().check_not_restoring().is_ok());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -223,7 +231,7 @@ async fn deferred_restore_retries_the_download_of_a_backup_that_may_exist() {
     let bucket = TestBucket::start().await;
     bucket.put("main.sqlite", make_object(bytes));
     bucket.fail_reads(Some(403));
-    let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
+    let node = SingleNode::start_without_cluster(test_options()).await;
     let config = make_restore_config(&bucket, r#""continue_on_failure": true,"#);
     let repair_bucket = async {
         let mut ticker = tokio::time::interval(Duration::from_millis(10));
@@ -244,7 +252,7 @@ async fn deferred_restore_retries_the_download_of_a_backup_that_may_exist() {
 async fn deferred_restore_fails_if_the_backup_cannot_be_decrypted() {
     let bucket = TestBucket::start().await;
     bucket.put("main.sqlite", make_object(make_backup().await.0));
-    let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
+    let node = SingleNode::start_without_cluster(test_options()).await;
     let keys = tempfile::tempdir().unwrap();
     let key = keys.path().join("backup.key");
     crate::create_key_file(&key).unwrap();
@@ -258,7 +266,7 @@ async fn download_from_unresponsive_server_times_out() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut unresponsive = TestBucket::start().await;
     unresponsive.url = format!("http://{}", listener.local_addr().unwrap());
-    let node = SingleNode::start_without_cluster(Service::new(test_options())).await;
+    let node = SingleNode::start_without_cluster(test_options()).await;
     let config = make_restore_config(&unresponsive, r#""timeout": "50ms","#);
     assert_eq!(config.timeout, Some(Duration::from_millis(50)));
     let error = fetch_restore(&config, &node).await.unwrap_err().to_string();

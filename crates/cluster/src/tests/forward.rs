@@ -13,7 +13,7 @@ use service::message::{ForwardedRequest, StepDownRequest};
 use service::peers::Payload;
 use service::peers::{NodeDescription, PeerError, Peers};
 use service::queue::QueueResult;
-use service::testing::test_options;
+use service::testing::start_service;
 use service::{Caller, CallerIdentity, Error, FailureKind, OUTCOME_UNKNOWN, ResponseBody, Service};
 use store::member::Peer;
 use tokio::runtime::Handle;
@@ -43,7 +43,10 @@ async fn follower_forwards_requests_to_leader() {
     }
     assert_eq!(follower.query_integer(COUNT_ROWS).await, 3);
     assert_eq!(leader.count_received("execute"), 4);
-    assert_eq!(follower.service.connections(), [(leader.address().to_owned(), 0)]);
+    assert_eq!(
+        follower.service.directory().connections(),
+        [(leader.address().to_owned(), 0)]
+    );
     let failed = follower.execute("INSERT INTO nowhere VALUES(1)").await.unwrap();
     assert!(failed.response.outcomes.len() == 1 && failed.response.error.is_none());
 }
@@ -83,9 +86,7 @@ impl RejectingPeers {
             client: node.client.clone(),
             had_request: AtomicBool::new(false),
         };
-        let service = Service::new(test_options());
-        service.open(node.node.clone(), Arc::new(peers), 77);
-        service
+        start_service(node.node.clone(), Arc::new(peers), 77)
     }
 }
 
@@ -285,9 +286,8 @@ async fn write_is_applied_after_thousands_of_other_writes_overtake_it() {
         had_request: AtomicBool::new(false),
         release: tokio::sync::Notify::new(),
     });
-    let service = Service::new(test_options());
     let caller = Caller::internal(TEST_TIMEOUT);
-    service.open(followers[0].node.clone(), peers.clone(), 77);
+    let service = start_service(followers[0].node.clone(), peers.clone(), 77);
     let insert = || service.execute(&caller, make_sql_request(INSERT_ROW));
     let overtake = async {
         wait_until(|| peers.had_request.load(Ordering::Relaxed)).await;

@@ -20,6 +20,7 @@ use crate::message::JoinRequest;
 use crate::search::TargetSource;
 use crate::secret::SecretRecord;
 use crate::split;
+use crate::tests::API_URL;
 use crate::{Error, FormationPlan};
 
 pub(super) fn join_options(targets: &[&TestNode]) -> JoinOptions {
@@ -86,8 +87,8 @@ async fn check_for_other_clusters_waits_until_the_node_knows_its_own_cluster() {
     let targets = Arc::new(ReportingTargets(joiner.node.clone(), sender));
     let node = joiner.node.clone();
     let client = joiner.client.clone();
-    let service = joiner.service.clone();
-    let watching = tokio::spawn(split::watch_other_clusters(node, client, service, targets));
+    let status = joiner.search_status.clone();
+    let watching = tokio::spawn(split::watch_other_clusters(node, client, status, targets));
     join_ok(&joiner, &leader).await;
     assert_eq!(
         with_timeout(lookups.recv()).await,
@@ -155,7 +156,7 @@ async fn join_retries_all_addresses() {
 async fn single_node_cluster_does_not_join_another() {
     let leader = TestNode::start_leader("n1").await;
     let joiner = TestNode::start_leader("n2").await;
-    let check = async |plan| split::check_at_startup(&plan, 3, &joiner.node, &joiner.client, &joiner.service).await;
+    let check = async |plan| split::check_at_startup(&plan, 3, &joiner.node, &joiner.client, API_URL).await;
     for bootstrap_expect in [0, 3] {
         let error = check(make_plan(&[&leader], bootstrap_expect)).await.unwrap_err();
         assert!(matches!(&error, Error::SingleNodeCluster { target, .. } if target == leader.address()));
@@ -241,6 +242,7 @@ async fn description_reports_leader_and_api_url() {
     // A node describes itself without an RPC.
     let own = leader
         .service
+        .directory()
         .describe_peer(leader.address(), TEST_TIMEOUT)
         .await
         .unwrap();

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::{TestNode, with_timeout};
 use crate::registry::{LeaderRecord, Registry, make_leader_record};
 use crate::search::TargetSource;
+use crate::tests::API_URL;
 use crate::{Error, FormationPlan, split};
 
 /// A leader key that keeps all of its values, oldest first.
@@ -43,14 +44,7 @@ impl Registry for KeyHistory {
 }
 
 async fn check(node: &TestNode, plan: &FormationPlan) -> Result<(), Error> {
-    with_timeout(split::check_at_startup(
-        plan,
-        2,
-        &node.node,
-        &node.client,
-        &node.service,
-    ))
-    .await
+    with_timeout(split::check_at_startup(plan, 2, &node.node, &node.client, API_URL)).await
 }
 
 fn assert_finds(checked: Result<(), Error>, other: &TestNode) {
@@ -81,7 +75,7 @@ async fn node_is_found_while_it_probes_a_dead_address_in_the_key() {
 async fn node_gives_the_key_back_to_the_other_cluster() {
     let serving = TestNode::start_leader("n1").await;
     let stray = TestNode::start_leader("n2").await;
-    let record = make_leader_record(&serving.node, &serving.service);
+    let record = make_leader_record(&serving.node, API_URL);
     let key = KeyHistory::new(record.clone());
     let plan = FormationPlan::DiscoverLeader(key.clone());
     assert_finds(check(&stray, &plan).await, &serving);

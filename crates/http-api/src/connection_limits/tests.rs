@@ -57,7 +57,7 @@ impl TestPort {
 
     /// Waits until `count` requests have reached their endpoint and are waiting for the rest of their body.
     async fn wait_for_partial_bodies(&self, count: usize) {
-        let metrics = self.server.service().metrics();
+        let metrics = &self.server.api.ingress.metrics;
         let queries = || metrics.value("quorlite_http_requests_total", &[("path", "/db/query")]);
         self.server.wait_until(|_| queries() == Some(count as u64)).await;
     }

@@ -13,6 +13,7 @@ use service::problems::ReportedProblem;
 use service::{FailureKind, Permission};
 
 use crate::endpoint::PathMatch::Exactly;
+use crate::endpoint::RouteHandler::Always;
 use crate::endpoint::{ApiRoute, GET, HandlerResult, json_route};
 use crate::json::writer::{self, JsonWriter, Pretty};
 use crate::request::ApiRequest;
@@ -21,10 +22,10 @@ use crate::response::ApiResponse;
 /// The routes handled by this module.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
-    json_route("/quorlite/queries", Exactly, &[Method::GET, Method::DELETE], Permission::LeaderOps, |request| Box::pin(handle_queries(request))),
-    json_route("/quorlite/statements", Exactly, &[Method::GET, Method::DELETE], Permission::LeaderOps, |request| Box::pin(handle_statements(request))),
-    json_route("/quorlite/events", Exactly, GET, Permission::Status, |request| Box::pin(handle_events(request))),
-    json_route("/quorlite/problems", Exactly, GET, Permission::Status, |request| Box::pin(handle_problems(request))),
+    json_route("/quorlite/queries", Exactly, &[Method::GET, Method::DELETE], Permission::LeaderOps, Always(|request| Box::pin(handle_queries(request)))),
+    json_route("/quorlite/statements", Exactly, &[Method::GET, Method::DELETE], Permission::LeaderOps, Always(|request| Box::pin(handle_statements(request)))),
+    json_route("/quorlite/events", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_events(request)))),
+    json_route("/quorlite/problems", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_problems(request)))),
 ];
 
 /// The number of queries, statements or events in a response, unless the request sets `limit`.
@@ -59,7 +60,12 @@ async fn handle_queries(request: &mut ApiRequest) -> HandlerResult {
         let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
         json.begin_object();
         json.key("queries").begin_array();
-        for query in request.service().list_queries() {
+        let queries = request
+            .state
+            .startup
+            .backend()
+            .map(|backend| backend.service.activity().list_queries());
+        for query in queries.unwrap_or_default() {
             write_query(&mut json, None, &query);
         }
         json.end_array();
@@ -86,13 +92,20 @@ async fn cancel_query(request: &mut ApiRequest) -> HandlerResult {
     let Some(id) = request.params.text("id").and_then(|id| id.parse().ok()) else {
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, "id is not a valid integer").into());
     };
+    let selection = ActivityRequest {
+        cancels_query: Some(id),
+        ..ActivityRequest::default()
+    };
     let (place, is_canceled) = match request.params.text("node").map(Cow::into_owned) {
-        None => ("this node".to_owned(), request.service().cancel_query(id)),
+        None => (
+            "this node".to_owned(),
+            request
+                .state
+                .startup
+                .report_activity(selection)
+                .is_ok_and(|activity| activity.has_canceled_query),
+        ),
         Some(node) => {
-            let selection = ActivityRequest {
-                cancels_query: Some(id),
-                ..ActivityRequest::default()
-            };
             let activity = collect_activity(request, selection).await?;
             if let Some(error) = activity.members.iter().find_map(|member| member.error.as_ref()) {
                 let text = format!("node {node} did not confirm that it canceled query {id}: {error}");
@@ -218,10 +231,16 @@ async fn collect_activity(
     request: &mut ApiRequest,
     selection: ActivityRequest,
 ) -> Result<ClusterActivity, Box<ApiResponse>> {
+    let Some(backend) = request.state.startup.backend() else {
+        // A node that is starting does not contact the other members.
+        let activity = request.state.startup.report_activity(selection);
+        return activity.map_err(|error| Box::new(ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, error)));
+    };
     let node = request.params.text("node");
-    let collected = request
-        .service()
-        .collect_activity(&request.caller, selection, node.as_deref());
+    let collected = backend
+        .service
+        .activity()
+        .collect(&request.caller, selection, node.as_deref());
     collected.await.map_err(|error| {
         let status = match error.kind() {
             FailureKind::Rejected => StatusCode::BAD_REQUEST,

@@ -14,15 +14,19 @@ use futures_util::stream;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
 use hyper::{Method, StatusCode};
 use memory::{OutputBuffer, Share};
+use service::changes::open_change_reader;
 use service::changes::{ChangeItem, ChangeReader, EventId};
 use service::read::{CHUNK_BYTES, INLINE_BYTES_MAX, run_cpu_bound};
 use service::{
-    AccessDenied, CallerIdentity, Credentials, Error, Permission, ResponseBody, Ticket, TruncatedBody, WriteOutcome,
+    AccessDenied, CallerIdentity, Credentials, Error, Permission, ResponseBody, Service, Ticket, TruncatedBody,
+    WriteOutcome,
 };
+use store::Node;
 use tokio::time::Instant;
 
 use crate::ApiState;
 use crate::endpoint::PathMatch::Exactly;
+use crate::endpoint::RouteHandler::{Always, Open};
 use crate::endpoint::{ApiRoute, GET, GET_POST, HandlerResult, POST, json_route, sql};
 use crate::failure;
 use crate::json::changes::{CellFormat, ChangeView, FeedEncoder, FeedMessage};
@@ -33,9 +37,9 @@ use crate::response::ApiResponse;
 /// The routes handled by this module.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
-    json_route("/db/changes", Exactly, GET, Permission::Query, |request| Box::pin(handle_changes(request))),
-    json_route("/db/subscribe", Exactly, GET_POST, Permission::Query, |request| Box::pin(handle_subscribe(request))),
-    json_route("/db/ticket", Exactly, POST, Permission::Query, |request| Box::pin(async move { handle_ticket(request) })),
+    json_route("/db/changes", Exactly, GET, Permission::Query, Open(|request, backend| Box::pin(handle_changes(request, &backend.service)))),
+    json_route("/db/subscribe", Exactly, GET_POST, Permission::Query, Open(|request, backend| Box::pin(handle_subscribe(request, &backend.service)))),
+    json_route("/db/ticket", Exactly, POST, Permission::Query, Always(|request| Box::pin(async move { handle_ticket(request) }))),
 ];
 
 /// The lifetime of a ticket, unless the client sets `ttl`. A ticket is a short-lived credential that lets a browser's
@@ -69,7 +73,7 @@ const JSON_LINES_CONTENT_TYPE: &str = "application/jsonl";
 
 /// Handles `/db/changes`: streams the changes after the position in `Last-Event-ID` or `from`. Without either, streams
 /// only future changes.
-async fn handle_changes(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_changes(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let after = request.header("last-event-id").map(Cow::Borrowed);
     let after = after
         .or_else(|| request.params.text("from"))
@@ -79,11 +83,7 @@ async fn handle_changes(request: &mut ApiRequest) -> HandlerResult {
              message that you have received, or a log index such as the raft_index of a write";
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, error).into());
     }
-    let (reader, cluster) = match request
-        .service()
-        .open_change_reader(&request.caller, after.flatten())
-        .await
-    {
+    let (reader, cluster) = match open_change_reader(service.node(), &request.caller, after.flatten()).await {
         Ok(opened) => opened,
         Err(error) if client_should_reconnect(request, &error) => return Ok(make_reconnect_response()),
         Err(error) => return Err(failure::operation_error(request, "", &error).into()),
@@ -100,18 +100,18 @@ async fn handle_changes(request: &mut ApiRequest) -> HandlerResult {
         feed: FeedEncoder::new(ChangeView::all()),
     };
     source.restrict_to(&request.caller.identity);
-    Ok(make_streaming_response(request, source))
+    Ok(make_streaming_response(request, service.node(), source))
 }
 
 /// Handles `/db/subscribe`: streams a query's full result, and then the differences whenever the result changes.
-async fn handle_subscribe(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_subscribe(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     if request.method == Method::GET && request.params.bytes("q").unwrap_or_default().is_empty() {
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, "missing query; send it in the q parameter").into());
     }
     let read = sql::parse_read_request(request).await?;
     let key = request.params.text("key").unwrap_or_default().into_owned();
     match Subscription::subscribe(
-        request.service(),
+        service,
         &request.state.live_queries,
         &request.caller,
         read,
@@ -120,7 +120,7 @@ async fn handle_subscribe(request: &mut ApiRequest) -> HandlerResult {
     )
     .await
     {
-        Ok(subscription) => Ok(make_streaming_response(request, subscription)),
+        Ok(subscription) => Ok(make_streaming_response(request, service.node(), subscription)),
         Err(error) if client_should_reconnect(request, &error) => Ok(make_reconnect_response()),
         Err(error) => Err(failure::sql_error(request, &error).into()),
     }
@@ -149,8 +149,9 @@ fn handle_ticket(request: &ApiRequest) -> HandlerResult {
         },
     );
     match request
-        .service()
-        .access()
+        .state
+        .ingress
+        .access
         .issue_ticket(&request.caller.identity, &scope, SystemTime::now() + ttl)
     {
         Ok(ticket) => {
@@ -193,7 +194,7 @@ fn ticket_scope(request: &ApiRequest, names: &[&str]) -> String {
 }
 
 /// Checks whether to make the client reconnect instead of responding with `error`. This is the case if the client is a
-/// browser's `EventSource` and the error is temporary, e.g. the node is starting or there is no leader.
+/// browser's `EventSource` and the error is temporary, e.g. there is no leader.
 fn client_should_reconnect(request: &ApiRequest, error: &Error) -> bool {
     accepts_event_stream(request) && error.outcome() != WriteOutcome::Rejected
 }
@@ -305,10 +306,11 @@ impl MessageSource for ChangeSource {
 }
 
 /// Streams the messages of `source` until the client disconnects or the node stops.
-fn make_streaming_response(request: &ApiRequest, source: impl MessageSource) -> ApiResponse {
+fn make_streaming_response(request: &ApiRequest, node: &Node, source: impl MessageSource) -> ApiResponse {
     let is_event_stream = accepts_event_stream(request);
     let open = OpenStream {
         state: Arc::clone(&request.state),
+        node: node.clone(),
         credentials: request.caller.identity.credentials().cloned(),
         ticket: parse_ticket(request),
         checked_at: Instant::now(),
@@ -341,6 +343,7 @@ fn make_streaming_response(request: &ApiRequest, source: impl MessageSource) -> 
 /// The state of one client's stream.
 struct OpenStream<S> {
     state: Arc<ApiState>,
+    node: Node,
     credentials: Option<Credentials>,
     ticket: Option<Ticket>,
     /// When the permission was last checked.
@@ -385,10 +388,10 @@ impl<S: MessageSource> OpenStream<S> {
     /// the users file can change while a stream is open.
     async fn check_access(&mut self) -> Result<(), &'static str> {
         self.checked_at = Instant::now();
-        if self.state.service.captures_changes() == Ok(false) {
+        if !self.node.captures_changes() {
             return Err("row changes are no longer captured because the cluster setting \"changes\" was disabled");
         }
-        let access = self.state.service.access();
+        let access = &self.state.ingress.access;
         let admitted = match &self.ticket {
             Some(ticket) => access.authorize_ticket(ticket, SystemTime::now()),
             None => {

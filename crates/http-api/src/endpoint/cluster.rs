@@ -17,16 +17,19 @@ use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use service::message::{RemoveNodeRequest, StepDownRequest};
-use service::node::ClusterMember;
 use service::peers::{NodeDescription, PeerError};
-use service::{Error, FailureKind, Permission, Served, Service};
+use service::{Error, FailureKind, Permission, Served, Service, query_local};
+use store::Node;
+use store::member::ClusterMember;
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};
+use crate::endpoint::RouteHandler::{Always, Open};
 use crate::endpoint::{
     self, ApiRoute, GET, GET_POST, HandlerResult, POST, PROBE_METHODS, READYZ_PATH, json_route, plain_route,
 };
 use crate::failure;
 use crate::json::writer::{JsonWriter, Pretty};
+use crate::phase::Backend;
 use crate::request::ApiRequest;
 use crate::response::{self, ApiResponse};
 
@@ -36,17 +39,17 @@ mod tests;
 /// The routes handled by this module.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
-    json_route("/nodes", Prefix, GET, Permission::Status, |request| Box::pin(handle_nodes(request))),
-    json_route("/leader", Exactly, GET_POST, Permission::LeaderOps, |request| Box::pin(handle_leader(request))),
-    plain_route("/remove", Prefix, &[Method::DELETE], Permission::Remove, |request| Box::pin(handle_remove(request))),
-    plain_route(READYZ_PATH, Prefix, PROBE_METHODS, Permission::Ready, |request| Box::pin(handle_readyz(request))),
-    plain_route("/snapshot", Exactly, POST, Permission::Snapshot, |request| Box::pin(handle_snapshot(request))),
-    json_route("/reap", Exactly, POST, Permission::Snapshot, |request| Box::pin(handle_reap(request))),
-    json_route("/quorlite/hash", Exactly, GET, Permission::Status, |request| Box::pin(handle_hash(request))),
-    json_route("/quorlite/verify", Exactly, POST, Permission::Snapshot, |request| Box::pin(handle_verify(request))),
-    json_route("/quorlite/resync", Exactly, POST, Permission::Load, |request| Box::pin(handle_resync(request))),
-    json_route("/quorlite/settings", Exactly, GET_POST, Permission::Load, |request| Box::pin(handle_settings(request))),
-    json_route("/quorlite/me", Exactly, GET, Permission::Ui, |request| Box::pin(handle_me(request))),
+    json_route("/nodes", Prefix, GET, Permission::Status, Open(|request, backend| Box::pin(handle_nodes(request, &backend.service)))),
+    json_route("/leader", Exactly, GET_POST, Permission::LeaderOps, Open(|request, backend| Box::pin(handle_leader(request, &backend.service)))),
+    plain_route("/remove", Prefix, &[Method::DELETE], Permission::Remove, Open(|request, backend| Box::pin(handle_remove(request, &backend.service)))),
+    plain_route(READYZ_PATH, Prefix, PROBE_METHODS, Permission::Ready, Open(|request, backend| Box::pin(handle_readyz(request, Some(backend))))),
+    plain_route("/snapshot", Exactly, POST, Permission::Snapshot, Open(|request, backend| Box::pin(handle_snapshot(request, &backend.service)))),
+    json_route("/reap", Exactly, POST, Permission::Snapshot, Open(|_, _| Box::pin(handle_reap()))),
+    json_route("/quorlite/hash", Exactly, GET, Permission::Status, Open(|request, backend| Box::pin(handle_hash(request, &backend.service)))),
+    json_route("/quorlite/verify", Exactly, POST, Permission::Snapshot, Open(|request, backend| Box::pin(handle_verify(request, &backend.service)))),
+    json_route("/quorlite/resync", Exactly, POST, Permission::Load, Open(|request, backend| Box::pin(handle_resync(request, &backend.service)))),
+    json_route("/quorlite/settings", Exactly, GET_POST, Permission::Load, Open(|request, backend| Box::pin(handle_settings(request, &backend.service)))),
+    json_route("/quorlite/me", Exactly, GET, Permission::Ui, Always(|request| Box::pin(handle_me(request)))),
 ];
 
 /// The error message for a node that does not respond in time.
@@ -68,14 +71,11 @@ struct ReportedStatus {
 }
 
 /// Lists the cluster members, each with the status that it reports.
-async fn handle_nodes(request: &mut ApiRequest) -> HandlerResult {
-    let Ok(status) = request.service().status() else {
-        return Err(ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, "store nodes: store not open").into());
-    };
-    let mut members = status.members;
+async fn handle_nodes(request: &mut ApiRequest, service: &Service) -> HandlerResult {
+    let mut members = service.node().status().members;
     members.retain(|member| member.voter || request.params.has_flag("nonvoters"));
     members.sort_by(|a, b| a.peer.name.cmp(&b.peer.name));
-    let nodes = describe_nodes(request.service(), members, request.params.timeout()).await;
+    let nodes = describe_nodes(service, members, request.params.timeout()).await;
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     json.begin_object();
     if request.params.text("ver").as_deref() == Some("2") {
@@ -95,7 +95,11 @@ async fn handle_nodes(request: &mut ApiRequest) -> HandlerResult {
 /// Requests a member's status, and returns a report that contains either the status or the error.
 async fn describe_node(service: &Service, member: ClusterMember, timeout: Duration) -> NodeReport {
     let began = Instant::now();
-    let response = tokio::time::timeout(timeout, service.describe_peer(&member.peer.address, timeout)).await;
+    let response = tokio::time::timeout(
+        timeout,
+        service.directory().describe_peer(&member.peer.address, timeout),
+    )
+    .await;
     let is_other_node = |description: &NodeDescription| {
         let responder = description.peer.as_ref();
         responder.is_some_and(|peer| peer.id != member.peer.id.0 && peer.name != member.peer.name)
@@ -167,21 +171,21 @@ impl NodeReport {
 }
 
 /// Returns the leader (GET), or transfers leadership (POST).
-async fn handle_leader(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_leader(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     if request.method == Method::POST {
-        return handle_step_down(request).await;
+        return handle_step_down(request, service).await;
     }
-    let status = request.service().status();
-    let Some((leader, members)) = status.ok().and_then(|status| Some((status.leader?, status.members))) else {
+    let status = service.node().status();
+    let Some(leader) = status.leader else {
         return Err(response::retry_later(Error::from(FailureKind::NoLeader)).into());
     };
-    let known = members.into_iter().find(|member| member.peer.id == leader.id);
+    let known = status.members.into_iter().find(|member| member.peer.id == leader.id);
     let member = known.unwrap_or(ClusterMember {
         peer: leader,
         voter: true,
         catching_up: false,
     });
-    let node = describe_node(request.service(), member, request.params.timeout()).await;
+    let node = describe_node(service, member, request.params.timeout()).await;
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     node.write_json(&mut json);
     Ok(ApiResponse::json(json.out))
@@ -195,19 +199,16 @@ struct StepDownBody {
     id: String,
 }
 
-async fn handle_step_down(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_step_down(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let name = read_step_down_target(request).await?;
     let wait = request.params.has_flag("wait");
     let step_down = StepDownRequest { name, wait };
-    match request.service().step_down(&request.caller, step_down).await {
+    match service.step_down(&request.caller, step_down).await {
         Ok(served) => Ok(endpoint::with_served_by(
             request,
             ApiResponse::empty(StatusCode::OK),
             served.served_by.as_deref(),
         )),
-        Err(error) if error.kind() == FailureKind::NotOpen => {
-            Err(ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, "stepdown: store not open").into())
-        }
         // Without a leader, there is no leadership to transfer.
         Err(error) if error.kind() == FailureKind::NoLeader && !wait => Ok(ApiResponse::empty(StatusCode::OK)),
         Err(error) => Err(failure::operation_error(request, "stepdown: ", &error).into()),
@@ -233,15 +234,15 @@ async fn read_step_down_target(request: &mut ApiRequest) -> Result<String, ApiRe
 }
 
 /// Removes a node from the cluster.
-async fn handle_remove(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_remove(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let body = request.read_short_body().await?;
     let Some(name) = parse_remove_body(&body) else {
         return Err(ApiResponse::empty(StatusCode::BAD_REQUEST).into());
     };
-    let unknown = unknown_node_notice(request.service(), &name);
+    let unknown = unknown_node_notice(service, &name);
     let force = request.params.has_flag("force");
     let remove = RemoveNodeRequest { name, force };
-    match request.service().remove_node(&request.caller, remove).await {
+    match service.remove_node(&request.caller, remove).await {
         Ok(served) => {
             let response = unknown.map_or(ApiResponse::empty(StatusCode::OK), |text| {
                 ApiResponse::text(StatusCode::OK, text)
@@ -255,7 +256,7 @@ async fn handle_remove(request: &mut ApiRequest) -> HandlerResult {
 /// Returns a notice if `name` is not a cluster member. Removing an unknown node still returns status 200, because tools
 /// expect that to succeed, but the notice helps an operator to spot a typo.
 fn unknown_node_notice(service: &Service, name: &str) -> Option<String> {
-    let members = service.status().ok()?.members;
+    let members = service.node().status().members;
     let mut names: Vec<&str> = members.iter().map(|member| member.peer.name.as_str()).collect();
     if names.contains(&name) {
         return None;
@@ -286,8 +287,11 @@ const CATCH_UP_ROUND_TRIPS: u32 = 8;
 
 const CATCH_UP_WAIT_MAX: Duration = Duration::from_secs(6);
 
-/// Reports whether this node is ready to serve clients, with one line per check.
-async fn handle_readyz(request: &mut ApiRequest) -> HandlerResult {
+const NO_LEADER_LINE: &str = "[+]leader does not exist";
+
+/// Reports whether this node is ready to serve clients, with one line per check. `backend` is `None` while the node is
+/// starting.
+pub async fn handle_readyz(request: &mut ApiRequest, backend: Option<&Backend>) -> HandlerResult {
     let mut lines = vec!["[+]node ok".to_owned()];
     if request.params.has_flag("noleader") {
         return Ok(readiness_response(StatusCode::OK, &lines));
@@ -296,11 +300,15 @@ async fn handle_readyz(request: &mut ApiRequest) -> HandlerResult {
         lines.push("[+]node is stopping".to_owned());
         return Ok(readiness_response(StatusCode::SERVICE_UNAVAILABLE, &lines));
     }
-    match check_readiness(request, &mut lines).await {
+    let Some(backend) = backend else {
+        lines.push(NO_LEADER_LINE.to_owned());
+        return Ok(readiness_response(StatusCode::SERVICE_UNAVAILABLE, &lines));
+    };
+    match check_readiness(request, &backend.service, &mut lines).await {
         Ok(()) => Ok(readiness_response(StatusCode::OK, &lines)),
         Err(line) => {
             lines.push(line);
-            let waiting = request.service().cluster_search().waiting_reason();
+            let waiting = backend.search_status.waiting_reason();
             lines.extend(waiting.map(|reason| format!("[+]waiting for a cluster: {reason}")));
             Ok(readiness_response(StatusCode::SERVICE_UNAVAILABLE, &lines))
         }
@@ -312,26 +320,25 @@ async fn handle_readyz(request: &mut ApiRequest) -> HandlerResult {
 /// # Errors
 ///
 /// Returns the line for the first check that fails.
-async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Result<(), String> {
-    let service = request.service();
+async fn check_readiness(request: &ApiRequest, service: &Service, lines: &mut Vec<String>) -> Result<(), String> {
     let timeout = request.params.timeout();
     let started = Instant::now();
     let leader = describe_leader(service, timeout).await?;
     lines.push("[+]leader ok".to_owned());
     let wait = CATCH_UP_WAIT_MAX.min(CATCH_UP_WAIT_MIN + CATCH_UP_ROUND_TRIPS * started.elapsed());
-    wait_for_store(service, leader.restore_index, wait.min(timeout)).await?;
+    wait_for_store(service.node(), leader.restore_index, wait.min(timeout)).await?;
     lines.push("[+]store ok".to_owned());
     let has_synced = &request.state.has_synced;
     if request.params.has_flag("sync") {
-        wait_until_applied(service, leader.commit_index, timeout).await?;
+        wait_until_applied(service.node(), leader.commit_index, timeout).await?;
         has_synced.store(true, Ordering::Relaxed);
         lines.push("[+]sync ok".to_owned());
     } else if request.params.has_flag("synced_once") && !has_synced.load(Ordering::Relaxed) {
         // A probe is repeated, so it fails early instead of waiting for a long catch-up.
-        wait_until_applied(service, leader.commit_index, wait.min(timeout)).await?;
+        wait_until_applied(service.node(), leader.commit_index, wait.min(timeout)).await?;
         has_synced.store(true, Ordering::Relaxed);
     }
-    probe_database(service.clone(), timeout)
+    probe_database(service.node().clone(), timeout)
         .await
         .map_err(|error| format!("[+]db not ok: ({error})"))?;
     lines.push("[+]db ok".to_owned());
@@ -343,10 +350,10 @@ async fn check_readiness(request: &ApiRequest, lines: &mut Vec<String>) -> Resul
 ///
 /// Waits up to `timeout` if the node is only catching up. Scripts that were written for rqlite expect a node to be
 /// ready as soon as its `/status` names a leader.
-async fn wait_for_store(service: &Service, restore_index: u64, timeout: Duration) -> Result<(), String> {
+async fn wait_for_store(node: &Node, restore_index: u64, timeout: Duration) -> Result<(), String> {
     let deadline = tokio::time::Instant::now() + timeout;
     loop {
-        let status = service.status().map_err(|error| format!("[+]{error}"))?;
+        let status = node.status();
         if let Some(reason) = status.health.quarantine {
             return Err(format!("[+]store in quarantine: {reason}"));
         }
@@ -371,15 +378,15 @@ async fn wait_for_store(service: &Service, restore_index: u64, timeout: Duration
 /// nodes until `timeout`, and the whole cluster would appear to be down even after the election.
 async fn describe_leader(service: &Service, timeout: Duration) -> Result<NodeDescription, String> {
     loop {
-        let leader = service.leader().ok_or("[+]leader does not exist")?;
+        let leader = service.node().leader().ok_or(NO_LEADER_LINE)?;
         let leader_changed = async {
-            while service.leader().is_some_and(|current| current.id == leader.id) {
+            while service.node().leader().is_some_and(|current| current.id == leader.id) {
                 tokio::time::sleep(READINESS_POLL_INTERVAL).await;
             }
         };
         tokio::select! {
             biased;
-            described = service.describe_peer(&leader.address, timeout) => {
+            described = service.directory().describe_peer(&leader.address, timeout) => {
                 return described.map_err(|error| format!("[+]leader not contactable: {error}"));
             }
             () = leader_changed => {}
@@ -389,9 +396,9 @@ async fn describe_leader(service: &Service, timeout: Duration) -> Result<NodeDes
 
 /// Waits until this node has applied the entry at `index`. If `timeout` elapses first, returns the line that `/readyz`
 /// reports.
-async fn wait_until_applied(service: &Service, index: u64, timeout: Duration) -> Result<(), String> {
+async fn wait_until_applied(node: &Node, index: u64, timeout: Duration) -> Result<(), String> {
     let deadline = tokio::time::Instant::now() + timeout;
-    while service.status().map_err(|error| format!("[+]{error}"))?.applied.index < index {
+    while node.status().applied.index < index {
         if tokio::time::Instant::now() >= deadline {
             return Err(format!("[+]sync timeout waiting for index {index}"));
         }
@@ -401,11 +408,10 @@ async fn wait_until_applied(service: &Service, index: u64, timeout: Duration) ->
 }
 
 /// Checks that the database can be read.
-async fn probe_database(service: Service, timeout: Duration) -> Result<(), String> {
+async fn probe_database(node: Node, timeout: Duration) -> Result<(), String> {
     let read = tokio::task::spawn_blocking(move || {
         let mut failure = ErrorOnlySink(None);
-        service
-            .query_local(&[Statement::new("SELECT 1")], Some(timeout), &mut failure)
+        query_local(&node, &[Statement::new("SELECT 1")], Some(timeout), &mut failure)
             .map_err(|error| error.to_string())?;
         failure.0.map_or(Ok(()), Err)
     });
@@ -448,29 +454,27 @@ const RESYNC_NOTICE: &str = "this node is quarantined and serves no requests unt
 
 /// Takes a Raft snapshot on this node, which makes all applied entries durable in the database and purges older log
 /// entries.
-async fn handle_snapshot(request: &mut ApiRequest) -> HandlerResult {
-    match request.service().take_snapshot(request.params.trailing_logs()).await {
+async fn handle_snapshot(request: &mut ApiRequest, service: &Service) -> HandlerResult {
+    match service.node().snapshots().take(request.params.trailing_logs()).await {
         Ok(true) => Ok(ApiResponse::empty(StatusCode::OK)),
         Ok(false) => Ok(ApiResponse::empty(StatusCode::NO_CONTENT)),
-        Err(error) => Err(failure::operation_error(request, "", &error).into()),
+        Err(error) => Err(failure::operation_error(request, "", &error.into()).into()),
     }
 }
 
 /// Handles `/reap`, which exists only for compatibility with rqlite and does nothing.
-async fn handle_reap(request: &mut ApiRequest) -> HandlerResult {
-    match request.service().check_open() {
-        Ok(()) => Ok(ApiResponse::json(NOTHING_REAPED_RESPONSE.as_bytes().to_vec())),
-        Err(error) => Err(failure::operation_error(request, "", &error).into()),
-    }
+async fn handle_reap() -> HandlerResult {
+    Ok(ApiResponse::json(NOTHING_REAPED_RESPONSE.as_bytes().to_vec()))
 }
 
 /// Returns the content hash of this node's database, and the log index at which it was computed.
-async fn handle_hash(request: &mut ApiRequest) -> HandlerResult {
-    let content = request
-        .service()
-        .compute_content_hash()
+async fn handle_hash(request: &mut ApiRequest, service: &Service) -> HandlerResult {
+    let content = service
+        .node()
+        .integrity()
+        .content_hash()
         .await
-        .map_err(|error| failure::operation_error(request, "", &error))?;
+        .map_err(|error| failure::operation_error(request, "", &error.into()))?;
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     json.begin_object();
     json.key("index").integer(content.index);
@@ -480,8 +484,8 @@ async fn handle_hash(request: &mut ApiRequest) -> HandlerResult {
 }
 
 /// Makes all nodes hash and check their databases range by range, and compare the results.
-async fn handle_verify(request: &mut ApiRequest) -> HandlerResult {
-    let served = request.service().verify(&request.caller).await;
+async fn handle_verify(request: &mut ApiRequest, service: &Service) -> HandlerResult {
+    let served = service.verify(&request.caller).await;
     respond_from_leader(
         request,
         served,
@@ -507,8 +511,8 @@ fn json_response(value: &Value) -> ApiResponse {
 
 /// Replaces this node's database with a copy of the leader's. An operator uses this when the local data is known to be
 /// corrupt or to have diverged. The request is never forwarded to the leader.
-async fn handle_resync(request: &mut ApiRequest) -> HandlerResult {
-    match request.service().resync(&request.caller) {
+async fn handle_resync(request: &mut ApiRequest, service: &Service) -> HandlerResult {
+    match service.resync(&request.caller) {
         Ok(()) => Ok(json_response(&json!({ "message": RESYNC_NOTICE }))),
         Err(error) => Err(failure::operation_error(request, "", &error).into()),
     }
@@ -530,22 +534,23 @@ struct SettingsBody {
 }
 
 /// Returns the cluster settings (GET), or changes them (POST).
-async fn handle_settings(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_settings(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     if request.method == Method::POST {
-        return change_settings(request).await;
+        return change_settings(request, service).await;
     }
-    let service = request.service();
-    match service.cluster_settings().await {
-        Ok(settings) => Ok(json_response(&json!({
-            "foreign_keys": settings.foreign_keys,
-            "auto_backups": !settings.auto_backups_off,
-            "changes": settings.captures_changes,
-        }))),
-        Err(error) => Err(failure::operation_error(request, "", &error).into()),
-    }
+    let node = service.node();
+    let stored = node.writer().cluster_settings().await;
+    let stored = stored.map_err(|error| failure::operation_error(request, "", &error.into()))?;
+    // Until the cluster has stored its settings, report the settings from this node's flags.
+    let settings = stored.as_ref().unwrap_or_else(|| node.writer().initial_settings());
+    Ok(json_response(&json!({
+        "foreign_keys": settings.foreign_keys,
+        "auto_backups": !settings.auto_backups_off,
+        "changes": settings.captures_changes,
+    })))
 }
 
-async fn change_settings(request: &mut ApiRequest) -> HandlerResult {
+async fn change_settings(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let body = request.read_short_body().await?;
     let requested: SettingsBody =
         serde_json::from_slice(&body).map_err(|error| invalid_settings_response(&error.to_string()))?;
@@ -561,7 +566,7 @@ async fn change_settings(request: &mut ApiRequest) -> HandlerResult {
         captures_changes: requested.changes,
         ..SettingsChange::default()
     };
-    let served = request.service().change_settings(&request.caller, change).await;
+    let served = service.change_settings(&request.caller, change).await;
     respond_from_leader(request, served, |reply| {
         let mut changed = json!({ "index": reply.index, "message": notice });
         let settings = [
@@ -600,7 +605,7 @@ const PERMISSION_NAMES: [(&str, Permission); 10] = [
 
 /// Returns the client's username and permissions, so that a web page does not have to probe for them.
 async fn handle_me(request: &mut ApiRequest) -> HandlerResult {
-    let access = request.service().access();
+    let access = &request.state.ingress.access;
     let client = request.caller.client;
     // If anonymous clients have a permission, `authorize` grants it without verifying the password and reports no
     // username. Therefore check each permission separately, and take the username from any check that did verify the

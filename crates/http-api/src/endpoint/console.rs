@@ -14,6 +14,7 @@ use service::Permission::{Public, Ui};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};
+use crate::endpoint::RouteHandler::Always;
 use crate::endpoint::{ANY_METHOD, ApiRoute, HandlerResult, plain_route};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
@@ -24,9 +25,9 @@ mod tests;
 /// The routes handled by this module.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
-    plain_route("/", Exactly, ANY_METHOD, Public, |request| Box::pin(redirect_root_to_console(request))),
-    plain_route("/console", Exactly, ANY_METHOD, Public, |request| Box::pin(redirect_to_trailing_slash(request))),
-    plain_route("/console", Prefix, &[Method::GET, Method::HEAD], Ui, |request| Box::pin(serve_asset(request))),
+    plain_route("/", Exactly, ANY_METHOD, Public, Always(|request| Box::pin(redirect_root_to_console(request)))),
+    plain_route("/console", Exactly, ANY_METHOD, Public, Always(|request| Box::pin(redirect_to_trailing_slash(request)))),
+    plain_route("/console", Prefix, &[Method::GET, Method::HEAD], Ui, Always(|request| Box::pin(serve_asset(request)))),
 ];
 
 /// The path of the console's home page.

@@ -9,6 +9,7 @@ use service::Permission;
 
 use crate::ApiState;
 use crate::endpoint::PathMatch::{Exactly, Prefix};
+use crate::endpoint::RouteHandler::Always;
 use crate::endpoint::{ANY_METHOD, ApiRoute, GET, HandlerResult, json_route, plain_route};
 use crate::json::writer::{JsonWriter, Pretty};
 use crate::request::ApiRequest;
@@ -17,12 +18,12 @@ use crate::response::ApiResponse;
 /// The routes handled by this module.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
-    plain_route("/metrics", Exactly, GET, Permission::Status, |request| Box::pin(handle_metrics(request))),
-    json_route("/debug/vars", Exactly, ANY_METHOD, Permission::Status, |request| Box::pin(handle_vars(request))),
-    plain_route("/debug/pprof", Prefix, ANY_METHOD, Permission::Status, |request| Box::pin(handle_pprof(request))),
-    json_route("/quorlite/history", Exactly, GET, Permission::Status, |request| Box::pin(handle_history(request))),
-    plain_route("/licenses", Exactly, GET, Permission::Status, |request| Box::pin(handle_licenses(request))),
-    plain_route("/openapi.yaml", Exactly, GET, Permission::Status, |request| Box::pin(handle_openapi(request))),
+    plain_route("/metrics", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_metrics(request)))),
+    json_route("/debug/vars", Exactly, ANY_METHOD, Permission::Status, Always(|request| Box::pin(handle_vars(request)))),
+    plain_route("/debug/pprof", Prefix, ANY_METHOD, Permission::Status, Always(|request| Box::pin(handle_pprof(request)))),
+    json_route("/quorlite/history", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_history(request)))),
+    plain_route("/licenses", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_licenses(request)))),
+    plain_route("/openapi.yaml", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_openapi(request)))),
 ];
 
 /// The group and the key of a counter in `/debug/vars`, and the name and the label of the metric that it shows.
@@ -61,7 +62,7 @@ pub const EXPVAR_ALIASES: &[ExpvarAlias] = &[
 ];
 
 async fn handle_metrics(request: &mut ApiRequest) -> HandlerResult {
-    let metrics = request.service().metrics().clone();
+    let metrics = request.state.ingress.metrics.clone();
     match tokio::task::spawn_blocking(move || metrics.encode()).await {
         Ok(text) => Ok(ApiResponse {
             content_type: metrics::CONTENT_TYPE,
@@ -109,7 +110,7 @@ fn collect_vars(state: &ApiState) -> BTreeMap<&'static str, Value> {
     ]);
     for (group, key, name, label) in EXPVAR_ALIASES {
         // A metric does not exist until its component has started, e.g. without automatic backups.
-        let value = state.service.metrics().value(name, label.as_slice()).unwrap_or(0);
+        let value = state.ingress.metrics.value(name, label.as_slice()).unwrap_or(0);
         vars.entry(group).or_default()[key] = value.into();
     }
     vars

@@ -6,6 +6,7 @@
 use hyper::StatusCode;
 use protocol::request::RequestKind;
 use service::session::SessionState;
+use service::{Service, dry_run};
 
 use crate::endpoint::HandlerResult;
 use crate::endpoint::sql::{RawStatements, WriteEffect, make_write_response, parse_write_request};
@@ -27,7 +28,7 @@ pub fn unsupported_response() -> ApiResponse {
 }
 
 /// Handles an authorized request for a dry run. `route_path` is the path of the route that matched the request.
-pub async fn handle(request: &mut ApiRequest, route_path: &str) -> HandlerResult {
+pub async fn handle(request: &mut ApiRequest, service: &Service, route_path: &str) -> HandlerResult {
     let kind = match route_path {
         "/db/execute" => RequestKind::Execute,
         "/db/request" => RequestKind::Request,
@@ -44,7 +45,7 @@ pub async fn handle(request: &mut ApiRequest, route_path: &str) -> HandlerResult
         RawStatements::Json(body)
     };
     let sql = parse_write_request(request, &source)?;
-    match request.service().dry_run(&request.caller, kind, sql).await {
+    match dry_run(service.node(), &request.caller, kind, sql).await {
         Ok(reply) => Ok(make_write_response(
             request.params.style(),
             &reply,

@@ -13,15 +13,17 @@
 
 use std::time::Duration;
 
+use backup::reports::{ListedBackup, Progress, Stage};
+use backup::{Backups, DrillPlan, DrillReport, TableChange, TableRestoreReport, TableRestoreRequest};
 use bytes::Bytes;
 use futures_util::stream;
 use hyper::StatusCode;
 use serde_json::{Value, json};
-use service::backup_storage::{ListedBackup, Progress, Relation, Stage};
-use service::recovery::{DrillPlan, DrillReport, TableChange, TableRestoreReport, TableRestoreRequest};
 use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, ResponseBody, authorize};
+use store::history::Relation;
 
 use crate::endpoint::PathMatch::Exactly;
+use crate::endpoint::RouteHandler::Open;
 use crate::endpoint::transfer::{parse_recovery_options, parse_tables};
 use crate::endpoint::{ApiRoute, GET, HandlerResult, POST, json_route};
 use crate::failure;
@@ -32,13 +34,13 @@ use crate::response::ApiResponse;
 /// The routes handled by this module. A restore also requires the `backup` permission.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
-    json_route("/quorlite/backups", Exactly, GET, Permission::Backup, |request| Box::pin(list_backups(request))),
+    json_route("/quorlite/backups", Exactly, GET, Permission::Backup, Open(|request, backend| Box::pin(list_backups(request, &backend.backups)))),
     // A backup can replace or expire earlier backups, so the permission to read backups is not enough.
-    json_route("/quorlite/backups", Exactly, POST, Permission::Snapshot, |request| Box::pin(take_backup(request))),
-    json_route("/quorlite/backups/verify", Exactly, POST, Permission::Backup, |request| Box::pin(verify_backup(request))),
-    json_route("/quorlite/restore/backup", Exactly, POST, Permission::Load, |request| Box::pin(restore_backup(request))),
-    json_route("/quorlite/restore/tables", Exactly, GET, Permission::Backup, |request| Box::pin(restore_tables(request))),
-    json_route("/quorlite/restore/tables", Exactly, POST, Permission::Load, |request| Box::pin(restore_tables(request))),
+    json_route("/quorlite/backups", Exactly, POST, Permission::Snapshot, Open(|request, backend| Box::pin(take_backup(request, &backend.backups)))),
+    json_route("/quorlite/backups/verify", Exactly, POST, Permission::Backup, Open(|request, backend| Box::pin(verify_backup(request, &backend.backups)))),
+    json_route("/quorlite/restore/backup", Exactly, POST, Permission::Load, Open(|request, backend| Box::pin(restore_backup(request, &backend.backups)))),
+    json_route("/quorlite/restore/tables", Exactly, GET, Permission::Backup, Open(|request, backend| Box::pin(restore_tables(request, &backend.backups)))),
+    json_route("/quorlite/restore/tables", Exactly, POST, Permission::Load, Open(|request, backend| Box::pin(restore_tables(request, &backend.backups)))),
 ];
 
 const JSON_LINES_CONTENT_TYPE: &str = "application/x-ndjson";
@@ -56,9 +58,9 @@ fn reject(request: &ApiRequest) -> impl FnOnce(Error) -> Box<ApiResponse> {
     }
 }
 
-async fn list_backups(request: &mut ApiRequest) -> HandlerResult {
-    let catalog = request.service().backup_catalog().map_err(reject(request))?;
-    let listing = catalog.list().await.map_err(reject(request))?;
+async fn list_backups(request: &mut ApiRequest, backups: &Backups) -> HandlerResult {
+    let catalog = backups.catalog().map_err(reject(request))?;
+    let listing = catalog.list().await.map_err(Error::from).map_err(reject(request))?;
     let tree = json!({
         "destination": catalog.describe(),
         "backups": Value::from_iter(listing.backups.iter().map(format_backup)),
@@ -68,31 +70,31 @@ async fn list_backups(request: &mut ApiRequest) -> HandlerResult {
     Ok(ApiResponse::json_value(&tree, request.params.has_flag("pretty")))
 }
 
-async fn take_backup(request: &mut ApiRequest) -> HandlerResult {
-    request.service().backup_catalog().map_err(reject(request))?;
-    let service = request.service().clone();
+async fn take_backup(request: &mut ApiRequest, backups: &Backups) -> HandlerResult {
+    backups.catalog().map_err(reject(request))?;
+    let backups = backups.clone();
     let caller = request.caller.clone();
     Ok(stream_task(move |progress| async move {
-        Ok(json!({"index": service.take_backup(&caller, &progress).await?}))
+        Ok(json!({"index": backups.take_backup(&caller, &progress).await?}))
     }))
 }
 
-async fn verify_backup(request: &mut ApiRequest) -> HandlerResult {
+async fn verify_backup(request: &mut ApiRequest, backups: &Backups) -> HandlerResult {
     let name = request.params.text("name");
-    let plan = request.service().plan_drill(&request.caller, name.as_deref()).await;
+    let plan = backups.plan_drill(&request.caller, name.as_deref()).await;
     let plan = plan.map_err(reject(request))?;
-    let service = request.service().clone();
+    let backups = backups.clone();
     let caller = request.caller.clone();
     Ok(stream_task(move |progress| async move {
         Ok(format_drill(
             &plan,
-            &service.run_drill(&caller, &plan, &progress).await?,
+            &backups.run_drill(&caller, &plan, &progress).await?,
         ))
     }))
 }
 
-async fn restore_backup(request: &mut ApiRequest) -> HandlerResult {
-    let backup = find_backup(request).await?;
+async fn restore_backup(request: &mut ApiRequest, backups: &Backups) -> HandlerResult {
+    let backup = find_backup(request, backups).await?;
     if request
         .params
         .text("time")
@@ -100,22 +102,22 @@ async fn restore_backup(request: &mut ApiRequest) -> HandlerResult {
     {
         return Err(reject(request)(backup.to_replaced_error()));
     }
-    let service = request.service().clone();
+    let backups = backups.clone();
     let caller = request.caller.clone();
     Ok(stream_task(move |progress| async move {
-        let index = service.restore_backup(&caller, &backup, &progress).await?;
+        let index = backups.restore_backup(&caller, &backup, &progress).await?;
         Ok(json!({"backup": format_backup(&backup), "index": index}))
     }))
 }
 
 /// Returns the backup that the `name` parameter selects. The default is the latest backup of this database.
-async fn find_backup(request: &mut ApiRequest) -> Result<ListedBackup, Box<ApiResponse>> {
+async fn find_backup(request: &mut ApiRequest, backups: &Backups) -> Result<ListedBackup, Box<ApiResponse>> {
     let name = request.params.text("name");
-    let found = request.service().find_backup(&request.caller, name.as_deref()).await;
+    let found = backups.find_backup(&request.caller, name.as_deref()).await;
     found.map_err(reject(request))
 }
 
-async fn restore_tables(request: &mut ApiRequest) -> HandlerResult {
+async fn restore_tables(request: &mut ApiRequest, backups: &Backups) -> HandlerResult {
     authorize(&request.caller, Permission::Backup).map_err(reject(request))?;
     let restore = TableRestoreRequest {
         tables: parse_tables(&request.params),
@@ -127,12 +129,12 @@ async fn restore_tables(request: &mut ApiRequest) -> HandlerResult {
         let text = "the tables and at parameters are required, e.g. ?tables=customers,orders&at=48212";
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, text).into());
     }
-    request.service().require_log_archive().map_err(reject(request))?;
-    let service = request.service().clone();
+    backups.log_archive().map_err(reject(request))?;
+    let backups = backups.clone();
     let caller = request.caller.clone();
     Ok(stream_task(move |progress| async move {
         Ok(format_report(
-            &service.restore_tables(&caller, &restore, &progress).await?,
+            &backups.restore_tables(&caller, &restore, &progress).await?,
         ))
     }))
 }

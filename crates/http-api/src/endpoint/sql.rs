@@ -14,15 +14,19 @@ use metrics::{Counter, Histogram, Registry};
 use protocol::error::SqlError;
 use protocol::request::{RESULTS_EXCEED_MEMORY, ReplyOutcome, RequestFailure, RequestKind, Statement, WriteReply};
 use protocol::rows::{ResultEnd, RowSink};
-use service::node::register_write_stage;
-use service::queue::{QueueResult, QueuedWrite};
+use service::queue::{BODY_BYTES_MAX, QueueResult, QueuedWrite};
 use service::read::run_cpu_bound;
 use service::session::{AttemptError, PlannedEntries, Session, SessionState, SqlResponse};
-use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, ReadConsistency, ReadLevel, SqlRequest, SyntaxCheck};
+use service::{
+    Error, FailureKind, OUTCOME_UNKNOWN, Permission, ReadConsistency, ReadLevel, Service, SqlRequest, SyntaxCheck,
+};
 use sql_syntax::{Setting, StatementKind};
+use store::Node;
+use store::register_write_stage;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::PathMatch::Prefix;
+use crate::endpoint::RouteHandler::Open;
 use crate::endpoint::{ApiRoute, GET_POST, HandlerResult, POST, json_route, transaction, with_served_by};
 use crate::failure;
 use crate::json::reader::{self, ParseError};
@@ -36,10 +40,10 @@ use crate::response::{self, ApiResponse};
 /// The routes handled by this module.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
-    json_route("/db/execute", Prefix, POST, Permission::Execute, |request| Box::pin(handle_execute(request))),
-    json_route(QUERY_PATH, Prefix, GET_POST, Permission::Query, |request| Box::pin(handle_query(request))),
-    json_route("/db/request", Prefix, POST, Permission::Request, |request| Box::pin(handle_mixed_request(request))),
-    json_route("/db/sql", Prefix, GET_POST, Permission::Query, |request| Box::pin(handle_syntax_check(request))),
+    json_route("/db/execute", Prefix, POST, Permission::Execute, Open(|request, backend| Box::pin(handle_execute(request, &backend.service)))),
+    json_route(QUERY_PATH, Prefix, GET_POST, Permission::Query, Open(|request, backend| Box::pin(handle_query(request, &backend.service)))),
+    json_route("/db/request", Prefix, POST, Permission::Request, Open(|request, backend| Box::pin(handle_mixed_request(request, &backend.service)))),
+    json_route("/db/sql", Prefix, GET_POST, Permission::Query, Open(|request, backend| Box::pin(handle_syntax_check(request, &backend.service)))),
 ];
 
 /// The path of the query endpoint, which is the only endpoint that encodes its results as [`ElementShape::Query`].
@@ -88,10 +92,10 @@ impl SqlMetrics {
     }
 }
 
-async fn handle_execute(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_execute(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let state = transaction::parse_session(request)?;
     if request.params.has_flag("queue") && state == SessionState::default() {
-        return Box::pin(execute_queued(request)).await;
+        return Box::pin(execute_queued(request, Some(service.node()))).await;
     }
     let body = request.read_body().await?;
     let source = if request.is_plain_text() {
@@ -100,10 +104,10 @@ async fn handle_execute(request: &mut ApiRequest) -> HandlerResult {
         RawStatements::Json(body)
     };
     let sql = parse_write_request(request, &source)?;
-    run_in_session(request, state, RequestKind::Execute, sql).await
+    run_in_session(request, service, state, RequestKind::Execute, sql).await
 }
 
-async fn handle_query(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_query(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let mut sql = parse_read_request(request).await?;
     sql.atomic = request.params.has_flag("transaction");
     // A query needs a key only because it may run in the open transaction of a session.
@@ -111,12 +115,13 @@ async fn handle_query(request: &mut ApiRequest) -> HandlerResult {
         sql.key = None;
     }
     let state = transaction::parse_session(request)?;
-    run_in_session(request, state, RequestKind::Query, sql).await
+    run_in_session(request, service, state, RequestKind::Query, sql).await
 }
 
 /// Runs a request's statements in the session whose state is `state`, and builds the response.
 async fn run_in_session(
     request: &ApiRequest,
+    service: &Service,
     state: SessionState,
     kind: RequestKind,
     mut sql: SqlRequest,
@@ -126,14 +131,14 @@ async fn run_in_session(
     if is_in_transaction && sql.key.is_some() && !has_session {
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, KEY_IN_TRANSACTION_MESSAGE).into());
     }
-    let mut keyed = start_keyed_request(request, sql.key.take())?;
+    let mut keyed = start_keyed_request(request, service.node(), sql.key.take())?;
     if let Some(keyed) = &mut keyed {
         keyed.set_plan(PlannedEntries::for_whole_request(&state, &sql.statements));
     }
     let warnings = if is_in_transaction || has_session {
         Vec::new()
     } else {
-        pragma_warnings(request, &sql.statements)
+        pragma_warnings(service.node(), &sql.statements)
     };
     let wants_visible_index =
         kind == RequestKind::Query && !is_in_transaction && request.params.has_flag("visible_index");
@@ -162,7 +167,7 @@ async fn run_in_session(
             encoder
         }
     };
-    let mut session = Session::resume(request.service(), &request.caller, state);
+    let mut session = Session::resume(service, &request.caller, state);
     session.keyed = keyed;
     let served = session.run(kind, sql, make_encoder).await;
     // In all other cases, the result of the only call of `run` already reports why the attempt failed.
@@ -215,11 +220,11 @@ pub async fn parse_read_request(request: &mut ApiRequest) -> Result<SqlRequest, 
 
 /// Handles `/db/request`, which mixes reads and writes. As in rqlite, this endpoint parses even `text/plain` bodies as
 /// JSON and ignores the `queue` parameter.
-async fn handle_mixed_request(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_mixed_request(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let source = RawStatements::Json(request.read_body().await?);
     let sql = parse_write_request(request, &source)?;
     let state = transaction::parse_session(request)?;
-    run_in_session(request, state, RequestKind::Request, sql).await
+    run_in_session(request, service, state, RequestKind::Request, sql).await
 }
 
 /// What has become of the changes of a request that was executed.
@@ -302,20 +307,14 @@ fn error_response(request: &ApiRequest, error: &Error) -> ApiResponse {
 /// every statement changes a [`Setting`], as ORMs send when they connect; for any other request, the result is empty.
 ///
 /// Returns one element per statement. The element is `None` if the statement sets the pragma to its default value.
-fn pragma_warnings(request: &ApiRequest, statements: &[Statement]) -> Vec<Option<String>> {
+fn pragma_warnings(node: &Node, statements: &[Statement]) -> Vec<Option<String>> {
     let setting = |statement: &Statement| match sql_syntax::Pragma::parse(&statement.sql)?.kind() {
         StatementKind::Set(setting, is_on) => Some((setting, is_on)),
         _ => None,
     };
     let settings: Option<Vec<_>> = statements.iter().map(setting).collect();
-    let has_foreign_keys = || {
-        request
-            .service()
-            .status()
-            .is_ok_and(|status| status.enforces_foreign_keys)
-    };
     let warning = |(setting, is_on): (Setting, bool)| match setting {
-        Setting::ForeignKeys if is_on == has_foreign_keys() => None,
+        Setting::ForeignKeys if is_on == node.transactions().enforces_foreign_keys() => None,
         Setting::ForeignKeys => {
             let value = if is_on { "on" } else { "off" };
             Some(format!(
@@ -413,9 +412,6 @@ fn statement_failed_response(request: &ApiRequest, error: &str) -> ApiResponse {
 
 /// Builds the response to a request without statements.
 fn empty_request_response(request: &ApiRequest) -> ApiResponse {
-    if let Err(error) = request.service().check_open() {
-        return failure::sql_error(request, &error);
-    }
     let tail = ResponseTail {
         elapsed: request.caller.started_at.elapsed(),
         ..ResponseTail::default()
@@ -454,15 +450,19 @@ const QUEUED_WRITE_DROPPED: &str = "queued_write_dropped";
 const QUEUE_FULL_MESSAGE: &str = "too many queued writes; try again later";
 
 /// Queues a write (`POST /db/execute?queue`). The response is sent before the write is applied, unless the client sets
-/// `wait`.
-async fn execute_queued(request: &mut ApiRequest) -> HandlerResult {
+/// `wait`. `node` is `None` while this node is starting.
+pub async fn execute_queued(request: &mut ApiRequest, node: Option<&Node>) -> HandlerResult {
     request.state.sql_metrics.queued_writes.inc();
     let body = request.read_body().await?;
-    if !request.params.has_flag("noleader") && request.service().leader().is_none() {
+    if !request.params.has_flag("noleader") && node.and_then(Node::leader).is_none() {
         request.state.sql_metrics.leader_not_found.inc();
         return Err(response::retry_later(Error::from(FailureKind::NoLeader)).into());
     }
-    let bytes_max = request.service().queued_write_bytes_max();
+    // A queued write is acknowledged before it is proposed, so it must fit within the size limit of every voter that
+    // could become the leader.
+    let bytes_max = node.map_or(BODY_BYTES_MAX, |node| {
+        node.proposal_queue().command_bytes_max().min(BODY_BYTES_MAX)
+    });
     let too_long = || {
         let text = format!("queued write exceeds the limit of {bytes_max} bytes; split it into several requests");
         ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text)
@@ -480,7 +480,7 @@ async fn execute_queued(request: &mut ApiRequest) -> HandlerResult {
     let reservation = Share::QueuedWrites.reserve(bytes).map_err(ApiResponse::from)?;
     drop(body);
     let deadline = tokio::time::Instant::now() + request.params.timeout();
-    let queue = request.service().queue();
+    let queue = &request.state.ingress.queue;
     let push = queue.push(request.caller.identity.clone(), statements, reservation);
     match tokio::time::timeout_at(deadline, push).await {
         Ok(Some(queued)) if request.params.has_flag("wait") => {
@@ -561,9 +561,9 @@ const NO_STATEMENT_MESSAGE: &str = "EOF";
 /// Reports whether each statement is valid SQL (`/db/sql`). The statements are prepared against the current database
 /// but never executed. The `rewritten` field of a valid statement repeats the original text, because Quorlite does not
 /// rewrite SQL.
-async fn handle_syntax_check(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_syntax_check(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let statements = read_statements_to_check(request).await?;
-    match request.service().check_syntax(statements).await {
+    match service::check_syntax(service.node(), statements).await {
         Ok((statements, syntaxes)) => Ok(syntax_check_response(request, &statements, &syntaxes)),
         Err(error) => Err(failure::sql_error(request, &error).into()),
     }

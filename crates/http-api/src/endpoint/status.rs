@@ -6,25 +6,34 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use apply::KnownKeys;
+use apply::state_hash::{INTACT, StateHash};
+use backup::status::AutoBackupState;
+use cluster::search_status::{DiscoverySource, DiscoveryStatus};
 use common::duration;
 use memory::{ProcessMemory, Share};
 use protocol::Position;
 use protocol::request::Statement;
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use serde_json::{Map, Value, json};
-use service::node::{
-    ClusterMember, Config, DatabaseHealth, INTACT, JobStatus, KnownKeys, Leadership, NodeStatus, ProgressEstimate,
-    Role, StateHash, free_disk_bytes, panic_counts, sqlite_version,
-};
-use service::status::{AutoBackupState, DiscoverySource, DiscoveryStatus};
-use service::{Error, Permission, Service, VERSION};
+use service::{Permission, VERSION, query_local, sqlite_version};
+use store::Node;
+use store::config::Config;
+use store::environment::free_disk_bytes;
+use store::health::DatabaseHealth;
+use store::health::verification::ProgressEstimate;
+use store::jobs::JobStatus;
+use store::member::{ClusterMember, Leadership, Role};
+use store::node::status::NodeStatus;
+use store::supervisor::panic_counts;
 
 use crate::endpoint::PathMatch::Prefix;
+use crate::endpoint::RouteHandler::Open;
 use crate::endpoint::{ApiRoute, GET, HandlerResult, json_route};
 use crate::json::writer;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
-use crate::{ALPN_PROTOCOLS, ApiState};
+use crate::{ALPN_PROTOCOLS, ApiState, Backend};
 
 #[cfg(test)]
 mod tests;
@@ -32,13 +41,15 @@ mod tests;
 /// The routes handled by this module.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
-    json_route("/status", Prefix, GET, Permission::Status, |request| Box::pin(handle_status(request))),
+    json_route("/status", Prefix, GET, Permission::Status, Open(|request, backend| Box::pin(handle_status(request, Some(backend))))),
 ];
 
-async fn handle_status(request: &mut ApiRequest) -> HandlerResult {
+/// Reports the status. `backend` is `None` while the node is starting.
+pub async fn handle_status(request: &mut ApiRequest, backend: Option<&Backend>) -> HandlerResult {
     let state = Arc::clone(&request.state);
+    let backend = backend.cloned();
     // Reading file sizes and SQLite pragmas can block on disk I/O.
-    let gathered = tokio::task::spawn_blocking(move || collect_status(&state)).await;
+    let gathered = tokio::task::spawn_blocking(move || collect_status(&state, backend.as_ref())).await;
     let tree = gathered.unwrap_or_else(|error| json!({"error": error.to_string()}));
     match request.params.text("key") {
         Some(key) => Ok(ApiResponse::json_value(&select_subtree(tree, &key), false)),
@@ -61,30 +72,31 @@ fn select_subtree(mut tree: Value, key: &str) -> Value {
     tree
 }
 
-fn collect_status(state: &ApiState) -> Value {
+fn collect_status(state: &ApiState, backend: Option<&Backend>) -> Value {
     let mut tree = Map::new();
     tree.insert("build".to_owned(), build_section());
-    tree.insert("http".to_owned(), http_section(state));
+    tree.insert("http".to_owned(), http_section(state, backend));
     tree.insert("memory".to_owned(), memory_section());
     tree.insert("node".to_owned(), node_section(state));
     tree.insert("os".to_owned(), os_section());
     tree.insert("runtime".to_owned(), runtime_section(state));
-    let Ok(store) = store_section(state) else {
+    let Some(backend) = backend else {
         tree.insert("store".to_owned(), json!({"open": false}));
         return Value::Object(tree);
     };
-    tree.insert("store".to_owned(), store);
-    tree.insert("cluster".to_owned(), cluster_section(state));
+    let status = backend.service.node().status();
+    tree.insert("store".to_owned(), store_section(state, backend, &status));
+    tree.insert("cluster".to_owned(), cluster_section(state, backend));
     tree.insert("mux".to_owned(), mux_section(state));
     tree.insert("network".to_owned(), network_section());
-    tree.insert("extensions".to_owned(), extensions_section(state));
-    if let Some(backups) = state.service.auto_backup().current_state() {
+    tree.insert("extensions".to_owned(), extensions_section(&status));
+    if let Some(backups) = backend.backups.status().current_state() {
         tree.insert("auto_backups".to_owned(), auto_backups_section(&backups));
     }
-    if let Some(section) = cdc_section(state) {
+    if let Some(section) = cdc_section(state, backend) {
         tree.insert("cdc".to_owned(), section);
     }
-    if let Some(discovery) = state.service.cluster_search().discovery() {
+    if let Some(discovery) = backend.search_status.discovery() {
         tree.insert("disco".to_owned(), discovery_section(&discovery));
     }
     if let Some(time) = state.last_backup_time() {
@@ -110,16 +122,17 @@ fn memory_section() -> Value {
 }
 
 /// Describes change data capture, or returns `None` if `-cdc-config` is not set.
-fn cdc_section(state: &ApiState) -> Option<Value> {
-    let sink = state.service.cdc().sink()?;
-    let changes = state.service.change_log().ok()?;
+fn cdc_section(state: &ApiState, backend: &Backend) -> Option<Value> {
+    let sink = backend.cdc_status.sink()?;
+    let node = backend.service.node();
+    let changes = node.changes();
     let delivered = changes.delivered();
     let waiting = changes.count_after(changes.delivered()).ok()?;
     let mut section = json!({
         "node_id": state.options.store.name,
         "dir": changes.dir().display().to_string(),
         "highwater_mark": delivered,
-        "is_leader": state.service.is_leader(Leadership::Active),
+        "is_leader": node.is_leader(Leadership::Active),
         "sink": sink.endpoint,
         "fifo": {"has_next": waiting > 0, "length": waiting},
     });
@@ -133,17 +146,13 @@ fn cdc_section(state: &ApiState) -> Option<Value> {
 }
 
 /// Describes the extensions available on this node. The enabled extensions are in `store.sqlite3.extensions`.
-fn extensions_section(state: &ApiState) -> Value {
-    let reported = state
-        .service
-        .status()
-        .map(|status| status.extensions)
-        .unwrap_or_default();
+fn extensions_section(status: &NodeStatus) -> Value {
+    let reported = &status.extensions;
     let mut section = json!({
         "dir": reported.dir.display().to_string(),
         "names": reported.available,
     });
-    if let Some(reason) = reported.waiting {
+    if let Some(reason) = &reported.waiting {
         section["waiting"] = json!(reason);
     }
     section
@@ -188,12 +197,12 @@ fn build_section() -> Value {
     })
 }
 
-fn http_section(state: &ApiState) -> Value {
+fn http_section(state: &ApiState, backend: Option<&Backend>) -> Value {
     let options = &state.options;
-    let queue = state.service.queue();
+    let queue = &state.ingress.queue;
     let mut section = json!({
         "bind_addr": options.bind,
-        "auth": if state.service.access().is_enabled() { "enabled" } else { "disabled" },
+        "auth": if state.ingress.access.is_enabled() { "enabled" } else { "disabled" },
         "tls": tls_section(options.tls.as_ref()),
         "queue": {"_default": {
             "max_size": queue.options.capacity,
@@ -206,8 +215,8 @@ fn http_section(state: &ApiState) -> Value {
             "timeout": duration::format_duration(options.connect_timeout),
         },
     });
-    let connections = state.service.connections();
-    if !connections.is_empty() {
+    let connections = backend.map(|backend| backend.service.directory().connections());
+    if let Some(connections) = connections.filter(|connections| !connections.is_empty()) {
         section["cluster"]["conn_pool_stats"] = connections
             .into_iter()
             .map(|(address, requests)| describe_peer_connection(address, requests))
@@ -216,7 +225,7 @@ fn http_section(state: &ApiState) -> Value {
     if let Some(origin) = &options.allow_origin {
         section["allow_origin"] = json!(origin);
     }
-    if let Some(error) = state.service.access().reload_error() {
+    if let Some(error) = state.ingress.access.reload_error() {
         section["auth_error"] = json!(error.to_string());
     }
     section
@@ -289,13 +298,13 @@ fn runtime_section(state: &ApiState) -> Value {
     })
 }
 
-fn cluster_section(state: &ApiState) -> Value {
+fn cluster_section(state: &ApiState, backend: &Backend) -> Value {
     let mut section = json!({
         "addr": state.options.store.address,
         "api_addr": state.options.advertised,
         "https": state.options.tls.is_some().to_string(),
     });
-    if let Some(reason) = state.service.cluster_search().waiting_reason() {
+    if let Some(reason) = backend.search_status.waiting_reason() {
         section["waiting"] = json!(reason);
     }
     section
@@ -349,11 +358,11 @@ const SIZE_PRAGMAS: [&str; 5] = [
     "freelist_count",
 ];
 
-/// Describes the database file and SQLite's settings and sizes. Fails if the store is not open.
-fn sqlite_section(service: &Service, status: &NodeStatus) -> Result<Value, Error> {
+/// Describes the database file and SQLite's settings and sizes.
+fn sqlite_section(node: &Node, status: &NodeStatus) -> Value {
     let path = &status.database;
     let bytes = status.database_file_bytes("");
-    let results = query_pragmas(service);
+    let results = query_pragmas(node);
     let first_value = |name: &str| {
         results
             .get(name)
@@ -372,8 +381,9 @@ fn sqlite_section(service: &Service, status: &NodeStatus) -> Result<Value, Error
     // The store runs checkpoints itself, so automatic checkpoints are always disabled.
     pragmas.insert("wal_autocheckpoint".to_owned(), json!("0"));
     let options = results.get("compile_options").cloned().unwrap_or_default();
-    let (readers, readers_max) = service.read_connection_counts()?;
-    Ok(json!({
+    let readers = node.reader().pool();
+    let read_pool = describe_pool(readers.open_count(), readers.options().connections_max);
+    json!({
         "version": sqlite_version(),
         "path": path.display().to_string(),
         "size": bytes,
@@ -387,10 +397,10 @@ fn sqlite_section(service: &Service, status: &NodeStatus) -> Result<Value, Error
         "compile_options": options,
         "extensions": status.extensions.enabled,
         "mem_stats": sizes,
-        "conn_pool_stats": {"ro": describe_pool(readers, readers_max), "rw": describe_pool(1, 1)},
+        "conn_pool_stats": {"ro": read_pool, "rw": describe_pool(1, 1)},
         "transaction": {"ro": false, "rw": false},
         "pragmas": {"ro": pragmas, "rw": pragmas},
-    }))
+    })
 }
 
 /// Describes a connection pool in the format of Go's `sql.DBStats`, as rqlite does. Quorlite reports only the open and
@@ -411,7 +421,7 @@ fn describe_pool(open: usize, open_max: usize) -> Value {
 
 /// Queries [`CONNECTION_PRAGMAS`], [`SIZE_PRAGMAS`] and `compile_options`, and returns the first column of each result,
 /// keyed by pragma name. The map is empty if the database cannot be read.
-fn query_pragmas(service: &Service) -> HashMap<&'static str, Vec<String>> {
+fn query_pragmas(node: &Node) -> HashMap<&'static str, Vec<String>> {
     let names: Vec<&'static str> = CONNECTION_PRAGMAS
         .iter()
         .chain(&SIZE_PRAGMAS)
@@ -423,7 +433,7 @@ fn query_pragmas(service: &Service) -> HashMap<&'static str, Vec<String>> {
         .map(|name| Statement::new(format!("PRAGMA {name}")))
         .collect();
     let mut results = FirstColumnSink::default();
-    if let Err(error) = service.query_local(&statements, None, &mut results) {
+    if let Err(error) = query_local(node, &statements, None, &mut results) {
         tracing::debug!(%error, "could not query pragmas for /status");
     }
     names.into_iter().zip(results.done).collect()
@@ -508,17 +518,17 @@ fn prefix_length(address: &if_addrs::IfAddr) -> u8 {
     }
 }
 
-/// Describes the store's consensus state, membership and files. Fails if the store is not open.
-fn store_section(state: &ApiState) -> Result<Value, Error> {
-    let status = state.service.status()?;
+/// Describes the store's consensus state, membership and files.
+fn store_section(state: &ApiState, backend: &Backend, status: &NodeStatus) -> Value {
+    let node = backend.service.node();
     let config = &state.options.store;
     // Report the leader only once this node is ready, because deployment tools assume that a node with a leader can
     // serve requests.
     let leader = if status.ready { status.leader.as_ref() } else { None };
     let nodes: Vec<Value> = status.members.iter().map(describe_member).collect();
     let bytes = dir_bytes(&config.dir);
-    let disk_budget = state.service.measure_disk_budget()?;
-    Ok(json!({
+    let disk_budget = node.storage().measure_disk_budget();
+    json!({
         "open": true,
         "ready": status.ready,
         "node_id": status.peer.name,
@@ -529,13 +539,13 @@ fn store_section(state: &ApiState) -> Result<Value, Error> {
             "addr": leader.map_or("", |leader| &leader.address),
         },
         "nodes": nodes,
-        "raft": raft_section(state, &status),
+        "raft": raft_section(state, status),
         "divergence": divergence_section(&status.health),
-        "clock_skew": clock_skew_section(&status),
+        "clock_skew": clock_skew_section(status),
         "idempotency_keys": idempotency_keys_section(&status.known_keys),
         "jobs": status.jobs.iter().map(describe_job).collect::<Value>(),
         "disk_budget": {"used": disk_budget.used_bytes, "limit": disk_budget.limit_bytes},
-        "load_check": load_check_section(&status),
+        "load_check": load_check_section(status),
         "fsm_index": status.applied.index,
         "fsm_term": status.applied.term,
         "db_applied_index": status.applied.index,
@@ -552,15 +562,15 @@ fn store_section(state: &ApiState) -> Result<Value, Error> {
         "observer": {"observed": 0, "dropped": 0},
         "snapshot_threshold": config.snapshot_entries,
         "trailing_logs": config.snapshot_entries + config.snapshot_entries / 4,
-        "snapshot_store": snapshot_store_section(&config.dir, &status),
+        "snapshot_store": snapshot_store_section(&config.dir, status),
         "dir": config.dir.display().to_string(),
         "dir_size": bytes,
         "dir_size_friendly": format_size(bytes),
         "disk": disk_section(config),
-        "cdc": {"enabled": state.service.cdc().sink().is_some(), "registered": state.service.captures_changes()?},
-        "db_conf": db_conf_section(&status),
-        "sqlite3": sqlite_section(&state.service, &status)?,
-    }))
+        "cdc": {"enabled": backend.cdc_status.sink().is_some(), "registered": node.captures_changes()},
+        "db_conf": db_conf_section(status),
+        "sqlite3": sqlite_section(node, status),
+    })
 }
 
 /// Returns the settings that the database is opened with.

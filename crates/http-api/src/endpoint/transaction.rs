@@ -18,10 +18,11 @@ use hyper::header::{HeaderName, HeaderValue};
 use serde::Deserialize;
 use service::session::SessionState;
 use service::transaction::{BeginTransaction, TransactionMode, TransactionToken};
-use service::{Error, FailureKind, Permission};
+use service::{Error, FailureKind, Permission, Service};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::PathMatch::Exactly;
+use crate::endpoint::RouteHandler::Open;
 use crate::endpoint::{self, ApiRoute, HandlerResult, POST, json_route};
 use crate::failure;
 use crate::json::writer::{JsonWriter, Pretty};
@@ -31,9 +32,9 @@ use crate::response::ApiResponse;
 /// The routes handled by this module.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
-    json_route("/db/transaction", Exactly, POST, Permission::Query, |request| Box::pin(handle_begin(request))),
-    json_route("/db/transaction/commit", Exactly, POST, Permission::Query, |request| Box::pin(handle_commit(request))),
-    json_route("/db/transaction/rollback", Exactly, POST, Permission::Query, |request| Box::pin(handle_rollback(request))),
+    json_route("/db/transaction", Exactly, POST, Permission::Query, Open(|request, backend| Box::pin(handle_begin(request, &backend.service)))),
+    json_route("/db/transaction/commit", Exactly, POST, Permission::Query, Open(|request, backend| Box::pin(handle_commit(request, &backend.service)))),
+    json_route("/db/transaction/rollback", Exactly, POST, Permission::Query, Open(|request, backend| Box::pin(handle_rollback(request, &backend.service)))),
 ];
 
 /// The header that carries the transaction token.
@@ -55,10 +56,10 @@ struct BeginBody {
     foreign_keys: Option<bool>,
 }
 
-async fn handle_begin(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_begin(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let body = request.read_short_body().await?;
     let key = parse_idempotency_key(&request.headers, request.caller.identity.name(), || xxh3_64(&body))?;
-    let attempt = start_keyed_request(request, key)?.map(|keyed| keyed.begin_attempt());
+    let attempt = start_keyed_request(request, service.node(), key)?.map(|keyed| keyed.begin_attempt());
     let options = match body.trim_ascii() {
         b"" => Some(BeginBody::default()),
         body => serde_json::from_slice(body).ok(),
@@ -80,7 +81,7 @@ async fn handle_begin(request: &mut ApiRequest) -> HandlerResult {
     let Some(begin) = begin else {
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, INVALID_BEGIN_BODY_MESSAGE).into());
     };
-    let begun = request.service().begin(&request.caller, begin);
+    let begun = service.begin(&request.caller, begin);
     match begun.await {
         Ok(served) => {
             let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
@@ -98,9 +99,9 @@ async fn handle_begin(request: &mut ApiRequest) -> HandlerResult {
     }
 }
 
-async fn handle_commit(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_commit(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let token = parse_required_token(request)?;
-    match request.service().commit(&request.caller, token).await {
+    match service.commit(&request.caller, token).await {
         Ok(served) => {
             let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
             json.begin_object();
@@ -114,9 +115,9 @@ async fn handle_commit(request: &mut ApiRequest) -> HandlerResult {
     }
 }
 
-async fn handle_rollback(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_rollback(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let token = parse_required_token(request)?;
-    match request.service().rollback(&request.caller, token).await {
+    match service.rollback(&request.caller, token).await {
         Ok(_) => Ok(ApiResponse::json(Bytes::from_static(b"{}"))),
         Err(error) => Err(failure::sql_error(request, &error).into()),
     }

@@ -10,6 +10,7 @@
 use std::fmt::Display;
 use std::time::SystemTime;
 
+use backup::reports::{ArchiveFilter, ArchiveListing, ArchivedEntrySummary, RecoveryOptions, SearchGap, SearchGapKind};
 use bytes::Bytes;
 use common::sqlite_header;
 use futures_util::{StreamExt as _, stream};
@@ -18,20 +19,19 @@ use hyper::header::{CONTENT_LENGTH, HeaderMap};
 use protocol::entry::LoadFormat;
 use protocol::request::{IdempotencyKey, WriteReply};
 use serde_json::json;
-use service::activity::{Event, EventKind};
-use service::backup_storage::{
-    ArchiveFilter, ArchiveListing, ArchivedEntrySummary, RecoveryOptions, SearchGap, SearchGapKind,
-};
 use service::message::{BackupFormat, BackupRequest};
-use service::node::Leadership;
-use service::transfer::BackupSource;
-use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, ResponseBody, is_database};
+use service::transfer::{self, BackupSource};
+use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, ResponseBody, Service, is_database};
+use store::events::{Event, EventKind};
+use store::member::Leadership;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};
+use crate::endpoint::RouteHandler::Open;
 use crate::endpoint::{self, ApiRoute, GET, HandlerResult, POST, json_route, plain_route, sql, transaction};
 use crate::failure;
 use crate::json::writer;
+use crate::phase::Backend;
 use crate::request::{ApiRequest, ChunkReader, Params, Utf8Validator, parse_idempotency_key};
 use crate::response::{self, ApiResponse};
 
@@ -44,10 +44,10 @@ mod tests {
 /// The routes handled by this module.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
-    plain_route("/db/backup", Prefix, GET, Permission::Backup, |request| Box::pin(handle_backup(request))),
-    json_route("/quorlite/archive", Exactly, GET, Permission::Backup, |request| Box::pin(handle_archive(request))),
-    json_route("/db/load", Prefix, POST, Permission::Load, |request| Box::pin(handle_load(request))),
-    plain_route("/boot", Exactly, POST, Permission::Load, |request| Box::pin(handle_boot(request))),
+    plain_route("/db/backup", Prefix, GET, Permission::Backup, Open(|request, backend| Box::pin(handle_backup(request, backend)))),
+    json_route("/quorlite/archive", Exactly, GET, Permission::Backup, Open(|request, backend| Box::pin(handle_archive(request, backend)))),
+    json_route("/db/load", Prefix, POST, Permission::Load, Open(|request, backend| Box::pin(handle_load(request, &backend.service)))),
+    plain_route("/boot", Exactly, POST, Permission::Load, Open(|request, backend| Box::pin(handle_boot(request, &backend.service)))),
 ];
 
 /// Maximum number of log archive entries per response.
@@ -71,10 +71,7 @@ enum BackupParamError {
 }
 
 /// Streams a backup.
-async fn handle_backup(request: &mut ApiRequest) -> HandlerResult {
-    if let Err(error) = request.service().check_open() {
-        return Err(failure::operation_error(request, "", &error).into());
-    }
+async fn handle_backup(request: &mut ApiRequest, backend: &Backend) -> HandlerResult {
     let options = match parse_backup_options(&request.params) {
         Ok(options) => options,
         Err(invalid @ BackupParamError::VacuumWithFormat) => {
@@ -95,19 +92,19 @@ async fn handle_backup(request: &mut ApiRequest) -> HandlerResult {
     let started = match &at {
         Some(at) => {
             let recovery = parse_recovery_options(&request.params);
-            let past = request
-                .service()
+            let past = backend
+                .backups
                 .point_in_time_backup(&request.caller, options, at, &recovery)
                 .await;
             past.map(|body| (body, 0))
         }
-        None => request.service().backup(&request.caller, options, source).await,
+        None => backend.service.backup(&request.caller, options, source).await,
     };
     match started {
         Ok((body, index)) => {
             request.state.record_backup(SystemTime::now());
             let event = Event::info(EventKind::Backup, "a client started to download a backup");
-            request.service().record_event(event);
+            backend.service.node().events().record(event);
             Ok(ApiResponse {
                 content_type,
                 index,
@@ -143,7 +140,7 @@ async fn make_backup_response(mut body: ResponseBody) -> ApiResponse {
 }
 
 /// Lists the entries in the log archive, with their timestamps.
-async fn handle_archive(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_archive(request: &mut ApiRequest, backend: &Backend) -> HandlerResult {
     let text = |name| request.params.text(name).unwrap_or_default();
     let since = text("since");
     let at = text("at");
@@ -156,7 +153,7 @@ async fn handle_archive(request: &mut ApiRequest) -> HandlerResult {
         cluster: &cluster,
         count_max: ARCHIVE_ENTRIES_MAX,
     };
-    let listed = request.service().list_archived_entries(&request.caller, filter);
+    let listed = backend.backups.list_archived_entries(&request.caller, filter);
     let ArchiveListing { entries, gaps } = match tokio::time::timeout(request.caller.timeout, listed).await {
         Ok(Ok(listing)) => listing,
         Ok(Err(error)) if error.kind() == FailureKind::Rejected => {
@@ -253,7 +250,7 @@ const UTF_16_BODY_MESSAGE: &str = "the body is encoded as UTF-16, which PowerShe
 const REMOTE_ERROR_PREFIX: &str = "remote node failed to load: ";
 
 /// Handles `/db/load`, which imports a SQLite file or SQL dump on every node.
-async fn handle_load(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_load(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let session = transaction::parse_session(request)?;
     if session.transaction().is_some() {
         return Err(bad_request(
@@ -261,7 +258,7 @@ async fn handle_load(request: &mut ApiRequest) -> HandlerResult {
         ));
     }
     let mut chunks = ChunkReader::new(request.body.take());
-    let response = load_from_body(request, &mut chunks, &session.pragmas().concat())
+    let response = load_from_body(request, service, &mut chunks, &session.pragmas().concat())
         .await
         .unwrap_or_else(|response| *response);
     // Read and discard the rest of the body, so that a client that is still sending receives the response. Skip this if
@@ -276,16 +273,13 @@ async fn handle_load(request: &mut ApiRequest) -> HandlerResult {
 /// `pragmas` contains the statements that apply the session's settings to a SQL dump.
 async fn load_from_body(
     request: &ApiRequest,
+    service: &Service,
     chunks: &mut ChunkReader,
     pragmas: &str,
 ) -> Result<ApiResponse, Box<ApiResponse>> {
     let to_response = |error| Box::new(failure::operation_error(request, "", &error));
-    let mut load = request
-        .service()
-        .begin_load(&request.caller)
-        .await
-        .map_err(to_response)?;
-    check_disk_space(request)?;
+    let mut load = service.begin_load(&request.caller).await.map_err(to_response)?;
+    check_disk_space(request, service)?;
     load.expected_bytes = request.content_length().unwrap_or(0) as u64;
     let Some(mut first) = chunks.next().await? else {
         return Err(bad_request(EMPTY_BODY_MESSAGE));
@@ -320,7 +314,7 @@ async fn load_from_body(
             let finished = load.finish(form, key, timeout).await;
             Ok(match finished {
                 Ok(served) => make_load_response(request, form, &served.response, served.served_by.as_deref()),
-                Err(error) => make_load_error_response(request, form, &error),
+                Err(error) => make_load_error_response(request, service, form, &error),
             })
         }
         Err(response) => {
@@ -331,10 +325,8 @@ async fn load_from_body(
 }
 
 /// Rejects an upload whose `Content-Length` exceeds the available disk space, before any of the body is read.
-fn check_disk_space(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
-    let checked = request
-        .service()
-        .check_disk_space(request.content_length().unwrap_or(0) as u64);
+fn check_disk_space(request: &ApiRequest, service: &Service) -> Result<(), Box<ApiResponse>> {
+    let checked = transfer::check_disk_space(service.node(), request.content_length().unwrap_or(0) as u64);
     checked.map_err(|error| Box::new(ApiResponse::failure(StatusCode::INSUFFICIENT_STORAGE, error)))
 }
 
@@ -393,11 +385,9 @@ fn make_load_response(request: &ApiRequest, form: LoadFormat, reply: &WriteReply
 }
 
 /// Builds the error response for a failed load: one line of text for a SQLite file, or a JSON error for SQL text.
-fn make_load_error_response(request: &ApiRequest, form: LoadFormat, error: &Error) -> ApiResponse {
+fn make_load_error_response(request: &ApiRequest, service: &Service, form: LoadFormat, error: &Error) -> ApiResponse {
     match form {
-        LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot
-            if request.service().is_leader(Leadership::Active) =>
-        {
+        LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot if service.node().is_leader(Leadership::Active) => {
             failure::operation_error(request, "", error)
         }
         LoadFormat::File | LoadFormat::Restore | LoadFormat::Boot => {
@@ -408,9 +398,9 @@ fn make_load_error_response(request: &ApiRequest, form: LoadFormat, error: &Erro
 }
 
 /// Replaces the database of a single-node cluster.
-async fn handle_boot(request: &mut ApiRequest) -> HandlerResult {
+async fn handle_boot(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let mut chunks = ChunkReader::new(request.body.take());
-    match boot_from_body(request, &mut chunks).await {
+    match boot_from_body(request, service, &mut chunks).await {
         Ok(()) => Ok(ApiResponse::empty(StatusCode::OK)),
         Err(response) if response.status == StatusCode::INSUFFICIENT_STORAGE => Err(response),
         Err(response) => {
@@ -420,13 +410,17 @@ async fn handle_boot(request: &mut ApiRequest) -> HandlerResult {
     }
 }
 
-async fn boot_from_body(request: &ApiRequest, chunks: &mut ChunkReader) -> Result<(), Box<ApiResponse>> {
+async fn boot_from_body(
+    request: &ApiRequest,
+    service: &Service,
+    chunks: &mut ChunkReader,
+) -> Result<(), Box<ApiResponse>> {
     let to_response = |error| Box::new(boot_error_response(&error));
-    if request.service().is_leader(Leadership::Active) {
-        check_disk_space(request)?;
+    if service.node().is_leader(Leadership::Active) {
+        check_disk_space(request, service)?;
     }
     let first = chunks.next().await?.unwrap_or_default();
-    let mut boot = begin_boot(request, &first)?;
+    let mut boot = begin_boot(request, service, &first)?;
     boot.expected_bytes = request.content_length().unwrap_or(0) as u64;
     let mut next = Some(first);
     while let Some(chunk) = next {
@@ -438,7 +432,7 @@ async fn boot_from_body(request: &ApiRequest, chunks: &mut ChunkReader) -> Resul
 
 /// Starts a `/boot` import. Fails if `first`, the first chunk of the body, is not the start of a SQLite database, or if
 /// this node is not the leader of a single-node cluster.
-fn begin_boot(request: &ApiRequest, first: &[u8]) -> Result<BootUpload, Box<ApiResponse>> {
+fn begin_boot(request: &ApiRequest, service: &Service, first: &[u8]) -> Result<BootUpload, Box<ApiResponse>> {
     if first.len() < BOOT_BYTES_MIN {
         return Err(Box::new(unavailable_response("EOF")));
     }
@@ -448,7 +442,7 @@ fn begin_boot(request: &ApiRequest, first: &[u8]) -> Result<BootUpload, Box<ApiR
     if !is_database(first) {
         return Err(bad_request("invalid SQLite data"));
     }
-    let boot = request.service().begin_boot(&request.caller);
+    let boot = service.begin_boot(&request.caller);
     boot.map_err(|error| Box::new(boot_error_response(&error)))
 }
 

@@ -14,6 +14,7 @@ use protocol::request::Value;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
+use service::Service;
 use service::VERSION;
 use service::read::run_cpu_bound;
 use service::session::AttemptError;
@@ -51,7 +52,12 @@ pub fn version_response() -> ApiResponse {
 }
 
 /// Handles `POST /`: runs the statements atomically and responds with plain JSON values.
-pub async fn handle_statements(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Result<ApiResponse, AttemptError> {
+pub async fn handle_statements(
+    request: &ApiRequest,
+    service: &Service,
+    body: &[u8],
+    keyed: Keyed,
+) -> Result<ApiResponse, AttemptError> {
     if body.is_empty() {
         // libSQL clients never send an empty body, so treat this request like `GET /` and redirect to the web console.
         return Ok(ApiResponse::redirect(StatusCode::FOUND, HOME_PATH));
@@ -64,7 +70,7 @@ pub async fn handle_statements(request: &ApiRequest, body: &[u8], keyed: Keyed) 
         Ok(statements) => statements,
         Err(protocol_error) => return Ok(protocol_error_response(&protocol_error)),
     };
-    let mut stream = open_stream(request, body, keyed, |planner| {
+    let mut stream = open_stream(request, service, body, keyed, |planner| {
         planner.add_atomic_statements(&statements)
     });
     let results = stream.execute_atomically(statements).await;
@@ -82,12 +88,19 @@ pub async fn handle_statements(request: &ApiRequest, body: &[u8], keyed: Keyed) 
 }
 
 /// Handles `/v1/execute`: runs one statement.
-pub async fn handle_execute(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Result<ApiResponse, AttemptError> {
+pub async fn handle_execute(
+    request: &ApiRequest,
+    service: &Service,
+    body: &[u8],
+    keyed: Keyed,
+) -> Result<ApiResponse, AttemptError> {
     let statement = match message::parse_message(body).and_then(ExecuteBody::into_statement) {
         Ok(statement) => statement,
         Err(protocol_error) => return Ok(protocol_error_response(&protocol_error)),
     };
-    let mut stream = open_stream(request, body, keyed, |planner| planner.add_statement(&statement.text));
+    let mut stream = open_stream(request, service, body, keyed, |planner| {
+        planner.add_statement(&statement.text)
+    });
     let result = stream.execute(statement).await;
     stream.close().await;
     stream.finish().await?;
@@ -98,13 +111,18 @@ pub async fn handle_execute(request: &ApiRequest, body: &[u8], keyed: Keyed) -> 
 }
 
 /// Handles `/v1/batch`: runs a batch of conditional statements.
-pub async fn handle_batch(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Result<ApiResponse, AttemptError> {
+pub async fn handle_batch(
+    request: &ApiRequest,
+    service: &Service,
+    body: &[u8],
+    keyed: Keyed,
+) -> Result<ApiResponse, AttemptError> {
     let steps = match message::parse_message(body).and_then(CursorBody::into_steps) {
         Ok(steps) => steps,
         Err(error) => return Ok(protocol_error_response(&error)),
     };
     let mut results = ResultWriter::new(ResultFormat::Pipeline);
-    let mut stream = open_stream(request, body, keyed, |planner| planner.add_batch(&steps));
+    let mut stream = open_stream(request, service, body, keyed, |planner| planner.add_batch(&steps));
     stream.is_closed_next = true;
     stream.run_batch(steps, &mut results).await;
     stream.close().await;
@@ -118,12 +136,13 @@ pub async fn handle_batch(request: &ApiRequest, body: &[u8], keyed: Keyed) -> Re
 /// Opens the stream for one request. `add_statements` passes the request's statements to the planner.
 fn open_stream<'r>(
     request: &'r ApiRequest,
+    service: &'r Service,
     body: &[u8],
     keyed: Keyed,
     add_statements: impl FnOnce(&mut RequestPlanner<'_>),
 ) -> HranaStream<'r> {
     let consistency = requested_consistency(&request.params);
-    let stream = HranaStream::resume(request.service(), &request.caller, StreamState::default(), consistency);
+    let stream = HranaStream::resume(service, &request.caller, StreamState::default(), consistency);
     let keyed = plan_request(keyed, &stream, body.len(), add_statements);
     stream.with_key(keyed)
 }

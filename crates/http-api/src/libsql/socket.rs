@@ -30,7 +30,7 @@ use hyper::upgrade::OnUpgrade;
 use hyper::{Method, StatusCode};
 use hyper_util::rt::TokioIo;
 use memory::{OutputBuffer, Reservation, Share};
-use service::{Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission, ReadConsistency};
+use service::{Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission, ReadConsistency, Service};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::MissedTickBehavior;
@@ -91,7 +91,8 @@ pub fn is_upgrade(head: &Parts) -> bool {
 /// Accepts a WebSocket upgrade request. The client authenticates later, with the first message that it sends on the
 /// WebSocket.
 pub fn accept_upgrade(
-    state: &Arc<ApiState>,
+    state: &ApiState,
+    service: &Service,
     head: &mut Parts,
     params: &Params,
     client: Option<SocketAddr>,
@@ -122,13 +123,14 @@ pub fn accept_upgrade(
     if let Some(version) = SUBPROTOCOLS.iter().find(|version| offered.contains(version)) {
         headers.insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(version));
     }
-    let state = Arc::clone(state);
+    let service = service.clone();
+    let stall_timeout = state.ingress.options.reads.stall_timeout;
     let consistency = requested_consistency(params);
     let busy = head.extensions.remove::<BusyGuard>();
     tokio::spawn(async move {
         let _busy = busy;
         match upgrade.await {
-            Ok(socket) => serve_websocket(state, TokioIo::new(socket), client, consistency).await,
+            Ok(socket) => serve_websocket(service, TokioIo::new(socket), client, consistency, stall_timeout).await,
             Err(error) => tracing::debug!(%error, "WebSocket upgrade failed"),
         }
     });
@@ -200,10 +202,11 @@ const LARGE_BUFFER_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Serves a socket until one side closes it.
 async fn serve_websocket(
-    state: Arc<ApiState>,
+    service: Service,
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     client: Option<SocketAddr>,
     consistency: ReadConsistency,
+    stall_timeout: Duration,
 ) {
     let meter = Arc::<SocketMeter>::default();
     let socket = MeteredSocket {
@@ -215,9 +218,8 @@ async fn serve_websocket(
     let socket = WebSocketStream::from_raw_socket(socket, Role::Server, Some(config)).await;
     let (writer, reader) = socket.split();
     let (responses, receiver) = mpsc::channel(BUFFERED_RESPONSES_MAX);
-    let stall_timeout = state.service.options().reads.stall_timeout;
     let connection = Connection {
-        state,
+        service,
         client,
         consistency,
         identity: Err(HranaError::new(
@@ -298,7 +300,7 @@ struct QueuedRequest {
 
 /// The state of a WebSocket connection, owned by the task that reads from it.
 struct Connection {
-    state: Arc<ApiState>,
+    service: Service,
     client: Option<SocketAddr>,
     consistency: ReadConsistency,
     /// The authenticated client, or the authentication error.
@@ -386,7 +388,7 @@ impl Connection {
     }
 
     async fn authenticate(&mut self, credentials: Option<Credentials>, from: Option<SocketAddr>) {
-        let access = self.state.service.access();
+        let access = self.service.access();
         let authorized = access.authorize(credentials, Permission::Query, from).await;
         self.identity = authorized.map_err(|denied| HranaError::new("AUTH_JWT_INVALID", denied.to_string()));
     }
@@ -414,10 +416,10 @@ impl Connection {
                 };
                 let (requests, receiver) = mpsc::channel(QUEUED_REQUESTS_MAX);
                 self.streams.insert(target_id, requests);
-                let state = Arc::clone(&self.state);
+                let service = self.service.clone();
                 let responses = self.responses.clone();
                 tokio::spawn(run_stream(
-                    state,
+                    service,
                     identity,
                     self.client,
                     self.consistency,
@@ -491,7 +493,7 @@ impl Connection {
 
 /// Runs one stream's requests until the stream or its socket is closed.
 async fn run_stream(
-    state: Arc<ApiState>,
+    service: Service,
     identity: CallerIdentity,
     client: Option<SocketAddr>,
     consistency: ReadConsistency,
@@ -512,7 +514,7 @@ async fn run_stream(
         let id = queued.id;
         let request = queued.request;
         let caller = caller(queued.identity);
-        let mut resumed = Connected::resume(&state.service, &caller, stream, consistency);
+        let mut resumed = Connected::resume(&service, &caller, stream, consistency);
         let prefix = format!("{{\"type\":\"response_ok\",\"request_id\":{id},\"response\":");
         let mut out = OutputBuffer::from(prefix.as_bytes());
         let response = match resumed.handle_request(request, &mut out).await {
@@ -528,9 +530,7 @@ async fn run_stream(
         }
     }
     let caller = caller(identity);
-    Connected::resume(&state.service, &caller, stream, consistency)
-        .close()
-        .await;
+    Connected::resume(&service, &caller, stream, consistency).close().await;
 }
 
 /// Returns the response for a failed request.

@@ -118,12 +118,16 @@ impl<'r> HranaStream<'r> {
     }
 
     /// Resumes the stream encoded in `baton`, or opens a new stream if there is no baton.
-    pub fn open(request: &'r ApiRequest, baton: Option<&str>) -> Result<Self, HranaProtocolError> {
+    pub fn open(
+        request: &'r ApiRequest,
+        service: &'r Service,
+        baton: Option<&str>,
+    ) -> Result<Self, HranaProtocolError> {
         let state = baton.map_or_else(|| Some(StreamState::default()), StreamState::from_baton);
         let invalid = || HranaProtocolError("invalid baton; open a new stream by omitting the baton".to_owned());
         let consistency = requested_consistency(&request.params);
         Ok(Self::resume(
-            request.service(),
+            service,
             &request.caller,
             state.ok_or_else(invalid)?,
             consistency,

@@ -3,7 +3,7 @@
 use hyper::StatusCode;
 use net::BoxFuture;
 use service::session::{AttemptError, KeyedRequest};
-use service::{ReadConsistency, ReadLevel};
+use service::{ReadConsistency, ReadLevel, Service};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::HandlerResult;
@@ -21,18 +21,18 @@ pub(super) type Keyed = Option<Box<KeyedRequest>>;
 
 /// Runs the statements in the body of a request.
 pub(super) type BodyHandler =
-    for<'r> fn(&'r ApiRequest, &'r [u8], Keyed) -> BoxFuture<'r, Result<ApiResponse, AttemptError>>;
+    for<'r> fn(&'r ApiRequest, &'r Service, &'r [u8], Keyed) -> BoxFuture<'r, Result<ApiResponse, AttemptError>>;
 
 /// Reads the body of a request, and passes it to `handler`.
-pub(super) async fn serve_request(request: &mut ApiRequest, handler: BodyHandler) -> HandlerResult {
+pub(super) async fn serve_request(request: &mut ApiRequest, service: &Service, handler: BodyHandler) -> HandlerResult {
     let body = request.read_body().await?;
     let key = parse_idempotency_key(&request.headers, request.caller.identity.name(), || xxh3_64(&body))?;
-    let keyed = start_keyed_request(request, key)?;
-    let handled = match (handler(request, &body, keyed.clone()).await, keyed) {
+    let keyed = start_keyed_request(request, service.node(), key)?;
+    let handled = match (handler(request, service, &body, keyed.clone()).await, keyed) {
         // The results so far belong to a transaction that did not commit, so build the response again without them.
         (Err(AttemptError::CommittedEarlier), Some(mut keyed)) => {
             keyed.skip_committed_transaction();
-            handler(request, &body, Some(keyed)).await
+            handler(request, service, &body, Some(keyed)).await
         }
         (handled, _) => handled,
     };

@@ -4,12 +4,12 @@ use futures_util::future::try_join_all;
 use protocol::request::{ForwardKey, IdempotencyKey, KeyOrigin};
 
 use super::Outcome;
+use crate::Caller;
 use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
-use crate::{Caller, Service};
 
 #[tokio::test]
 async fn aborted_write_is_not_reported_as_applied_after_its_reply_is_evicted() {
-    let single = SingleNode::start(Service::new(test_options())).await;
+    let single = SingleNode::start(test_options()).await;
     let make_key = |series_id, sequence| IdempotencyKey {
         origin: Some(KeyOrigin::Forward(ForwardKey {
             series_id,

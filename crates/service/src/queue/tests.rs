@@ -14,6 +14,7 @@ use tempfile::TempDir;
 
 use super::{QueueResult, QueuedWrite};
 use crate::testing::{NoPeers, TEST_TIMEOUT, open_node, test_options};
+use crate::{AccessControl, Ingress, flusher};
 use crate::{Caller, Service, SqlRequest};
 
 /// A disk that reports "disk full" when the WAL would grow beyond 1 MB. After `failures_left` such failures, writes
@@ -39,8 +40,9 @@ async fn start_node(dir: &TempDir) -> (Node, Service) {
     options.queue.batch_size = 2;
     options.queue.timeout = Duration::from_secs(3600);
     let node = open_node(dir, "a", "a:4002", NoPeers).await;
-    let service = Service::new(options);
-    service.open(node.clone(), Arc::new(NoPeers), 1);
+    let (ingress, batches) = Ingress::new(options, Arc::new(AccessControl::disabled()), node.metrics().clone());
+    let service = Service::new(ingress, node.clone(), Arc::new(NoPeers), 1);
+    flusher::spawn(&service, batches);
     node.membership().initialize(vec![node.peer().clone()]).await.unwrap();
     node.wait_ready(TEST_TIMEOUT).await.unwrap();
     let create = SqlRequest {

@@ -11,7 +11,7 @@ use super::admission::AdmissionError;
 use super::{Reads, SlowQueryLog, render};
 use crate::error::{Error, FailureKind};
 use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
-use crate::{Caller, ResponseBody, Service, ServiceOptions, SqlRequest, TruncatedBody};
+use crate::{Caller, ResponseBody, ServiceOptions, SqlRequest, TruncatedBody};
 
 #[tokio::test]
 async fn read_waiting_for_a_connection_fails_at_its_deadline() {
@@ -52,7 +52,7 @@ async fn forwarded_read_that_fails_before_its_first_chunk_can_be_retried() {
 async fn start_node(result_bytes_max: u64) -> SingleNode {
     let mut options: ServiceOptions = test_options();
     options.reads.result_bytes_max = result_bytes_max;
-    SingleNode::start(Service::new(options)).await
+    SingleNode::start(options).await
 }
 
 fn client_caller() -> Caller {
@@ -115,7 +115,7 @@ async fn read_is_unregistered_before_its_response_ends() {
     let mut options = test_options();
     // The reader thread logs a slow query after it has responded, which must not keep the read registered.
     options.slow_query_threshold = Duration::from_nanos(1);
-    let single_node = SingleNode::start(Service::new(options)).await;
+    let single_node = SingleNode::start(options).await;
     let service = &single_node.service;
     let caller = client_caller();
     for row_count in (1..20).chain([20_000]) {
@@ -157,7 +157,7 @@ async fn slow_client_receives_full_result_from_spill_file() {
     let mut options: ServiceOptions = test_options();
     // The read spills to a file after waiting for a sixth of this timeout.
     options.reads.stall_timeout = Duration::from_secs(30);
-    let single_node = SingleNode::start(Service::new(options)).await;
+    let single_node = SingleNode::start(options).await;
     let reads = single_node.service.reads();
     let caller = client_caller();
     let result = single_node

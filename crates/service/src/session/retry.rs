@@ -306,7 +306,7 @@ impl KeyedRequest {
     }
 
     /// Returns the key for the request's next entry, or `None` if an earlier entry has used the key.
-    fn next_key(&self, service: &Service) -> Result<Option<ClientKey>, Error> {
+    fn next_key(&self, service: &Service) -> Option<ClientKey> {
         let mut key = self.progress.is_key_available().then(|| self.key.clone());
         if let Some(key) = key.as_mut()
             && self.plan == PlannedEntries::Several
@@ -314,9 +314,9 @@ impl KeyedRequest {
             // The later entries have no key. If the client resends the request without marking it, that attempt must
             // stop at its first entry.
             key.is_single_attempt = true;
-            key.attempt_id = service.backend()?.node.writer().generate_random_id();
+            key.attempt_id = service.node().writer().generate_random_id();
         }
-        Ok(key)
+        key
     }
 
     /// Runs statements outside a transaction, like [`Service::run_statements`].
@@ -339,7 +339,7 @@ impl KeyedRequest {
             authorize(caller, Permission::Execute)?;
         }
         if kind != RequestKind::Query {
-            sql.key = self.next_key(service)?.map(to_idempotency_key);
+            sql.key = self.next_key(service).map(to_idempotency_key);
         }
         let mut served = match self.attempt {
             Attempt::Resolve => Err(Error::new(FailureKind::WriteDiscarded, NOT_RESENT_MESSAGE)),
@@ -399,7 +399,7 @@ impl KeyedRequest {
         number: u64,
     ) -> Result<Served<TransactionReply>, Error> {
         let key = match self.transaction {
-            LatestTransaction::Begun => self.next_key(service)?,
+            LatestTransaction::Begun => self.next_key(service),
             LatestTransaction::Inherited | LatestTransaction::Lost => None,
         };
         let committed = service.commit_with_key(caller, token, key.as_ref(), number).await;

@@ -24,7 +24,7 @@ struct Client {
 impl Client {
     async fn start(options: ServiceOptions) -> Self {
         let client = Self {
-            node: SingleNode::start(Service::new(options)).await,
+            node: SingleNode::start(options).await,
             caller: Caller::internal(TEST_TIMEOUT),
         };
         client.execute_autocommit("CREATE TABLE t(a)").await;
@@ -33,6 +33,7 @@ impl Client {
 
     fn count_ended(&self, outcome: &'static str) -> u64 {
         self.service()
+            .node()
             .metrics()
             .value("quorlite_transactions_total", &[("outcome", outcome)])
             .unwrap()

@@ -16,9 +16,9 @@ use cluster::join::{self, JoinOptions};
 use cluster::secret::SecretRecord;
 use cluster::{Bootstrap, PeerClient, PeerServer, SecretFile};
 use http_api::server::{self, ShutdownHandle, ShutdownSignal};
-use http_api::{ApiOptions, ApiState};
+use http_api::{ApiOptions, ApiState, Backend, Phase};
 use net::{Channel, Duplex};
-use service::{AccessControl, Service, queue, read};
+use service::{AccessControl, Ingress, Service, flusher, queue, read};
 use store::Node;
 use store::config::Config;
 use tokio::io::DuplexStream;
@@ -61,7 +61,7 @@ impl Frontend {
         boot_id: u64,
     ) -> Result<Frontend, cluster::Error> {
         let access = Arc::new(AccessControl::disabled());
-        let service = Service::with_access(service_options(config), access, node.metrics().clone());
+        let (ingress, batches) = Ingress::new(service_options(config), access, node.metrics().clone());
         let client = PeerClient::new(transport, node.metrics());
         let bootstrap = Arc::new(Bootstrap::open(
             &config.dir,
@@ -70,14 +70,18 @@ impl Frontend {
             client.clone(),
             secret,
         )?);
-        service.open(node.clone(), Arc::new(client.clone()), boot_id);
+        let service = Service::new(ingress.clone(), node.clone(), Arc::new(client.clone()), boot_id);
+        flusher::spawn(&service, batches);
+        let api = Arc::new(ApiState::new(api_options(config), ingress));
+        api.startup
+            .enter(Phase::Serving(Arc::new(Backend::new(service.clone()))));
         let (stopper, stop) = server::shutdown_channel();
         Ok(Frontend(Arc::new(Inner {
             node: node.clone(),
-            server: PeerServer::new(node.clone(), service.clone(), bootstrap.clone(), client.clone()),
+            server: PeerServer::new(node.clone(), service, bootstrap.clone(), client.clone()),
             client,
             bootstrap,
-            api: Arc::new(ApiState::new(api_options(config), service)),
+            api,
             stop,
             _stopper: stopper,
         })))
@@ -169,5 +173,6 @@ fn service_options(config: &Config) -> service::ServiceOptions {
         transaction_idle_timeout: Duration::from_secs(600),
         // Disable the slow query log, because it uses the real clock, which is not deterministic.
         slow_query_threshold: Duration::ZERO,
+        takes_auto_backups: false,
     }
 }

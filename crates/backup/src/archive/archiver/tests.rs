@@ -5,8 +5,6 @@ use std::time::Duration;
 use fake_bucket::{Fault, Object, StoppableTask, TestBucket};
 use protocol::entry::SettingsChange;
 use protocol::request::{RequestKind, Statement};
-use service::Service;
-use service::status::LogArchiveStatus as ArchiveStatus;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use store::history::{Origin, Timeline, TimelineStart};
 use store::node::archive::timeline::RestoreSource;
@@ -19,6 +17,7 @@ use crate::archive::names::Record;
 use crate::archive::recovery::{ListedEntry, Recovery};
 use crate::config::{AutoBackup, AutoRestore};
 use crate::restore::Restore;
+use crate::status::{BackupStatus, LogArchiveStatus as ArchiveStatus};
 use crate::uploader::Uploader;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -28,6 +27,7 @@ const SHORT_TIMEOUT_FIELD: &str = r#""timeout": "1s","#;
 
 struct Fixture {
     node: SingleNode,
+    status: BackupStatus,
     bucket: TestBucket,
     config: NamedTempFile,
 }
@@ -38,14 +38,19 @@ impl Fixture {
     }
 
     async fn with_bucket(bucket: TestBucket, fields: &str) -> Self {
-        let node = SingleNode::start(Service::new(test_options())).await;
+        let node = SingleNode::start(test_options()).await;
         let config = NamedTempFile::new().unwrap();
         let text = format!(
             r#"{{"type": "s3", "interval": "1h", "continuous": true, "delay": "10ms", {fields} "sub": {}}}"#,
             bucket.s3_sub_config("db/main.sqlite")
         );
         std::fs::write(config.path(), text).unwrap();
-        Self { node, bucket, config }
+        Self {
+            node,
+            status: BackupStatus::default(),
+            bucket,
+            config,
+        }
     }
 
     /// Executes a write and returns its log index.
@@ -69,13 +74,13 @@ impl Fixture {
     fn create_archiver(&self) -> Archiver {
         let config = AutoBackup::read(self.config.path()).unwrap();
         let delay = config.archive_delay.unwrap();
-        let archiver = Archiver::new(&config, delay, self.node.node.clone(), self.node.service.clone());
+        let archiver = Archiver::new(&config, delay, self.node.node.clone(), self.status.clone());
         // The uploader is created only for its side effect: it initializes the shared backup status, which the archiver
         // also updates.
         drop(Uploader::new(
             config,
-            self.node.node.clone(),
             self.node.service.clone(),
+            self.status.clone(),
             std::time::SystemTime::now(),
         ));
         archiver
@@ -87,7 +92,7 @@ impl Fixture {
     }
 
     fn archive_status(&self) -> ArchiveStatus {
-        let status = self.node.service.auto_backup().current_state();
+        let status = self.status.current_state();
         status.and_then(|status| status.archive).unwrap_or_default()
     }
 
@@ -420,7 +425,7 @@ async fn sqlite_upgrade_triggers_a_base_backup() {
     let timeline = fixture.timeline().await.id;
     let object = archive.list_segments(timeline, 0).await.unwrap().pop().unwrap().object;
     let mut segment = archive.fetch_segment(&object).await.unwrap();
-    segment.release = segment.release.replace(service::node::sqlite_version(), "3.0.0");
+    segment.release = segment.release.replace(service::sqlite_version(), "3.0.0");
     archive.put_segment(&object, segment).await.unwrap();
 
     let mut archiver = fixture.create_archiver();
@@ -921,18 +926,20 @@ async fn auto_restore_rejects_a_named_history_whose_descendant_has_stored_data()
         fixture.archive_writes().await;
         let mut config = AutoBackup::read(fixture.config.path()).unwrap();
         config.interval = POLL_INTERVAL;
-        let SingleNode { node, service, .. } = &fixture.node;
-        let uploader = Uploader::new(config, node.clone(), service.clone(), std::time::UNIX_EPOCH);
+        let service = &fixture.node.service;
+        let uploader = Uploader::new(config, service.clone(), fixture.status.clone(), std::time::UNIX_EPOCH);
         let running = StoppableTask::start(|stop| uploader.run(stop));
         let uploads = || {
-            node.metrics()
+            service
+                .node()
+                .metrics()
                 .value("quorlite_auto_backup_uploads_total", &[("outcome", "ok")])
         };
         fixture.wait_until(|_| uploads() > Some(0)).await;
         running.stop().await;
     };
     let parent = Fixture::new("").await;
-    let empty = SingleNode::start_without_cluster(Service::new(test_options())).await;
+    let empty = SingleNode::start_without_cluster(test_options()).await;
     let fetch = async |named: &Fixture, is_archive: bool| {
         let file = NamedTempFile::new().unwrap();
         let text = format!(

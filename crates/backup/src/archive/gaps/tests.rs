@@ -1,9 +1,9 @@
 //! Tests which gaps are reported for the range of a search. In these tests, the time of a write equals its index.
 
-use service::backup_storage::SearchGapKind::{self, BeforeArchive, Missing, NotArchivedYet};
 use store::node::archive::RecoveryTarget;
 
 use crate::archive::gaps::{GapFinder, LogPoint};
+use crate::reports::SearchGapKind::{self, BeforeArchive, Missing, NotArchivedYet};
 
 fn point(index: u64) -> LogPoint {
     LogPoint {

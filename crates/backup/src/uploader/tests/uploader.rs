@@ -6,10 +6,10 @@ use fake_bucket::{Fault, Object, StoppableTask, TestBucket};
 use futures_util::{StreamExt, stream};
 use metrics::Counter;
 use protocol::request::{RequestKind, Statement};
-use service::Service;
 use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
 
 use crate::config::AutoBackup;
+use crate::status::BackupStatus;
 use crate::uploader::UploaderMetrics;
 use crate::uploader::{Uploader, fail_if_leadership_lost};
 
@@ -17,13 +17,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 struct Fixture {
     node: SingleNode,
+    status: BackupStatus,
     bucket: TestBucket,
 }
 
 impl Fixture {
     async fn new() -> Self {
         Self {
-            node: SingleNode::start(Service::new(test_options())).await,
+            node: SingleNode::start(test_options()).await,
+            status: BackupStatus::default(),
             bucket: TestBucket::start().await,
         }
     }
@@ -50,8 +52,8 @@ impl Fixture {
         std::fs::write(file.path(), text).unwrap();
         let uploader = Uploader::new(
             AutoBackup::read(file.path()).unwrap(),
-            self.node.node.clone(),
             self.node.service.clone(),
+            self.status.clone(),
             formed_at,
         );
         StoppableTask::start(|stop| uploader.run(stop))
@@ -78,7 +80,7 @@ impl Fixture {
         let uploader = self.metrics();
         waited
             .await
-            .unwrap_or_else(|_| panic!("{uploader:?} {:?}", self.node.service.auto_backup().current_state()));
+            .unwrap_or_else(|_| panic!("{uploader:?} {:?}", self.status.current_state()));
     }
 
     fn stored_backup(&self) -> Option<Object> {
@@ -94,7 +96,7 @@ impl Fixture {
         let failed = self.metrics().uploads_failed.get();
         self.execute_write("INSERT INTO t VALUES(randomblob(20000000))").await;
         self.wait_until(|| self.metrics().uploads_failed.get() > failed).await;
-        let error = || self.node.service.auto_backup().current_state().unwrap().error;
+        let error = || self.status.current_state().unwrap().error;
         self.wait_until(|| error().is_some_and(|error| error.contains(expected)))
             .await;
         assert!(self.stored_backup() == before, "{fault:?}");
@@ -137,7 +139,7 @@ async fn unchanged_content_is_uploaded_once_across_restarts() {
     fixture.wait_for_tick(&fixture.metrics().skipped_unchanged).await;
     assert!(fixture.stored_backup().unwrap().bytes.starts_with(b"SQLite format 3\0"));
     assert_eq!(fixture.metrics().uploads_ok.get(), 1);
-    let status = fixture.node.service.auto_backup().current_state().unwrap();
+    let status = fixture.status.current_state().unwrap();
     assert_eq!(status.last.unwrap().index, fixture.node.node.applied());
     running.stop().await;
 
@@ -213,7 +215,7 @@ async fn clusters_that_share_a_name_keep_each_others_backups_and_both_report_it(
         }
         // Neither cluster is written to any more.
         for fixture in [&first, &second] {
-            let error = || fixture.node.service.auto_backup().current_state().unwrap().error;
+            let error = || fixture.status.current_state().unwrap().error;
             let is_reported = || error().is_some_and(|error| error.contains("a different backup name"));
             fixture.wait_until(is_reported).await;
         }
@@ -237,7 +239,7 @@ async fn backup_that_cannot_be_checked_is_not_overwritten() {
     fixture.bucket.fail_reads(Some(403));
     fixture.execute_write("CREATE TABLE t(v)").await;
     let running = fixture.start_uploader("");
-    let error = || fixture.node.service.auto_backup().current_state().unwrap().error;
+    let error = || fixture.status.current_state().unwrap().error;
     fixture
         .wait_until(|| error().is_some_and(|error| error.contains("was stored as")))
         .await;
@@ -417,7 +419,7 @@ async fn backups_of_a_corrupt_database_do_not_replace_or_expire_other_backups() 
 #[tokio::test(flavor = "multi_thread")]
 async fn restart_does_not_postpone_a_backup_and_an_overdue_backup_is_reported() {
     let fixture = Fixture::new().await;
-    let status = || fixture.node.service.auto_backup().current_state().unwrap();
+    let status = || fixture.status.current_state().unwrap();
     let daily = r#""interval": "24h","#;
     fixture.execute_write("CREATE TABLE t(v)").await;
     let running = fixture.start_uploader_with(daily, SystemTime::now() - Duration::from_secs(300));

@@ -69,7 +69,7 @@ fn result_codes(response: &Value) -> Vec<&str> {
 }
 
 fn last_log_index(server: &TestServer) -> u64 {
-    server.service().status().unwrap().committed
+    server.service().node().status().committed
 }
 
 fn assert_undeterminable((status, response): (u16, Value)) {
@@ -181,7 +181,7 @@ async fn keys_are_separate_for_each_user() {
     let users = r#"[{"username": "a", "password": "p", "perms": ["query", "execute"]},
                     {"username": "b", "password": "p", "perms": ["query", "execute"]}]"#;
     let mut server = TestServer::with_users(users);
-    server.node = Some(service::testing::SingleNode::start(server.service().clone()).await);
+    server.open_store().await.bootstrap().await;
     let [a, b] = ["Basic YTpw", "Basic Yjpw"];
     let send = async |user: &str, key: &str, path: &str, body: &str| {
         let headers = [
@@ -456,7 +456,8 @@ async fn invalid_attempt_headers_are_rejected() {
 
 #[tokio::test]
 async fn resolve_attempt_for_a_write_requires_the_execute_permission() {
-    let server = TestServer::with_users(r#"[{"username": "*", "perms": ["query"]}]"#);
+    let mut server = TestServer::with_users(r#"[{"username": "*", "perms": ["query"]}]"#);
+    server.open_store().await;
     let body = json!({ "requests": [execute("INSERT INTO t VALUES(1)")] });
     let (_, response) = send_pipeline(&server, "a", "resolve", &body).await;
     assert_eq!(response["results"][0]["error"]["code"], "SQLITE_AUTH", "{response}");
@@ -576,7 +577,7 @@ async fn a_transaction_that_timed_out_is_not_reported_as_lost() {
 async fn a_stopping_node_finishes_open_transactions_and_rejects_new_ones() {
     let server = start_server().await;
     let open = post_pipeline(&server, &Value::Null, json!([execute("BEGIN")])).await;
-    assert!(!server.service().drain_transactions(tokio::time::Instant::now()).await);
+    assert!(!server.service().transactions().drain(tokio::time::Instant::now()).await);
 
     let transaction = make_pipeline("SELECT 1; BEGIN; INSERT INTO t VALUES(9); COMMIT; INSERT INTO t VALUES(9)");
     assert_eq!(server.post("/v2/pipeline", &transaction.to_string()).await.status, 503);
@@ -592,7 +593,7 @@ async fn a_stopping_node_finishes_open_transactions_and_rejects_new_ones() {
     let rest = ["INSERT INTO t VALUES(2)", "COMMIT"].map(execute);
     let response = post_pipeline(&server, &open["baton"], json!(rest)).await;
     assert_eq!(result_codes(&response), ["ok", "ok"]);
-    assert!(server.service().drain_transactions(tokio::time::Instant::now()).await);
+    assert!(server.service().transactions().drain(tokio::time::Instant::now()).await);
     assert_eq!(read_values(&server).await, "1,2");
 }
 

@@ -341,8 +341,9 @@ async fn protected_routes_reject_anonymous_clients() {
         assert_ne!(server.send(Method::OPTIONS, path, &[], "").await.status, 401);
     }
     let auth_failures = server
-        .service()
-        .metrics()
+        .api
+        .ingress
+        .metrics
         .value("quorlite_http_authorizations_total", &[("outcome", "denied")]);
     assert_eq!(auth_failures, Some(rejections));
 }

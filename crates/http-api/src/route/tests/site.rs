@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use hyper::{Method, Request};
 use metrics::Registry;
-use service::{AccessControl, Permission, Service, testing};
+use service::{AccessControl, Ingress, Permission, testing};
 
 use crate::route::{CrossSiteError, allow_origin_header, check_cross_site};
 use crate::tests::test_api_options;
@@ -15,7 +15,12 @@ const ATTACKER_ORIGIN: &str = "http://evil.example";
 const BASIC_AUTH_HEADER: (&str, &str) = ("authorization", "Basic YWRhOnMzY3JldA==");
 
 fn api_with_options(options: ApiOptions) -> ApiState {
-    ApiState::new(options, Service::new(testing::test_options()))
+    api_with_access(options, AccessControl::disabled())
+}
+
+fn api_with_access(options: ApiOptions, access: AccessControl) -> ApiState {
+    let (ingress, _) = Ingress::new(testing::test_options(), Arc::new(access), Registry::default());
+    ApiState::new(options, ingress)
 }
 
 /// Creates an API with `file` as the contents of its users file.
@@ -24,10 +29,7 @@ fn api_with_users(file: &str) -> ApiState {
     let path = dir.path().join("users.json");
     std::fs::write(&path, file).unwrap();
     let access = AccessControl::from_file(&path, "").unwrap();
-    ApiState::new(
-        test_api_options(),
-        Service::with_access(testing::test_options(), Arc::new(access), Registry::default()),
-    )
+    api_with_access(test_api_options(), access)
 }
 
 /// The properties of a route that the cross-site check depends on.

@@ -186,7 +186,7 @@ async fn requests_with_temp_tables_share_a_batch_but_not_the_tables() {
             assert_eq!(server.post(&format!("/db/execute?{query}"), &body).await.status, 200);
         }
         assert_eq!(table_contents(&server).await, "012");
-        let metrics = server.service().metrics();
+        let metrics = &server.api.ingress.metrics;
         assert_eq!(
             metrics.value("quorlite_queue_batches_total", &[("outcome", "applied")]),
             Some(1)
@@ -208,7 +208,7 @@ async fn waiting_fails_only_if_a_write_that_was_in_the_queue_is_dropped() {
     let create = r#"["CREATE TABLE t(a INTEGER PRIMARY KEY, b)", "INSERT INTO t(b) VALUES('b')"]"#;
     let elect_when_queued = async {
         let mut poll = tokio::time::interval(Duration::from_millis(5));
-        let metrics = server.service().metrics();
+        let metrics = &server.api.ingress.metrics;
         while metrics.value("quorlite_queue_accepted_requests_total", &[]) != Some(3) {
             poll.tick().await;
         }

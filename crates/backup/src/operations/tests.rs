@@ -1,9 +1,9 @@
 //! Tests how the reply to the final entry of a restore is reported.
 
 use protocol::request::{KEY_EXPIRED, REPLY_NOT_KEPT, ResultSummary, WriteReply};
+use service::FailureKind;
 
-use crate::error::FailureKind;
-use crate::recovery::check_load_reply;
+use crate::operations::check_load_reply;
 
 #[test]
 fn restore_is_rejected_only_if_no_attempt_took_effect() {

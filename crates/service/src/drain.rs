@@ -1,4 +1,4 @@
-//! Opens the service once its store is open, and drains transactions and the write queue when the node shuts down.
+//! Drains the running requests and the write queue when the node shuts down.
 //!
 //! A container runtime kills the process about 10 seconds after SIGTERM, but a write may run for a minute or longer.
 //! Three measures keep slow writes that are not in the log yet from delaying the shutdown:
@@ -10,77 +10,18 @@
 //!   writes had no effect.
 
 use std::convert::Infallible;
-use std::future::pending;
-use std::sync::Arc;
 use std::time::Duration;
 
-use store::Node;
-use store::problems::ProblemKind;
-use store::supervisor::stop_on_panic;
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::{debug, warn};
 
 use crate::caller::Caller;
-use crate::flusher;
-use crate::forward_keys::KeyGenerator;
 use crate::message::ExpediteRequest;
-use crate::peers::Peers;
-use crate::service::{Backend, Service};
+use crate::service::Service;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Service {
-    /// Makes the problems and events of `node` readable before [`Self::open`], e.g. while a backup is being downloaded.
-    /// Later calls are ignored.
-    pub fn attach_node(&self, node: &Node) {
-        self.0.local_node.get_or_init(|| node.clone());
-    }
-
-    /// Provides the service with its store, `node`, once the store is open, and starts flushing queued writes. Later
-    /// calls are ignored.
-    ///
-    /// `boot_id` must be a random number that is generated each time the process starts (it is unrelated to `/boot`).
-    /// The number keeps this process's idempotency keys distinct from the keys used before a restart.
-    pub fn open(&self, node: Node, peers: Arc<dyn Peers>, boot_id: u64) {
-        self.attach_node(&node);
-        let watchdog = node
-            .monitor()
-            .problems()
-            .add_watchdog(ProblemKind::QueuedWritesStalled, "submitting a batch of queued writes");
-        let backend = Backend {
-            node,
-            peers,
-            forward_keys: KeyGenerator::new(boot_id),
-            queue_keys: KeyGenerator::new(!boot_id),
-        };
-        // A process has only one store, so ignore a second call.
-        self.0.backend.set(backend).ok();
-        let batches = self.0.batches.lock().take();
-        if let Some(batches) = batches {
-            tokio::spawn(stop_on_panic(
-                "queued writes",
-                flusher::run(Arc::downgrade(&self.0), batches, watchdog),
-            ));
-        }
-    }
-
-    /// Makes this node reject new transactions, and waits until the open ones have ended. Returns false if `deadline`
-    /// passes first.
-    pub async fn drain_transactions(&self, deadline: Instant) -> bool {
-        let transactions = &self.0.transactions;
-        transactions.begin_drain();
-        let drained = async {
-            // Wait before the first check too, so that a BEGIN that was admitted a moment ago is counted.
-            loop {
-                sleep(POLL_INTERVAL).await;
-                if transactions.is_drained() {
-                    return;
-                }
-            }
-        };
-        timeout_at(deadline, drained).await.is_ok() || transactions.is_drained()
-    }
-
     /// Waits until `requests` has completed and the write queue is empty, and interrupts slow writes as necessary.
     /// Returns false if `timeout` expires first.
     pub async fn drain(&self, requests: impl Future<Output = ()>, timeout: Duration) -> bool {
@@ -102,9 +43,6 @@ impl Service {
     /// After `delay`, keeps requesting that the leader expedite the queued writes. The request is repeated because the
     /// leader may change, and because the limit on the execution time shrinks as `deadline` approaches.
     async fn expedite_queue_after(&self, delay: Duration, deadline: Instant) -> Infallible {
-        let Ok(backend) = self.backend() else {
-            return pending().await;
-        };
         sleep(delay).await;
         loop {
             let unfinished_count = self.queue().unfinished_count();
@@ -113,7 +51,7 @@ impl Service {
                 // leaves half of the time to the writes behind it. The last write may use all of the time.
                 let time_max = deadline.saturating_duration_since(Instant::now());
                 let request = ExpediteRequest {
-                    series_id: backend.queue_keys.current_series_id(),
+                    series_id: self.0.queue_keys.current_series_id(),
                     execution_time_max_us: if unfinished_count > 1 {
                         u64::try_from(time_max.as_micros()).ok()
                     } else {
@@ -133,8 +71,8 @@ impl Service {
     async fn cancel_writes_after(&self, delay: Duration) -> Infallible {
         sleep(delay).await;
         loop {
-            for write in self.active_writes() {
-                if !write.is_acknowledged && !write.is_read_only && self.cancel_query(write.id) {
+            for write in self.node().proposal_queue().active_writes() {
+                if !write.is_acknowledged && !write.is_read_only && self.activity().cancel_query(write.id) {
                     warn!(id = write.id, age = ?write.age, "canceled a slow write because this node is stopping");
                 }
             }

@@ -1,19 +1,15 @@
-//! The interface to the `backup` crate, which stores the automatic backups and the log archive.
-//!
-//! That crate depends on this one, so it registers its implementations of [`BackupCatalog`] and [`LogArchiveReader`]
-//! with the service at startup, and receives [`BackupRequests`] from it.
+//! The options, progress reports and results of the tasks in [`crate::Backups`].
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use net::BoxFuture;
 use parking_lot::Mutex;
-pub use store::history::Relation;
+use service::{Error, FailureKind};
+use store::history::Relation;
 use store::node::archive::ArchiveReplay;
-use tokio::sync::{Notify, oneshot};
-
-use crate::error::{Error, FailureKind};
+use tempfile::TempDir;
+use tokio::sync::OwnedSemaphorePermit;
 
 /// What a recovery task is doing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -69,23 +65,6 @@ impl Progress {
     }
 }
 
-/// Read access to the stored automatic backups. Implemented by the `backup` crate.
-pub trait BackupCatalog: Send + Sync + 'static {
-    /// Describes the location of the backups.
-    fn describe(&self) -> String;
-
-    /// Lists the backups of all clusters that use the location.
-    fn list(&self) -> BoxFuture<'_, Result<BackupListing, Error>>;
-
-    /// Downloads, decrypts and decompresses a backup. Fails with [`FailureKind::InvalidDatabase`] if its content makes
-    /// that impossible.
-    fn download<'a>(
-        &'a self,
-        backup: &'a ListedBackup,
-        progress: &'a Progress,
-    ) -> BoxFuture<'a, Result<DownloadedBackup, Error>>;
-}
-
 /// The stored backups.
 #[derive(Clone, Debug)]
 pub struct BackupListing {
@@ -137,62 +116,13 @@ impl ListedBackup {
 }
 
 /// A backup in a temporary SQLite file.
-pub struct DownloadedBackup {
+pub(crate) struct DownloadedBackup {
     /// The path of the file.
     pub path: PathBuf,
-    /// A guard that removes the file's directory when dropped.
-    pub dir_guard: Box<dyn Send + Sync>,
-}
-
-/// Receives the log index of a requested backup, or 0 if the database has never been written to.
-pub type BackupWaiter = oneshot::Sender<Result<u64, Error>>;
-
-/// The requests for an immediate backup that the uploader has not started to serve yet.
-#[derive(Debug, Default)]
-pub struct BackupRequests {
-    waiters: Mutex<Vec<BackupWaiter>>,
-    added: Notify,
-}
-
-impl BackupRequests {
-    /// Waits for at least one request, and returns all of them, so that they share one backup. Cancel safe.
-    pub async fn receive(&self) -> Vec<BackupWaiter> {
-        loop {
-            let mut waiters = std::mem::take(&mut *self.waiters.lock());
-            waiters.retain(|waiter| !waiter.is_closed());
-            if !waiters.is_empty() {
-                return waiters;
-            }
-            self.added.notified().await;
-        }
-    }
-
-    /// Requests a backup, and returns its log index.
-    pub(crate) async fn submit(&self) -> Result<u64, Error> {
-        let (waiter, result) = oneshot::channel();
-        self.waiters.lock().push(waiter);
-        self.added.notify_one();
-        let stopped = |_| Error::new(FailureKind::Failed, "the backup task has stopped; see the leader's log");
-        result.await.map_err(stopped)?
-    }
-}
-
-/// Read access to the log archive, for point-in-time recovery. Implemented by the `backup` crate.
-pub trait LogArchiveReader: Send + Sync + 'static {
-    /// Rebuilds the database as of `at`, a timestamp or a log index. The live database is not affected.
-    fn build<'a>(
-        &'a self,
-        at: &'a str,
-        options: &'a RecoveryOptions,
-        progress: &'a Progress,
-    ) -> BoxFuture<'a, Result<RecoveredDatabase, Error>>;
-
-    /// Replays this database's history to the end of the archive, and checks the result. Fails with
-    /// [`FailureKind::InvalidDatabase`] if the archive cannot be restored.
-    fn rehearse<'a>(&'a self, progress: &'a Progress) -> BoxFuture<'a, Result<ArchiveRehearsal, Error>>;
-
-    /// Lists matching entries, oldest first.
-    fn list<'a>(&'a self, filter: ArchiveFilter<'a>) -> BoxFuture<'a, Result<ArchiveListing, Error>>;
+    /// The file's directory, which is removed when dropped.
+    pub _dir: TempDir,
+    /// Delays the next download until the directory has been removed.
+    pub _permit: OwnedSemaphorePermit,
 }
 
 /// Which history a point-in-time recovery follows, and what it trusts.
@@ -216,11 +146,11 @@ pub struct ArchiveRehearsal {
 }
 
 /// A database rebuilt as of a past point in time.
-pub struct RecoveredDatabase {
+pub(crate) struct RecoveredDatabase {
     /// The rebuilt database.
     pub replay: ArchiveReplay,
-    /// A guard that removes the database's directory when dropped.
-    pub dir_guard: Box<dyn Send>,
+    /// The database's directory, which is removed when dropped.
+    pub _dir: TempDir,
 }
 
 /// Selects the log archive entries to list.

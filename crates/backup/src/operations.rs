@@ -9,40 +9,38 @@
 
 use std::fs::File;
 use std::io::Read as _;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use auth::Permission;
 use protocol::entry::LoadFormat;
 use protocol::request::{ReadLevel, ReplyOutcome, WriteReply};
+use service::backup_requests::AUTO_BACKUPS_OFF_MESSAGE;
+use service::message::BackupRequest;
+use service::transfer::{BackupOrigin, check_disk_space, reserve_backup_memory, stream_backup_of};
+use service::{
+    Caller, CancelOnDrop, Error, FailureKind, LoadUpload, NonLeaderPolicy, Permission, ResponseBody, Service, audit,
+    authorize,
+};
 use sqlite::QueryCancelToken;
-use store::Node;
+use sqlite::transfer::table_restore::TableRestorePlan;
 use store::node::ReadRequest;
+use store::node::backup::{BackupKind, BackupSnapshot};
 use tokio::runtime::Handle;
 
-pub use sqlite::transfer::table_restore::{ForeignKeyViolations, TableChange, TableRestorePlan};
-
-use crate::backup_storage::{
-    ArchiveRehearsal, BackupCatalog, BackupRequests, ListedBackup, Progress, RecoveredDatabase, RecoveryOptions, Stage,
+use crate::archive::PastStateBuilder;
+use crate::catalog::StoredBackups;
+use crate::config::AutoBackup;
+use crate::local_database::validate_database_file;
+use crate::reports::{
+    ArchiveFilter, ArchiveListing, ArchiveRehearsal, ListedBackup, Progress, RecoveredDatabase, RecoveryOptions, Stage,
 };
-use crate::body::CancelOnDrop;
-use crate::caller::{Caller, NonLeaderPolicy, authorize};
-use crate::error::{Error, FailureKind, RouteError};
-use crate::message::{OperationMessage, TakeBackupRequest};
-use crate::operation::{Operation, Policy, Resend};
-use crate::service::{Backend, Service};
-use crate::transfer::{LoadUpload, reserve_backup_memory};
+use crate::status::BackupStatus;
 
 #[cfg(test)]
 mod tests;
 
 /// Maximum number of bytes of a restore that one log entry carries.
 const LOAD_CHUNK_BYTES: u64 = 128 * 1024;
-
-/// Stands for "no timeout" while a follower waits for the leader's backup, whose duration depends on the size of the
-/// database. The upload has its own timeouts, and the follower notices if the leader fails.
-const BACKUP_WAIT_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// The tables to restore, and the point in time.
 #[derive(Clone, Debug)]
@@ -90,15 +88,32 @@ pub struct TableRestoreReport {
     pub index: Option<u64>,
 }
 
-impl Service {
-    /// Sets the catalog through which this service accesses automatic backups. Later calls are ignored.
-    pub fn set_backup_catalog(&self, catalog: Box<dyn BackupCatalog>) {
-        self.0.backup_catalog.set(catalog).ok();
+/// The automatic backups and the log archive of a running node. Cheap to clone.
+#[derive(Clone)]
+pub struct Backups {
+    service: Service,
+    status: BackupStatus,
+    catalog: Option<Arc<StoredBackups>>,
+    log_archive: Option<Arc<PastStateBuilder>>,
+}
+
+impl Backups {
+    /// Creates the handle for the node of `service`. `config` is `None` if the node has no `-auto-backup` flag, in
+    /// which case every task is rejected.
+    pub fn new(config: Option<&AutoBackup>, service: Service) -> Self {
+        let node = service.node();
+        let archived = config.filter(|config| config.archive_delay.is_some());
+        Self {
+            status: BackupStatus::default(),
+            catalog: config.map(|config| Arc::new(StoredBackups::new(config, node.clone()))),
+            log_archive: archived.map(|config| Arc::new(PastStateBuilder::new(config, node.clone()))),
+            service,
+        }
     }
 
-    /// Returns the requests that [`Self::take_backup`] submits to the uploader.
-    pub fn backup_requests(&self) -> &BackupRequests {
-        &self.0.backup_requests
+    /// Returns the status that the uploader and the archiver update.
+    pub fn status(&self) -> &BackupStatus {
+        &self.status
     }
 
     /// Returns the stored backups.
@@ -106,37 +121,69 @@ impl Service {
     /// # Errors
     ///
     /// Returns [`FailureKind::Rejected`] if automatic backups are not configured on this node.
-    pub fn backup_catalog(&self) -> Result<&dyn BackupCatalog, Error> {
-        let reason = "automatic backups are not enabled; start the nodes with -auto-backup";
-        let catalog = self.0.backup_catalog.get();
-        Ok(&**catalog.ok_or_else(|| Error::new(FailureKind::Rejected, reason))?)
+    pub fn catalog(&self) -> Result<&StoredBackups, Error> {
+        let catalog = self.catalog.as_deref();
+        catalog.ok_or_else(|| Error::new(FailureKind::Rejected, AUTO_BACKUPS_OFF_MESSAGE))
+    }
+
+    /// Returns the log archive, or fails with [`FailureKind::Rejected`] if archiving is not enabled.
+    pub fn log_archive(&self) -> Result<&PastStateBuilder, Error> {
+        let reason = "log archiving is not enabled; start the nodes with -auto-backup and set \"continuous\": true in \
+             the backup configuration file";
+        let archive = self.log_archive.as_deref();
+        archive.ok_or_else(|| Error::new(FailureKind::Rejected, reason))
     }
 
     /// Makes the leader upload an automatic backup now, even if nothing has changed. Returns the backup's log index, or
     /// `None` if the database has never been written to.
     pub async fn take_backup(&self, caller: &Caller, progress: &Progress) -> Result<Option<u64>, Error> {
-        self.wait_and_check_leadership(caller).await?;
-        let caller = Caller {
-            timeout: BACKUP_WAIT_MAX,
-            ..caller.clone()
-        };
-        let mut taken = std::pin::pin!(self.authorize_and_run(&caller, TakeBackupRequest {}));
+        let mut taken = std::pin::pin!(self.service.take_backup(caller));
         loop {
-            let bytes = self
-                .auto_backup()
-                .current_state()
-                .and_then(|state| state.uploaded_bytes);
+            let bytes = self.status.current_state().and_then(|state| state.uploaded_bytes);
             progress.set(Stage::Uploading { bytes });
-            if let Ok(served) = tokio::time::timeout(Duration::from_secs(1), &mut taken).await {
-                return Ok(Some(served?.response).filter(|index| *index > 0));
+            if let Ok(index) = tokio::time::timeout(Duration::from_secs(1), &mut taken).await {
+                return index;
             }
         }
+    }
+
+    /// Starts a point-in-time backup. `at` is a timestamp or a log index. Returns as soon as the first bytes are ready.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`FailureKind::Rejected`] if there is no log archive, or if the archive does not go back as far as `at`.
+    pub async fn point_in_time_backup(
+        &self,
+        caller: &Caller,
+        backup: BackupRequest,
+        at: &str,
+        options: &RecoveryOptions,
+    ) -> Result<ResponseBody, Error> {
+        authorize(caller, Permission::Backup)?;
+        let result = async {
+            let state = self.log_archive()?.build(at, options, &Progress::default()).await?;
+            Ok(stream_backup_of(state, &backup).await?.body)
+        };
+        let result = result.await;
+        audit(self.service.access(), caller, "take a point-in-time backup", &result);
+        result
+    }
+
+    /// Lists entries in the log archive, with their statements and timestamps. Returns the same errors as
+    /// [`Self::point_in_time_backup`].
+    pub async fn list_archived_entries(
+        &self,
+        caller: &Caller,
+        filter: ArchiveFilter<'_>,
+    ) -> Result<ArchiveListing, Error> {
+        authorize(caller, Permission::Backup)?;
+        self.log_archive()?.list(filter).await
     }
 
     /// Returns the backup called `name`, or the default backup if `name` is `None`.
     pub async fn find_backup(&self, caller: &Caller, name: Option<&str>) -> Result<ListedBackup, Error> {
         authorize(caller, Permission::Backup)?;
-        let catalog = self.backup_catalog()?;
+        let catalog = self.catalog()?;
         let listing = catalog.list().await?;
         let reject = |reason| Error::new(FailureKind::Rejected, reason);
         let name = match name {
@@ -156,9 +203,10 @@ impl Service {
             replays_archive: false,
         };
         if name.is_none() {
-            let backups = self.backup_catalog()?.list().await?.backups;
+            let backups = self.catalog()?.list().await?.backups;
             plan.backup = backups.into_iter().rfind(ListedBackup::is_trusted_ancestor);
-            plan.replays_archive = self.require_log_archive().is_ok() && !self.revision().await?.is_pristine;
+            plan.replays_archive =
+                self.log_archive().is_ok() && !self.service.node().backups().fetch_revision().await?.is_pristine;
         }
         if plan.backup.is_none() && !plan.replays_archive {
             plan.backup = Some(self.find_backup(caller, name).await?);
@@ -180,7 +228,7 @@ impl Service {
             report.backup_problem = self.verify_backup(backup, progress).await?;
         }
         if plan.replays_archive {
-            report.archive = match self.require_log_archive()?.rehearse(progress).await {
+            report.archive = match self.log_archive()?.rehearse(progress).await {
                 Ok(rehearsal) => Some(Ok(rehearsal)),
                 Err(error) if error.kind() == FailureKind::InvalidDatabase => Some(Err(error.message)),
                 Err(error) => return Err(to_failed_error(error)),
@@ -193,9 +241,9 @@ impl Service {
     /// Downloads `backup`, and runs the checks that precede a restore. Returns the reason if it cannot be restored.
     async fn verify_backup(&self, backup: &ListedBackup, progress: &Progress) -> Result<Option<String>, Error> {
         let result = async {
-            let downloaded = self.backup_catalog()?.download(backup, progress).await?;
+            let downloaded = self.catalog()?.download(backup, progress).await?;
             progress.set(Stage::Checking);
-            Ok::<(), Error>(validate_database_file(&self.backend()?.node, downloaded.path.clone()).await?)
+            Ok::<(), Error>(validate_database_file(self.service.node(), downloaded.path.clone()).await?)
         };
         match result.await {
             Ok(()) => Ok(None),
@@ -218,7 +266,7 @@ impl Service {
         authorize(caller, Permission::Backup)?;
         authorize(caller, Permission::Load)?;
         let result = async {
-            let downloaded = self.backup_catalog()?.download(backup, progress).await?;
+            let downloaded = self.catalog()?.download(backup, progress).await?;
             // Without timestamps in the names, a new backup may have replaced this backup since it was listed.
             if !self
                 .find_backup(caller, Some(&backup.name))
@@ -231,7 +279,12 @@ impl Service {
             self.load_file(caller, file, LoadFormat::File, progress).await
         };
         let result = result.await;
-        self.audit(caller, &format!("restore backup {}", backup.name), &result);
+        audit(
+            self.service.access(),
+            caller,
+            &format!("restore backup {}", backup.name),
+            &result,
+        );
         result
     }
 
@@ -254,7 +307,7 @@ impl Service {
         authorize(caller, Permission::Load)?;
         let result = self.run_table_restore(caller, request, progress).await;
         let action = format!("restore tables {} to {}", request.tables.join(", "), request.at);
-        self.audit(caller, &action, &result);
+        audit(self.service.access(), caller, &action, &result);
         result
     }
 
@@ -264,8 +317,8 @@ impl Service {
         request: &TableRestoreRequest,
         progress: &Progress,
     ) -> Result<TableRestoreReport, Error> {
-        let node = self.backend()?.node.clone();
-        let archive = self.require_log_archive()?;
+        let node = self.service.node().clone();
+        let archive = self.log_archive()?;
         let past = archive.build(&request.at, &request.options, progress).await?;
         let revision = past.replay.revision();
         progress.set(Stage::Comparing);
@@ -320,7 +373,7 @@ impl Service {
         progress: &Progress,
     ) -> Result<u64, Error> {
         let total_bytes = file.metadata().map_err(to_read_error)?.len();
-        self.check_disk_space(total_bytes)?;
+        check_disk_space(self.service.node(), total_bytes)?;
         // The client does not resend a restore, so this node must follow a leader change itself.
         let caller = Caller {
             non_leader_policy: NonLeaderPolicy::Forward,
@@ -329,7 +382,7 @@ impl Service {
         let file = Arc::new(file);
         let mut bytes = 0;
         let mut guard = CancelLoadOnDrop(None);
-        let load = guard.0.insert(self.begin_load(&caller).await?);
+        let load = guard.0.insert(self.service.begin_load(&caller).await?);
         load.expected_bytes = total_bytes;
         while bytes < total_bytes {
             progress.set(Stage::Replicating { bytes, total_bytes });
@@ -355,40 +408,10 @@ impl Service {
     }
 }
 
-impl Operation for TakeBackupRequest {
-    type Response = u64;
-
-    fn policy(&self) -> Policy {
-        Policy {
-            is_read: true,
-            ..Policy::new("backup", Permission::Snapshot, Resend::Always)
-        }
+impl BackupOrigin for RecoveredDatabase {
+    fn begin(&self, kind: &BackupKind, cancel: &QueryCancelToken) -> Result<BackupSnapshot, sqlite::Error> {
+        self.replay.begin_backup(kind, cancel)
     }
-
-    async fn run(&mut self, service: &Service, backend: &Backend, caller: &Caller) -> Result<u64, RouteError> {
-        let node = backend.require_leader()?;
-        service.backup_catalog()?;
-        // A new leader may not have applied all acknowledged writes yet.
-        let confirmed = node
-            .reader()
-            .confirm_read(ReadRequest::new(ReadLevel::Linearizable, caller.timeout));
-        confirmed.await.map_err(Error::from)?;
-        Ok(service.backup_requests().submit().await?)
-    }
-
-    fn take_message(&mut self) -> OperationMessage {
-        OperationMessage::TakeBackup(*self)
-    }
-
-    fn audit_description(&self) -> Option<String> {
-        Some("take an automatic backup".to_owned())
-    }
-}
-
-/// Runs the checks that precede a load on the SQLite file at `path`. Dropping the future cancels them.
-pub async fn validate_database_file(node: &Node, path: PathBuf) -> Result<(), store::Error> {
-    let cancel = CancelOnDrop(QueryCancelToken::new());
-    node.loader().validate_database_file(path, cancel.0.clone()).await
 }
 
 /// Returns an error unless `reply` shows that a load took effect.

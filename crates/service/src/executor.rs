@@ -1,0 +1,202 @@
+//! Executes SQL requests on this node, after `crate::route` has decided that they run here.
+
+use std::mem;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use metrics::{Histogram, Registry};
+use protocol::request::{RequestKind, Statement, WriteReply, WriteRequest};
+use sqlite::QueryOptions;
+use store::Node;
+use store::node::ReadRequest;
+use store::node::proposal_queue::WriteOptions;
+
+use crate::body::ResponseBody;
+use crate::caller::Caller;
+use crate::error::{Error, RouteError};
+use crate::message::SqlRequest;
+use crate::read::query::{ConfirmedRead, ExecutionPath, classify_execution_path, now, read_error, thread_exited_error};
+use crate::read::{self, Reads, ResultEncoder, SlowQueryLog};
+
+/// Proposes writes to the local store, runs reads on its database, and measures both.
+pub(crate) struct SqlExecutor {
+    node: Node,
+    reads: Arc<Reads>,
+    durations: RequestDurations,
+}
+
+impl SqlExecutor {
+    pub fn new(node: Node, reads: Arc<Reads>) -> Self {
+        let durations = RequestDurations::register(node.metrics());
+        Self { node, reads, durations }
+    }
+
+    /// Proposes a write and waits until it is applied. The statements and the idempotency key are moved out of `sql`.
+    /// On failure, they are moved back, so that the request can be forwarded to another node.
+    pub async fn run_write(
+        &self,
+        caller: &Caller,
+        sql: &mut SqlRequest,
+        kind: RequestKind,
+    ) -> Result<WriteReply, RouteError> {
+        let options = WriteOptions {
+            execution_time_max: sql.execution_time_max(&self.node),
+            busy_timeout_ms: sql.busy_timeout_ms,
+            client_id: sql.client_id,
+            client: caller.client,
+        };
+        let write = WriteRequest {
+            key: sql.key.take(),
+            session: sql.session,
+            ..self
+                .node
+                .writer()
+                .stamp(mem::take(&mut sql.statements), kind, sql.atomic)
+        };
+        let (result, submitted) = self
+            .node
+            .writer()
+            .write_with_options(write, options, caller.timeout)
+            .await;
+        match result {
+            Ok(reply) => {
+                let ns = reply.outcomes.iter().map(|outcome| outcome.elapsed_ns).sum();
+                let time = Duration::from_nanos(ns);
+                if self.reads.slow_queries.is_slow(time) {
+                    SlowQueryLog::log_in_background(&self.node, submitted.into_write().statements, time, caller.client);
+                }
+                Ok(reply)
+            }
+            Err(error) => {
+                let write = submitted.into_write();
+                sql.statements = write.statements;
+                sql.key = write.key;
+                Err(error.into())
+            }
+        }
+    }
+
+    /// Waits until this node satisfies the requested consistency level, and then runs the reads locally.
+    pub async fn run_read<E: ResultEncoder>(
+        &self,
+        caller: &Caller,
+        sql: &mut SqlRequest,
+        encoder: impl Fn() -> E,
+    ) -> Result<ResponseBody, RouteError> {
+        let confirmed = self.node.reader().confirm_read(make_read_request(caller, sql)).await?;
+        let mut session = sql.session.unwrap_or_default();
+        let bit = sql_syntax::Setting::ForeignKeys.bit();
+        if session.setting(bit).is_none() {
+            session.set(bit, self.node.transactions().enforces_foreign_keys());
+        }
+        let query = ConfirmedRead {
+            options: QueryOptions {
+                first_only: false,
+                transaction: sql.atomic,
+                deadline: query_deadline(sql),
+                tables: caller.identity.tables().cloned(),
+                is_internal: sql.skips_statistics,
+                session,
+            },
+            statements: mem::take(&mut sql.statements),
+            index: confirmed.index,
+            caller,
+        };
+        Ok(read::run(&self.reads, &self.node, query, encoder).await?)
+    }
+
+    /// Determines whether a request can run on read connections or must go through the log.
+    pub async fn choose_execution_path(&self, sql: &mut SqlRequest) -> Result<ExecutionPath, Error> {
+        if is_obvious_write(&sql.statements) {
+            return Ok(ExecutionPath::Log);
+        }
+        if self.node.reader().pool().are_all_short(&sql.statements) {
+            return Ok(ExecutionPath::Readers);
+        }
+        // Classifying prepares each statement, which needs a read connection and may block.
+        let _permit = self.reads.admit(query_deadline(sql)).await?;
+        let node = self.node.clone();
+        let statements = mem::take(&mut sql.statements);
+        let classified = node
+            .storage()
+            .runner()
+            .run_blocking(move || (classify_execution_path(&node, &statements), statements));
+        let (execution_path, statements) = classified.await.map_err(|_| thread_exited_error())?;
+        sql.statements = statements;
+        execution_path.map_err(read_error)
+    }
+
+    /// Records the latency of a request that has ended on this node with `result`, and returns `result`.
+    pub fn record_latency<T>(
+        &self,
+        kind: RequestKind,
+        caller: &Caller,
+        result: Result<T, RouteError>,
+    ) -> Result<T, RouteError> {
+        if matches!(result, Ok(_) | Err(RouteError::Failed(_))) {
+            self.durations.select(kind).observe(caller.started_at.elapsed());
+        }
+        result
+    }
+}
+
+/// The latency of the SQL requests that ran on this node, by kind.
+struct RequestDurations {
+    execute: Histogram,
+    query: Histogram,
+    request: Histogram,
+}
+
+impl RequestDurations {
+    fn register(registry: &Registry) -> Self {
+        let durations = registry.histogram_family(
+            "quorlite_request_duration_seconds",
+            "Time in seconds until the response starts, for requests executed on this node.",
+        );
+        Self {
+            execute: durations.with_labels(&[("operation", "execute")]),
+            query: durations.with_labels(&[("operation", "query")]),
+            request: durations.with_labels(&[("operation", "request")]),
+        }
+    }
+
+    fn select(&self, kind: RequestKind) -> &Histogram {
+        match kind {
+            RequestKind::Execute => &self.execute,
+            RequestKind::Query => &self.query,
+            RequestKind::Request => &self.request,
+        }
+    }
+}
+
+/// Returns whether any statement is recognizable as a write because of its first keyword or because it has a row count
+/// condition. In the common case, this avoids preparing the statements to classify them.
+fn is_obvious_write(statements: &[Statement]) -> bool {
+    const WRITE_KEYWORDS: [&str; 7] = ["INSERT", "REPLACE", "UPDATE", "DELETE", "CREATE", "DROP", "ALTER"];
+    let is_write = |statement: &Statement| {
+        statement.condition.is_some() || sql_syntax::begins_with(&statement.sql, &WRITE_KEYWORDS)
+    };
+    statements.iter().any(is_write)
+}
+
+pub(crate) fn make_read_request(caller: &Caller, sql: &SqlRequest) -> ReadRequest {
+    let read = sql.read.unwrap_or_default();
+    ReadRequest {
+        level: read.level(),
+        freshness: (read.freshness_us > 0).then(|| Duration::from_micros(read.freshness_us)),
+        freshness_strict: read.freshness_strict,
+        min_index: read.min_index,
+        timeout: match read.wait_us {
+            0 => caller.timeout,
+            wait_us => Duration::from_micros(wait_us),
+        },
+    }
+}
+
+/// Returns the deadline for a read that starts now, or `None` if the request has no `db_timeout`.
+fn query_deadline(sql: &SqlRequest) -> Option<Instant> {
+    match sql.db_timeout_us {
+        0 => None,
+        us => now().checked_add(Duration::from_micros(us)),
+    }
+}
