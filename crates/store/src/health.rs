@@ -25,35 +25,35 @@
 //!   until a complete [`verification`] pass confirms the received database.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use apply::ApplyStatus;
 use apply::state_hash::{HashKind, INTACT, StateHash, StateHashes};
-use common::state_file::{self, StateFileFormat};
 use parking_lot::Mutex;
 use prost::Message;
 use protocol::entry::ExtensionId;
 use sqlite::Generation;
 use tokio::time::Instant;
-use tracing::{error, info, warn};
+use tracing::warn;
 
 use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::crash_guard::RequestCrash;
 use crate::error::{Error, error_chain};
 use crate::health::corruption::KnownCorruption;
+use crate::health::feed_reset::PendingFeedReset;
+use crate::health::origin::{DatabaseOrigin, OriginStatus};
+use crate::health::quarantine::Quarantine;
 use crate::health::verification::scan::HashRequests;
 use crate::health::verification::{PassReport, ProgressEstimate, VerificationStatus, Verifier};
 use crate::member::NodeId;
 
 pub(crate) mod corruption;
+pub(crate) mod feed_reset;
+pub(crate) mod origin;
+pub(crate) mod quarantine;
 pub mod verification;
-#[cfg(test)]
-mod tests {
-    mod quarantine;
-}
 
 /// The results of the consistency checks of a node's database so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -462,336 +462,5 @@ pub(crate) fn describe_hash_kind(kind: HashKind) -> &'static str {
         HashKind::Range | HashKind::Content => "the content hash",
         HashKind::InternalState => "the metadata hash (idempotency keys and loads)",
         HashKind::IntegrityCheck => "SQLite's integrity check",
-    }
-}
-
-const QUARANTINE_FILE: &str = "quarantine";
-pub(crate) const QUARANTINE_FORMAT: StateFileFormat = StateFileFormat {
-    magic: *b"QUORLQTN",
-    version: 1,
-};
-
-/// The contents of the `quarantine` file.
-#[derive(Clone, PartialEq, Eq, Message)]
-pub(crate) struct QuarantineRecord {
-    /// The number of the database generation that is corrupt or has diverged. Each replacement of a node's database
-    /// creates a new generation.
-    #[prost(uint64, tag = "1")]
-    generation: u64,
-    /// A human-readable reason for the quarantine.
-    #[prost(string, tag = "2")]
-    reason: String,
-}
-
-/// Prevents a node with a corrupt or diverged database from serving requests until the database is replaced.
-///
-/// The state is persisted in the `quarantine` file in the data directory, which names the bad generation. Switching to
-/// another generation therefore ends the quarantine atomically, even if the node crashes before it removes the file.
-/// See docs/internals/formats.md for the file format.
-///
-/// ```text
-///  problem detected ──► file written and fsynced ──► no reads, leadership or apply ──► new generation ──► file removed
-///                                                    (a restart here resumes the quarantine)
-/// ```
-#[derive(Debug, Default)]
-pub(crate) struct Quarantine {
-    /// `None` in tests, which do not persist the state.
-    path: Option<PathBuf>,
-    /// Mirrors `reason.is_some()` without a lock, because every request checks it.
-    is_active: AtomicBool,
-    reason: Mutex<Option<String>>,
-    /// How many times this process has entered quarantine, including at startup, and the most recent reason.
-    history: Mutex<(u64, String)>,
-    /// The generation named in the file, or `None` if the file is missing or unreadable.
-    persisted_generation: Mutex<Option<u64>>,
-}
-
-impl Quarantine {
-    /// Loads the quarantine state of `generation` from the data directory. Removes the file if it refers to a different
-    /// generation.
-    ///
-    /// A corrupt file keeps the node in quarantine, because only a quarantined node writes that file.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::InvalidDataDir`] if a newer version wrote the file.
-    pub(crate) fn open(dir: &Path, generation: u64) -> Result<Self, Error> {
-        let path = dir.join(QUARANTINE_FILE);
-        let (reason, persisted_generation) = match QUARANTINE_FORMAT.read::<QuarantineRecord>(&path) {
-            Ok(Some(record)) if record.generation == generation => (Some(record.reason), Some(generation)),
-            Ok(Some(_)) => {
-                state_file::remove(&path)?;
-                (None, None)
-            }
-            Ok(None) => (None, None),
-            Err(corruption @ state_file::Error::Corrupt { .. }) => (Some(reason_for_corrupt_file(&corruption)), None),
-            Err(error) => return Err(error.into()),
-        };
-        if let Some(reason) = &reason {
-            error!(%reason, "node is in quarantine and serves no requests until it has resynced");
-        }
-        let history = reason.clone().map_or((0, String::new()), |reason| (1, reason));
-        Ok(Self {
-            path: Some(path),
-            is_active: AtomicBool::new(reason.is_some()),
-            reason: Mutex::new(reason),
-            history: Mutex::new(history),
-            persisted_generation: Mutex::new(persisted_generation),
-        })
-    }
-
-    /// Reads the quarantined generation and the reason from a stopped node's data directory, without modifying it.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::InvalidDataDir`] if the file is corrupt or a newer version wrote it.
-    pub(crate) fn read_offline(dir: &Path) -> Result<Option<(u64, String)>, Error> {
-        let path = dir.join(QUARANTINE_FILE);
-        match QUARANTINE_FORMAT.read::<QuarantineRecord>(&path) {
-            Err(state_file::Error::Corrupt { path, what }) => Err(Error::InvalidDataDir {
-                what: format!("{what}: the node will start in quarantine"),
-                path,
-            }),
-            read => Ok(read?.map(|record| (record.generation, record.reason))),
-        }
-    }
-
-    /// Returns whether the node is in quarantine.
-    pub(crate) fn is_active(&self) -> bool {
-        self.is_active.load(Ordering::Acquire)
-    }
-
-    /// Returns the reason for the quarantine, or `None` if the node is not in quarantine.
-    pub(crate) fn reason(&self) -> Option<String> {
-        self.reason.lock().clone()
-    }
-
-    /// Returns how many times this process has been in quarantine, and the most recent reason.
-    fn history(&self) -> (u64, String) {
-        self.history.lock().clone()
-    }
-
-    /// Puts the node in quarantine because database generation `generation` is corrupt or has diverged. Does nothing if
-    /// the node is already in quarantine.
-    ///
-    /// Blocks for two fsyncs. The quarantine is durable on return, unless the quarantine file could not be written.
-    /// That failure is only logged.
-    pub(crate) fn enter(&self, generation: u64, reason: &str) {
-        if self.is_active() {
-            return;
-        }
-        // Update the in-memory state first, so that the node stops serving before the slow file write.
-        *self.reason.lock() = Some(reason.to_owned());
-        self.is_active.store(true, Ordering::Release);
-        {
-            let mut history = self.history.lock();
-            *history = (history.0 + 1, reason.to_owned());
-        }
-        error!(%reason, "entering quarantine; no requests are served until this node has resynced");
-        self.persist(generation);
-    }
-
-    /// Ensures that the quarantine file names the current `generation`. Blocks if the file has to be written, and does
-    /// nothing if the node is not in quarantine.
-    ///
-    /// The file can be out of date for two reasons: an earlier write of the file failed, or a `/db/load` that was
-    /// already being applied has since replaced the quarantined database.
-    pub(crate) fn persist(&self, generation: u64) {
-        let mut persisted_generation = self.persisted_generation.lock();
-        let Some(reason) = self.reason() else { return };
-        if *persisted_generation == Some(generation) {
-            return;
-        }
-        let Some(path) = self.path.as_deref() else {
-            return;
-        };
-        match QUARANTINE_FORMAT.write(path, &QuarantineRecord { generation, reason }) {
-            Ok(()) => *persisted_generation = Some(generation),
-            Err(error) => {
-                error!(%error, path = %path.display(), "could not write quarantine file; will retry, but a restart before the file is written would \
-                     end the quarantine");
-            }
-        }
-    }
-
-    /// Ends the quarantine after another generation has durably replaced the database.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the file cannot be removed. That is harmless, because the file refers to the previous generation.
-    fn leave(&self) -> Result<(), Error> {
-        // Keep the lock until the file is removed, so that `persist` cannot recreate the file concurrently.
-        let mut persisted_generation = self.persisted_generation.lock();
-        if !self.is_active() {
-            return Ok(());
-        }
-        *self.reason.lock() = None;
-        self.is_active.store(false, Ordering::Release);
-        *persisted_generation = None;
-        info!("leaving quarantine");
-        Ok(self.path.as_deref().map_or(Ok(()), state_file::remove)?)
-    }
-}
-
-/// Returns the reason to report when the quarantine file is corrupt.
-fn reason_for_corrupt_file(corruption: &state_file::Error) -> String {
-    format!(
-        "{corruption}, so the original reason for the quarantine is unknown; if this node cannot resync from \
-         another node, remove that file"
-    )
-}
-
-const FEED_RESET_FILE: &str = "feed-reset";
-pub(crate) const FEED_RESET_FORMAT: StateFileFormat = StateFileFormat {
-    magic: *b"QUORLFRS",
-    version: 1,
-};
-
-/// A durable flag that is set while this node must still request a change feed reset from the leader, because its
-/// quarantine ended without one. The flag is the existence of the `feed-reset` file in the data directory.
-#[derive(Debug, Default)]
-pub(crate) struct PendingFeedReset {
-    /// `None` in tests, which do not persist the state.
-    path: Option<PathBuf>,
-    /// Number of quarantines that have ended since the file was created. The lock is held while the file changes.
-    count: Mutex<u64>,
-}
-
-impl PendingFeedReset {
-    fn open(dir: &Path) -> Result<Self, Error> {
-        let path = dir.join(FEED_RESET_FILE);
-        let is_pending = match FEED_RESET_FORMAT.read::<()>(&path) {
-            Err(state_file::Error::Corrupt { .. }) => true,
-            read => read?.is_some(),
-        };
-        Ok(Self {
-            path: Some(path),
-            count: Mutex::new(u64::from(is_pending)),
-        })
-    }
-
-    /// Durably records that a reset is needed. Blocks for two fsyncs, and fails if the file cannot be written.
-    pub(crate) fn record(&self) -> Result<(), Error> {
-        let mut count = self.count.lock();
-        if let Some(path) = &self.path {
-            FEED_RESET_FORMAT.write(path, &())?;
-        }
-        *count += 1;
-        Ok(())
-    }
-
-    /// Returns the number of quarantines that still need a reset. One reset covers all of them.
-    pub(crate) fn count(&self) -> u64 {
-        *self.count.lock()
-    }
-
-    /// Removes the reminder after a reset was committed, unless another quarantine has ended since [`Self::count`]
-    /// returned `count_before_reset`.
-    pub(crate) fn clear(&self, count_before_reset: u64) {
-        let mut count = self.count.lock();
-        if *count != count_before_reset {
-            return;
-        }
-        *count = 0;
-        if let Err(error) = self.path.as_deref().map_or(Ok(()), state_file::remove) {
-            warn!(%error, "could not remove the feed-reset file; a restart will reset the change feed again");
-        }
-    }
-}
-
-const ORIGIN_FILE: &str = "origin";
-pub(crate) const ORIGIN_FORMAT: StateFileFormat = StateFileFormat {
-    magic: *b"QUORLORG",
-    version: 1,
-};
-
-/// The contents of the `origin` file.
-#[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct OriginRecord {
-    /// The node that sent the database, or 0 for an empty placeholder that replaces a lost database.
-    #[prost(fixed64, tag = "1")]
-    source: u64,
-    /// Index of the last entry in the database.
-    #[prost(uint64, tag = "2")]
-    index: u64,
-    /// See [`DatabaseOrigin::root`]. 0 stands for `source`.
-    #[prost(fixed64, tag = "3")]
-    root: u64,
-}
-
-/// Where the current database came from.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum OriginStatus {
-    /// This node applied all entries itself, or a verification has confirmed the database.
-    Local,
-    /// Another node sent the database.
-    Received(DatabaseOrigin),
-    /// The database must not be served, for the given reason.
-    Unusable(String),
-}
-
-/// The source of a database that was received from another node and has not been verified yet. Until the copy is
-/// verified, the copy and its source count as one vote in consistency checks. Otherwise a diverged node and its copy
-/// could outvote a correct node.
-///
-/// The origin is stored in the `origin` file in the generation's directory, so it takes effect atomically with the
-/// switch to that generation. See docs/internals/formats.md for the file format.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct DatabaseOrigin {
-    /// The node that sent the database.
-    pub source: NodeId,
-    /// The first node in the chain of unconfirmed copies. For example, if a sent its database to b, and b sent it to c,
-    /// the root of both copies is a. Nodes a and c then count as one vote even after b has been removed.
-    pub root: NodeId,
-    path: PathBuf,
-}
-
-impl DatabaseOrigin {
-    /// Records that the database in `dir` came from `source` and includes all entries through `index`. Must be called
-    /// before the database becomes current. `root` is the root of the source's own database, if that is unconfirmed.
-    pub(crate) fn record(dir: &Path, source: NodeId, root: Option<NodeId>, index: u64) -> Result<(), Error> {
-        let source = source.0;
-        let root = root.map_or(0, |root| root.0);
-        Ok(ORIGIN_FORMAT.write(&dir.join(ORIGIN_FILE), &OriginRecord { source, index, root })?)
-    }
-
-    /// Records that the database in `dir` is an empty placeholder for a lost database. Must be called before the
-    /// database becomes current.
-    pub(crate) fn record_placeholder(dir: &Path) -> Result<(), Error> {
-        Self::record(dir, NodeId(0), None, 0)
-    }
-
-    /// Reads the origin of the database in `dir`.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::InvalidDataDir`] if a newer version wrote the file.
-    fn read(dir: &Path) -> Result<OriginStatus, Error> {
-        let path = dir.join(ORIGIN_FILE);
-        Ok(match ORIGIN_FORMAT.read::<OriginRecord>(&path) {
-            Ok(None) => OriginStatus::Local,
-            Ok(Some(OriginRecord { source: 0, .. })) => OriginStatus::Unusable(
-                "this node's database could not be read and was replaced by an empty placeholder".to_owned(),
-            ),
-            Ok(Some(record)) => OriginStatus::Received(Self {
-                source: NodeId(record.source),
-                root: NodeId(if record.root == 0 { record.source } else { record.root }),
-                path,
-            }),
-            Err(corruption @ state_file::Error::Corrupt { .. }) => OriginStatus::Unusable(format!(
-                "{corruption}, so this database may be an empty placeholder; if this node cannot resync from \
-                 another node, inspect the database and remove that file if the data is complete"
-            )),
-            Err(error) => return Err(error.into()),
-        })
-    }
-
-    /// Deletes the origin file after a verification has confirmed the database.
-    fn remove(self) {
-        info!("the database received from another node passed verification");
-        if let Err(error) = state_file::remove(&self.path) {
-            // The leftover origin file is harmless, because the next verification confirms the database again.
-            warn!(%error, "could not remove the origin file of the verified database");
-        }
     }
 }

@@ -23,7 +23,8 @@ use tracing::{error, info, warn};
 use crate::database::Databases;
 use crate::error::{Error, error_chain};
 use crate::executor::Executor;
-use crate::health::{DatabaseOrigin, ReplicaHealth};
+use crate::health::ReplicaHealth;
+use crate::health::origin::DatabaseOrigin;
 use crate::member::NodeId;
 use crate::raft::{ClusterMembership, log_storage};
 

@@ -4,8 +4,10 @@ use apply::recovery_hints::{HINTS_FORMAT, HintsRecord};
 
 use crate::environment::crash_guard::{CRASH_FORMAT, CrashHistory};
 use crate::health::corruption::{CORRUPTION_FORMAT, CorruptionRecord};
+use crate::health::feed_reset::FEED_RESET_FORMAT;
+use crate::health::origin::{ORIGIN_FORMAT, OriginRecord};
+use crate::health::quarantine::{QUARANTINE_FORMAT, QuarantineRecord};
 use crate::health::verification::{VERIFICATION_FORMAT, VerificationRecord};
-use crate::health::{FEED_RESET_FORMAT, ORIGIN_FORMAT, OriginRecord, QUARANTINE_FORMAT, QuarantineRecord};
 use crate::node::archive::ArchiveSegment;
 use crate::node::consistency_check::{LastRun, SCHEDULE_FORMAT};
 use crate::recovery::identity::{IDENTITY_FORMAT, NodeIdentity};

@@ -6,7 +6,8 @@ use std::time::Duration;
 use tokio::time::advance;
 
 use crate::environment::tests::FrozenClock;
-use crate::problems::{Finding, INCIDENT_DURATION, ProblemKind, ProblemList, redact_urls};
+use crate::problems::list::{INCIDENT_DURATION, redact_urls};
+use crate::problems::{Finding, ProblemKind, ProblemList};
 use crate::state::NodeState;
 
 const KIND: ProblemKind = ProblemKind::ArchiveFailing;

@@ -13,7 +13,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::problems::{Finding, ProblemKind, Reporter};
+use crate::problems::kind::ProblemKind;
+use crate::problems::list::{Finding, ProblemList, Reporter};
 
 /// Watches the progress of one task. Dropping the watchdog ends the task's problem.
 pub struct Watchdog {
@@ -42,16 +43,20 @@ impl Drop for SuspendOnDrop<'_> {
     }
 }
 
-impl Watchdog {
-    pub(super) fn new(reporter: Reporter, kind: ProblemKind, task: String) -> Self {
-        Self {
-            reporter,
+impl ProblemList {
+    /// Creates a handle for a task that retries or waits. `task` is the start of the description, and names the address
+    /// that is involved, e.g. `archiving to s3://bucket/db`.
+    pub fn add_watchdog(&self, kind: ProblemKind, task: impl Into<String>) -> Watchdog {
+        Watchdog {
+            reporter: self.add_reporter(),
             kind,
-            task,
+            task: task.into(),
             state: Mutex::default(),
         }
     }
+}
 
+impl Watchdog {
     /// Runs one attempt, and records its outcome.
     pub async fn watch<T, E: Display>(&self, attempt: impl Future<Output = Result<T, E>>) -> Result<T, E> {
         let _suspend = SuspendOnDrop(self);
@@ -119,10 +124,8 @@ impl Watchdog {
         let finding = state.stalled_since().map(|since| {
             let finding = match &state.failure {
                 Some((_, error)) => Finding::new(self.kind, format!("{} failed: {error}", self.task)),
-                None => Finding {
-                    delay: self.kind.delay().max(state.step_time_max),
-                    ..Finding::new(self.kind, format!("{} makes no progress", self.task))
-                },
+                None => Finding::new(self.kind, format!("{} makes no progress", self.task))
+                    .with_delay_min(state.step_time_max),
             };
             finding.with_age(since.elapsed())
         });

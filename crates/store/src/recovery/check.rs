@@ -24,7 +24,7 @@ use sqlite::transfer::staging::StoredLoad;
 use sqlite::{DatabaseOptions, DatabaseWriter, check};
 
 use crate::error::Error;
-use crate::health::Quarantine;
+use crate::health::quarantine::Quarantine;
 use crate::member::NodeId;
 use crate::raft::codec;
 use crate::raft::state_machine::decode_apply_entry;

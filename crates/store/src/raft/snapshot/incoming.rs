@@ -24,7 +24,7 @@ use tracing::{info, warn};
 use crate::database::Databases;
 use crate::environment::{Runner, run_transfer_step};
 use crate::error::error_chain;
-use crate::health::DatabaseOrigin;
+use crate::health::origin::DatabaseOrigin;
 use crate::jobs::{Job, JobPhase};
 use crate::member::NodeId;
 use crate::raft::RaftNode;

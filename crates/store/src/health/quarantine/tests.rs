@@ -3,7 +3,7 @@
 use common::state_file::StateFileFormat;
 
 use crate::error::Error;
-use crate::health::{QUARANTINE_FILE, QUARANTINE_FORMAT, Quarantine, QuarantineRecord};
+use crate::health::quarantine::{QUARANTINE_FILE, QUARANTINE_FORMAT, Quarantine, QuarantineRecord};
 
 #[test]
 fn quarantine_survives_a_restart() {
