@@ -26,7 +26,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use apply::ApplyStatus;
 use apply::state_hash::{HashKind, INTACT, StateHash, StateHashes};
@@ -34,7 +34,6 @@ use parking_lot::Mutex;
 use prost::Message;
 use protocol::entry::ExtensionId;
 use sqlite::Generation;
-use tokio::time::Instant;
 use tracing::warn;
 
 use crate::config::Config;
@@ -45,7 +44,7 @@ use crate::health::corruption::KnownCorruption;
 use crate::health::feed_reset::PendingFeedReset;
 use crate::health::origin::{DatabaseOrigin, OriginStatus};
 use crate::health::quarantine::Quarantine;
-use crate::health::verification::scan::HashRequests;
+use crate::health::verification::scan::{HashRequests, ScanResults};
 use crate::health::verification::{PassReport, ProgressEstimate, VerificationStatus, Verifier};
 use crate::member::NodeId;
 
@@ -102,10 +101,10 @@ const ONLY_VOTER_CORRUPT_HINT: &str = "there is no other voter to resync from, s
 #[derive(Debug, Default)]
 pub(crate) struct ReplicaHealth {
     pub quarantine: Quarantine,
-    pub corruption: KnownCorruption,
+    pub corruption: Arc<KnownCorruption>,
     pub pending_feed_reset: PendingFeedReset,
     pub state_hashes: Arc<StateHashes>,
-    pub verifier: Verifier,
+    pub verifier: Arc<Verifier>,
     pub hash_requests: HashRequests,
     /// Number of resyncs that replaced this node's quarantined database.
     pub resyncs: AtomicU64,
@@ -114,18 +113,11 @@ pub(crate) struct ReplicaHealth {
     sqlite_version: String,
     /// Peer reports and other state that changes rarely.
     state: Mutex<State>,
-    /// True while this node's database may be corrupt or may have diverged, so that the node requests a cluster-wide
-    /// verification. See [`HealthReport::is_suspect`].
-    is_suspect: AtomicBool,
-    /// True if an operator has requested a verification while a pass was running.
-    is_pass_queued: AtomicBool,
 }
 
 #[derive(Debug, Default)]
 struct State {
     peers: BTreeMap<NodeId, HealthReport>,
-    /// When this node last started a verification.
-    last_verification: Option<Instant>,
     origin: Option<DatabaseOrigin>,
     fitness: Fitness,
 }
@@ -215,9 +207,9 @@ impl ReplicaHealth {
         };
         Ok(Self {
             quarantine,
-            corruption: KnownCorruption::open(&config.dir)?,
+            corruption: Arc::new(KnownCorruption::open(&config.dir)?),
             pending_feed_reset: PendingFeedReset::open(&config.dir)?,
-            verifier: Verifier::open(&config.dir, current.number()),
+            verifier: Arc::new(Verifier::open(&config.dir, current.number())),
             sqlite_version: config.sqlite_version.clone(),
             state: Mutex::new(State {
                 origin,
@@ -281,7 +273,7 @@ impl ReplicaHealth {
             fitness,
             state_hashes: self.state_hashes.all(),
             quarantine: self.quarantine.reason(),
-            is_suspect: self.is_suspect.load(Ordering::Relaxed) || self.is_pass_queued(),
+            is_suspect: self.verifier.is_pass_requested(),
             pass: self.verifier.report(),
             source: origin.as_ref().map(|origin| origin.source),
             root: origin.as_ref().map(|origin| origin.root),
@@ -289,6 +281,15 @@ impl ReplicaHealth {
             release: RELEASE.to_owned(),
             entry_memory_max: i64::MAX,
             ..HealthReport::default()
+        }
+    }
+
+    /// Returns where the scan of a range records its results.
+    pub(crate) fn scan_results(&self) -> ScanResults {
+        ScanResults {
+            verifier: self.verifier.clone(),
+            corruption: self.corruption.clone(),
+            state_hashes: self.state_hashes.clone(),
         }
     }
 
@@ -386,34 +387,6 @@ impl ReplicaHealth {
         }
     }
 
-    /// Requests a cluster-wide verification, and logs `reason`.
-    pub(crate) fn request_verification(&self, reason: &str) {
-        if !self.is_suspect.swap(true, Ordering::Relaxed) {
-            warn!(reason, "requesting verification on all nodes");
-        }
-    }
-
-    /// Requests another pass after the running one, without the delay that applies to automatic requests.
-    pub(crate) fn queue_pass(&self) {
-        self.is_pass_queued.store(true, Ordering::Relaxed);
-    }
-
-    pub(crate) fn is_pass_queued(&self) -> bool {
-        self.is_pass_queued.load(Ordering::Relaxed)
-    }
-
-    /// Records that a pass has started at the beginning of the database, which satisfies all earlier requests.
-    fn record_verification_start(&self) {
-        self.is_suspect.store(false, Ordering::Relaxed);
-        self.is_pass_queued.store(false, Ordering::Relaxed);
-        self.state.lock().last_verification = Some(Instant::now());
-    }
-
-    /// Returns when this node last started a verification.
-    pub(crate) fn last_verification(&self) -> Option<Instant> {
-        self.state.lock().last_verification
-    }
-
     /// Resets the health state after `current` has durably replaced this node's database.
     pub(crate) fn reset_after_switch(&self, current: &Generation) -> Result<(), Error> {
         self.verifier.set_generation(current.number());
@@ -429,7 +402,9 @@ impl ReplicaHealth {
             // A received database shares one vote with its source until it is verified. A new or lagging node waits for
             // the next scheduled pass, because every node has to read its whole database. After a quarantine, another
             // fault is more likely, and could be repaired automatically only with an independent vote.
-            self.is_suspect.store(self.quarantine.is_active(), Ordering::Relaxed);
+            self.verifier
+                .is_suspect
+                .store(self.quarantine.is_active(), Ordering::Relaxed);
         }
         // A node that is not in quarantine had no intact copy to compare with, and may have received the same corruption.
         if self.quarantine.is_active() {

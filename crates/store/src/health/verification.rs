@@ -26,6 +26,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use common::state_file::StateFileFormat;
@@ -256,6 +257,11 @@ pub(crate) struct Verifier {
     /// `None` in tests, which do not persist the state. The lock is held while the file is written.
     path: Mutex<Option<PathBuf>>,
     state: Mutex<State>,
+    /// True while this node's database may be corrupt or may have diverged, so that the node requests a pass.
+    pub(super) is_suspect: AtomicBool,
+    /// True if an operator has requested a pass while another pass was running.
+    is_pass_queued: AtomicBool,
+    pass_started_at: Mutex<Option<Instant>>,
 }
 
 #[derive(Debug, Default)]
@@ -293,7 +299,41 @@ impl Verifier {
         Self {
             path: Mutex::new(Some(path)),
             state: Mutex::new(state),
+            ..Self::default()
         }
+    }
+
+    /// Requests a pass on all nodes, and logs `reason`.
+    pub(crate) fn request_pass(&self, reason: &str) {
+        if !self.is_suspect.swap(true, Ordering::Relaxed) {
+            warn!(reason, "requesting verification on all nodes");
+        }
+    }
+
+    /// Requests another pass after the running one, without the delay that applies to automatic requests.
+    pub(crate) fn queue_pass(&self) {
+        self.is_pass_queued.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_pass_queued(&self) -> bool {
+        self.is_pass_queued.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether this node or its operator requests a pass.
+    pub(crate) fn is_pass_requested(&self) -> bool {
+        self.is_suspect.load(Ordering::Relaxed) || self.is_pass_queued()
+    }
+
+    /// Records that a pass has started at the beginning of the database, which satisfies all earlier requests.
+    fn record_pass_start(&self) {
+        self.is_suspect.store(false, Ordering::Relaxed);
+        self.is_pass_queued.store(false, Ordering::Relaxed);
+        *self.pass_started_at.lock() = Some(Instant::now());
+    }
+
+    /// Returns when this process last started a pass.
+    pub(crate) fn pass_started_at(&self) -> Option<Instant> {
+        *self.pass_started_at.lock()
     }
 
     /// Discards the results and cancels the running range if `generation` has replaced the database.

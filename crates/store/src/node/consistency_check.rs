@@ -170,9 +170,11 @@ impl HealthMonitor {
         let versions: Vec<_> = members.iter().map(|member| version_of(member.peer.id)).collect();
         if self
             .upgrade
-            .observe(&versions, health.last_verification(), Instant::now())
+            .observe(&versions, health.verifier.pass_started_at(), Instant::now())
         {
-            health.request_verification("all nodes are running the same SQLite version again");
+            health
+                .verifier
+                .request_pass("all nodes are running the same SQLite version again");
         }
     }
 
@@ -200,7 +202,7 @@ impl HealthMonitor {
         let now_us = inner.environment.clock.now_us();
         health.verifier.set_generation(inner.databases.current().number());
         health.verifier.observe(now_us);
-        self.schedule.record_run(health.last_verification(), now_us);
+        self.schedule.record_run(health.verifier.pass_started_at(), now_us);
         if health.is_quarantined() || !inner.raft_node.is_leader(Leadership::Active) {
             return;
         }
@@ -248,7 +250,7 @@ impl HealthMonitor {
     }
 
     fn is_pass_due(&self, inner: &Inner) -> bool {
-        self.schedule.is_due(Instant::now()) || inner.health.is_pass_queued()
+        self.schedule.is_due(Instant::now()) || inner.health.verifier.is_pass_queued()
     }
 }
 

@@ -57,7 +57,7 @@ impl Integrity {
             }
             // Starting over would let frequent requests prevent every pass from completing.
             let reply = self.writer.propose(Command::new(None), timeout).await?;
-            health.queue_pass();
+            health.verifier.queue_pass();
             Ok(reply)
         })
     }

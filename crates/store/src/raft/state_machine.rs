@@ -257,10 +257,11 @@ impl StateMachine {
     async fn start_verification(&self, entry: &VerifyEntry, index: u64) -> io::Result<()> {
         let health = &self.health;
         let clocks = &self.state.clocks;
+        let runner = self.entry_source.runner;
         let stored = decode_membership(self.executor.run(|applier| applier.applied().membership).await?)?;
         // A new node skips the passes from before it joined. It would miss ranges, which all nodes would have to repeat.
         match stored.membership().get_node(&self.entry_source.id.0) {
-            Some(_) => scan::start_range(&self.databases, health, clocks, self.entry_source.runner, entry, index).await,
+            Some(_) => scan::start_range(&self.databases, health.scan_results(), clocks, runner, entry, index).await,
             None => health.verifier.skip_entry(index),
         }
         Ok(())

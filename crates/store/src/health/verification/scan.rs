@@ -20,7 +20,7 @@ use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::Duration;
 
-use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
+use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash, StateHashes};
 use parking_lot::Mutex;
 use protocol::entry::VerifyEntry;
 use sqlite::limits::STACK_BYTES;
@@ -30,17 +30,24 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 use tracing::{debug, info, warn};
 
-use super::{ChainLink, PROGRESS_LOG_INTERVAL, ProgressEstimate, RANGE_ATTEMPTS_MAX, RangeJob, RangeResult};
+use super::{ChainLink, PROGRESS_LOG_INTERVAL, ProgressEstimate, RANGE_ATTEMPTS_MAX, RangeJob, RangeResult, Verifier};
 use crate::database::Databases;
 use crate::environment::{ClockMonitor, Runner};
 use crate::error::{Error, error_chain};
-use crate::health::ReplicaHealth;
+use crate::health::corruption::KnownCorruption;
 
 /// A scan at idle priority counts as starved if it makes fewer than [`IDLE_READS_MIN`] reads in this interval.
 const STARVATION_INTERVAL: Duration = Duration::from_secs(10);
 
 /// With 4 KiB pages, this is 1 MB/s, at which a pass over 100 GB would take several days.
 const IDLE_READS_MIN: u64 = 2_500;
+
+/// Where the scan of a range records its results.
+pub(crate) struct ScanResults {
+    pub verifier: Arc<Verifier>,
+    pub corruption: Arc<KnownCorruption>,
+    pub state_hashes: Arc<StateHashes>,
+}
 
 /// Counts the WAL that a scan's snapshot pins toward the disk budget, until the result is dropped.
 fn claim_wal(databases: &Databases, cancel: &QueryCancelToken) -> impl Send + use<> {
@@ -63,24 +70,24 @@ fn pin_snapshot(databases: &Databases, cancel: &QueryCancelToken) -> Result<(Con
 /// entry. Returns once the snapshot is pinned.
 pub(crate) async fn start_range(
     databases: &Arc<Databases>,
-    health: &Arc<ReplicaHealth>,
+    results: ScanResults,
     clocks: &Arc<ClockMonitor>,
     runner: Runner,
     entry: &VerifyEntry,
     index: u64,
 ) {
-    let verifier = &health.verifier;
+    let verifier = results.verifier.clone();
     verifier.set_generation(databases.current().number());
     let Some(job) = verifier.begin_range(entry, index, clocks.now_us()) else {
         return;
     };
     if entry.previous_index == 0 && job.previous.is_some() {
-        health.record_verification_start();
+        verifier.record_pass_start();
     }
     let scan = Arc::new(RangeScan {
-        health: health.clone(),
         clocks: clocks.clone(),
-        epoch: health.state_hashes.epoch(),
+        epoch: results.state_hashes.epoch(),
+        results,
         job,
     });
     // A thread cannot raise its own priority, and a starved thread would be slow to hand over its snapshot. A scan at
@@ -143,7 +150,7 @@ type ScannedSnapshot = (ContentSnapshot, Result<RangeResult, sqlite::Error>);
 
 /// A running range. Dropping it reports the range as ended.
 struct RangeScan {
-    health: Arc<ReplicaHealth>,
+    results: ScanResults,
     clocks: Arc<ClockMonitor>,
     /// Identifies the database that is being verified. The epoch changes when the database is replaced, and the hashes
     /// of this scan are then discarded.
@@ -190,7 +197,7 @@ impl RangeScan {
                     "verification is too slow at idle CPU priority; retrying at higher priority"
                 );
                 self.job.cancel_tokens[0].cancel();
-                self.health.verifier.state.lock().is_starved = true;
+                self.results.verifier.state.lock().is_starved = true;
                 return Ok(None);
             }
         }
@@ -218,14 +225,14 @@ impl RangeScan {
 
     /// Saves the number of attempts before the scan starts, because the scan may crash the process.
     fn save_attempt(&self) {
-        if self.job.previous.is_some() && self.health.verifier.is_running(&self.job) {
-            self.health.verifier.save();
+        if self.job.previous.is_some() && self.results.verifier.is_running(&self.job) {
+            self.results.verifier.save();
         }
     }
 
     fn finish(&self, result: Result<RangeResult, sqlite::Error>) {
         let index = self.job.index;
-        let verifier = &self.health.verifier;
+        let verifier = &self.results.verifier;
         if !verifier.is_running(&self.job) {
             return debug!(index, "verification of a range was canceled");
         }
@@ -236,7 +243,7 @@ impl RangeScan {
                 let error = error_chain(&error);
                 if is_corruption {
                     warn!(index, error, "verification found corrupt database pages");
-                    self.health.corruption.record(error.clone());
+                    self.results.corruption.record(error.clone());
                     verifier.mark_corrupt(&self.job);
                 } else {
                     warn!(index, error, "could not verify database");
@@ -261,7 +268,7 @@ impl RangeScan {
         match &result.integrity {
             Some(IntegrityStatus::Corrupt(problem)) => {
                 warn!(index, problem, "database failed SQLite's integrity check");
-                self.health.corruption.record(problem.clone());
+                self.results.corruption.record(problem.clone());
             }
             Some(IntegrityStatus::Unknown(reason)) => warn!(
                 index,
@@ -270,7 +277,7 @@ impl RangeScan {
             Some(IntegrityStatus::Intact) | None => {}
         }
         let link = self
-            .health
+            .results
             .verifier
             .extend_chain(&self.job, result, self.clocks.now_us());
         // Record the integrity check result before the hashes. Otherwise a concurrent comparison could see the hash of a
@@ -296,7 +303,7 @@ impl RangeScan {
     /// Records [`CORRUPT`] if the pass has found corruption, even though this node cannot complete the pass. The other
     /// nodes record [`INTACT`] only at the last range, and results are compared only at the same index.
     fn report_found_corruption(&self) {
-        if self.health.verifier.has_found_corruption(&self.job) {
+        if self.results.verifier.has_found_corruption(&self.job) {
             self.record_hash(HashKind::IntegrityCheck, CORRUPT);
         }
     }
@@ -304,20 +311,20 @@ impl RangeScan {
     /// Records [`CORRUPT`] if a table has failed the integrity check so far, or [`INTACT`] once all tables have passed.
     fn record_integrity(&self, link: &ChainLink, result: &RangeResult) {
         if link.is_corrupt {
-            self.health.verifier.mark_corrupt(&self.job);
+            self.results.verifier.mark_corrupt(&self.job);
             return self.record_hash(HashKind::IntegrityCheck, CORRUPT);
         }
         // Only a check of every table shows that other nodes can be repaired from this database, or that known
         // corruption has been repaired.
         if result.next.is_none() && !link.has_unchecked_table {
-            self.health.corruption.clear();
+            self.results.corruption.clear();
             self.record_hash(HashKind::IntegrityCheck, INTACT);
         }
     }
 
     fn record_hash(&self, kind: HashKind, hash: u64) {
         let index = self.job.index;
-        self.health
+        self.results
             .state_hashes
             .record_in_epoch(self.epoch, StateHash { kind, index, hash });
     }
@@ -325,7 +332,7 @@ impl RangeScan {
 
 impl Drop for RangeScan {
     fn drop(&mut self) {
-        self.health.verifier.end_range(&self.job);
+        self.results.verifier.end_range(&self.job);
     }
 }
 

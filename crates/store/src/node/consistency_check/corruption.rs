@@ -35,14 +35,16 @@ impl CorruptionMonitor {
             && health.verifier.report().pass_index >= changed_index;
         if is_known && self.verified_change != change && !is_change_verified {
             self.verified_change = change;
-            health.request_verification("the corrupt database may have been repaired");
+            health
+                .verifier
+                .request_pass("the corrupt database may have been repaired");
             return true;
         }
         let is_reported_by_reader = inner.databases.readers().take_corruption_flag();
         if !state.applier.take_corruption_flag() && !is_reported_by_reader {
             return false;
         }
-        health.request_verification("database may be corrupt");
+        health.verifier.request_pass("database may be corrupt");
         let is_recent = |at: Instant| at.elapsed() < REQUESTED_VERIFICATION_INTERVAL_MIN;
         if is_known || self.reported_at.is_some_and(is_recent) {
             return false;
