@@ -24,34 +24,34 @@
 //! * When hashes are compared, a node that received its database from a peer and that peer together count as one vote,
 //!   until a complete [`verification`] pass confirms the received database.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use apply::ApplyStatus;
-use apply::state_hash::{HashKind, INTACT, StateHash, StateHashes};
+use apply::state_hash::{HashKind, StateHash, StateHashes};
 use parking_lot::Mutex;
-use prost::Message;
-use protocol::entry::ExtensionId;
 use sqlite::Generation;
+use tokio::sync::watch;
 use tracing::warn;
 
 use crate::config::Config;
 use crate::database::Databases;
-use crate::environment::crash_guard::RequestCrash;
 use crate::error::{Error, error_chain};
 use crate::health::corruption::KnownCorruption;
 use crate::health::feed_reset::PendingFeedReset;
 use crate::health::origin::{DatabaseOrigin, OriginStatus};
 use crate::health::quarantine::Quarantine;
+use crate::health::report::{Fitness, HealthReport, PeerReports};
 use crate::health::verification::scan::{HashRequests, ScanResults};
-use crate::health::verification::{PassReport, ProgressEstimate, VerificationStatus, Verifier};
+use crate::health::verification::{ProgressEstimate, VerificationStatus, Verifier};
 use crate::member::NodeId;
 
 pub(crate) mod corruption;
 pub(crate) mod feed_reset;
 pub(crate) mod origin;
 pub(crate) mod quarantine;
+pub(crate) mod report;
 pub mod verification;
 
 /// The results of the consistency checks of a node's database so far.
@@ -111,86 +111,11 @@ pub(crate) struct ReplicaHealth {
     /// Number of databases from other nodes that this node has installed, as a snapshot or in a resync.
     pub installs: AtomicU64,
     sqlite_version: String,
-    /// Peer reports and other state that changes rarely.
-    state: Mutex<State>,
-}
-
-#[derive(Debug, Default)]
-struct State {
-    peers: BTreeMap<NodeId, HealthReport>,
-    origin: Option<DatabaseOrigin>,
-    fitness: Fitness,
-}
-
-/// How well a node could serve as the leader, in its own assessment. See `node::leadership`.
-#[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct Fitness {
-    /// The node's `-raft-leader-priority`.
-    #[prost(sint64, tag = "1")]
-    pub priority: i64,
-    /// False if the node has any problem that makes it a bad leader, including those below, or is shutting down.
-    #[prost(bool, tag = "2")]
-    pub is_healthy: bool,
-    /// How long the node has been healthy and in contact with a leader and a quorum, in milliseconds.
-    #[prost(uint64, tag = "3")]
-    pub healthy_for_ms: u64,
-    #[prost(bool, tag = "4")]
-    pub is_fsync_slow: bool,
-    #[prost(bool, tag = "5")]
-    pub is_disk_full: bool,
-    /// True if the node's free disk space is far enough above the watermark to take over from a leader with a full disk.
-    #[prost(bool, tag = "6")]
-    pub has_disk_headroom: bool,
-    /// True if the node is the leader, and its replication to a quorum makes no progress.
-    #[prost(bool, tag = "7")]
-    pub is_replication_stalled: bool,
-    /// True if a quorum of voters responds on the connections that the node opens. Otherwise the node cannot request
-    /// votes, even if it replicates normally.
-    #[prost(bool, tag = "8")]
-    pub reaches_quorum: bool,
-}
-
-/// A node's report on the state of its database.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct HealthReport {
-    pub state_hashes: Vec<StateHash>,
-    /// Why the node is in quarantine, or `None` if it is not.
-    pub quarantine: Option<String>,
-    /// True if the node requests a cluster-wide verification, e.g. because it has read corrupt pages.
-    pub is_suspect: bool,
-    pub pass: PassReport,
-    /// The peer from which the node received its database. `None` if the database was built locally or a verification
-    /// has confirmed it.
-    pub source: Option<NodeId>,
-    /// See [`DatabaseOrigin::root`]. `None` whenever `source` is.
-    pub root: Option<NodeId>,
-    /// How far the node's clock is ahead of the requesting node's clock, or `None` if unknown.
-    pub clock_offset_us: Option<i64>,
-    /// The SQLite extensions that are available on the node, or `None` if it did not report them.
-    pub extensions: Option<Vec<ExtensionId>>,
-    /// The version of SQLite that the node runs, e.g. `3.51.3`.
-    pub sqlite_version: String,
-    /// The version of Quorlite that the node runs.
-    pub release: String,
-    /// Index of the last entry that the node has applied.
-    pub applied: u64,
-    /// Index of the entry that is blocked on the node, e.g. because it crashed the process.
-    pub blocked_index: Option<u64>,
-    /// Index of the last entry whose row changes have been delivered by change data capture (CDC), as far as the node
-    /// knows.
-    pub delivered: u64,
-    /// True if the node needs row changes to be captured, and therefore wants the cluster to enable change capture.
-    pub wants_changes: bool,
-    /// The memory that the node allows for applying one entry, in bytes.
-    pub entry_memory_max: i64,
-    /// The longest time that the node's process has spent on one batch of entries, in milliseconds.
-    pub apply_time_max_ms: u64,
-    /// The node's applied index when it opened its current database. `apply_time_max_ms` covers only the entries after
-    /// this index. The earlier entries were applied by a previous process, or were part of a received database.
-    pub opened_at_index: u64,
-    /// The requests that have recently crashed a leader, as far as the node knows.
-    pub request_crashes: Vec<RequestCrash>,
-    pub fitness: Fitness,
+    origin: Mutex<Option<DatabaseOrigin>>,
+    /// The fitness that this node reports to its peers.
+    pub fitness: Mutex<Fitness>,
+    /// The peers' latest reports. Each round replaces the previous one, including the reports of peers that did not respond.
+    pub peer_reports: watch::Sender<Arc<PeerReports>>,
 }
 
 impl ReplicaHealth {
@@ -211,10 +136,7 @@ impl ReplicaHealth {
             pending_feed_reset: PendingFeedReset::open(&config.dir)?,
             verifier: Arc::new(Verifier::open(&config.dir, current.number())),
             sqlite_version: config.sqlite_version.clone(),
-            state: Mutex::new(State {
-                origin,
-                ..State::default()
-            }),
+            origin: Mutex::new(origin),
             ..Self::default()
         })
     }
@@ -267,19 +189,18 @@ impl ReplicaHealth {
     /// Returns this node's report on its own database. Only the hashes, the SQLite version, the fitness and the
     /// quarantine and verification state are set. The caller fills in the other fields.
     pub(crate) fn report(&self) -> HealthReport {
-        let fitness = self.state.lock().fitness;
-        let origin = self.state.lock().origin.clone();
+        let fitness = *self.fitness.lock();
+        let origin = self.origin.lock().clone();
         HealthReport {
             fitness,
-            state_hashes: self.state_hashes.all(),
+            state_hashes: self.state_hashes.all().into_iter().map(Into::into).collect(),
             quarantine: self.quarantine.reason(),
             is_suspect: self.verifier.is_pass_requested(),
             pass: self.verifier.report(),
-            source: origin.as_ref().map(|origin| origin.source),
-            root: origin.as_ref().map(|origin| origin.root),
+            source: origin.as_ref().map(|origin| origin.source.0),
+            root: origin.as_ref().map(|origin| origin.root.0),
             sqlite_version: self.sqlite_version.clone(),
             release: RELEASE.to_owned(),
-            entry_memory_max: i64::MAX,
             ..HealthReport::default()
         }
     }
@@ -295,69 +216,12 @@ impl ReplicaHealth {
 
     /// Returns the [`DatabaseOrigin::root`] of this node's database, or `None` if it is not an unconfirmed copy.
     pub(crate) fn origin_root(&self) -> Option<NodeId> {
-        self.state.lock().origin.as_ref().map(|origin| origin.root)
+        self.origin.lock().as_ref().map(|origin| origin.root)
     }
 
-    /// Replaces the stored peer reports. This discards the previous reports of peers that did not respond.
-    pub(crate) fn set_peer_reports(&self, reports: BTreeMap<NodeId, HealthReport>) {
-        self.state.lock().peers = reports;
-    }
-
-    /// Sets the fitness that this node reports to its peers.
-    pub(crate) fn set_fitness(&self, fitness: Fitness) {
-        self.state.lock().fitness = fitness;
-    }
-
-    /// Returns the fitness in the last report of `peer`, or `None` if the peer did not respond.
-    pub(crate) fn peer_fitness(&self, peer: NodeId) -> Option<Fitness> {
-        self.state.lock().peers.get(&peer).map(|report| report.fitness)
-    }
-
-    /// Returns whether `peer` reported that it is in quarantine. Such a node must not become the leader.
-    pub(crate) fn is_peer_quarantined(&self, peer: NodeId) -> bool {
-        let state = self.state.lock();
-        state.peers.get(&peer).is_some_and(|report| report.quarantine.is_some())
-    }
-
-    /// Returns whether `peer` reported that it is blocked on a log entry, e.g. because applying the entry crashed its
-    /// process.
-    pub(crate) fn has_blocked_entry(&self, peer: NodeId) -> bool {
-        let state = self.state.lock();
-        state
-            .peers
-            .get(&peer)
-            .is_some_and(|report| report.blocked_index.is_some())
-    }
-
-    /// Returns whether the latest integrity check that `peer` reported found its database intact.
-    pub(crate) fn is_known_intact(&self, peer: NodeId) -> bool {
-        let state = self.state.lock();
-        let hashes = state
-            .peers
-            .get(&peer)
-            .into_iter()
-            .flat_map(|report| &report.state_hashes);
-        let checks = hashes.filter(|hash| hash.kind == HashKind::IntegrityCheck);
-        checks
-            .max_by_key(|hash| hash.index)
-            .is_some_and(|hash| hash.hash == INTACT)
-    }
-
-    /// Returns whether any of `members` is able to apply entries, i.e. last reported neither a blocked entry nor a
-    /// quarantine.
-    pub(crate) fn can_any_apply_entries(&self, members: impl IntoIterator<Item = NodeId>) -> bool {
-        let state = self.state.lock();
-        let is_applying = |report: &HealthReport| report.blocked_index.is_none() && report.quarantine.is_none();
-        members
-            .into_iter()
-            .any(|id| state.peers.get(&id).is_some_and(is_applying))
-    }
-
-    /// Returns whether `peer` has applied the entry at `index` and is not in quarantine, according to its last report.
-    pub(crate) fn has_applied(&self, peer: NodeId, index: u64) -> bool {
-        let state = self.state.lock();
-        let has_entry = |report: &HealthReport| report.applied >= index && report.quarantine.is_none();
-        state.peers.get(&peer).is_some_and(has_entry)
+    /// Returns the peers' latest reports.
+    pub(crate) fn peers(&self) -> Arc<PeerReports> {
+        self.peer_reports.borrow().clone()
     }
 
     /// Summarizes the health of this node's database for status reporting. `now_us` is the wall-clock time.
@@ -365,9 +229,8 @@ impl ReplicaHealth {
         let (quarantines, last_quarantine) = self.quarantine.history();
         let mut sqlite_versions = BTreeSet::from([self.sqlite_version.clone()]);
         sqlite_versions.extend(
-            self.state
-                .lock()
-                .peers
+            self.peers()
+                .reports
                 .values()
                 .map(|report| report.sqlite_version.clone()),
         );
@@ -391,9 +254,9 @@ impl ReplicaHealth {
     pub(crate) fn reset_after_switch(&self, current: &Generation) -> Result<(), Error> {
         self.verifier.set_generation(current.number());
         {
-            let mut state = self.state.lock();
+            let mut origin = self.origin.lock();
             self.state_hashes.clear();
-            state.origin = match DatabaseOrigin::read(current.dir())? {
+            *origin = match DatabaseOrigin::read(current.dir())? {
                 OriginStatus::Received(origin) => Some(origin),
                 // The origin file was written just before the switch, so these cases are unexpected. If the file is
                 // corrupt, the next startup detects that and enters quarantine.
@@ -421,9 +284,9 @@ impl ReplicaHealth {
     /// in consistency checks from now on. `epoch` identifies the database from which the hashes were computed. Does
     /// nothing if that database has since been replaced.
     pub(crate) fn mark_confirmed(&self, epoch: u64) {
-        let mut state = self.state.lock();
+        let mut origin = self.origin.lock();
         if self.state_hashes.epoch() == epoch
-            && let Some(origin) = state.origin.take()
+            && let Some(origin) = origin.take()
         {
             origin.remove();
         }

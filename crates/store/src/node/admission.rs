@@ -61,7 +61,10 @@ impl Admission {
         if self.state.apply_wait.blocked_index().is_none() {
             return false;
         }
-        let voters = self.raft_node.other_voters().into_iter().map(|peer| peer.id);
-        self.health.can_any_apply_entries(voters)
+        let peers = self.health.peers();
+        self.raft_node
+            .other_voters()
+            .iter()
+            .any(|peer| peers.can_apply_entries(peer.id))
     }
 }

@@ -15,7 +15,7 @@ use protocol::entry::SettingsChange;
 use tracing::{info, warn};
 
 use crate::error::Error;
-use crate::health::HealthReport;
+use crate::health::report::HealthReport;
 use crate::member::{Leadership, NodeId};
 use crate::node::{Inner, Node};
 

@@ -31,8 +31,9 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use crate::error::error_chain;
-use crate::health::{HealthReport, RELEASE, describe_hash_kind};
-use crate::member::{ClusterMember, Leadership, NodeId, Peer};
+use crate::health::report::{HealthReport, PeerReports};
+use crate::health::{RELEASE, describe_hash_kind};
+use crate::member::{ClusterMember, Leadership, NodeId};
 use crate::node::consistency_check::coordinator::{Participant, PassAction, PassCoordinator};
 use crate::node::consistency_check::corruption::CorruptionMonitor;
 use crate::node::sqlite_versions::UpgradeMonitor;
@@ -125,22 +126,17 @@ impl HealthMonitor {
         if self.corruption.request_verification(inner) {
             self.verification_requested_at = None;
         }
-        let members = inner.raft_node.polled_members();
-        let me = inner.peer.id;
-        let peers: Vec<Peer> = members
-            .iter()
-            .map(|member| member.peer.clone())
-            .filter(|peer| peer.id != me)
-            .collect();
-        let reports = control::fetch_health_reports(&inner.raft_node, &peers).await;
-        health.set_peer_reports(reports.clone());
-        let clock_offsets = reports
-            .iter()
-            .filter_map(|(id, report)| Some((*id, report.clock_offset_us?)));
-        inner.state.clocks.update_offsets(me, &members, clock_offsets);
+        let round = Arc::new(control::fetch_peer_reports(&inner.raft_node).await);
+        health.peer_reports.send_replace(round.clone());
+        let (members, reports) = (round.members.clone(), round.reports.clone());
+        let clock_offsets = round.clock_offsets_us.clone().into_iter();
+        inner
+            .state
+            .clocks
+            .update_offsets(inner.peer.id, &members, clock_offsets);
         update_write_restrictions(inner, &members, &reports);
-        let mut findings = compare_reports(inner, &members, &reports);
-        findings.extend(find_version_mismatch(inner, &members, &reports));
+        let mut findings = compare_reports(inner, &round);
+        findings.extend(find_version_mismatch(inner, &round));
         self.reporter.report(findings);
         quarantine_if_too_slow(inner, &members, &reports);
         health.interrupt_if_quarantined(&inner.state.applier);
@@ -256,44 +252,42 @@ impl HealthMonitor {
 
 /// Compares the reports of all nodes, and quarantines this node if it has diverged. Returns the
 /// differences.
-fn compare_reports(
-    inner: &Arc<Inner>,
-    members: &[ClusterMember],
-    reports: &BTreeMap<NodeId, HealthReport>,
-) -> Vec<Finding> {
+fn compare_reports(inner: &Arc<Inner>, round: &PeerReports) -> Vec<Finding> {
     fault!(NoComparison, return Vec::new());
+    let reports = &round.reports;
     let health = &inner.health;
     let mut state_hashes: BTreeMap<_, _> = reports
         .iter()
         .filter(|(_, report)| report.quarantine.is_none())
-        .map(|(id, report)| (*id, report.state_hashes.clone()))
+        .map(|(id, report)| (*id, report.hashes()))
         .collect();
     let epoch = health.state_hashes.epoch();
     let own_report = health.report();
     let all = reports.iter().chain([(&inner.peer.id, &own_report)]);
     let roots: BTreeMap<NodeId, NodeId> = all
         .clone()
-        .filter_map(|(id, report)| Some((*id, report.root?)))
+        .filter_map(|(id, report)| Some((*id, NodeId(report.root?))))
         .collect();
-    let copies = all.filter_map(|(id, report)| Some((*id, report.source?))).collect();
+    let copies = all
+        .filter_map(|(id, report)| Some((*id, NodeId(report.source?))))
+        .collect();
     if own_report.quarantine.is_none() {
-        state_hashes.insert(inner.peer.id, own_report.state_hashes);
+        state_hashes.insert(inner.peer.id, own_report.hashes());
     }
-    let voters = members.iter().filter(|member| member.is_active_voter());
-    let voters: BTreeSet<NodeId> = voters.map(|member| member.peer.id).collect();
+    let voters = round.voters().collect();
     let result = compare_hashes(&QuorumView::new(voters, &copies).merge_groups(&roots), &state_hashes);
     let mut findings = Vec::new();
     for (node, (point, majority)) in &result.minority {
-        let name = format_node_names(members, &BTreeSet::from([*node]));
+        let name = round.format_name(*node);
         let description = format!(
             "{} on node {name} differs from the majority ({})",
             format_hash_point(*point),
-            format_node_names(members, majority)
+            round.format_names(majority)
         );
         findings.push(Finding::new(ProblemKind::ReplicaDiverged, description).with_node(&name));
     }
     if let Some(point) = result.tie {
-        let description = describe_tie(members, point, &state_hashes, &copies);
+        let description = describe_tie(round, point, &state_hashes, &copies);
         findings.push(Finding::new(ProblemKind::ReplicaDiverged, description).with_subject("tie"));
     }
     if result.confirmed.contains_key(&inner.peer.id) {
@@ -303,7 +297,7 @@ fn compare_reports(
         let reason = format!(
             "{} differs from the majority ({})",
             format_hash_point(*point),
-            format_node_names(members, majority)
+            round.format_names(majority)
         );
         health.quarantine.enter(inner.databases.current().number(), &reason);
     }
@@ -311,27 +305,20 @@ fn compare_reports(
 }
 
 /// Returns a finding if this node and the members that responded run different versions of Quorlite or SQLite.
-fn find_version_mismatch(
-    inner: &Inner,
-    members: &[ClusterMember],
-    reports: &BTreeMap<NodeId, HealthReport>,
-) -> Option<Finding> {
+fn find_version_mismatch(inner: &Inner, round: &PeerReports) -> Option<Finding> {
     let mut versions = BTreeMap::from([(
         (RELEASE, inner.config.sqlite_version.as_str()),
         BTreeSet::from([inner.peer.id]),
     )]);
-    for (id, report) in reports {
+    for (id, report) in &round.reports {
         versions
             .entry((report.release.as_str(), report.sqlite_version.as_str()))
             .or_default()
             .insert(*id);
     }
-    let groups = versions.iter().map(|((release, sqlite), nodes)| {
-        format!(
-            "v{release} with SQLite {sqlite} on {}",
-            format_node_names(members, nodes)
-        )
-    });
+    let groups = versions
+        .iter()
+        .map(|((release, sqlite), nodes)| format!("v{release} with SQLite {sqlite} on {}", round.format_names(nodes)));
     (versions.len() > 1).then(|| Finding::new(ProblemKind::VersionMismatch, Vec::from_iter(groups).join("; ")))
 }
 
@@ -410,9 +397,12 @@ fn quarantine_if_too_slow(inner: &Inner, members: &[ClusterMember], reports: &BT
 fn needs_resync(raft_node: &RaftNode) -> bool {
     let health = &raft_node.health;
     let has_applied = |index| {
-        raft_node
-            .leader()
-            .is_some_and(|leader| health.has_applied(leader.id, index))
+        raft_node.leader().is_some_and(|leader| {
+            health
+                .peers()
+                .get(leader.id)
+                .is_some_and(|report| report.has_applied(index))
+        })
     };
     health.is_quarantined() || raft_node.state.apply_wait.blocked_index().is_some_and(has_applied)
 }
@@ -453,7 +443,7 @@ async fn resync(inner: Weak<Inner>) {
 
 /// Describes a hash mismatch that no majority resolves, and lists the groups of nodes that agree.
 fn describe_tie(
-    members: &[ClusterMember],
+    round: &PeerReports,
     point: HashPoint,
     state_hashes: &BTreeMap<NodeId, Vec<StateHash>>,
     copies: &BTreeMap<NodeId, NodeId>,
@@ -467,8 +457,8 @@ fn describe_tie(
             groups.entry(state_hash.hash).or_default().insert(*node);
         }
     }
-    let groups: Vec<String> = groups.values().map(|nodes| format_node_names(members, nodes)).collect();
-    let name = |node: &NodeId| format_node_names(members, &BTreeSet::from([*node]));
+    let groups: Vec<String> = groups.values().map(|nodes| round.format_names(nodes)).collect();
+    let name = |node: &NodeId| round.format_name(*node);
     let copies = copies.iter().map(|(copy, source)| {
         let copy = name(copy);
         let source = name(source);
@@ -485,16 +475,6 @@ fn describe_tie(
 fn format_hash_point(point: HashPoint) -> String {
     let (kind, index) = point;
     format!("{} at index {index}", describe_hash_kind(kind))
-}
-
-fn format_node_names(members: &[ClusterMember], nodes: &BTreeSet<NodeId>) -> String {
-    let name = |node: &NodeId| {
-        let member = members.iter().find(|member| member.peer.id == *node);
-        member.map_or_else(|| node.to_string(), |member| member.peer.name.clone())
-    };
-    let mut names: Vec<_> = nodes.iter().map(name).collect();
-    names.sort();
-    names.join(", ")
 }
 
 /// The result of comparing the replicas' hashes.

@@ -24,7 +24,7 @@ use tracing::{info, warn};
 use crate::config::{Config, EXTENSIONS_DIR};
 use crate::database::Databases;
 use crate::error::Error;
-use crate::health::HealthReport;
+use crate::health::report::HealthReport;
 use crate::member::{ClusterMember, Leadership, NodeId};
 use crate::node::Inner;
 use crate::state::NodeState;
@@ -50,7 +50,7 @@ pub(crate) async fn enable_if_agreed(
             } else {
                 reports
                     .get(&member.peer.id)
-                    .and_then(|report| report.extensions.clone())
+                    .map(|report| report.extensions.extensions.clone())
             };
             (member.peer.name.as_str(), list)
         })

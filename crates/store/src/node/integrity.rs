@@ -88,7 +88,7 @@ impl Integrity {
         let mut others = members
             .iter()
             .filter(|member| member.is_active_voter() && member.peer.id != self.raft_node.id());
-        if others.all(|member| health.is_peer_quarantined(member.peer.id)) {
+        if others.all(|member| health.peers().is_quarantined(member.peer.id)) {
             let message = "could not resync this node: no other voter has a usable database";
             return Err(Error::Membership(message.to_owned()));
         }

@@ -24,7 +24,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::error::Error;
-use crate::health::Fitness;
+use crate::health::report::Fitness;
 use crate::member::{Leadership, NodeId};
 use crate::node::Inner;
 use crate::node::progress::LocalCondition;
@@ -116,7 +116,7 @@ impl LeadershipRule {
             self.problem = problem.map(|problem| (problem, now));
         }
         let leader = status.leader;
-        let is_replicating = leader.is_some_and(|id| match health.peer_fitness(NodeId(id)) {
+        let is_replicating = leader.is_some_and(|id| match health.peers().fitness(NodeId(id)) {
             Some(fitness) => !fitness.is_replication_stalled,
             None => id == inner.peer.id.0 && !condition.is_replication_stalled,
         });
@@ -126,12 +126,12 @@ impl LeadershipRule {
             && !condition.is_fsync_slow
             && self.on_probation_since.is_none()
             && !inner.membership.is_leaving();
-        let has_responded = |id| id == inner.peer.id.0 || health.peer_fitness(NodeId(id)).is_some();
+        let has_responded = |id| id == inner.peer.id.0 || health.peers().fitness(NodeId(id)).is_some();
         let reaches_quorum = status.membership.is_quorum(has_responded);
         self.healthy_since =
             (is_healthy && leader.is_some() && reaches_quorum).then(|| self.healthy_since.unwrap_or(now));
         let healthy_for = self.healthy_since.map_or(Duration::ZERO, |at| at.elapsed());
-        health.set_fitness(Fitness {
+        *health.fitness.lock() = Fitness {
             priority: inner.config.leader_priority,
             is_healthy,
             healthy_for_ms: u64::try_from(healthy_for.as_millis()).unwrap_or(u64::MAX),
@@ -140,7 +140,7 @@ impl LeadershipRule {
             has_disk_headroom: inner.disk_space.headroom_bytes() >= SUCCESSOR_HEADROOM_BYTES,
             is_replication_stalled: condition.is_replication_stalled,
             reaches_quorum,
-        });
+        };
         raft_node.set_election_delay(election_delay(inner, status, is_healthy));
         self.observe_takeover(inner, status);
     }
@@ -176,7 +176,7 @@ impl LeadershipRule {
             if id == inner.peer.id.0 {
                 return problem != Some(Problem::DiskStalled);
             }
-            let fitness = inner.health.peer_fitness(NodeId(id)).unwrap_or_default();
+            let fitness = inner.health.peers().fitness(NodeId(id)).unwrap_or_default();
             raft_node.links.is_reachable(id) && !fitness.is_fsync_slow
         };
         let may_give_way = match self.problem {
@@ -231,7 +231,7 @@ fn election_delay(inner: &Inner, status: &RaftStatus, is_healthy: bool) -> Durat
     let others = status.membership.voter_ids();
     let rivals = others
         .filter(|id| *id != leader)
-        .filter_map(|id| health.peer_fitness(NodeId(id)));
+        .filter_map(|id| health.peers().fitness(NodeId(id)));
     let best_priority = rivals
         .filter(|rival| rival.is_healthy)
         .map(|rival| rival.priority)

@@ -254,7 +254,7 @@ fn check_member(inner: &Inner, observed: &Observation<'_>, peer: &Peer) -> Vec<F
     if !status.is_elected {
         return Vec::new();
     }
-    let fitness = inner.health.peer_fitness(peer.id).unwrap_or_default();
+    let fitness = inner.health.peers().fitness(peer.id).unwrap_or_default();
     let mut findings = Vec::new();
     if fitness.is_disk_full {
         findings.push(Finding::new(ProblemKind::DiskFull, DISK_FULL_DESCRIPTION));

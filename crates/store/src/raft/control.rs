@@ -7,7 +7,6 @@
 //!
 //! [`serve`] also handles the append streams that `network` opens, and passes bulk streams to [`snapshot`].
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -24,15 +23,14 @@ use protocol::entry::{Command, CommandAction, ExtensionSet, SettingsChange};
 use tokio::time::Instant;
 use tracing::debug;
 
-use crate::health::HealthReport;
+use crate::health::report::{HealthReport, PeerReports};
 use crate::member::{NodeId, Peer};
 use crate::raft::codec::VoteMessage;
 use crate::raft::dialer::{PeerDialer, stream_closed_error};
 use crate::raft::link::PeerLink;
 use crate::raft::messages::{
     self, AppendMessage, AppendResponse, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind,
-    ResetFeed, StateHashKind, StateHashMessage, StateHashesRequest, StateHashesResponse, StreamHeader, TransferRequest,
-    TransferResponse,
+    HealthRequest, ResetFeed, StreamHeader, TransferRequest, TransferResponse,
 };
 use crate::raft::proposal::{AppendRequest, Proposal};
 use crate::raft::{RaftNode, snapshot};
@@ -148,29 +146,31 @@ async fn handle_request(
         ControlRequestKind::ReadIndex(_) => {
             ControlResponseKind::ReadIndex(raft_node.confirm_read_index().await.map_err(io::Error::other)?)
         }
-        ControlRequestKind::StateHashes(_) => {
-            let state = &raft_node.state;
-            let applied = *state.applied.borrow();
-            let clock_us = state.clocks.now_us();
-            let report = HealthReport {
-                extensions: Some(raft_node.databases.extensions().available()),
-                applied,
-                blocked_index: state.apply_wait.blocked_index(),
-                delivered: state.cdc_delivered_index.load(Ordering::Relaxed),
-                wants_changes: state.wants_changes.load(Ordering::Relaxed),
-                entry_memory_max: raft_node.databases.options().limits.entry_memory_max,
-                apply_time_max_ms: state.applier.apply_time_max_ms(),
-                opened_at_index: state.applier.opened_at_index(),
-                request_crashes: state.crash_guard.request_crashes(),
-                ..raft_node.health.report()
-            };
-            ControlResponseKind::StateHashes(to_state_hashes_response(report, clock_us))
-        }
+        ControlRequestKind::Health(_) => ControlResponseKind::Health(build_health_report(raft_node)),
         ControlRequestKind::ResetFeed(message) => {
             propose_feed_reset(raft_node, message.node).await?;
             ControlResponseKind::ResetFeed(message)
         }
     })
+}
+
+fn build_health_report(raft_node: &RaftNode) -> HealthReport {
+    let state = &raft_node.state;
+    let applied = *state.applied.borrow();
+    let extensions = raft_node.databases.extensions().available();
+    HealthReport {
+        applied,
+        clock_us: state.clocks.now_us(),
+        extensions: ExtensionSet { extensions },
+        blocked_index: state.apply_wait.blocked_index(),
+        delivered: state.cdc_delivered_index.load(Ordering::Relaxed),
+        wants_changes: state.wants_changes.load(Ordering::Relaxed),
+        entry_memory_max: raft_node.databases.options().limits.entry_memory_max,
+        apply_time_max_ms: state.applier.apply_time_max_ms(),
+        opened_at_index: state.applier.opened_at_index(),
+        request_crashes: state.crash_guard.request_crashes(),
+        ..raft_node.health.report()
+    }
 }
 
 /// Validates and decodes an append request or a heartbeat, and records the contact with its leader.
@@ -281,33 +281,37 @@ async fn serve_appends(raft_node: &Arc<RaftNode>, sender: u64, duplex: Duplex) -
     }
 }
 
-/// Fetches the health reports of `peers` concurrently. Peers that do not respond are omitted.
-pub(crate) async fn fetch_health_reports(raft_node: &RaftNode, peers: &[Peer]) -> BTreeMap<NodeId, HealthReport> {
+/// Requests the health reports of the other members concurrently, and waits until each request has succeeded or failed.
+pub(crate) async fn fetch_peer_reports(raft_node: &RaftNode) -> PeerReports {
     let clocks = &raft_node.state.clocks;
-    let requests = peers.iter().map(|peer| async move {
+    let mut round = PeerReports {
+        requested_at: Some(Instant::now()),
+        members: raft_node.polled_members(),
+        ..PeerReports::default()
+    };
+    let peers = round.members.iter().map(|member| &member.peer);
+    let requests = peers.filter(|peer| peer.id != raft_node.id()).map(|peer| async move {
         let sent_us = clocks.now_us();
-        let response = fetch_health_report(&raft_node.links.link_to(peer)).await;
+        let report = fetch_health_report(&raft_node.links.link_to(peer)).await;
         // An error means that the peer is down, partitioned, or running a version that does not support this request.
-        let response = response
+        let report = report
             .inspect_err(|error| debug!(peer = %peer.id, %error, "could not fetch health report from peer"))
             .ok()?;
-        let clock_offset_us = clocks.estimate_peer_offset_us(sent_us, response.clock_us);
-        let report = HealthReport {
-            clock_offset_us,
-            ..HealthReport::from(response)
-        };
-        Some((peer.id, report))
+        let offset_us = clocks.estimate_peer_offset_us(sent_us, report.clock_us);
+        Some((peer.id, report, offset_us))
     });
-    join_all(requests).await.into_iter().flatten().collect()
+    for (id, report, offset_us) in join_all(requests).await.into_iter().flatten() {
+        round.reports.insert(id, report);
+        round
+            .clock_offsets_us
+            .extend(offset_us.map(|offset_us| (id, offset_us)));
+    }
+    round
 }
 
-/// Fetches the health report of one peer, in its wire form.
-pub(super) async fn fetch_health_report(link: &PeerLink) -> io::Result<StateHashesResponse> {
-    match link
-        .call(ControlRequestKind::StateHashes(StateHashesRequest {}))
-        .await?
-    {
-        ControlResponseKind::StateHashes(response) => Ok(response),
+pub(super) async fn fetch_health_report(link: &PeerLink) -> io::Result<HealthReport> {
+    match link.call(ControlRequestKind::Health(HealthRequest {})).await? {
+        ControlResponseKind::Health(report) => Ok(report),
         _ => Err(messages::invalid_data("unexpected response to health report request")),
     }
 }
@@ -338,7 +342,7 @@ pub(crate) async fn wait_for_peer_to_apply(raft_node: &RaftNode, peer: &Peer, in
     let mut progress_at = Instant::now();
     while progress_at.elapsed() < raft_node.timeouts.durable_step(link.status.latency()) {
         match fetch_health_report(&link).await {
-            Ok(response) if !response.quarantine.is_empty() => return false,
+            Ok(response) if response.quarantine.is_some() => return false,
             Ok(response) if response.applied >= index => return true,
             Ok(response) if response.applied > applied => {
                 applied = response.applied;
@@ -350,84 +354,4 @@ pub(crate) async fn wait_for_peer_to_apply(raft_node: &RaftNode, peer: &Peer, in
         tokio::time::sleep(APPLY_POLL_INTERVAL).await;
     }
     false
-}
-
-impl From<StateHashesResponse> for HealthReport {
-    fn from(response: StateHashesResponse) -> Self {
-        let state_hash = |message: &StateHashMessage| {
-            let kind = match message.kind() {
-                StateHashKind::Unknown => return None,
-                StateHashKind::Effect => HashKind::Effect,
-                StateHashKind::Range => HashKind::Range,
-                StateHashKind::Content => HashKind::Content,
-                StateHashKind::InternalState => HashKind::InternalState,
-                StateHashKind::Check => HashKind::IntegrityCheck,
-            };
-            Some(StateHash {
-                kind,
-                index: message.index,
-                hash: message.hash,
-            })
-        };
-        Self {
-            state_hashes: response.state_hashes.iter().filter_map(state_hash).collect(),
-            quarantine: Some(response.quarantine).filter(|reason| !reason.is_empty()),
-            is_suspect: response.is_suspect,
-            pass: response.pass,
-            source: Some(NodeId(response.source)).filter(|source| source.0 != 0),
-            root: Some(NodeId(response.root)).filter(|root| root.0 != 0),
-            clock_offset_us: None,
-            extensions: response.extensions.map(|set| set.extensions),
-            sqlite_version: response.sqlite_version,
-            release: response.release,
-            applied: response.applied,
-            blocked_index: Some(response.blocked_index).filter(|index| *index != 0),
-            delivered: response.delivered,
-            wants_changes: response.wants_changes,
-            entry_memory_max: response.entry_memory_max,
-            apply_time_max_ms: response.apply_time_max_ms,
-            opened_at_index: response.opened_at_index,
-            request_crashes: response.request_crashes,
-            fitness: response.fitness,
-        }
-    }
-}
-
-/// Converts this node's health report and current time to their wire form.
-pub(crate) fn to_state_hashes_response(report: HealthReport, clock_us: i64) -> StateHashesResponse {
-    let message = |state_hash: &StateHash| {
-        let kind = match state_hash.kind {
-            HashKind::Effect => StateHashKind::Effect,
-            HashKind::Range => StateHashKind::Range,
-            HashKind::Content => StateHashKind::Content,
-            HashKind::InternalState => StateHashKind::InternalState,
-            HashKind::IntegrityCheck => StateHashKind::Check,
-        };
-        StateHashMessage {
-            kind: kind.into(),
-            index: state_hash.index,
-            hash: state_hash.hash,
-        }
-    };
-    StateHashesResponse {
-        state_hashes: report.state_hashes.iter().map(message).collect(),
-        quarantine: report.quarantine.unwrap_or_default(),
-        is_suspect: report.is_suspect,
-        pass: report.pass,
-        source: report.source.map_or(0, |source| source.0),
-        root: report.root.map_or(0, |root| root.0),
-        sqlite_version: report.sqlite_version,
-        release: report.release,
-        applied: report.applied,
-        clock_us,
-        extensions: report.extensions.map(|extensions| ExtensionSet { extensions }),
-        blocked_index: report.blocked_index.unwrap_or(0),
-        delivered: report.delivered,
-        wants_changes: report.wants_changes,
-        entry_memory_max: report.entry_memory_max,
-        apply_time_max_ms: report.apply_time_max_ms,
-        opened_at_index: report.opened_at_index,
-        request_crashes: report.request_crashes,
-        fitness: report.fitness,
-    }
 }

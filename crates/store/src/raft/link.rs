@@ -446,7 +446,7 @@ impl<'a> Connection<'a> {
         }
         let (is_immediate, leader_term) = match &call.request {
             ControlRequestKind::Keepalive(keepalive) => (true, Some(keepalive.term).filter(|term| *term > 0)),
-            ControlRequestKind::PreVote(_) | ControlRequestKind::StateHashes(_) => (true, None),
+            ControlRequestKind::PreVote(_) | ControlRequestKind::Health(_) => (true, None),
             _ => (false, None),
         };
         self.sequence += 1;

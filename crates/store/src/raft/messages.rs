@@ -13,11 +13,8 @@ use openraft::raft::{
 };
 use prost::Message;
 use protocol::Position;
-use protocol::entry::ExtensionSet;
 
-use crate::environment::crash_guard::RequestCrash;
-use crate::health::Fitness;
-use crate::health::verification::PassReport;
+use crate::health::report::HealthReport;
 use crate::raft::codec::{self, VoteMessage};
 use crate::raft::proposal::{AppendResult, TypeConfig, Vote, log_id, position};
 use crate::state::TransferKind;
@@ -167,9 +164,9 @@ pub(crate) enum ControlRequestKind {
     /// Requests the index that a linearizable read on the sender must wait for.
     #[prost(message, tag = "5")]
     ReadIndex(ReadIndexRequest),
-    /// Requests the receiver's health report, including its state hashes.
+    /// Requests the receiver's health report.
     #[prost(message, tag = "6")]
-    StateHashes(StateHashesRequest),
+    Health(HealthRequest),
     /// Requests that the leader commit an entry that records a repair and resets the change feed.
     #[prost(message, tag = "7")]
     ResetFeed(ResetFeed),
@@ -188,7 +185,7 @@ pub(crate) struct ResetFeed {
 pub(crate) struct ReadIndexRequest {}
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct StateHashesRequest {}
+pub(crate) struct HealthRequest {}
 
 /// A response on a control stream.
 #[derive(Clone, PartialEq, Message)]
@@ -215,98 +212,12 @@ pub(crate) enum ControlResponseKind {
     #[prost(uint64, tag = "5")]
     ReadIndex(u64),
     #[prost(message, tag = "6")]
-    StateHashes(StateHashesResponse),
+    Health(HealthReport),
     #[prost(message, tag = "7")]
     ResetFeed(ResetFeed),
     /// The highest term that the node has seen.
     #[prost(uint64, tag = "8")]
     Keepalive(u64),
-}
-
-/// The wire form of a node's `HealthReport`.
-#[derive(Clone, PartialEq, Eq, Message)]
-pub(crate) struct StateHashesResponse {
-    #[prost(message, repeated, tag = "1")]
-    pub state_hashes: Vec<StateHashMessage>,
-    /// Why the node is in quarantine, or empty if it is not. A quarantined node's hashes are meaningless.
-    #[prost(string, tag = "2")]
-    pub quarantine: String,
-    /// True if the node requests that all nodes verify their databases, e.g. because it has read corrupt pages.
-    #[prost(bool, tag = "3")]
-    pub is_suspect: bool,
-    /// The peer from which the node received its database, or 0 if the database was built locally or a verification has
-    /// confirmed it.
-    #[prost(fixed64, tag = "6")]
-    pub source: u64,
-    /// Index of the last entry that the node has applied.
-    #[prost(uint64, tag = "7")]
-    pub applied: u64,
-    /// The node's current time, in microseconds since the Unix epoch.
-    #[prost(sint64, tag = "8")]
-    pub clock_us: i64,
-    /// The SQLite extensions that are available on the node.
-    #[prost(message, optional, tag = "9")]
-    pub extensions: Option<ExtensionSet>,
-    /// Index of the entry that the node is blocked on because it cannot apply the entry, or 0 if there is none.
-    #[prost(uint64, tag = "10")]
-    pub blocked_index: u64,
-    /// Index of the last entry whose row changes have been delivered by change data capture (CDC), as far as the node
-    /// knows, or 0.
-    #[prost(uint64, tag = "11")]
-    pub delivered: u64,
-    /// True if the node needs row changes to be captured. See `HealthReport::wants_changes`.
-    #[prost(bool, tag = "12")]
-    pub wants_changes: bool,
-    /// See `HealthReport::entry_memory_max`.
-    #[prost(int64, tag = "20")]
-    pub entry_memory_max: i64,
-    /// See `HealthReport::request_crashes`.
-    #[prost(message, repeated, tag = "21")]
-    pub request_crashes: Vec<RequestCrash>,
-    /// The version of SQLite that the node runs.
-    #[prost(string, tag = "22")]
-    pub sqlite_version: String,
-    /// The version of Quorlite that the node runs.
-    #[prost(string, tag = "30")]
-    pub release: String,
-    /// See `HealthReport::apply_time_max_ms`.
-    #[prost(uint64, tag = "23")]
-    pub apply_time_max_ms: u64,
-    /// See `HealthReport::opened_at_index`.
-    #[prost(uint64, tag = "24")]
-    pub opened_at_index: u64,
-    #[prost(message, required, tag = "25")]
-    pub fitness: Fitness,
-    #[prost(message, required, tag = "13")]
-    pub pass: PassReport,
-    /// See `HealthReport::root`. 0 if there is none.
-    #[prost(fixed64, tag = "14")]
-    pub root: u64,
-}
-
-/// A hash of the database's state at one index, to be compared between nodes.
-#[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct StateHashMessage {
-    #[prost(enumeration = "StateHashKind", tag = "1")]
-    pub kind: i32,
-    /// The log index at which the hash was computed.
-    #[prost(uint64, tag = "2")]
-    pub index: u64,
-    #[prost(fixed64, tag = "3")]
-    pub hash: u64,
-}
-
-/// The wire form of [`apply::state_hash::HashKind`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
-#[repr(i32)]
-pub(crate) enum StateHashKind {
-    /// A kind that was added in a newer version. It is ignored.
-    Unknown = 0,
-    Effect = 1,
-    Content = 2,
-    InternalState = 3,
-    Check = 4,
-    Range = 5,
 }
 
 /// The response to a leadership transfer.

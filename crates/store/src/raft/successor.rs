@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
-use crate::health::Fitness;
+use crate::health::report::{Fitness, HealthReport};
 use crate::member::Peer;
 use crate::raft::RaftNode;
 use crate::raft::control::{self, APPLY_POLL_INTERVAL};
@@ -180,13 +180,13 @@ impl RaftNode {
 
     fn list_candidates(&self) -> Vec<Candidate> {
         let status = self.status();
-        let health = &self.health;
+        let peers = self.health.peers();
         let to_candidate = |peer: Peer| Candidate {
-            fitness: health.peer_fitness(peer.id).unwrap_or_default(),
+            fitness: peers.fitness(peer.id).unwrap_or_default(),
             is_reachable: self.links.is_reachable(peer.id.0),
-            is_quarantined: health.is_peer_quarantined(peer.id),
-            is_known_intact: health.is_known_intact(peer.id),
-            is_blocked: health.has_blocked_entry(peer.id),
+            is_quarantined: peers.is_quarantined(peer.id),
+            is_known_intact: peers.get(peer.id).is_some_and(HealthReport::is_known_intact),
+            is_blocked: peers.is_blocked(peer.id),
             has_committed_entries: status.match_index(peer.id.0) >= status.committed,
             progress: ApplyProgress::Unmeasured,
             peer,
@@ -204,8 +204,8 @@ impl RaftNode {
             while let Ok(report) = control::fetch_health_report(&link).await {
                 candidate.fitness = report.fitness;
                 candidate.is_reachable = true;
-                candidate.is_quarantined = !report.quarantine.is_empty();
-                candidate.is_blocked = report.blocked_index != 0;
+                candidate.is_quarantined = report.quarantine.is_some();
+                candidate.is_blocked = report.blocked_index.is_some();
                 candidate.has_committed_entries = self.status().match_index(id) >= Some(committed);
                 if candidate.has_committed_entries && report.applied >= committed {
                     candidate.progress = ApplyProgress::UpToDate;

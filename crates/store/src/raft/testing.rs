@@ -6,14 +6,14 @@ use bytes::Bytes;
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest, VoteResponse};
 use protocol::Position;
 
-use crate::health::HealthReport;
+use crate::health::report::HealthReport;
+use crate::raft::codec;
 use crate::raft::messages::{
     AppendMessage, AppendResponse, BulkFrame, BulkFrameKind, ControlRequest, ControlRequestKind, ControlResponse,
     ControlResponseKind, InstallResponse, StreamHeader, TransferRequest, VoteRequestMessage, VoteResponseMessage,
     decode_frame, encode_frame, required_vote, to_append_result,
 };
 use crate::raft::proposal::TypeConfig;
-use crate::raft::{codec, control};
 
 /// The message or record type that [`reencode`] decodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,7 +82,7 @@ fn reencode_control_request(message: ControlRequest) -> io::Result<ControlReques
         }
         kind @ (Some(
             ControlRequestKind::ReadIndex(_)
-            | ControlRequestKind::StateHashes(_)
+            | ControlRequestKind::Health(_)
             | ControlRequestKind::ResetFeed(_)
             | ControlRequestKind::Keepalive(_),
         )
@@ -110,13 +110,10 @@ fn reencode_control_response(message: ControlResponse) -> io::Result<ControlResp
         Some(ControlResponseKind::ResetFeed(message)) => Some(ControlResponseKind::ResetFeed(message)),
         Some(ControlResponseKind::Keepalive(term)) => Some(ControlResponseKind::Keepalive(term)),
         Some(ControlResponseKind::ReadIndex(index)) => Some(ControlResponseKind::ReadIndex(index)),
-        Some(ControlResponseKind::StateHashes(message)) => {
-            let clock_us = message.clock_us;
-            let report = HealthReport::from(message);
-            Some(ControlResponseKind::StateHashes(control::to_state_hashes_response(
-                report, clock_us,
-            )))
-        }
+        Some(ControlResponseKind::Health(report)) => Some(ControlResponseKind::Health(HealthReport {
+            state_hashes: report.hashes().into_iter().map(Into::into).collect(),
+            ..report
+        })),
         None => None,
     };
     Ok(ControlResponse {

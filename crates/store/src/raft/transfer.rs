@@ -132,7 +132,7 @@ impl RaftNode {
 
     /// Returns the member `name`, if that member can take over leadership. It need not have applied its log.
     fn check_successor(&self, name: &str) -> Result<Peer, Error> {
-        let health = &self.health;
+        let peers = self.health.peers();
         let mut members = self.membership().members().into_iter();
         let member = members
             .find(|member| member.peer.name == name)
@@ -146,9 +146,9 @@ impl RaftNode {
                 "node {name} is not a voter, so it cannot become the leader"
             )));
         }
-        let problem = if health.is_peer_quarantined(id) {
+        let problem = if peers.is_quarantined(id) {
             "is in quarantine"
-        } else if health.has_blocked_entry(id) && self.state.apply_wait.blocked_index().is_none() {
+        } else if peers.is_blocked(id) && self.state.apply_wait.blocked_index().is_none() {
             "is blocked by a log entry that it cannot apply"
         } else if !self.links.is_reachable(id.0) {
             // Stepping down for an unreachable node would leave the cluster unable to accept writes until the next

@@ -1,0 +1,247 @@
+//! The health report, which is everything that a node knows about its peers apart from Raft's own messages.
+//!
+//! Every few seconds, each node requests a [`HealthReport`] from the other members, and publishes the responses as
+//! [`PeerReports`]. The reports are not replicated, and may be out of date. A decision that affects data therefore still
+//! goes through the log. For example, a follower reports that it needs change capture, and the leader proposes the setting.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use apply::state_hash::{HashKind, INTACT, StateHash};
+use prost::Message;
+use protocol::entry::ExtensionSet;
+use tokio::time::Instant;
+
+use crate::environment::crash_guard::RequestCrash;
+use crate::health::verification::PassReport;
+use crate::member::{ClusterMember, NodeId};
+
+/// A node's report on its own state.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct HealthReport {
+    /// See [`Self::hashes`].
+    #[prost(message, repeated, tag = "1")]
+    pub state_hashes: Vec<StateHashMessage>,
+    /// Why the node is in quarantine, or `None` if it is not. A quarantined node's hashes are meaningless.
+    #[prost(string, optional, tag = "2")]
+    pub quarantine: Option<String>,
+    /// True if the node requests that all nodes verify their databases, e.g. because it has read corrupt pages.
+    #[prost(bool, tag = "3")]
+    pub is_suspect: bool,
+    #[prost(message, required, tag = "13")]
+    pub pass: PassReport,
+    /// The identity of the peer from which the node received its database. `None` if the database was built locally or a
+    /// verification has confirmed it.
+    #[prost(fixed64, optional, tag = "6")]
+    pub source: Option<u64>,
+    /// See [`super::origin::DatabaseOrigin::root`]. `None` whenever `source` is.
+    #[prost(fixed64, optional, tag = "14")]
+    pub root: Option<u64>,
+    /// Index of the last entry that the node has applied.
+    #[prost(uint64, tag = "7")]
+    pub applied: u64,
+    /// Index of the entry that is blocked on the node, e.g. because it crashed the process.
+    #[prost(uint64, optional, tag = "10")]
+    pub blocked_index: Option<u64>,
+    /// The longest time that the node's process has spent on one batch of entries, in milliseconds.
+    #[prost(uint64, tag = "23")]
+    pub apply_time_max_ms: u64,
+    /// The node's applied index when it opened its current database. `apply_time_max_ms` covers only the entries after
+    /// this index. The earlier entries were applied by a previous process, or were part of a received database.
+    #[prost(uint64, tag = "24")]
+    pub opened_at_index: u64,
+    /// The node's current time, in microseconds since the Unix epoch.
+    #[prost(sint64, tag = "8")]
+    pub clock_us: i64,
+    /// The SQLite extensions that are available on the node.
+    #[prost(message, required, tag = "9")]
+    pub extensions: ExtensionSet,
+    /// Index of the last entry whose row changes have been delivered by change data capture (CDC), as far as the node
+    /// knows.
+    #[prost(uint64, tag = "11")]
+    pub delivered: u64,
+    /// True if the node requests that the cluster enable change capture.
+    #[prost(bool, tag = "12")]
+    pub wants_changes: bool,
+    /// The memory that the node allows for applying one entry, in bytes.
+    #[prost(int64, tag = "20")]
+    pub entry_memory_max: i64,
+    /// The requests that have recently crashed a leader, as far as the node knows.
+    #[prost(message, repeated, tag = "21")]
+    pub request_crashes: Vec<RequestCrash>,
+    /// The version of SQLite that the node runs, e.g. `3.51.3`.
+    #[prost(string, tag = "22")]
+    pub sqlite_version: String,
+    /// The version of Quorlite that the node runs.
+    #[prost(string, tag = "30")]
+    pub release: String,
+    #[prost(message, required, tag = "25")]
+    pub fitness: Fitness,
+}
+
+impl HealthReport {
+    /// Returns the recent hashes of the node's database, except for kinds that this version does not know.
+    pub(crate) fn hashes(&self) -> Vec<StateHash> {
+        self.state_hashes
+            .iter()
+            .filter_map(|hash| hash.to_state_hash())
+            .collect()
+    }
+
+    /// Returns whether the node's latest integrity check found its database intact.
+    pub(crate) fn is_known_intact(&self) -> bool {
+        let checks = self
+            .hashes()
+            .into_iter()
+            .filter(|hash| hash.kind == HashKind::IntegrityCheck);
+        checks
+            .max_by_key(|hash| hash.index)
+            .is_some_and(|hash| hash.hash == INTACT)
+    }
+
+    /// Returns whether the node has applied the entry at `index` and is not in quarantine.
+    pub(crate) fn has_applied(&self, index: u64) -> bool {
+        self.applied >= index && self.quarantine.is_none()
+    }
+}
+
+/// How well a node could serve as the leader, in its own assessment. See `node::leadership`.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(crate) struct Fitness {
+    /// The node's `-raft-leader-priority`.
+    #[prost(sint64, tag = "1")]
+    pub priority: i64,
+    /// False if the node has any problem that makes it a bad leader, including those below, or is shutting down.
+    #[prost(bool, tag = "2")]
+    pub is_healthy: bool,
+    /// How long the node has been healthy and in contact with a leader and a quorum, in milliseconds.
+    #[prost(uint64, tag = "3")]
+    pub healthy_for_ms: u64,
+    #[prost(bool, tag = "4")]
+    pub is_fsync_slow: bool,
+    #[prost(bool, tag = "5")]
+    pub is_disk_full: bool,
+    /// True if the node's free disk space is far enough above the watermark to take over from a leader with a full disk.
+    #[prost(bool, tag = "6")]
+    pub has_disk_headroom: bool,
+    /// True if the node is the leader, and its replication to a quorum makes no progress.
+    #[prost(bool, tag = "7")]
+    pub is_replication_stalled: bool,
+    /// True if a quorum of voters responds on the connections that the node opens. Otherwise the node cannot request
+    /// votes, even if it replicates normally.
+    #[prost(bool, tag = "8")]
+    pub reaches_quorum: bool,
+}
+
+/// A hash of the database's state at one index, to be compared between nodes.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(crate) struct StateHashMessage {
+    #[prost(enumeration = "StateHashKind", tag = "1")]
+    pub kind: i32,
+    /// The log index at which the hash was computed.
+    #[prost(uint64, tag = "2")]
+    pub index: u64,
+    #[prost(fixed64, tag = "3")]
+    pub hash: u64,
+}
+
+/// The wire form of [`HashKind`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
+#[repr(i32)]
+pub(crate) enum StateHashKind {
+    /// A kind that was added in a newer version. It is ignored.
+    Unknown = 0,
+    Effect = 1,
+    Content = 2,
+    InternalState = 3,
+    Check = 4,
+    Range = 5,
+}
+
+impl From<StateHash> for StateHashMessage {
+    fn from(StateHash { kind, index, hash }: StateHash) -> Self {
+        let kind = match kind {
+            HashKind::Effect => StateHashKind::Effect,
+            HashKind::Range => StateHashKind::Range,
+            HashKind::Content => StateHashKind::Content,
+            HashKind::InternalState => StateHashKind::InternalState,
+            HashKind::IntegrityCheck => StateHashKind::Check,
+        };
+        let kind = kind.into();
+        Self { kind, index, hash }
+    }
+}
+
+impl StateHashMessage {
+    fn to_state_hash(self) -> Option<StateHash> {
+        let kind = match self.kind() {
+            StateHashKind::Unknown => return None,
+            StateHashKind::Effect => HashKind::Effect,
+            StateHashKind::Range => HashKind::Range,
+            StateHashKind::Content => HashKind::Content,
+            StateHashKind::InternalState => HashKind::InternalState,
+            StateHashKind::Check => HashKind::IntegrityCheck,
+        };
+        let Self { index, hash, .. } = self;
+        Some(StateHash { kind, index, hash })
+    }
+}
+
+/// The result of one round of requests for the peers' reports.
+#[derive(Debug, Default)]
+pub(crate) struct PeerReports {
+    /// When the requests were sent, or `None` before the first round.
+    pub requested_at: Option<Instant>,
+    /// This node, and the members from which it requested a report.
+    pub members: Vec<ClusterMember>,
+    /// The reports of the peers that responded.
+    pub reports: BTreeMap<NodeId, HealthReport>,
+    /// How far each peer's clock is ahead of this node's clock, in microseconds. Omits peers that responded too slowly.
+    pub clock_offsets_us: BTreeMap<NodeId, i64>,
+}
+
+impl PeerReports {
+    /// Returns the report of `peer`, or `None` if the peer did not respond.
+    pub(crate) fn get(&self, peer: NodeId) -> Option<&HealthReport> {
+        self.reports.get(&peer)
+    }
+
+    /// Returns the fitness of `peer`, or `None` if the peer did not respond.
+    pub(crate) fn fitness(&self, peer: NodeId) -> Option<Fitness> {
+        self.get(peer).map(|report| report.fitness)
+    }
+
+    /// Returns whether `peer` reported that it is in quarantine. Such a node must not become the leader.
+    pub(crate) fn is_quarantined(&self, peer: NodeId) -> bool {
+        self.get(peer).is_some_and(|report| report.quarantine.is_some())
+    }
+
+    /// Returns whether `peer` reported that it is blocked on a log entry.
+    pub(crate) fn is_blocked(&self, peer: NodeId) -> bool {
+        self.get(peer).is_some_and(|report| report.blocked_index.is_some())
+    }
+
+    /// Returns whether `peer` responded, and reported neither a blocked entry nor a quarantine.
+    pub(crate) fn can_apply_entries(&self, peer: NodeId) -> bool {
+        self.get(peer)
+            .is_some_and(|report| report.blocked_index.is_none() && report.quarantine.is_none())
+    }
+
+    /// Returns the members that count toward the quorum.
+    pub(crate) fn voters(&self) -> impl Iterator<Item = NodeId> {
+        let voters = self.members.iter().filter(|member| member.is_active_voter());
+        voters.map(|member| member.peer.id)
+    }
+
+    /// Returns the name of `node`, or its identity if it is not a member.
+    pub(crate) fn format_name(&self, node: NodeId) -> String {
+        let member = self.members.iter().find(|member| member.peer.id == node);
+        member.map_or_else(|| node.to_string(), |member| member.peer.name.clone())
+    }
+
+    /// Lists the names of `nodes` for a message, e.g. `a, c`.
+    pub(crate) fn format_names(&self, nodes: &BTreeSet<NodeId>) -> String {
+        let mut names: Vec<_> = nodes.iter().map(|node| self.format_name(*node)).collect();
+        names.sort();
+        names.join(", ")
+    }
+}
