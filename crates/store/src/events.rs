@@ -5,7 +5,7 @@
 //! node.
 //!
 //! To add an event, call [`EventLog::record`] where it happens. If the node already publishes the state or a counter, it
-//! is simpler to report its changes in `node::observer`. A new [`EventKind`] also belongs in `openapi.yaml` and
+//! is simpler to report its changes in `node::tasks::observer`. A new [`EventKind`] also belongs in `openapi.yaml` and
 //! docs/operations/statistics-and-events.md.
 
 use std::collections::VecDeque;

@@ -20,29 +20,21 @@ pub mod backup;
 mod changes;
 mod checkpoints;
 mod components;
-pub(crate) mod consistency_check;
 mod disk_space;
-mod downtime;
 pub mod extensions;
 pub mod integrity;
-mod leadership;
 pub mod load;
-mod maintenance;
 pub mod membership;
-mod observer;
 mod open;
-mod problem_checks;
-mod progress;
 pub mod proposal_queue;
 mod read_metrics;
 mod reader;
 mod readiness;
-mod retention;
 pub mod snapshots;
-mod sqlite_versions;
 pub mod status;
 mod status_metrics;
 pub mod storage;
+pub(crate) mod tasks;
 pub mod transaction;
 mod write_lock;
 pub mod writer;
@@ -81,6 +73,7 @@ use crate::node::readiness::Readiness;
 use crate::node::snapshots::Snapshots;
 use crate::node::status::{Monitor, NodeStatus};
 use crate::node::storage::Storage;
+use crate::node::tasks::{divergence, maintenance};
 use crate::node::transaction::Transactions;
 use crate::node::write_lock::WriteLock;
 use crate::node::writer::Writer;
@@ -424,7 +417,7 @@ async fn start_background_tasks(inner: &Arc<Inner>) {
     tokio::spawn(restart_on_panic("maintenance", move || maintenance::run(node.clone())));
     let node = Arc::downgrade(inner);
     tokio::spawn(restart_on_panic("consistency-check", move || {
-        consistency_check::run(node.clone())
+        divergence::run(node.clone())
     }));
     let node = Arc::downgrade(inner);
     tokio::spawn(restart_on_panic("scheduled-statements", move || {

@@ -573,7 +573,7 @@ fn make_openraft_config() -> Config {
         // By default, a restarted leader starts an election without a pre-vote, which would depose its successor.
         enable_leader_restore: Some(false),
         snapshot_policy: SnapshotPolicy::Never,
-        // Disables openraft's automatic purges, because `node::maintenance` requests all purges. The automatic policy
+        // Disables openraft's automatic purges, because `node::tasks::maintenance` requests all purges. The automatic policy
         // ignores a pending purge request, and then fails an assertion if that request extends further than the
         // automatic purge (simulator seed 49, at the commit that added this line).
         max_in_snapshot_log_to_keep: u64::MAX,

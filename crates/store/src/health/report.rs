@@ -104,7 +104,7 @@ impl HealthReport {
     }
 }
 
-/// How well a node could serve as the leader, in its own assessment. See `node::leadership`.
+/// How well a node could serve as the leader, in its own assessment. See `node::tasks::leadership`.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct Fitness {
     /// The node's `-raft-leader-priority`.

@@ -15,7 +15,7 @@
 //! joined during the pass, hashes the range but cannot complete the pass.
 //!
 //! The chain is stored in the `verification` file, so a pass continues after a restart. The leader then repeats the
-//! ranges that the node has missed (see `node::consistency_check::coordinator`). See docs/internals/formats.md for the
+//! ranges that the node has missed (see `node::tasks::divergence::coordinator`). See docs/internals/formats.md for the
 //! file format.
 //!
 //! Invariants:

@@ -1,7 +1,7 @@
 //! Enables a set of SQLite extensions once it is available on every member.
 //!
 //! All replicas must run each entry with the same extensions, so a node's flags make extensions available but do not
-//! enable them. Each node lists its available extensions in the health report that `node::consistency_check` collects.
+//! enable them. Each node lists its available extensions in the health report that `node::tasks::divergence` collects.
 //! To add an extension, an operator changes the flags and does a rolling restart. The old set stays enabled until the
 //! last node has restarted.
 //!

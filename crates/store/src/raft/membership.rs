@@ -1,6 +1,6 @@
 //! Membership changes: adding, promoting and removing members, and automatically removing (reaping) unreachable members.
 //!
-//! A new voter does not count toward the quorum until it has caught up. It joins as a learner, and `node::maintenance`
+//! A new voter does not count toward the quorum until it has caught up. It joins as a learner, and `node::tasks::maintenance`
 //! on the leader promotes it later. Otherwise, adding an empty node to a single-node cluster would block writes until
 //! the node had received the whole database.
 //!

@@ -11,7 +11,7 @@ use sqlite::SqlClass;
 use tracing::warn;
 
 use crate::node::Inner;
-use crate::node::problem_checks::make_finding_if_due;
+use crate::node::tasks::problem_checks::make_finding_if_due;
 use crate::problems::{Finding, ProblemKind};
 
 /// No further statement is added to the logged text once it has this many bytes. Also limits each statement.

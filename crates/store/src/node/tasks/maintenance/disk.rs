@@ -10,8 +10,9 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 
 use crate::environment::Runner;
-use crate::node::problem_checks::check_disk_usage;
-use crate::node::{Inner, retention};
+use crate::node::Inner;
+use crate::node::tasks::problem_checks::check_disk_usage;
+use crate::node::tasks::retention;
 use crate::problems::{ProblemKind, ProblemList, Reporter, Watchdog};
 
 /// How long the loop waits for the work before it continues with the previous measurements.

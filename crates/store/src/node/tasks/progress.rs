@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::node::Inner;
-use crate::node::downtime::Downtimes;
+use crate::node::tasks::downtime::Downtimes;
 use crate::raft::RaftStatus;
 
 #[cfg(test)]

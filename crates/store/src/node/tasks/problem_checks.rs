@@ -20,10 +20,10 @@ use crate::environment::format_offset;
 use crate::health::{DatabaseHealth, REQUESTED_RESYNC_REASON};
 use crate::member::Peer;
 use crate::node::Inner;
-use crate::node::downtime::Downtimes;
-use crate::node::problem_checks::blocking_writes::BlockingWrites;
-use crate::node::problem_checks::disk_trend::DiskTrend;
-use crate::node::progress::{LocalCondition, ProgressMonitor};
+use crate::node::tasks::downtime::Downtimes;
+use crate::node::tasks::problem_checks::blocking_writes::BlockingWrites;
+use crate::node::tasks::problem_checks::disk_trend::DiskTrend;
+use crate::node::tasks::progress::{LocalCondition, ProgressMonitor};
 use crate::problems::{Finding, ProblemKind, Reporter};
 use crate::raft::RaftStatus;
 

@@ -13,14 +13,15 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::member::Leadership;
-use crate::node::consistency_check::PersistentSchedule;
-use crate::node::downtime::Downtimes;
-use crate::node::leadership::LeadershipRule;
-use crate::node::maintenance::disk::DiskWorker;
-use crate::node::observer::EventObserver;
-use crate::node::problem_checks::{Observation, ProblemChecks};
-use crate::node::progress::ProgressMonitor;
-use crate::node::{Inner, changes, retention};
+use crate::node::tasks::divergence::PersistentSchedule;
+use crate::node::tasks::downtime::Downtimes;
+use crate::node::tasks::leadership::LeadershipRule;
+use crate::node::tasks::maintenance::disk::DiskWorker;
+use crate::node::tasks::observer::EventObserver;
+use crate::node::tasks::problem_checks::{Observation, ProblemChecks};
+use crate::node::tasks::progress::ProgressMonitor;
+use crate::node::tasks::retention;
+use crate::node::{Inner, changes};
 use crate::problems::Reporter;
 use crate::raft::{RaftNode, RaftStatus};
 

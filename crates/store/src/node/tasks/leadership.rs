@@ -27,7 +27,7 @@ use crate::error::Error;
 use crate::health::report::Fitness;
 use crate::member::{Leadership, NodeId};
 use crate::node::Inner;
-use crate::node::progress::LocalCondition;
+use crate::node::tasks::progress::LocalCondition;
 use crate::raft::RaftStatus;
 use crate::raft::election::RELUCTANT_ELECTION_TIMEOUTS;
 use crate::raft::successor::{PROBATION_TIME, Problem, TransferReason};

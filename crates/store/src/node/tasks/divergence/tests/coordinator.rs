@@ -4,7 +4,7 @@ use tokio::time::Instant;
 
 use crate::health::verification::PassReport;
 use crate::member::NodeId;
-use crate::node::consistency_check::coordinator::{Participant, PassAction, PassCoordinator, STALL_TIMEOUT};
+use crate::node::tasks::divergence::coordinator::{Participant, PassAction, PassCoordinator, STALL_TIMEOUT};
 
 /// Returns the report of a node that has seen entry 30, and has finished the range at `finished_index`.
 fn make_report(finished_index: u64) -> PassReport {
