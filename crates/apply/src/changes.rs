@@ -34,7 +34,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -103,7 +103,8 @@ struct Shared {
     /// Index of the last entry whose changes can be read.
     last_readable_index: watch::Sender<u64>,
     /// The index of the last entry whose changes have been delivered to the CDC endpoint, as far as this node knows.
-    delivered: Arc<AtomicU64>,
+    delivered: AtomicU64,
+    is_capture_requested: AtomicBool,
     /// How often this node fetches the other nodes' CDC delivery index, or `None` if retention does not wait for
     /// delivery.
     delivery_poll_interval: Mutex<Option<Duration>>,
@@ -196,25 +197,22 @@ impl ChangeLog {
     /// Opens the change log in `dir` for a node whose applied index is `applied`. Returns the log and its writer.
     ///
     /// Unreadable files are left in place, and their changes appear as a gap.
-    pub fn open(dir: PathBuf, limits: ChangeLimits, applied: u64, delivered: Arc<AtomicU64>) -> (Self, ChangeWriter) {
+    pub fn open(dir: PathBuf, limits: ChangeLimits, applied: u64) -> (Self, ChangeWriter) {
         let segments = recover_segments(&dir, applied).unwrap_or_else(|error| {
             if error.kind() != ErrorKind::NotFound {
                 warn!(%error, "could not read the existing change log");
             }
             VecDeque::new()
         });
-        if let Some(known) = fs::read_to_string(dir.join(DELIVERED_FILE))
-            .ok()
-            .and_then(|text| text.trim().parse().ok())
-        {
-            delivered.fetch_max(known, Ordering::Relaxed);
-        }
+        let delivered = fs::read_to_string(dir.join(DELIVERED_FILE)).ok();
+        let delivered = delivered.and_then(|text| text.trim().parse().ok()).unwrap_or(0);
         let log = Self(Arc::new(Shared {
             dir,
             limits,
             last_readable_index: watch::Sender::new(segments.back().map_or(0, |last| last.through)),
             segments: Mutex::new(segments),
-            delivered,
+            delivered: AtomicU64::new(delivered),
+            is_capture_requested: AtomicBool::new(false),
             delivery_poll_interval: Mutex::default(),
         }));
         let mut writer = ChangeWriter {
@@ -261,6 +259,21 @@ impl ChangeLog {
     /// Returns the directory that contains the segment files.
     pub fn dir(&self) -> &Path {
         &self.0.dir
+    }
+
+    /// Records that a consumer on this node is waiting for change capture to be enabled.
+    pub fn request_capture(&self) {
+        self.0.is_capture_requested.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether [`Self::request_capture`] has been called since the last [`Self::clear_capture_request`].
+    pub fn is_capture_requested(&self) -> bool {
+        self.0.is_capture_requested.load(Ordering::Relaxed)
+    }
+
+    /// Records that change capture has been enabled.
+    pub fn clear_capture_request(&self) {
+        self.0.is_capture_requested.store(false, Ordering::Relaxed);
     }
 
     /// Retains changes regardless of their age until [`Self::set_delivered`] reports them as delivered. The size limit

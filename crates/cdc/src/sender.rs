@@ -147,7 +147,9 @@ impl CdcSender {
             row_ids_only: config.row_ids_only,
             format: CellFormat::Base64Blobs,
         };
-        node.changes().retain_until_delivered(config.watermark_interval);
+        node.change_capture()
+            .log()
+            .retain_until_delivered(config.watermark_interval);
         status.set_sink(CdcSink {
             endpoint: config.endpoint.name(),
             service_id: config.service_id.clone(),
@@ -163,7 +165,7 @@ impl CdcSender {
             delivery_watchdog: add_watchdog(format!("delivering row changes to {origin}")),
             capture_watchdog: add_watchdog(format!("capturing row changes for {origin}")),
             metrics: SenderMetrics::register(node.metrics()),
-            persisted: (Instant::now(), node.changes().delivered()),
+            persisted: (Instant::now(), node.change_capture().log().delivered()),
             config,
             view,
             node,
@@ -196,7 +198,7 @@ impl CdcSender {
 
     /// Delivers changes for as long as this node is the leader.
     async fn run_as_leader(&mut self, stop: &mut watch::Receiver<()>) {
-        let changes = self.node.changes().clone();
+        let changes = self.node.change_capture().log().clone();
         if changes.delivered() == 0 {
             // Nothing has been delivered yet. Skip the entries that were applied before change capture began, instead
             // of reporting them as a gap.
@@ -227,7 +229,9 @@ impl CdcSender {
         let mut document = self.begin_document(reader.position());
         let mut has_warned = false;
         loop {
-            if !self.node.is_leader(Leadership::Active) || !self.node.captures_changes() || stop.has_changed().is_err()
+            if !self.node.is_leader(Leadership::Active)
+                || !self.node.change_capture().is_enabled()
+                || stop.has_changed().is_err()
             {
                 return None;
             }
@@ -254,7 +258,7 @@ impl CdcSender {
             let is_due = match document.groups {
                 // There are no changes to send. Return the empty document if the reader has moved past the watermark,
                 // so that the caller advances the watermark.
-                0 => is_caught_up && document.complete_through > self.node.changes().delivered(),
+                0 => is_caught_up && document.complete_through > self.node.change_capture().log().delivered(),
                 _ => !is_caught_up || Instant::now() >= document.due,
             };
             if is_due {
@@ -400,11 +404,11 @@ impl CdcSender {
     /// Persists the high watermark if it has changed. Unless `force` is true, it is written at most once per
     /// [`PERSIST_INTERVAL`].
     fn persist_watermark(&mut self, force: bool) {
-        let delivered = self.node.changes().delivered();
+        let delivered = self.node.change_capture().log().delivered();
         if delivered == self.persisted.1 || !(force || self.persisted.0.elapsed() >= PERSIST_INTERVAL) {
             return;
         }
-        if let Err(error) = self.node.changes().save_delivered_index() {
+        if let Err(error) = self.node.change_capture().log().save_delivered_index() {
             warn!(%error, "could not persist CDC high watermark; some changes will be delivered again after a restart");
         }
         self.persisted = (Instant::now(), delivered);

@@ -349,7 +349,8 @@ fn start_live_query(
     // because its `Drop` takes the `by_query_key` lock, which the caller holds.
     let reader = service
         .node()
-        .changes()
+        .change_capture()
+        .log()
         .read_after(service.node().status().applied.index);
     let (version_sender, versions) = watch::channel(Arc::new(ResultVersion {
         number: 0,

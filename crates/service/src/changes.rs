@@ -93,7 +93,10 @@ pub async fn open_change_reader(
         }
     }
     let index = after.map_or_else(|| node.applied(), |after| after.index);
-    Ok((node.changes().read_after(index), node.membership().cluster_id()))
+    Ok((
+        node.change_capture().log().read_after(index),
+        node.membership().cluster_id(),
+    ))
 }
 
 /// Enables change capture for the cluster, and waits until it is active on this node.
@@ -103,12 +106,12 @@ pub async fn open_change_reader(
 /// Returns [`FailureKind::Busy`] if change capture does not become active within `timeout`.
 pub async fn enable_change_capture(node: &Node, timeout: Duration) -> Result<(), Error> {
     let deadline = Instant::now() + timeout;
-    while !node.captures_changes() {
+    while !node.change_capture().is_enabled() {
         // Set a flag that requests change capture from the leader. The leader polls every node for this flag every
         // few seconds.
-        node.request_change_capture();
+        node.change_capture().request();
         if node.is_leader(Leadership::Active) {
-            node.enable_change_capture(timeout).await?;
+            node.change_capture().enable(timeout).await?;
         }
         if Instant::now() >= deadline {
             let message =

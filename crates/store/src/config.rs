@@ -77,7 +77,7 @@ pub struct Config {
     /// Number of log entries between two recorded effect hashes. An effect hash is a running hash of the results of all
     /// writes so far, such as their row counts and error codes. Nodes compare these hashes to detect divergence.
     pub effect_hash_entries: u64,
-    /// Interval at which nodes fetch each other's state hashes to detect divergence.
+    /// Interval at which nodes fetch each other's health reports, e.g. to detect divergence.
     pub compare_interval: Duration,
     /// Interval at which the leader makes every node hash its whole database and run SQLite's integrity check. Zero
     /// means only on request.

@@ -269,7 +269,7 @@ const ROUND_TRIP_MAX_US: i64 = 500_000;
 /// This node's clock, and its offsets from the other nodes' clocks.
 ///
 /// Writes are stamped with the leader's time, which SQL functions such as `datetime('now')` return. A skewed clock can
-/// therefore put incorrect timestamps into the data. Nodes exchange their current time along with their state hashes,
+/// therefore put incorrect timestamps into the data. Nodes exchange their current time in their health reports,
 /// and treat the median clock as correct.
 pub(crate) struct ClockMonitor {
     local: Arc<dyn Clock>,

@@ -114,7 +114,8 @@ pub(crate) struct ReplicaHealth {
     origin: Mutex<Option<DatabaseOrigin>>,
     /// The fitness that this node reports to its peers.
     pub fitness: Mutex<Fitness>,
-    /// The peers' latest reports. Each round replaces the previous one, including the reports of peers that did not respond.
+    /// The peers' latest reports. Each round replaces the previous one, including the reports of peers that did not
+    /// respond.
     pub peer_reports: watch::Sender<Arc<PeerReports>>,
 }
 

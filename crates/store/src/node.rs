@@ -17,7 +17,7 @@ pub mod active_write;
 mod admission;
 pub mod archive;
 pub mod backup;
-mod changes;
+pub mod changes;
 mod checkpoints;
 mod components;
 mod disk_space;
@@ -43,44 +43,34 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use apply::KnownKeys;
-use apply::changes::ChangeLog;
 use metrics::Registry;
 use net::{BoxFuture, Channel, Duplex};
-use raft_log::Log;
 use tokio::sync::watch;
 
 use crate::config::Config;
-use crate::database::Databases;
 use crate::environment::Environment;
 use crate::error::Error;
-use crate::events::{Event, EventKind, EventLog};
-use crate::executor::Executor;
-use crate::health::ReplicaHealth;
+use crate::events::EventLog;
 use crate::member::{Leadership, Peer};
-use crate::node::admission::Admission;
 use crate::node::archive::Archive;
 use crate::node::backup::BackupSource;
-use crate::node::checkpoints::Checkpoints;
+use crate::node::changes::ChangeCapture;
 use crate::node::components::Components;
-use crate::node::disk_space::DiskSpace;
 use crate::node::integrity::Integrity;
 use crate::node::load::{LoadChecks, Loader};
 use crate::node::membership::Membership;
 use crate::node::open::OpenedNode;
 use crate::node::proposal_queue::ProposalQueue;
 use crate::node::proposal_queue::proposer::Proposer;
-use crate::node::readiness::Readiness;
 use crate::node::snapshots::Snapshots;
 use crate::node::status::{Monitor, NodeStatus};
 use crate::node::storage::Storage;
-use crate::node::tasks::{divergence, maintenance};
+use crate::node::tasks::TaskHandles;
 use crate::node::transaction::Transactions;
-use crate::node::write_lock::WriteLock;
 use crate::node::writer::Writer;
-use crate::problems::ProblemList;
-use crate::raft::{RaftNode, control, election};
+use crate::raft::{RaftNode, control};
 use crate::state::NodeState;
-use crate::supervisor::{restart_on_panic, stop_on_panic};
+use crate::supervisor::stop_on_panic;
 
 pub use crate::node::reader::{ReadConfirmation, ReadRequest, Reader};
 pub use crate::recovery::identity::{is_data_directory, reject_rqlite_dir};
@@ -102,30 +92,13 @@ pub(crate) struct Inner {
     loader: Loader,
     archive: Archive,
     integrity: Integrity,
+    change_capture: ChangeCapture,
     storage: Storage,
     monitor: Arc<Monitor>,
     pub raft_node: Arc<RaftNode>,
     state: Arc<NodeState>,
     /// Set during shutdown to close incoming peer streams and to end the background tasks.
     closing: watch::Sender<bool>,
-    // The remaining fields are used only by the background tasks.
-    config: Arc<Config>,
-    environment: Environment,
-    peer: Peer,
-    health: Arc<ReplicaHealth>,
-    pub executor: Executor,
-    log: Log,
-    pub databases: Arc<Databases>,
-    changes: ChangeLog,
-    proposal_queue: Arc<ProposalQueue>,
-    write_lock: Arc<WriteLock>,
-    committed_at_start: u64,
-    disk_space: Arc<DiskSpace>,
-    problems: ProblemList,
-    admission: Admission,
-    checkpoints: Checkpoints,
-    readiness: Readiness,
-    snapshots: Snapshots,
 }
 
 /// Startup and shutdown.
@@ -148,30 +121,20 @@ impl Node {
         let storage = Storage::new(components, opened.resources);
         let load_checks = Arc::new(LoadChecks::default());
         let snapshot_at_start = opened.applied.position.unwrap_or_default();
-        let monitor = Arc::new(Monitor::new(components, load_checks.clone(), snapshot_at_start));
+        let pending_extensions = watch::Sender::new(None);
+        let monitor = Arc::new(Monitor::new(
+            components,
+            load_checks.clone(),
+            pending_extensions.subscribe(),
+            snapshot_at_start,
+        ));
         let inner = Arc::new(Inner {
             transactions: Arc::new(Transactions::new(components, writer.clone(), reader.clone())),
             membership: Membership::new(components, opened.identity),
             loader: Loader::new(components, writer.clone(), load_checks.clone()),
             archive: Archive::new(components, writer.clone()),
             integrity: Integrity::new(components, writer.clone()),
-            config: components.config.clone(),
-            environment: components.environment.clone(),
-            peer: components.peer.clone(),
-            health: components.health.clone(),
-            executor: components.executor.clone(),
-            log: components.log.clone(),
-            databases: components.databases.clone(),
-            changes: components.changes.clone(),
-            proposal_queue: components.proposal_queue.clone(),
-            write_lock: components.write_lock.clone(),
-            committed_at_start: components.committed_at_start,
-            disk_space: components.disk_space.clone(),
-            problems: components.problems.clone(),
-            admission: components.admission.clone(),
-            checkpoints: Checkpoints::new(components),
-            readiness: monitor.readiness.clone(),
-            snapshots: Snapshots::new(components),
+            change_capture: ChangeCapture::new(components, writer.clone()),
             writer,
             reader,
             storage,
@@ -182,7 +145,14 @@ impl Node {
         });
         inner.raft_node.elect_if_only_voter().await;
         start_proposer(components);
-        start_background_tasks(&inner).await;
+        let handles = TaskHandles {
+            writer: inner.writer.clone(),
+            membership: inner.membership.clone(),
+            readiness: inner.monitor.readiness.clone(),
+            change_capture: inner.change_capture.clone(),
+            pending_extensions,
+        };
+        tasks::start(components, handles).await;
         status_metrics::register(&inner.monitor, &components.databases);
         Self { inner }
     }
@@ -282,6 +252,11 @@ impl Node {
     /// Returns the handle that verifies and resyncs the local database.
     pub fn integrity(&self) -> &Integrity {
         &self.inner.integrity
+    }
+
+    /// Returns the handle that enables change capture and provides the captured row changes.
+    pub fn change_capture(&self) -> &ChangeCapture {
+        &self.inner.change_capture
     }
 
     /// Returns the handle that reports on this node's files and disk space.
@@ -398,30 +373,4 @@ fn start_proposer(components: &Components) {
         environment: components.environment.clone(),
     });
     tokio::spawn(stop_on_panic("write-queue", proposer.run(components.closing.clone())));
-}
-
-/// Starts the background tasks of a node.
-async fn start_background_tasks(inner: &Arc<Inner>) {
-    let started = Event::info(EventKind::Startup, format!("{} started", inner.peer.name));
-    inner.state.events.record(started);
-    let raft_node = inner.raft_node.clone();
-    tokio::spawn(restart_on_panic("raft-monitor", move || {
-        maintenance::stop_on_raft_exit(raft_node.clone())
-    }));
-    tokio::spawn(inner.raft_node.clone().stop_if_identity_in_use());
-    let raft_node = inner.raft_node.clone();
-    tokio::spawn(restart_on_panic("heartbeats", move || {
-        election::run_timer(raft_node.clone())
-    }));
-    let node = Arc::downgrade(inner);
-    tokio::spawn(restart_on_panic("maintenance", move || maintenance::run(node.clone())));
-    let node = Arc::downgrade(inner);
-    tokio::spawn(restart_on_panic("consistency-check", move || {
-        divergence::run(node.clone())
-    }));
-    let node = Arc::downgrade(inner);
-    tokio::spawn(restart_on_panic("scheduled-statements", move || {
-        maintenance::run_scheduled_statements(node.clone())
-    }));
-    extensions::enable_if_single_node(inner).await;
 }

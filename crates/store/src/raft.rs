@@ -50,6 +50,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
+use apply::changes::ChangeLog;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
 use metrics::Registry;
@@ -130,6 +131,8 @@ pub(crate) struct RaftNode {
     /// The last term whose leader reported that an operator ended it, or 0.
     manually_ended_term: AtomicU64,
     pub(crate) storage: LogStorage,
+    /// The source of the health report's fields on change capture.
+    changes: ChangeLog,
     log_check: LogConsistencyCheck,
     random: Arc<dyn Random>,
     /// Held while the leader executes and appends a batch of writes. Any other entry would interrupt the batch, so the
@@ -166,6 +169,7 @@ impl RaftNode {
         raft: Raft,
         network: NetworkFactory,
         storage: LogStorage,
+        changes: ChangeLog,
         log_check: LogConsistencyCheck,
         registry: &Registry,
     ) -> Self {
@@ -191,6 +195,7 @@ impl RaftNode {
             pending_transfer: Mutex::default(),
             manually_ended_term: AtomicU64::new(0),
             storage,
+            changes,
             log_check,
             random: network.random,
             execution_lock: tokio::sync::Mutex::default(),
@@ -573,8 +578,8 @@ fn make_openraft_config() -> Config {
         // By default, a restarted leader starts an election without a pre-vote, which would depose its successor.
         enable_leader_restore: Some(false),
         snapshot_policy: SnapshotPolicy::Never,
-        // Disables openraft's automatic purges, because `node::tasks::maintenance` requests all purges. The automatic policy
-        // ignores a pending purge request, and then fails an assertion if that request extends further than the
+        // Disables openraft's automatic purges, because `node::tasks::maintenance` requests all purges. The automatic
+        // policy ignores a pending purge request, and then fails an assertion if that request extends further than the
         // automatic purge (simulator seed 49, at the commit that added this line).
         max_in_snapshot_log_to_keep: u64::MAX,
         max_payload_entries: 512,

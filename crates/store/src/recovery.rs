@@ -244,7 +244,8 @@ impl<'a> DatabaseRecovery<'a> {
         }
         if database.writer().was_closed_by_another_program() {
             self.health
-                .request_verification("another program has opened this node's database and may have modified it");
+                .verifier
+                .request_pass("another program has opened this node's database and may have modified it");
         }
         Ok(database)
     }

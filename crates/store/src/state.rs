@@ -6,7 +6,7 @@
 //! This module also contains the mechanism that pauses the application of log entries ([`ApplyWait`]).
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use apply::ApplyStatus;
@@ -66,18 +66,9 @@ pub(crate) struct NodeState {
     pub stopped: watch::Sender<Option<String>>,
     /// The position of the last snapshot taken or installed.
     pub last_snapshot: watch::Sender<Position>,
-    /// See [`NodeState::retain_from`].
-    retain_from: AtomicU64,
     pub last_leadership_transfer: Mutex<LeadershipTransfer>,
     /// Monitors clock skew between nodes. The applier notifies the monitor when write timestamps go backward.
     pub clocks: Arc<ClockMonitor>,
-    /// Why a change to the enabled SQLite extensions is still pending, e.g. because only some members were started with
-    /// the new set. `None` if no change is pending.
-    pub extensions_pending_reason: Mutex<Option<String>>,
-    /// Index of the last entry whose row changes were delivered to the CDC endpoint.
-    pub cdc_delivered_index: Arc<AtomicU64>,
-    /// Whether a client or this node's configuration has requested change capture. Cleared once capture is enabled.
-    pub wants_changes: AtomicBool,
     pub crash_guard: Arc<CrashGuard>,
     pub events: EventLog,
 }
@@ -91,26 +82,11 @@ impl NodeState {
             apply_wait: ApplyWait::default(),
             stopped: watch::Sender::new(None),
             last_snapshot: watch::Sender::new(Position::default()),
-            retain_from: AtomicU64::new(0),
             last_leadership_transfer: Mutex::default(),
             clocks: Arc::new(ClockMonitor::new(clock.clone())),
-            extensions_pending_reason: Mutex::default(),
-            cdc_delivered_index: Arc::default(),
-            wants_changes: AtomicBool::new(false),
             crash_guard,
             events: EventLog::new(clock),
         }
-    }
-
-    /// Returns the lowest index from which a follower may still catch up from the log. A follower that is further
-    /// behind receives a snapshot. Zero means that the log is retained for all followers.
-    pub(crate) fn retain_from(&self) -> u64 {
-        self.retain_from.load(Ordering::Relaxed)
-    }
-
-    /// Stops retaining the log for followers that have not reached `index`.
-    pub(crate) fn set_retain_from(&self, index: u64) {
-        self.retain_from.store(index, Ordering::Relaxed);
     }
 
     /// Records that a snapshot was taken or installed, which makes the database durable through `at`.

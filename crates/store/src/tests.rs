@@ -9,7 +9,7 @@ use crate::health::origin::{ORIGIN_FORMAT, OriginRecord};
 use crate::health::quarantine::{QUARANTINE_FORMAT, QuarantineRecord};
 use crate::health::verification::{VERIFICATION_FORMAT, VerificationRecord};
 use crate::node::archive::ArchiveSegment;
-use crate::node::tasks::divergence::{LastRun, SCHEDULE_FORMAT};
+use crate::node::tasks::schedule::{LastRun, SCHEDULE_FORMAT};
 use crate::recovery::identity::{IDENTITY_FORMAT, NodeIdentity};
 
 #[test]

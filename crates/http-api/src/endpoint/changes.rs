@@ -388,7 +388,7 @@ impl<S: MessageSource> OpenStream<S> {
     /// the users file can change while a stream is open.
     async fn check_access(&mut self) -> Result<(), &'static str> {
         self.checked_at = Instant::now();
-        if !self.node.captures_changes() {
+        if !self.node.change_capture().is_enabled() {
             return Err("row changes are no longer captured because the cluster setting \"changes\" was disabled");
         }
         let access = &self.state.ingress.access;

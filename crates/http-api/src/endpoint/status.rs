@@ -125,7 +125,7 @@ fn memory_section() -> Value {
 fn cdc_section(state: &ApiState, backend: &Backend) -> Option<Value> {
     let sink = backend.cdc_status.sink()?;
     let node = backend.service.node();
-    let changes = node.changes();
+    let changes = node.change_capture().log();
     let delivered = changes.delivered();
     let waiting = changes.count_after(changes.delivered()).ok()?;
     let mut section = json!({
@@ -567,7 +567,7 @@ fn store_section(state: &ApiState, backend: &Backend, status: &NodeStatus) -> Va
         "dir_size": bytes,
         "dir_size_friendly": format_size(bytes),
         "disk": disk_section(config),
-        "cdc": {"enabled": backend.cdc_status.sink().is_some(), "registered": node.captures_changes()},
+        "cdc": {"enabled": backend.cdc_status.sink().is_some(), "registered": node.change_capture().is_enabled()},
         "db_conf": db_conf_section(status),
         "sqlite3": sqlite_section(node, status),
     })

@@ -1,4 +1,5 @@
-//! Remembers that the change feed must be reset, because this node may have served incorrect rows before its quarantine.
+//! Remembers that the change feed must be reset, because this node may have served incorrect rows before its
+//! quarantine.
 
 use std::path::{Path, PathBuf};
 

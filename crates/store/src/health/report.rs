@@ -1,8 +1,9 @@
 //! The health report, which is everything that a node knows about its peers apart from Raft's own messages.
 //!
 //! Every few seconds, each node requests a [`HealthReport`] from the other members, and publishes the responses as
-//! [`PeerReports`]. The reports are not replicated, and may be out of date. A decision that affects data therefore still
-//! goes through the log. For example, a follower reports that it needs change capture, and the leader proposes the setting.
+//! [`PeerReports`]. The reports are not replicated, and may be out of date. A decision that affects data therefore
+//! still goes through the log. For example, a follower reports that it needs change capture, and the leader proposes
+//! the setting.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,8 +30,8 @@ pub(crate) struct HealthReport {
     pub is_suspect: bool,
     #[prost(message, required, tag = "13")]
     pub pass: PassReport,
-    /// The identity of the peer from which the node received its database. `None` if the database was built locally or a
-    /// verification has confirmed it.
+    /// The identity of the peer from which the node received its database. `None` if the database was built locally or
+    /// a verification has confirmed it.
     #[prost(fixed64, optional, tag = "6")]
     pub source: Option<u64>,
     /// See [`super::origin::DatabaseOrigin::root`]. `None` whenever `source` is.
@@ -120,7 +121,8 @@ pub(crate) struct Fitness {
     pub is_fsync_slow: bool,
     #[prost(bool, tag = "5")]
     pub is_disk_full: bool,
-    /// True if the node's free disk space is far enough above the watermark to take over from a leader with a full disk.
+    /// True if the node's free disk space is far enough above the watermark to take over from a leader with a full
+    /// disk.
     #[prost(bool, tag = "6")]
     pub has_disk_headroom: bool,
     /// True if the node is the leader, and its replication to a quorum makes no progress.

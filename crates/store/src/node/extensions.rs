@@ -1,7 +1,7 @@
-//! Enables a set of SQLite extensions once it is available on every member.
+//! Decides which SQLite extensions are enabled: a new set is enabled once it is available on every member.
 //!
 //! All replicas must run each entry with the same extensions, so a node's flags make extensions available but do not
-//! enable them. Each node lists its available extensions in the health report that `node::tasks::divergence` collects.
+//! enable them. Each node lists its available extensions in its health report, and `tasks::extensions` compares them.
 //! To add an extension, an operator changes the flags and does a rolling restart. The old set stays enabled until the
 //! last node has restarted.
 //!
@@ -12,99 +12,25 @@
 //!  the leader proposes it ──► entry ──► every node enables it for subsequent writes
 //! ```
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Arc;
 
-use protocol::entry::{ClusterSettings, ExtensionId, ExtensionSet, SettingsChange};
+use protocol::entry::{ClusterSettings, ExtensionId};
 use sqlite::Extensions;
 use sqlite::extensions::display_name;
-use tracing::{info, warn};
 
 use crate::config::{Config, EXTENSIONS_DIR};
 use crate::database::Databases;
 use crate::error::Error;
-use crate::health::report::HealthReport;
-use crate::member::{ClusterMember, Leadership, NodeId};
-use crate::node::Inner;
-use crate::state::NodeState;
 
 #[cfg(test)]
 mod tests;
-
-/// Compares the extensions that are available on each member. If all members have the same set, the leader enables that
-/// set.
-pub(crate) async fn enable_if_agreed(
-    inner: &Arc<Inner>,
-    members: &[ClusterMember],
-    reports: &BTreeMap<NodeId, HealthReport>,
-) {
-    let extensions = inner.databases.extensions();
-    let enabled = extensions.enabled();
-    let local = extensions.available();
-    let lists: Vec<MemberExtensions<'_>> = members
-        .iter()
-        .map(|member| {
-            let list = if member.peer.id == inner.peer.id {
-                Some(local.clone())
-            } else {
-                reports
-                    .get(&member.peer.id)
-                    .map(|report| report.extensions.extensions.clone())
-            };
-            (member.peer.name.as_str(), list)
-        })
-        .collect();
-    let agreed = match decide_extensions(&enabled, &lists) {
-        ExtensionDecision::Keep => {
-            let committed = inner.raft_node.status().committed;
-            if committed.is_some_and(|index| *inner.state.applied.borrow() >= index) {
-                extensions.remove_unused();
-            }
-            return set_pending_reason(inner, None);
-        }
-        ExtensionDecision::Wait(reason) => return set_pending_reason(inner, Some(reason)),
-        ExtensionDecision::Enable(agreed) => agreed,
-    };
-    // While this node has paused applying entries, a settings change could not be applied and would only delay later
-    // entries.
-    if !inner.raft_node.is_leader(Leadership::Active) || inner.state.apply_wait.reason().is_some() {
-        return;
-    }
-    let change = SettingsChange {
-        extensions: Some(ExtensionSet {
-            extensions: agreed.clone(),
-        }),
-        ..SettingsChange::default()
-    };
-    match inner
-        .writer
-        .change_settings(change, inner.config.progress_timeout())
-        .await
-    {
-        Ok(_) => info!(
-            extensions = format_names(&agreed),
-            "enabled the extensions that are available on all nodes"
-        ),
-        Err(error) => warn!(%error, "could not enable the extensions that are available on all nodes"),
-    }
-}
-
-/// Calls [`enable_if_agreed`] in a single-node cluster, so that the extensions are enabled by the time the node is
-/// ready.
-pub(crate) async fn enable_if_single_node(inner: &Arc<Inner>) {
-    let members = inner.membership.members();
-    if members.iter().all(|member| member.peer.id == inner.peer.id) {
-        enable_if_agreed(inner, &members, &BTreeMap::new()).await;
-    }
-}
 
 /// A member's name and its available extensions, or `None` if it has not reported them.
 type MemberExtensions<'a> = (&'a str, Option<Vec<ExtensionId>>);
 
 /// Whether to change the enabled extensions.
 #[derive(Debug, PartialEq, Eq)]
-enum ExtensionDecision {
+pub(super) enum ExtensionDecision {
     /// The enabled set matches the available extensions of every member that has reported them.
     Keep,
     /// All members have this set available, and it differs from the enabled set.
@@ -114,7 +40,7 @@ enum ExtensionDecision {
     Wait(String),
 }
 
-fn decide_extensions(enabled: &[ExtensionId], lists: &[MemberExtensions<'_>]) -> ExtensionDecision {
+pub(super) fn decide_extensions(enabled: &[ExtensionId], lists: &[MemberExtensions<'_>]) -> ExtensionDecision {
     let is_unchanged = |available: &Vec<ExtensionId>| {
         merge_extension_lists([enabled, available.as_slice()]).as_deref() == Some(enabled)
     };
@@ -166,18 +92,6 @@ fn merge_extension_lists<'a>(lists: impl IntoIterator<Item = &'a [ExtensionId]>)
     Some(all)
 }
 
-/// Records why an extension change is pending, and logs the reason whenever it changes.
-fn set_pending_reason(inner: &Inner, reason: Option<String>) {
-    let mut known = inner.state.extensions_pending_reason.lock();
-    if *known == reason {
-        return;
-    }
-    if let Some(reason) = &reason {
-        warn!("extension change is pending; currently {reason}");
-    }
-    *known = reason;
-}
-
 /// Checks that a joining node was started with the same extensions that are enabled in the cluster. `joiner` contains
 /// the settings derived from that node's flags.
 ///
@@ -198,7 +112,7 @@ pub(crate) fn check_joiner(extensions: &Extensions, joiner: &ClusterSettings) ->
 }
 
 /// Formats the names of `extensions` for a message.
-fn format_names(extensions: &[ExtensionId]) -> String {
+pub(super) fn format_names(extensions: &[ExtensionId]) -> String {
     match extensions {
         [] => "no extensions".to_owned(),
         _ => extensions.iter().map(display_name).collect::<Vec<_>>().join(", "),
@@ -221,7 +135,7 @@ pub struct ExtensionStatus {
 }
 
 /// Returns the status of this node's extensions.
-pub(crate) fn status(config: &Config, databases: &Databases, state: &NodeState) -> ExtensionStatus {
+pub(crate) fn status(config: &Config, databases: &Databases, waiting: Option<String>) -> ExtensionStatus {
     let extensions = databases.extensions();
     let names = |extensions: Vec<ExtensionId>| extensions.into_iter().map(|extension| extension.name).collect();
     ExtensionStatus {
@@ -229,7 +143,7 @@ pub(crate) fn status(config: &Config, databases: &Databases, state: &NodeState) 
         enabled: names(extensions.enabled()),
         available: names(extensions.available()),
         paths: config.extensions.iter().filter_map(library_path).collect(),
-        waiting: state.extensions_pending_reason.lock().clone(),
+        waiting,
     }
 }
 

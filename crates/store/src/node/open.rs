@@ -84,7 +84,7 @@ pub(super) async fn open_node(config: Config, environment: Environment) -> Resul
     }
     let identity = claim_identity_unless_recovering(identity, &log, &applied, &config, &environment).await?;
 
-    let (changes, change_writer) = open_change_log(&applied, &config, &state);
+    let (changes, change_writer) = open_change_log(&applied, &config);
     let parts = ApplierParts {
         checkpoints: checkpoint_options(&config, &databases, environment.runner),
         changes: Some(change_writer),
@@ -113,6 +113,7 @@ pub(super) async fn open_node(config: Config, environment: Environment) -> Resul
         databases: &databases,
         state: &state,
         health: &health,
+        changes: &changes,
         flags: &flags,
     })
     .await?;
@@ -220,7 +221,7 @@ async fn flush_inline(
         match flusher.step() {
             FlushStep::Idle => work.notified().await,
             FlushStep::Progress => {}
-            // Raft receives any failure through the append callbacks, and `maintenance::stop_on_raft_exit` stops the
+            // Raft receives any failure through the append callbacks, and `tasks::stop_on_raft_exit` stops the
             // node.
             FlushStep::Closed => return,
         }
@@ -260,7 +261,7 @@ fn checkpoint_options(config: &Config, databases: &Databases, runner: Runner) ->
 }
 
 /// Opens the change log of a database whose state is `applied`.
-fn open_change_log(applied: &LastApplied, config: &Config, state: &NodeState) -> (ChangeLog, ChangeWriter) {
+fn open_change_log(applied: &LastApplied, config: &Config) -> (ChangeLog, ChangeWriter) {
     let (changes, change_writer) = ChangeLog::open(
         config.dir.join(changes::CHANGES_DIR),
         ChangeLimits {
@@ -269,7 +270,6 @@ fn open_change_log(applied: &LastApplied, config: &Config, state: &NodeState) ->
             discards_undelivered: config.discards_undelivered_changes,
         },
         applied.position.map_or(0, |at| at.index),
-        state.cdc_delivered_index.clone(),
     );
     if config.delivers_changes {
         // The node applies entries and enforces the retention limits before CDC has started.

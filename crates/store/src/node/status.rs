@@ -12,6 +12,7 @@ use apply::KnownKeys;
 use metrics::Registry;
 use protocol::Position;
 use raft_log::Log;
+use tokio::sync::watch;
 
 use crate::config::Config;
 use crate::database::Databases;
@@ -123,12 +124,19 @@ pub struct Monitor {
     health: Arc<ReplicaHealth>,
     problems: ProblemList,
     load_checks: Arc<LoadChecks>,
+    /// See [`ExtensionStatus::waiting`].
+    pending_extensions: watch::Receiver<Option<String>>,
     /// Position of the last applied entry at startup. Reported as the latest snapshot until a newer one is taken.
     snapshot_at_start: Position,
 }
 
 impl Monitor {
-    pub(super) fn new(components: &Components, load_checks: Arc<LoadChecks>, snapshot_at_start: Position) -> Self {
+    pub(super) fn new(
+        components: &Components,
+        load_checks: Arc<LoadChecks>,
+        pending_extensions: watch::Receiver<Option<String>>,
+        snapshot_at_start: Position,
+    ) -> Self {
         Self {
             peer: components.peer.clone(),
             readiness: Readiness::new(components),
@@ -141,6 +149,7 @@ impl Monitor {
             health: components.health.clone(),
             problems: components.problems.clone(),
             load_checks,
+            pending_extensions,
             snapshot_at_start,
         }
     }
@@ -200,7 +209,7 @@ impl Monitor {
             known_keys: self.state.applier.known_keys(),
             jobs: self.databases.jobs.list(),
             load_check: self.load_checks.running(),
-            extensions: extensions::status(&self.config, &self.databases, &self.state),
+            extensions: extensions::status(&self.config, &self.databases, self.pending_extensions.borrow().clone()),
             enforces_foreign_keys: self.state.applier.enforces_foreign_keys(),
         }
     }

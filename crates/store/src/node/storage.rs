@@ -31,9 +31,9 @@ pub(super) struct Resources {
 pub struct Storage {
     pub(super) snapshots: Snapshots,
     pub(super) backups: BackupSource,
-    executor: Executor,
+    pub(crate) executor: Executor,
     log: Log,
-    databases: Arc<Databases>,
+    pub(crate) databases: Arc<Databases>,
     disk_space: Arc<DiskSpace>,
     runner: Runner,
     flush_thread: Mutex<Option<JoinHandle<()>>>,

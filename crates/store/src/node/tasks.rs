@@ -1,11 +1,121 @@
 //! The node's background tasks.
+//!
+//! Each task is a struct that owns its state, and holds only the parts of the node that it uses. One task collects the
+//! peers' health reports, and the tasks that depend on other nodes subscribe to them:
+//!
+//! ```text
+//!                       ┌─► divergence        quarantine, resync and verification
+//!                       ├─► clocks            clock skew
+//!  peers ──► reports ───┼─► extensions        enables the set that all members have
+//!                       ├─► change_capture    enables capture on request, and shares the delivery index
+//!                       ├─► sqlite_versions   verifies the replicas after a rolling upgrade
+//!                       └─► write_limits      the voters' memory limits, and requests that crashed a leader
+//! ```
+//!
+//! `maintenance` observes this node several times per second, and `scheduled_statements` runs VACUUM and ANALYZE.
 
-pub(crate) mod divergence;
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+use crate::events::{Event, EventKind};
+use crate::node::changes::ChangeCapture;
+use crate::node::components::Components;
+use crate::node::membership::Membership;
+use crate::node::readiness::Readiness;
+use crate::node::tasks::change_capture::CaptureMonitor;
+use crate::node::tasks::clocks::SkewMonitor;
+use crate::node::tasks::divergence::DivergenceMonitor;
+use crate::node::tasks::extensions::ExtensionMonitor;
+use crate::node::tasks::maintenance::Maintenance;
+use crate::node::tasks::reports::ReportCollector;
+use crate::node::tasks::scheduled_statements::ScheduledStatements;
+use crate::node::tasks::spawner::Spawner;
+use crate::node::tasks::sqlite_versions::VersionMonitor;
+use crate::node::tasks::write_limits::WriteLimits;
+use crate::node::writer::Writer;
+use crate::raft::{RaftNode, election};
+use crate::supervisor::restart_on_panic;
+
+mod change_capture;
+mod clocks;
+mod divergence;
 mod downtime;
+mod extensions;
+mod leader_monitor;
 mod leadership;
-pub(super) mod maintenance;
+mod maintenance;
 mod observer;
 mod problem_checks;
 mod progress;
+mod reports;
 mod retention;
+pub(crate) mod schedule;
+mod scheduled_statements;
+mod spawner;
 mod sqlite_versions;
+mod write_limits;
+
+/// What the tasks share with the node's handles.
+pub(super) struct TaskHandles {
+    pub writer: Writer,
+    pub membership: Membership,
+    pub readiness: Readiness,
+    pub change_capture: ChangeCapture,
+    /// Receives the reason why a change of the enabled extensions is pending, if one is.
+    pub pending_extensions: watch::Sender<Option<String>>,
+}
+
+/// Starts the background tasks. The proposer must be running already.
+pub(super) async fn start(components: &Components, handles: TaskHandles) {
+    let started = Event::info(EventKind::Startup, format!("{} started", components.peer.name));
+    components.state.events.record(started);
+    start_raft_tasks(&components.raft_node);
+
+    let writer = handles.writer;
+    let spawner = Spawner::new(components);
+    let maintenance = Maintenance::new(components, writer.clone(), handles.membership, handles.readiness);
+    spawner.spawn("maintenance", maintenance);
+    spawner.spawn(
+        "scheduled-statements",
+        ScheduledStatements::new(components, writer.clone()),
+    );
+
+    let collector = ReportCollector::new(components);
+    let mut extensions = ExtensionMonitor::new(components, writer.clone(), handles.pending_extensions);
+    let capture = CaptureMonitor::new(components, handles.change_capture);
+    spawner.spawn(
+        "divergence",
+        collector.subscribe(DivergenceMonitor::new(components, writer)),
+    );
+    spawner.spawn("clocks", collector.subscribe(SkewMonitor::new(components)));
+    spawner.spawn("change-capture", collector.subscribe(capture));
+    spawner.spawn("sqlite-versions", collector.subscribe(VersionMonitor::new(components)));
+    spawner.spawn("write-limits", collector.subscribe(WriteLimits::new(components)));
+    extensions.enable_if_single_node().await;
+    spawner.spawn("extensions", collector.subscribe(extensions));
+    spawner.spawn("peer-reports", collector);
+}
+
+/// Starts the tasks that end when Raft stops.
+fn start_raft_tasks(raft_node: &Arc<RaftNode>) {
+    let monitored = raft_node.clone();
+    tokio::spawn(restart_on_panic("raft-monitor", move || {
+        stop_on_raft_exit(monitored.clone())
+    }));
+    tokio::spawn(raft_node.clone().stop_if_identity_in_use());
+    let raft_node = raft_node.clone();
+    tokio::spawn(restart_on_panic("heartbeats", move || {
+        election::run_timer(raft_node.clone())
+    }));
+}
+
+/// Stops the node if Raft exits unexpectedly.
+async fn stop_on_raft_exit(raft_node: Arc<RaftNode>) {
+    if let Some(reason) = raft_node.wait_stopped().await {
+        // Shut openraft down first, because `NodeState::stop` makes other tasks abandon their pending calls to
+        // openraft.
+        raft_node.shutdown().await;
+        raft_node.state.stop(reason);
+    }
+}

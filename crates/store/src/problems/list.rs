@@ -120,6 +120,12 @@ impl Finding {
         }
     }
 
+    /// Creates a finding for a condition whose `age` the caller has measured, once that age has reached the delay of
+    /// `kind`.
+    pub(crate) fn new_if_due(kind: ProblemKind, age: Duration, describe: impl FnOnce() -> String) -> Option<Self> {
+        (age >= kind.delay()).then(|| Self::new(kind, describe()).with_age(age))
+    }
+
     /// Attributes the finding to the member with this name.
     #[must_use]
     pub fn with_node(self, name: &str) -> Self {

@@ -82,7 +82,8 @@ async fn failures_are_reported_until_an_attempt_succeeds() {
 
 #[tokio::test(start_paused = true)]
 async fn start_and_end_are_published_once() {
-    let list = make_list();
+    let state = Arc::new(NodeState::new(Arc::new(FrozenClock), Arc::default()));
+    let list = ProblemList::new("a", state.clone());
     let reporter = list.add_reporter();
     for second in 0..2 * KIND.delay().as_secs() {
         reporter.report([Finding::new(KIND, second.to_string())]);
@@ -91,7 +92,7 @@ async fn start_and_end_are_published_once() {
     }
     drop(reporter);
     list.publish_changes();
-    let events = list.0.node_state.events.list().into_iter();
+    let events = state.events.list().into_iter();
     assert_eq!(
         Vec::from_iter(events.map(|event| format!("{} / {}", event.summary, event.detail))),
         [

@@ -12,7 +12,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use apply::state_hash::{HashKind, StateHash};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
@@ -163,8 +162,8 @@ fn build_health_report(raft_node: &RaftNode) -> HealthReport {
         clock_us: state.clocks.now_us(),
         extensions: ExtensionSet { extensions },
         blocked_index: state.apply_wait.blocked_index(),
-        delivered: state.cdc_delivered_index.load(Ordering::Relaxed),
-        wants_changes: state.wants_changes.load(Ordering::Relaxed),
+        delivered: raft_node.changes.delivered(),
+        wants_changes: raft_node.changes.is_capture_requested(),
         entry_memory_max: raft_node.databases.options().limits.entry_memory_max,
         apply_time_max_ms: state.applier.apply_time_max_ms(),
         opened_at_index: state.applier.opened_at_index(),

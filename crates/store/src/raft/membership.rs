@@ -1,8 +1,8 @@
 //! Membership changes: adding, promoting and removing members, and automatically removing (reaping) unreachable members.
 //!
-//! A new voter does not count toward the quorum until it has caught up. It joins as a learner, and `node::tasks::maintenance`
-//! on the leader promotes it later. Otherwise, adding an empty node to a single-node cluster would block writes until
-//! the node had received the whole database.
+//! A new voter does not count toward the quorum until it has caught up. It joins as a learner, and
+//! `node::tasks::maintenance` on the leader promotes it later. Otherwise, adding an empty node to a single-node cluster
+//! would block writes until the node had received the whole database.
 //!
 //! Each change adds or removes at most one voter, so it takes a single log entry (Raft dissertation, §4.1). That entry
 //! would make the write that the leader is executing start over. Joins, promotions and the removal of read replicas

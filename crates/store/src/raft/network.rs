@@ -139,7 +139,7 @@ impl RaftPeerClient {
             term: request.vote.leader_id.term,
             acknowledged: self.dialer.acknowledged.clone(),
             link: self.link.status.clone(),
-            state: self.state.clone(),
+            outgoing: self.outgoing.clone(),
         }
     }
 
@@ -176,7 +176,8 @@ impl RaftPeerClient {
             .and_then(|source| source.downcast_ref::<sqlite::Error>());
         if source.is_some_and(sqlite::Error::is_corruption) || error.kind() == io::ErrorKind::InvalidData {
             self.health
-                .request_verification("a peer found a problem in the database that this node sent");
+                .verifier
+                .request_pass("a peer found a problem in the database that this node sent");
         }
         warn!(peer = %self.link.peer.name, error = error_chain(error), "could not send database, will retry");
     }
@@ -429,7 +430,7 @@ pub(super) struct FollowerProgress {
     pub term: u64,
     pub acknowledged: Arc<AckedIndexes>,
     pub link: Arc<LinkStatus>,
-    pub state: Arc<NodeState>,
+    pub outgoing: Arc<OutgoingTransfers>,
 }
 
 impl FollowerProgress {
@@ -442,7 +443,7 @@ impl FollowerProgress {
     fn record_match(&self, matched: Option<&LogId>) -> io::Result<()> {
         let index = matched.map_or(0, |at| at.index);
         self.acknowledged.record(self.id, self.term, index);
-        if index < self.state.retain_from() {
+        if index < self.outgoing.retain_from() {
             return Err(io::Error::other(format!(
                 "follower is at entry {index}, too far behind to catch up from the log"
             )));

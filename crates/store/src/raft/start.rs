@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use apply::changes::ChangeLog;
 use raft_log::Log;
 use tracing::warn;
 
@@ -34,6 +35,7 @@ pub(crate) struct RaftParts<'a> {
     pub databases: &'a Arc<Databases>,
     pub state: &'a Arc<NodeState>,
     pub health: &'a Arc<ReplicaHealth>,
+    pub changes: &'a ChangeLog,
     pub flags: &'a FlagSettings,
 }
 
@@ -49,6 +51,7 @@ impl RaftNode {
             databases,
             state,
             health,
+            changes,
             flags: _,
         } = parts;
         let raft_config = make_openraft_config()
@@ -80,7 +83,7 @@ impl RaftNode {
         )
         .await
         .map_err(|error| Error::Stopped(format!("could not start Raft: {}", error_chain(&error))))?;
-        let raft_node = Self::new(raft, network, storage, log_check, &environment.metrics);
+        let raft_node = Self::new(raft, network, storage, changes.clone(), log_check, &environment.metrics);
         // Raft's metrics are empty until its core task has run once. Without this wait, a node that is already a cluster
         // member would briefly appear to be uninitialized.
         let last = log.status().last.map(|at| at.index);

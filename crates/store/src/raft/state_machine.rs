@@ -533,7 +533,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let health = &self.health;
         if health.is_quarantined() {
             // The snapshot ends the quarantine. Unlike a resync, it cannot wait until the change feed has been reset,
-            // because the leader may need this node for a quorum. The consistency check requests the reset later.
+            // because the leader may need this node for a quorum. The divergence task requests the reset later.
             health.pending_feed_reset.record().map_err(|error| {
                 self.state
                     .stop(format!("could not install database: {}", error_chain(&error)));

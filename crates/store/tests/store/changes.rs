@@ -15,7 +15,7 @@ use crate::support::{
 
 /// Returns the indexes of the row changes that `node` retains beyond the log index `after`, and the ranges of any gaps.
 fn read_retained_changes(node: &Node, after: u64) -> (Vec<u64>, Vec<(u64, u64)>) {
-    let mut reader = node.changes().read_after(after);
+    let mut reader = node.change_capture().log().read_after(after);
     let mut indexes = Vec::new();
     let mut gaps = Vec::new();
     while let Some(retained) = reader.read_next(&WithoutValues).expect("readable") {
@@ -39,7 +39,7 @@ async fn set_change_capture(node: &Node, enabled: bool) {
 async fn snapshot_transfers_captured_changes_and_their_gaps() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
     let leader = cluster.leader().await;
-    leader.enable_change_capture(TIMEOUT).await.expect("captured");
+    leader.change_capture().enable(TIMEOUT).await.expect("captured");
     let insert = "INSERT INTO t(v) VALUES(randomblob(2000))";
     let created = execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY, v)"])
         .await
@@ -89,8 +89,12 @@ async fn snapshot_transfers_captured_changes_and_their_gaps() {
         read_retained_changes(&leader, created)
     );
     assert_eq!(
-        restarted_again.changes().count_after(created).expect("countable"),
-        leader.changes().count_after(created).expect("countable")
+        restarted_again
+            .change_capture()
+            .log()
+            .count_after(created)
+            .expect("countable"),
+        leader.change_capture().log().count_after(created).expect("countable")
     );
 }
 
@@ -98,7 +102,7 @@ async fn snapshot_transfers_captured_changes_and_their_gaps() {
 pub async fn write_changes(change: impl Fn(&mut Config)) -> (Cluster, u64) {
     let cluster = Cluster::form_with_runner(Runner::Inline, &["a"], change).await;
     let node = cluster.leader().await;
-    node.enable_change_capture(TIMEOUT).await.expect("captured");
+    node.change_capture().enable(TIMEOUT).await.expect("captured");
     let created = execute_ok(&node, &["CREATE TABLE t(v)"]).await.index;
     for _ in 0..40 {
         execute_ok(&node, &["INSERT INTO t VALUES(randomblob(1000))"]).await;
@@ -126,7 +130,7 @@ async fn default_size_limit_keeps_undelivered_changes_and_reports_a_problem() {
     assert_eq!((indexes.len(), gaps), (40, Vec::new()));
     assert_eq!(list_problems(&node), ["a: cdc_backlog"]);
 
-    node.changes().set_delivered(node.applied());
+    node.change_capture().log().set_delivered(node.applied());
     tokio::time::sleep(Duration::from_secs(5)).await;
     assert!(read_retained_changes(&node, created).0.len() < 16);
     assert_eq!(node.monitor().list_problems(), []);

@@ -361,14 +361,14 @@ async fn follower_resyncs_if_an_entry_never_finishes_on_its_database() {
 async fn resync_resets_the_change_feed_on_every_node() {
     let cluster = form_diverging_cluster().await;
     let leader = elect_leader(&cluster, false).await;
-    leader.enable_change_capture(TIMEOUT).await.expect("captured");
+    leader.change_capture().enable(TIMEOUT).await.expect("captured");
     // This insert fails on node c, so a change feed consumer on node c misses its rows. The consumer can reconnect to
     // any node, so every node's feed must report a reset.
     let diverged_at = execute_ok(&leader, &[DIVERGING_INSERT]).await.index;
     write_past_next_state_hash(&cluster).await;
     wait_for_resync(&node_named(&cluster, "c")).await;
     for node in &cluster.nodes {
-        let mut reader = node.changes().read_after(diverged_at);
+        let mut reader = node.change_capture().log().read_after(diverged_at);
         wait_for("a reset", || {
             let item = reader.read_next(&WithoutValues);
             matches!(item.expect("readable"), Some(ChangeItem::Group(group)) if group.is_reset).then_some(())
@@ -381,7 +381,7 @@ async fn resync_resets_the_change_feed_on_every_node() {
 async fn change_feed_is_reset_later_if_the_request_fails_during_a_resync() {
     let cluster = Cluster::form_with(&["a", "b", "c"], |_| {}).await;
     let leader = elect_leader(&cluster, false).await;
-    leader.enable_change_capture(TIMEOUT).await.expect("captured");
+    leader.change_capture().enable(TIMEOUT).await.expect("captured");
     let created_at = execute_ok(&leader, &["CREATE TABLE t(id)"]).await.index;
     cluster.assert_converged(created_at).await;
 
@@ -392,7 +392,7 @@ async fn change_feed_is_reset_later_if_the_request_fails_during_a_resync() {
     wait_for_resync(&node_c).await;
 
     cluster.network.set_fault(&leader_address, None);
-    let mut reader = leader.changes().read_after(created_at);
+    let mut reader = leader.change_capture().log().read_after(created_at);
     wait_for("a reset", || {
         let item = reader.read_next(&WithoutValues);
         matches!(item.expect("readable"), Some(ChangeItem::Group(group)) if group.is_reset).then_some(())
@@ -404,7 +404,7 @@ async fn change_feed_is_reset_later_if_the_request_fails_during_a_resync() {
 async fn change_feed_is_reset_later_if_a_snapshot_ends_a_quarantine() {
     let mut cluster = Cluster::form_with(&["a", "b", "c"], |_| {}).await;
     let leader = elect_leader(&cluster, false).await;
-    leader.enable_change_capture(TIMEOUT).await.expect("captured");
+    leader.change_capture().enable(TIMEOUT).await.expect("captured");
     let created_at = execute_ok(&leader, &["CREATE TABLE t(id)"]).await.index;
     cluster.assert_converged(created_at).await;
 
@@ -431,7 +431,7 @@ async fn change_feed_is_reset_later_if_a_snapshot_ends_a_quarantine() {
     cluster.network.set_fault(&leader_address, None);
     let reminder = restart_config.dir.join("feed-reset");
     cluster.nodes.push(reopen(restart_config, &cluster.network).await);
-    let mut reader = leader.changes().read_after(created_at);
+    let mut reader = leader.change_capture().log().read_after(created_at);
     wait_for("a reset", || {
         let item = reader.read_next(&WithoutValues);
         matches!(item.expect("readable"), Some(ChangeItem::Group(group)) if group.is_reset).then_some(())

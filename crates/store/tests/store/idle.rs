@@ -58,7 +58,7 @@ async fn read_replicas_poll_the_voters_but_not_each_other() {
         assert_eq!(replica.monitor().list_problems(), []);
     }
     // The leader still receives the reports of the replicas.
-    cluster.nodes[5].request_change_capture();
+    cluster.nodes[5].change_capture().request();
     tokio::time::sleep(MINUTE).await;
-    assert!(leader.captures_changes());
+    assert!(leader.change_capture().is_enabled());
 }

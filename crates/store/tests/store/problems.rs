@@ -402,7 +402,7 @@ async fn withhold_changes(expected: Expected) {
     .await;
     let node = &cluster.nodes[0];
     expected.assert_appears(node, "size limit").await;
-    node.changes().set_delivered(node.applied());
+    node.change_capture().log().set_delivered(node.applied());
     expected.assert_disappears(node).await;
 }
 

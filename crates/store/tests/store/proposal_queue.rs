@@ -403,9 +403,9 @@ async fn write_is_rejected_if_its_quorum_needs_a_voter_with_too_little_memory() 
 async fn resync_after_a_blocked_entry_resets_the_change_feed() {
     let (_cluster, leader) = form_cluster_with_low_memory_node_c(false).await;
     let search = prepare_large_search(&leader).await;
-    leader.enable_change_capture(TIMEOUT).await.expect("captured");
+    leader.change_capture().enable(TIMEOUT).await.expect("captured");
     let blocked_at = execute_ok(&leader, &[search]).await.index;
-    let mut reader = leader.changes().read_after(blocked_at);
+    let mut reader = leader.change_capture().log().read_after(blocked_at);
     wait_for("a reset", || {
         let item = reader.read_next(&WithoutValues);
         matches!(item.expect("readable"), Some(ChangeItem::Group(group)) if group.is_reset).then_some(())

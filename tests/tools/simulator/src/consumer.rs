@@ -128,7 +128,7 @@ impl FeedConsumer {
     async fn toggle_capture(&mut self) {
         let Some((_, leader)) = self.world.leader() else { return };
         let is_on = !self.rng.one_in(CAPTURE_OFF_ONE_IN);
-        if leader.node.captures_changes() != is_on {
+        if leader.node.change_capture().is_enabled() != is_on {
             let change = SettingsChange {
                 captures_changes: Some(is_on),
                 ..SettingsChange::default()
@@ -159,7 +159,10 @@ impl FeedConsumer {
     fn update_and_check_mirror(&mut self, running: &RunningNode) {
         let status = running.node.status();
         // The expected content is undefined if a database is corrupt or diverged.
-        if self.world.was_corrupted() || status.health.quarantine.is_some() || !running.node.captures_changes() {
+        if self.world.was_corrupted()
+            || status.health.quarantine.is_some()
+            || !running.node.change_capture().is_enabled()
+        {
             self.mirror = None;
             self.saved = None;
             return;
@@ -218,7 +221,7 @@ impl Mirror {
         if through < self.index {
             return Err(CatchUpError::NodeBehind);
         }
-        let mut reader = node.changes().read_after(self.index);
+        let mut reader = node.change_capture().log().read_after(self.index);
         let view = ChangeView::all();
         let unreadable = |error: std::io::Error| CatchUpError::InvalidFeed(error.to_string());
         while let Some(item) = reader.read_next(&view).map_err(unreadable)? {

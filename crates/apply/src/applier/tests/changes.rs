@@ -86,7 +86,7 @@ impl CaptureFixture {
 
 fn reopen_with_change_log(fixture: &mut Fixture, dir: &Path) -> ChangeLog {
     let applied = fixture.applier().applied().position.map_or(0, |at| at.index);
-    let (log, writer) = ChangeLog::open(dir.to_owned(), CHANGE_LIMITS, applied, std::sync::Arc::default());
+    let (log, writer) = ChangeLog::open(dir.to_owned(), CHANGE_LIMITS, applied);
     fixture.reopen_with(|_| ApplierParts {
         changes: Some(writer),
         ..ApplierParts::default()
@@ -157,7 +157,7 @@ fn restart_keeps_changes_up_to_the_applied_index() {
     fixture.apply(&[make_insert_entry(5, 2)]);
     let longer = std::fs::read(&file).unwrap();
     assert!(longer.len() > original.len());
-    let (log, _writer) = ChangeLog::open(fixture.dir.clone(), CHANGE_LIMITS, 4, std::sync::Arc::default());
+    let (log, _writer) = ChangeLog::open(fixture.dir.clone(), CHANGE_LIMITS, 4);
     assert_eq!(log.last_index(), 4);
     assert_eq!(std::fs::read(&file).unwrap(), original);
     // Simulate a crash after which the last transaction is in the database but its changes are missing from the change
@@ -419,6 +419,6 @@ fn changes_of_a_pending_commit_are_removed_before_the_database_is_replaced() {
     applier.commit_ahead().unwrap();
     // Stop directly after the switch, as a crash would.
     applier.install_snapshot(|| Err(sqlite::Error::Busy)).unwrap_err();
-    let (log, _) = ChangeLog::open(fixture.dir.clone(), CHANGE_LIMITS, 1000, std::sync::Arc::default());
+    let (log, _) = ChangeLog::open(fixture.dir.clone(), CHANGE_LIMITS, 1000);
     assert_eq!(log.last_index(), 2);
 }

@@ -1,5 +1,7 @@
 //! Tests the rules that determine when the cluster enables the SQLite extensions that its nodes were started with.
 
+use std::collections::BTreeMap;
+
 use super::*;
 
 fn built_in_extension(name: &str) -> ExtensionId {

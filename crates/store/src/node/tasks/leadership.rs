@@ -24,14 +24,19 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::error::Error;
+use crate::health::ReplicaHealth;
 use crate::health::report::Fitness;
 use crate::member::{Leadership, NodeId};
-use crate::node::Inner;
+use crate::node::admission::Admission;
+use crate::node::components::Components;
+use crate::node::disk_space::DiskSpace;
+use crate::node::membership::Membership;
 use crate::node::tasks::progress::LocalCondition;
-use crate::raft::RaftStatus;
+use crate::node::writer::Writer;
 use crate::raft::election::RELUCTANT_ELECTION_TIMEOUTS;
 use crate::raft::successor::{PROBATION_TIME, Problem, TransferReason};
-use crate::state::TransferKind;
+use crate::raft::{RaftNode, RaftStatus};
+use crate::state::{NodeState, TransferKind};
 
 /// How long a leader's disk must be full before it gives way. The other disks are likely to fill up at the same time,
 /// and their reports need time to arrive.
@@ -77,6 +82,14 @@ impl RetrySchedule {
 
 /// State carried from one application of the rule to the next.
 pub(super) struct LeadershipRule {
+    raft_node: Arc<RaftNode>,
+    state: Arc<NodeState>,
+    health: Arc<ReplicaHealth>,
+    disk_space: Arc<DiskSpace>,
+    admission: Admission,
+    writer: Writer,
+    membership: Membership,
+    priority: i64,
     /// Since when this node has been healthy and in contact with a leader and a quorum.
     healthy_since: Option<Instant>,
     /// This node's problem, and since when it has had it.
@@ -94,8 +107,16 @@ pub(super) struct LeadershipRule {
 }
 
 impl LeadershipRule {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(components: &Components, writer: Writer, membership: Membership) -> Self {
         Self {
+            raft_node: components.raft_node.clone(),
+            state: components.state.clone(),
+            health: components.health.clone(),
+            disk_space: components.disk_space.clone(),
+            admission: components.admission.clone(),
+            writer,
+            membership,
+            priority: components.config.leader_priority,
             healthy_since: None,
             problem: None,
             on_probation_since: None,
@@ -107,48 +128,48 @@ impl LeadershipRule {
     }
 
     /// Publishes this node's fitness, and sets how eagerly it runs for election. Called several times per second.
-    pub(super) fn assess(&mut self, inner: &Inner, status: &RaftStatus, condition: LocalCondition) {
-        let raft_node = &inner.raft_node;
+    pub(super) fn assess(&mut self, status: &RaftStatus, condition: LocalCondition) {
+        let raft_node = &self.raft_node;
         let now = Instant::now();
-        let health = &raft_node.health;
-        let problem = find_problem(inner, condition);
+        let peers = self.health.peers();
+        let problem = self.find_problem(condition);
         if problem != self.problem.map(|(problem, _)| problem) {
             self.problem = problem.map(|problem| (problem, now));
         }
         let leader = status.leader;
-        let is_replicating = leader.is_some_and(|id| match health.peers().fitness(NodeId(id)) {
+        let is_replicating = leader.is_some_and(|id| match peers.fitness(NodeId(id)) {
             Some(fitness) => !fitness.is_replication_stalled,
-            None => id == inner.peer.id.0 && !condition.is_replication_stalled,
+            None => id == raft_node.id().0 && !condition.is_replication_stalled,
         });
         let since = self.on_probation_since.map(|at| if is_replicating { at } else { now });
         self.on_probation_since = since.filter(|at| at.elapsed() < PROBATION_TIME);
         let is_healthy = problem.is_none()
             && !condition.is_fsync_slow
             && self.on_probation_since.is_none()
-            && !inner.membership.is_leaving();
-        let has_responded = |id| id == inner.peer.id.0 || health.peers().fitness(NodeId(id)).is_some();
+            && !self.membership.is_leaving();
+        let has_responded = |id| id == raft_node.id().0 || peers.fitness(NodeId(id)).is_some();
         let reaches_quorum = status.membership.is_quorum(has_responded);
         self.healthy_since =
             (is_healthy && leader.is_some() && reaches_quorum).then(|| self.healthy_since.unwrap_or(now));
         let healthy_for = self.healthy_since.map_or(Duration::ZERO, |at| at.elapsed());
-        *health.fitness.lock() = Fitness {
-            priority: inner.config.leader_priority,
+        *self.health.fitness.lock() = Fitness {
+            priority: self.priority,
             is_healthy,
             healthy_for_ms: u64::try_from(healthy_for.as_millis()).unwrap_or(u64::MAX),
             is_fsync_slow: condition.is_fsync_slow,
             is_disk_full: condition.is_disk_full,
-            has_disk_headroom: inner.disk_space.headroom_bytes() >= SUCCESSOR_HEADROOM_BYTES,
+            has_disk_headroom: self.disk_space.headroom_bytes() >= SUCCESSOR_HEADROOM_BYTES,
             is_replication_stalled: condition.is_replication_stalled,
             reaches_quorum,
         };
-        raft_node.set_election_delay(election_delay(inner, status, is_healthy));
-        self.observe_takeover(inner, status);
+        raft_node.set_election_delay(self.election_delay(status, is_healthy));
+        self.observe_takeover(status);
     }
 
     /// Backs off if a transfer by priority has resulted in a leader other than its successor.
-    fn observe_takeover(&mut self, inner: &Inner, status: &RaftStatus) {
+    fn observe_takeover(&mut self, status: &RaftStatus) {
         let Some(leader) = status.leader else { return };
-        let transfer = inner.state.last_leadership_transfer.lock();
+        let transfer = self.state.last_leadership_transfer.lock();
         let has_ended = self.observed_transfer_term < transfer.term && transfer.term < status.leader_term;
         if transfer.kind != TransferKind::Optional || !has_ended {
             return;
@@ -162,21 +183,17 @@ impl LeadershipRule {
     }
 
     /// Returns the work that makes this node give way, if it is the leader and should do so now.
-    pub(super) fn decide(
-        &mut self,
-        inner: &Arc<Inner>,
-        status: &RaftStatus,
-    ) -> Option<impl Future<Output = ()> + use<>> {
-        let raft_node = &inner.raft_node;
+    pub(super) fn decide(&mut self, status: &RaftStatus) -> Option<impl Future<Output = ()> + use<>> {
+        let raft_node = &self.raft_node;
         if !raft_node.is_leader(Leadership::Active) || raft_node.is_transferring_leadership(status.term) {
             return None;
         }
         let problem = self.problem.map(|(problem, _)| problem);
         let can_vote = |id: u64| {
-            if id == inner.peer.id.0 {
+            if id == raft_node.id().0 {
                 return problem != Some(Problem::DiskStalled);
             }
-            let fitness = inner.health.peers().fitness(NodeId(id)).unwrap_or_default();
+            let fitness = self.health.peers().fitness(NodeId(id)).unwrap_or_default();
             raft_node.links.is_reachable(id) && !fitness.is_fsync_slow
         };
         let may_give_way = match self.problem {
@@ -189,7 +206,7 @@ impl LeadershipRule {
                 self.on_probation_since.is_none() && status.membership.is_quorum(can_vote)
             }
         };
-        let own_priority = inner.config.leader_priority;
+        let own_priority = self.priority;
         let (reason, attempts) = match problem {
             Some(problem) => (TransferReason::Problem(problem), &mut self.necessary_attempts),
             None => (TransferReason::Priority { own_priority }, &mut self.optional_attempts),
@@ -204,67 +221,72 @@ impl LeadershipRule {
         if problem == Some(Problem::ReplicationStalled) {
             self.on_probation_since = Some(Instant::now());
         }
-        Some(give_way(inner.clone(), reason))
+        Some(give_way(
+            self.raft_node.clone(),
+            self.writer.clone(),
+            self.membership.clone(),
+            reason,
+        ))
     }
-}
 
-fn find_problem(inner: &Inner, condition: LocalCondition) -> Option<Problem> {
-    let problems = [
-        (Problem::Quarantined, inner.health.is_quarantined()),
-        (Problem::Blocked, inner.state.apply_wait.blocked_index().is_some()),
-        (Problem::DiskStalled, condition.is_disk_stalled),
-        (Problem::ApplyPaused, inner.state.apply_wait.reason().is_some()),
-        (Problem::DiskFull, condition.is_disk_full),
-        (Problem::ReplicationStalled, condition.is_replication_stalled),
-    ];
-    problems
-        .into_iter()
-        .find_map(|(problem, is_present)| is_present.then_some(problem))
-}
+    fn find_problem(&self, condition: LocalCondition) -> Option<Problem> {
+        let problems = [
+            (Problem::Quarantined, self.health.is_quarantined()),
+            (Problem::Blocked, self.state.apply_wait.blocked_index().is_some()),
+            (Problem::DiskStalled, condition.is_disk_stalled),
+            (Problem::ApplyPaused, self.state.apply_wait.reason().is_some()),
+            (Problem::DiskFull, condition.is_disk_full),
+            (Problem::ReplicationStalled, condition.is_replication_stalled),
+        ];
+        problems
+            .into_iter()
+            .find_map(|(problem, is_present)| is_present.then_some(problem))
+    }
 
-/// Returns how long this node should leave an election to the other voters.
-fn election_delay(inner: &Inner, status: &RaftStatus, is_healthy: bool) -> Duration {
-    let raft_node = &inner.raft_node;
-    let health = &inner.health;
-    // An election is needed only if the leader has failed, so the leader does not count as a candidate.
-    let leader = raft_node.last_leader_contact().leader;
-    let others = status.membership.voter_ids();
-    let rivals = others
-        .filter(|id| *id != leader)
-        .filter_map(|id| health.peers().fitness(NodeId(id)));
-    let best_priority = rivals
-        .filter(|rival| rival.is_healthy)
-        .map(|rival| rival.priority)
-        .max();
-    let timeouts =
-        if health.is_quarantined() || inner.admission.should_step_down() || !is_healthy && best_priority.is_some() {
+    /// Returns how long this node should leave an election to the other voters.
+    fn election_delay(&self, status: &RaftStatus, is_healthy: bool) -> Duration {
+        let raft_node = &self.raft_node;
+        let peers = self.health.peers();
+        // An election is needed only if the leader has failed, so the leader does not count as a candidate.
+        let leader = raft_node.last_leader_contact().leader;
+        let others = status.membership.voter_ids();
+        let rivals = others
+            .filter(|id| *id != leader)
+            .filter_map(|id| peers.fitness(NodeId(id)));
+        let best_priority = rivals
+            .filter(|rival| rival.is_healthy)
+            .map(|rival| rival.priority)
+            .max();
+        let needs_resync = self.health.is_quarantined() || self.admission.should_step_down();
+        let timeouts = if needs_resync || !is_healthy && best_priority.is_some() {
             RELUCTANT_ELECTION_TIMEOUTS
-        } else if best_priority > Some(inner.config.leader_priority) {
+        } else if best_priority > Some(self.priority) {
             LOW_PRIORITY_ELECTION_TIMEOUTS
         } else {
             return Duration::ZERO;
         };
-    timeouts * raft_node.timeouts.lease(raft_node.voter_latency())
+        timeouts * raft_node.timeouts.lease(raft_node.voter_latency())
+    }
 }
 
 /// Transfers leadership to the best successor, and logs a failure.
-async fn give_way(inner: Arc<Inner>, reason: TransferReason) {
-    let timeout = inner.config.progress_timeout();
+async fn give_way(raft_node: Arc<RaftNode>, writer: Writer, membership: Membership, reason: TransferReason) {
+    let timeout = membership.progress_timeout();
     let transfer = async {
         if reason.kind() == TransferKind::Optional {
             // The successor must then fsync and apply this entry. On an idle cluster, a disk that hangs is otherwise
             // indistinguishable from a healthy one.
-            inner.writer.propose(Command::new(None), timeout).await?;
-            inner.membership.run_planned_transfer(None, reason, timeout).await
+            writer.propose(Command::new(None), timeout).await?;
+            membership.run_planned_transfer(None, reason, timeout).await
         } else {
             warn!(reason = reason.describe(), "giving up leadership");
-            inner.raft_node.transfer_leadership(None, reason, timeout).await
+            raft_node.transfer_leadership(None, reason, timeout).await
         }
     };
     match transfer.await {
         Err(Error::NoPeer) => info!("no voter is ready to take over leadership, will retry"),
-        Err(error) if inner.raft_node.is_leader(Leadership::Active) => {
-            warn!(%error, "could not transfer leadership, will retry")
+        Err(error) if raft_node.is_leader(Leadership::Active) => {
+            warn!(%error, "could not transfer leadership, will retry");
         }
         Ok(()) | Err(_) => {}
     }

@@ -4,14 +4,18 @@
 //! counters that the node publishes anyway with their previous values, so the code that changes them needs no knowledge of
 //! events. [Problems](crate::problems) record their own events.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use protocol::Position;
 
-use crate::events::{Event, EventKind, EventLog};
-use crate::member::ClusterMember;
-use crate::node::Inner;
-use crate::raft::RaftStatus;
+use crate::environment::Clock;
+use crate::events::{Event, EventKind};
+use crate::health::ReplicaHealth;
+use crate::member::{ClusterMember, Peer};
+use crate::node::components::Components;
+use crate::raft::{RaftNode, RaftStatus};
+use crate::state::NodeState;
 
 /// A leader that this node has observed.
 struct ObservedLeader {
@@ -21,8 +25,13 @@ struct ObservedLeader {
 }
 
 /// The state of the node at the previous observation.
-#[derive(Default)]
 pub(super) struct EventObserver {
+    peer: Peer,
+    raft_node: Arc<RaftNode>,
+    state: Arc<NodeState>,
+    health: Arc<ReplicaHealth>,
+    clock: Arc<dyn Clock>,
+    committed_at_start: u64,
     leader: Option<ObservedLeader>,
     /// The latest committed membership entry, and its members.
     membership: Option<Position>,
@@ -33,15 +42,31 @@ pub(super) struct EventObserver {
 }
 
 impl EventObserver {
-    /// Records an event for each change since the last call.
-    pub(super) fn observe(&mut self, inner: &Inner, status: &RaftStatus) {
-        let events = &inner.state.events;
-        self.observe_leader(inner, status, events);
-        self.observe_members(inner, status, events);
-        self.observe_health(inner, events);
+    pub(super) fn new(components: &Components) -> Self {
+        Self {
+            peer: components.peer.clone(),
+            raft_node: components.raft_node.clone(),
+            state: components.state.clone(),
+            health: components.health.clone(),
+            clock: components.environment.clock.clone(),
+            committed_at_start: components.committed_at_start,
+            leader: None,
+            membership: None,
+            members: Vec::new(),
+            installed_count: 0,
+            quarantine_count: 0,
+            was_quarantined: false,
+        }
     }
 
-    fn observe_leader(&mut self, inner: &Inner, status: &RaftStatus, events: &EventLog) {
+    /// Records an event for each change since the last call.
+    pub(super) fn observe(&mut self, status: &RaftStatus) {
+        self.observe_leader(status);
+        self.observe_members(status);
+        self.observe_health();
+    }
+
+    fn observe_leader(&mut self, status: &RaftStatus) {
         let Some(id) = status.leader else {
             return;
         };
@@ -59,13 +84,13 @@ impl EventObserver {
         let summary = format!("{name} was elected leader in term {term}");
         let previous = self.leader.replace(ObservedLeader { id, name, term });
         // A read replica is not notified of a leadership transfer, so it would report a wrong reason.
-        if !status.membership.is_voter(inner.peer.id.0) {
+        if !status.membership.is_voter(self.peer.id.0) {
             return;
         }
-        let transfer = inner.state.last_leadership_transfer.lock().clone();
-        events.record(match previous {
+        let transfer = self.state.last_leadership_transfer.lock().clone();
+        self.state.events.record(match previous {
             // The election took place before this node started.
-            None if id != inner.peer.id.0 => return,
+            None if id != self.peer.id.0 => return,
             None => Event::info(EventKind::Election, summary).with_detail("no leader was known after startup"),
             Some(previous) if (previous.term..term).contains(&transfer.term) => {
                 // The reason is in the previous leader's words, e.g. "this node is shutting down".
@@ -80,7 +105,7 @@ impl EventObserver {
         });
     }
 
-    fn observe_members(&mut self, inner: &Inner, status: &RaftStatus, events: &EventLog) {
+    fn observe_members(&mut self, status: &RaftStatus) {
         let config = &status.committed_membership;
         if config.position() == self.membership {
             return;
@@ -88,14 +113,14 @@ impl EventObserver {
         self.membership = config.position();
         let previous = std::mem::replace(&mut self.members, config.members());
         // A node that starts or joins replays old changes. Its first membership is a change only in a new cluster.
-        let replayed_index = inner
+        let replayed_index = self
             .committed_at_start
-            .max(inner.raft_node.last_leader_contact().first_committed);
+            .max(self.raft_node.last_leader_contact().first_committed);
         let is_replayed = self.membership.is_none_or(|at| at.index <= replayed_index);
         if is_replayed || previous.is_empty() && replayed_index > 0 {
             return;
         }
-        let record = |summary: String| events.record(Event::info(EventKind::Membership, summary));
+        let record = |summary: String| self.state.events.record(Event::info(EventKind::Membership, summary));
         let is_member = |old: &&ClusterMember| self.members.iter().any(|new| new.peer.id == old.peer.id);
         for removed in previous.iter().filter(|old| !is_member(old)) {
             record(format!("{} was removed from the cluster", removed.peer.name));
@@ -117,16 +142,17 @@ impl EventObserver {
     }
 
     /// Observes quarantines and database transfers, in the order in which one causes the next.
-    fn observe_health(&mut self, inner: &Inner, events: &EventLog) {
-        let name = &inner.peer.name;
-        let health = inner.health.summary(inner.environment.clock.now_us());
+    fn observe_health(&mut self) {
+        let events = &self.state.events;
+        let name = &self.peer.name;
+        let health = self.health.summary(self.clock.now_us());
         // Compare the counts, because a whole quarantine can fit between two observations.
         if std::mem::replace(&mut self.quarantine_count, health.quarantines) < health.quarantines {
             self.was_quarantined = true;
             let summary = format!("{name} entered quarantine");
             events.record(Event::warning(EventKind::Quarantine, summary).with_detail(&health.last_quarantine));
         }
-        let installed_count = inner.health.installs.load(Ordering::Relaxed);
+        let installed_count = self.health.installs.load(Ordering::Relaxed);
         if std::mem::replace(&mut self.installed_count, installed_count) < installed_count {
             let summary = format!("{name} installed a copy of the database from another node");
             events.record(Event::info(EventKind::Transfer, summary));

@@ -3,29 +3,35 @@
 //! The maintenance loop calls [`ProblemChecks::run`] several times per second. The checks observe the writer, the disk
 //! and the other members from the outside, so they keep working while any of those hangs.
 //!
-//! Every node reports itself. The leader also reports the other members, because a node whose disk hangs may be unable to
-//! report anything.
-
-mod blocking_writes;
-mod disk_trend;
+//! Every node reports itself. The leader also reports the other members, because a node whose disk hangs may be unable
+//! to report anything.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use common::duration::format_duration;
+use raft_log::Log;
 use tokio::time::Instant;
 
-use crate::environment::format_offset;
-use crate::health::{DatabaseHealth, REQUESTED_RESYNC_REASON};
+use crate::config::Config;
+use crate::database::Databases;
+use crate::environment::Clock;
+use crate::health::{DatabaseHealth, REQUESTED_RESYNC_REASON, ReplicaHealth};
 use crate::member::Peer;
-use crate::node::Inner;
+use crate::node::components::Components;
+use crate::node::disk_space::DiskSpace;
+use crate::node::readiness::Readiness;
 use crate::node::tasks::downtime::Downtimes;
 use crate::node::tasks::problem_checks::blocking_writes::BlockingWrites;
 use crate::node::tasks::problem_checks::disk_trend::DiskTrend;
 use crate::node::tasks::progress::{LocalCondition, ProgressMonitor};
-use crate::problems::{Finding, ProblemKind, Reporter};
-use crate::raft::RaftStatus;
+use crate::problems::{Finding, ProblemKind, ProblemList, Reporter};
+use crate::raft::{RaftNode, RaftStatus};
+use crate::state::NodeState;
+
+mod blocking_writes;
+mod disk_trend;
 
 /// Free disk space is low below this multiple of the watermark.
 const LOW_DISK_WATERMARK_MULTIPLE: u64 = 4;
@@ -51,6 +57,16 @@ pub(super) struct Observation<'o> {
 
 /// State carried from one run of the checks to the next.
 pub(super) struct ProblemChecks {
+    config: Arc<Config>,
+    clock: Arc<dyn Clock>,
+    raft_node: Arc<RaftNode>,
+    state: Arc<NodeState>,
+    health: Arc<ReplicaHealth>,
+    log: Log,
+    databases: Arc<Databases>,
+    disk_space: Arc<DiskSpace>,
+    problems: ProblemList,
+    readiness: Readiness,
     reporter: Reporter,
     blocking_writes: BlockingWrites,
     disk_trend: DiskTrend,
@@ -66,10 +82,20 @@ pub(super) struct ProblemChecks {
 }
 
 impl ProblemChecks {
-    pub(super) fn new(inner: &Inner) -> Self {
+    pub(super) fn new(components: &Components, readiness: Readiness) -> Self {
         Self {
-            reporter: inner.problems.add_reporter(),
-            blocking_writes: BlockingWrites::default(),
+            config: components.config.clone(),
+            clock: components.environment.clock.clone(),
+            raft_node: components.raft_node.clone(),
+            state: components.state.clone(),
+            health: components.health.clone(),
+            log: components.log.clone(),
+            databases: components.databases.clone(),
+            disk_space: components.disk_space.clone(),
+            problems: components.problems.clone(),
+            readiness,
+            reporter: components.problems.add_reporter(),
+            blocking_writes: BlockingWrites::new(components),
             disk_trend: DiskTrend::default(),
             indexes: (0, 0),
             lag: None,
@@ -80,32 +106,28 @@ impl ProblemChecks {
     }
 
     /// Updates the store's problems, and logs the changes of the whole list.
-    pub(super) fn run(&mut self, inner: &Arc<Inner>, observed: &Observation<'_>) {
-        let health = inner.health.summary(inner.environment.clock.now_us());
-        let mut findings = check_members(inner, observed);
-        findings.extend(check_leader(inner, observed.status));
-        findings.extend(self.check_elections(inner, observed.status));
-        findings.extend(self.check_catch_up(inner, observed.status));
-        findings.extend(self.check_disk(inner, observed.condition));
-        findings.extend(self.blocking_writes.check(inner));
-        findings.extend(check_database(inner, &health));
-        for (name, offset_us) in inner.state.clocks.skews_us() {
-            let description = format!("the clock is off by {}", format_offset(offset_us));
-            findings.push(Finding::new(ProblemKind::ClockSkew, description).with_node(&name));
-        }
-        self.report_repair(inner, &health);
+    pub(super) fn run(&mut self, observed: &Observation<'_>) {
+        let health = self.health.summary(self.clock.now_us());
+        let mut findings = self.check_members(observed);
+        findings.extend(self.check_leader(observed.status));
+        findings.extend(self.check_elections(observed.status));
+        findings.extend(self.check_catch_up(observed.status));
+        findings.extend(self.check_disk(observed.condition));
+        findings.extend(self.blocking_writes.check());
+        findings.extend(self.check_database(&health));
+        self.report_repair(&health);
         self.reporter.report(findings);
-        inner.problems.publish_changes();
+        self.problems.publish_changes();
     }
 
-    fn check_elections(&mut self, inner: &Inner, status: &RaftStatus) -> Option<Finding> {
+    fn check_elections(&mut self, status: &RaftStatus) -> Option<Finding> {
         let term = status.leader_term;
         // A read replica is not notified of leadership transfers, so it would count them as elections.
         if status.leader.is_some()
             && let Some(previous) = self.leader_term.replace(term)
             && previous < term
-            && status.membership.is_voter(inner.peer.id.0)
-            && !(previous..term).contains(&inner.state.last_leadership_transfer.lock().term)
+            && status.membership.is_voter(self.raft_node.id().0)
+            && !(previous..term).contains(&self.state.last_leadership_transfer.lock().term)
         {
             self.elections.push_back(Instant::now());
         }
@@ -116,35 +138,35 @@ impl ProblemChecks {
     }
 
     /// Reports a node that has a leader, but does not get ready or falls behind.
-    fn check_catch_up(&mut self, inner: &Inner, status: &RaftStatus) -> Option<Finding> {
-        let applied = *inner.state.applied.borrow();
-        let indexes = (applied, inner.log.status().flushed.map_or(0, |at| at.index));
+    fn check_catch_up(&mut self, status: &RaftStatus) -> Option<Finding> {
+        let applied = *self.state.applied.borrow();
+        let indexes = (applied, self.log.status().flushed.map_or(0, |at| at.index));
         let has_advanced = std::mem::replace(&mut self.indexes, indexes) != indexes;
         let lag = self.lag.take().filter(|(index, _)| applied < *index);
         let leader = status.membership.peer(status.leader?)?;
         // These states have their own problems, or are expected to take long.
-        if inner.health.is_quarantined()
-            || inner.state.apply_wait.reason().is_some()
-            || inner.databases.jobs.is_receiving_database()
+        if self.health.is_quarantined()
+            || self.state.apply_wait.reason().is_some()
+            || self.databases.jobs.is_receiving_database()
         {
             return None;
         }
-        if !inner.readiness.is_ready() {
+        if !self.readiness.is_ready() {
             let describe = || format!("catching up with the leader, {leader}, makes no progress");
             return (!has_advanced).then(|| Finding::new(ProblemKind::NotReady, describe()));
         }
-        let committed = inner.raft_node.last_leader_contact().committed;
+        let committed = self.raft_node.last_leader_contact().committed;
         self.lag = lag.or_else(|| (applied < committed).then(|| (committed, Instant::now())));
         let (index, since) = self.lag?;
         let describe = || format!("log entry {index} from the leader, {leader}, has not been applied yet");
-        make_finding_if_due(ProblemKind::ReplicationLag, since.elapsed(), describe)
+        Finding::new_if_due(ProblemKind::ReplicationLag, since.elapsed(), describe)
     }
 
-    fn check_disk(&mut self, inner: &Inner, condition: LocalCondition) -> Vec<Finding> {
+    fn check_disk(&mut self, condition: LocalCondition) -> Vec<Finding> {
         let mut findings = Vec::new();
         let mut add = |kind, description: &str| findings.push(Finding::new(kind, description));
-        let headroom_bytes = inner.disk_space.headroom_bytes();
-        let watermark = inner.config.disk_watermark;
+        let headroom_bytes = self.disk_space.headroom_bytes();
+        let watermark = self.config.disk_watermark;
         self.disk_trend.observe(Instant::now(), headroom_bytes);
         if condition.is_disk_full {
             add(ProblemKind::DiskFull, DISK_FULL_DESCRIPTION);
@@ -164,7 +186,7 @@ impl ProblemChecks {
             add(ProblemKind::SlowFsync, SLOW_FSYNC_DESCRIPTION);
         }
         // A quarantined node neither writes nor updates this flag.
-        if inner.state.applier.is_wal_pinned() && !inner.health.is_quarantined() {
+        if self.state.applier.is_wal_pinned() && !self.health.is_quarantined() {
             let description = "another process has a read transaction open on db.sqlite, so every write grows the WAL";
             add(ProblemKind::WalPinned, description);
         }
@@ -172,7 +194,7 @@ impl ProblemChecks {
     }
 
     /// Reports the end of a quarantine, which can be too short to appear in the metrics.
-    fn report_repair(&mut self, inner: &Inner, health: &DatabaseHealth) {
+    fn report_repair(&mut self, health: &DatabaseHealth) {
         let ended = health.quarantines.saturating_sub(health.quarantine.is_some().into());
         if ended <= self.ended_quarantines {
             return;
@@ -180,116 +202,97 @@ impl ProblemChecks {
         self.ended_quarantines = ended;
         if health.last_quarantine != REQUESTED_RESYNC_REASON {
             let finding = Finding::new(ProblemKind::ReplicaRepaired, &health.last_quarantine);
-            inner.problems.report_incident(finding);
+            self.problems.report_incident(finding);
         }
     }
-}
 
-/// Checks the disk budget and the change log. Unlike the other checks, this function blocks if the file system hangs.
-pub(super) fn check_disk_usage(inner: &Inner) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    if inner.databases.budget.was_exceeded_recently() {
-        let description = "a transfer or backup was canceled in the last 10 minutes";
-        findings.push(Finding::new(ProblemKind::DiskBudgetExceeded, description));
+    fn check_leader(&self, status: &RaftStatus) -> Option<Finding> {
+        let members = &status.membership;
+        // Until a node has received a membership, the `cluster` crate reports what the node is waiting for.
+        if status.leader.is_some() || members.position().is_none() {
+            return None;
+        }
+        let is_unreachable = |id: &u64| *id != self.raft_node.id().0 && !self.raft_node.links.is_reachable(*id);
+        let unreachable = members
+            .voter_ids()
+            .filter(is_unreachable)
+            .filter_map(|id| members.peer(id));
+        let mut unreachable: Vec<String> = unreachable.map(|peer| peer.to_string()).collect();
+        unreachable.sort();
+        let description = if unreachable.is_empty() {
+            "this node has no leader, although it can reach all voters".to_owned()
+        } else {
+            format!("this node has no leader, and cannot reach {}", unreachable.join(", "))
+        };
+        Some(Finding::new(ProblemKind::NoLeader, description))
     }
-    if inner.changes.has_delivery_backlog() {
-        let description = "changes are kept beyond the size limit until CDC has delivered them";
-        findings.push(Finding::new(ProblemKind::CdcBacklog, description));
-    }
-    findings
-}
 
-/// Returns a finding for a condition whose `age` the caller has measured, once that age has reached the delay of `kind`.
-fn make_finding_if_due(kind: ProblemKind, age: Duration, describe: impl FnOnce() -> String) -> Option<Finding> {
-    (age >= kind.delay()).then(|| Finding::new(kind, describe()).with_age(age))
-}
+    fn check_members(&self, observed: &Observation<'_>) -> Vec<Finding> {
+        let me = self.raft_node.id().0;
+        let members = &observed.status.membership;
+        if !members.contains(me) {
+            return Vec::new();
+        }
+        let mut findings = Vec::new();
+        for peer in members.ids().filter(|id| *id != me).filter_map(|id| members.peer(id)) {
+            let found = self.check_member(observed, &peer).into_iter();
+            findings.extend(found.map(|finding| finding.with_node(&peer.name)));
+        }
+        findings
+    }
 
-fn check_leader(inner: &Inner, status: &RaftStatus) -> Option<Finding> {
-    let members = &status.membership;
-    // Until a node has received a membership, the `cluster` crate reports what the node is waiting for.
-    if status.leader.is_some() || members.position().is_none() {
-        return None;
+    fn check_member(&self, observed: &Observation<'_>, peer: &Peer) -> Vec<Finding> {
+        let id = peer.id.0;
+        let status = observed.status;
+        let members = &status.membership;
+        // A read replica needs a route only to the leader, and a follower needs none to the read replicas.
+        let is_needed = status.is_elected
+            || members.is_voter(id) && (members.is_voter(self.raft_node.id().0) || status.leader.is_none());
+        let downtime = observed.downtimes.downtime(id);
+        let describe = || format!("{peer} does not respond");
+        if is_needed && let Some(finding) = Finding::new_if_due(ProblemKind::NodeUnreachable, downtime, describe) {
+            return vec![finding];
+        }
+        if !status.is_elected {
+            return Vec::new();
+        }
+        let fitness = self.health.peers().fitness(peer.id).unwrap_or_default();
+        let mut findings = Vec::new();
+        if fitness.is_disk_full {
+            findings.push(Finding::new(ProblemKind::DiskFull, DISK_FULL_DESCRIPTION));
+        }
+        if fitness.is_fsync_slow {
+            findings.push(Finding::new(ProblemKind::SlowFsync, SLOW_FSYNC_DESCRIPTION));
+        } else if self.raft_node.links.is_reachable(id) {
+            let age = observed.progress.time_without_progress(id);
+            let describe = || format!("{peer} responds, but receives no log entries");
+            findings.extend(Finding::new_if_due(ProblemKind::ReplicationStalled, age, describe));
+        }
+        findings
     }
-    let is_unreachable = |id: &u64| *id != inner.peer.id.0 && !inner.raft_node.links.is_reachable(*id);
-    let unreachable = members
-        .voter_ids()
-        .filter(is_unreachable)
-        .filter_map(|id| members.peer(id));
-    let mut unreachable: Vec<String> = unreachable.map(|peer| peer.to_string()).collect();
-    unreachable.sort();
-    let description = if unreachable.is_empty() {
-        "this node has no leader, although it can reach all voters".to_owned()
-    } else {
-        format!("this node has no leader, and cannot reach {}", unreachable.join(", "))
-    };
-    Some(Finding::new(ProblemKind::NoLeader, description))
-}
 
-fn check_members(inner: &Inner, observed: &Observation<'_>) -> Vec<Finding> {
-    let me = inner.peer.id.0;
-    let members = &observed.status.membership;
-    if !members.contains(me) {
-        return Vec::new();
+    fn check_database(&self, health: &DatabaseHealth) -> Vec<Finding> {
+        if let Some(reason) = &health.quarantine {
+            return vec![Finding::new(ProblemKind::Quarantined, reason)];
+        }
+        let mut findings = Vec::new();
+        if let Some(corruption) = &health.corruption {
+            let description = format!("SQLite's integrity check failed: {corruption}");
+            findings.push(Finding::new(ProblemKind::DatabaseCorrupt, description));
+        }
+        if let Some(reason) = self.state.apply_wait.reason() {
+            findings.push(Finding::new(ProblemKind::ApplyPaused, reason));
+        }
+        let verification = &health.verification;
+        let interval = self.config.verify_interval;
+        let age_max = VERIFICATION_AGE_MIN.max(interval.saturating_mul(VERIFICATION_INTERVALS_MAX));
+        if let Some(error) = &verification.error {
+            let description = format!("the latest verification was not completed: {error}");
+            findings.push(Finding::new(ProblemKind::VerificationOverdue, description));
+        } else if !interval.is_zero() && verification.age > age_max && verification.running.is_none() {
+            let description = format!("no verification was completed within {}", format_duration(age_max));
+            findings.push(Finding::new(ProblemKind::VerificationOverdue, description));
+        }
+        findings
     }
-    let mut findings = Vec::new();
-    for peer in members.ids().filter(|id| *id != me).filter_map(|id| members.peer(id)) {
-        let found = check_member(inner, observed, &peer).into_iter();
-        findings.extend(found.map(|finding| finding.with_node(&peer.name)));
-    }
-    findings
-}
-
-fn check_member(inner: &Inner, observed: &Observation<'_>, peer: &Peer) -> Vec<Finding> {
-    let id = peer.id.0;
-    let status = observed.status;
-    let members = &status.membership;
-    // A read replica needs a route only to the leader, and a follower needs none to the read replicas.
-    let is_needed =
-        status.is_elected || members.is_voter(id) && (members.is_voter(inner.peer.id.0) || status.leader.is_none());
-    let downtime = observed.downtimes.downtime(id);
-    let describe = || format!("{peer} does not respond");
-    if is_needed && let Some(finding) = make_finding_if_due(ProblemKind::NodeUnreachable, downtime, describe) {
-        return vec![finding];
-    }
-    if !status.is_elected {
-        return Vec::new();
-    }
-    let fitness = inner.health.peers().fitness(peer.id).unwrap_or_default();
-    let mut findings = Vec::new();
-    if fitness.is_disk_full {
-        findings.push(Finding::new(ProblemKind::DiskFull, DISK_FULL_DESCRIPTION));
-    }
-    if fitness.is_fsync_slow {
-        findings.push(Finding::new(ProblemKind::SlowFsync, SLOW_FSYNC_DESCRIPTION));
-    } else if inner.raft_node.links.is_reachable(id) {
-        let age = observed.progress.time_without_progress(id);
-        let describe = || format!("{peer} responds, but receives no log entries");
-        findings.extend(make_finding_if_due(ProblemKind::ReplicationStalled, age, describe));
-    }
-    findings
-}
-
-fn check_database(inner: &Inner, health: &DatabaseHealth) -> Vec<Finding> {
-    if let Some(reason) = &health.quarantine {
-        return vec![Finding::new(ProblemKind::Quarantined, reason)];
-    }
-    let mut findings = Vec::new();
-    if let Some(corruption) = &health.corruption {
-        let description = format!("SQLite's integrity check failed: {corruption}");
-        findings.push(Finding::new(ProblemKind::DatabaseCorrupt, description));
-    }
-    if let Some(reason) = inner.state.apply_wait.reason() {
-        findings.push(Finding::new(ProblemKind::ApplyPaused, reason));
-    }
-    let verification = &health.verification;
-    let interval = inner.config.verify_interval;
-    let age_max = VERIFICATION_AGE_MIN.max(interval.saturating_mul(VERIFICATION_INTERVALS_MAX));
-    if let Some(error) = &verification.error {
-        let description = format!("the latest verification was not completed: {error}");
-        findings.push(Finding::new(ProblemKind::VerificationOverdue, description));
-    } else if !interval.is_zero() && verification.age > age_max && verification.running.is_none() {
-        let description = format!("no verification was completed within {}", format_duration(age_max));
-        findings.push(Finding::new(ProblemKind::VerificationOverdue, description));
-    }
-    findings
 }

@@ -5,14 +5,20 @@
 //! measurements are the input of [`super::leadership`] and [`super::problem_checks`].
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use raft_log::Log;
 use tokio::time::Instant;
 
-use crate::node::Inner;
+use crate::health::ReplicaHealth;
+use crate::node::components::Components;
+use crate::node::disk_space::DiskSpace;
+use crate::node::proposal_queue::ProposalQueue;
 use crate::node::tasks::downtime::Downtimes;
-use crate::raft::RaftStatus;
+use crate::raft::{RaftNode, RaftStatus};
+use crate::state::NodeState;
 
 #[cfg(test)]
 mod tests;
@@ -42,6 +48,13 @@ pub(super) struct LocalCondition {
 
 /// State carried from one observation to the next.
 pub(super) struct ProgressMonitor {
+    raft_node: Arc<RaftNode>,
+    state: Arc<NodeState>,
+    health: Arc<ReplicaHealth>,
+    log: Log,
+    disk_space: Arc<DiskSpace>,
+    proposal_queue: Arc<ProposalQueue>,
+    timeout: Duration,
     fsync: FsyncMonitor,
     /// The applied index, and when it last advanced, there was nothing to apply, or the disk was tested.
     applied: (u64, Instant),
@@ -50,8 +63,15 @@ pub(super) struct ProgressMonitor {
 }
 
 impl ProgressMonitor {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(components: &Components) -> Self {
         Self {
+            raft_node: components.raft_node.clone(),
+            state: components.state.clone(),
+            health: components.health.clone(),
+            log: components.log.clone(),
+            disk_space: components.disk_space.clone(),
+            proposal_queue: components.proposal_queue.clone(),
+            timeout: components.config.progress_timeout(),
             fsync: FsyncMonitor::default(),
             applied: (0, Instant::now()),
             followers: BTreeMap::new(),
@@ -64,54 +84,53 @@ impl ProgressMonitor {
     }
 
     /// Updates the measurements. Called several times per second.
-    pub(super) fn observe(&mut self, inner: &Inner, status: &RaftStatus, downtimes: &Downtimes) -> LocalCondition {
-        let log = inner.log.status();
-        let progress_timeout = inner.config.progress_timeout();
+    pub(super) fn observe(&mut self, status: &RaftStatus, downtimes: &Downtimes) -> LocalCondition {
+        let log = self.log.status();
         self.fsync
             .observe(log.is_flushing.then_some(log.flushes), Instant::now());
         if !log.is_flushing {
-            self.probe_disk_if_stuck(inner);
+            self.probe_disk_if_stuck();
         }
-        self.observe_followers(inner, status, downtimes.last_pause());
-        let has_progress = |id| self.time_without_progress(id) < progress_timeout;
+        self.observe_followers(status, downtimes.last_pause());
+        let has_progress = |id| self.time_without_progress(id) < self.timeout;
         LocalCondition {
             is_fsync_slow: self.fsync.is_slow(),
-            is_disk_stalled: self.fsync.running_for >= progress_timeout,
-            is_disk_full: inner.disk_space.is_full(),
+            is_disk_stalled: self.fsync.running_for >= self.timeout,
+            is_disk_full: self.disk_space.is_full(),
             is_replication_stalled: !self.followers.is_empty() && !status.membership.is_quorum(has_progress),
         }
     }
 
     /// Writes to the log if the apply thread seems stuck. Its own I/O cannot be observed, and while it waits for a hung
     /// disk, nothing else is appended. If the thread is merely running a slow statement, the probe succeeds.
-    fn probe_disk_if_stuck(&mut self, inner: &Inner) {
-        let applied = *inner.state.applied.borrow();
-        let has_work = !inner.proposal_queue.is_empty() || inner.state.received_index.load(Ordering::Relaxed) > applied;
-        let is_suspended = inner.state.apply_wait.reason().is_some() || inner.health.is_quarantined();
+    fn probe_disk_if_stuck(&mut self) {
+        let applied = *self.state.applied.borrow();
+        let has_work = !self.proposal_queue.is_empty() || self.state.received_index.load(Ordering::Relaxed) > applied;
+        let is_suspended = self.state.apply_wait.reason().is_some() || self.health.is_quarantined();
         let is_stuck = has_work && !is_suspended && applied == self.applied.0;
         if is_stuck && self.applied.1.elapsed() < PROBE_INTERVAL {
             return;
         }
         if is_stuck {
-            inner.log.probe_disk();
+            self.log.probe_disk();
         }
         self.applied = (applied, Instant::now());
     }
 
     /// Updates the followers' progress. `pause` is how long this process was paused since the last call.
-    fn observe_followers(&mut self, inner: &Inner, status: &RaftStatus, pause: Duration) {
+    fn observe_followers(&mut self, status: &RaftStatus, pause: Duration) {
         let previous = std::mem::take(&mut self.followers);
         let now = Instant::now();
         if !status.is_elected {
             return;
         }
-        for id in status.membership.ids().filter(|id| *id != inner.peer.id.0) {
+        for id in status.membership.ids().filter(|id| *id != self.raft_node.id().0) {
             let matched = status.match_index(id);
             let progress_at = match previous.get(&id) {
                 Some((before, at)) if *before == matched && matched < status.last_log_index => now.min(*at + pause),
                 _ => now,
             };
-            let link = inner.raft_node.links.find(id);
+            let link = self.raft_node.links.find(id);
             let delivered_at = link.and_then(|link| link.status.delivered_at());
             let progress_at = delivered_at.map_or(progress_at, |at| at.max(progress_at));
             self.followers.insert(id, (matched, progress_at));

@@ -24,6 +24,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use metrics::{Counter, Registry};
@@ -71,6 +72,8 @@ pub(crate) struct OutgoingTransfers {
     /// Locked while a copy is chosen or pinned, so that concurrent transfers do not pin one copy each.
     choosing: tokio::sync::Mutex<()>,
     state: Mutex<TransferState>,
+    /// See [`Self::retain_from`]. Not part of `state`, because every acknowledgment of a follower reads it.
+    retain_from: AtomicU64,
     pub(super) sent_bytes: Counter,
     /// Counts the transfers that replace a log entry; see [`crate::raft::large_entries`].
     pub(in crate::raft) withheld_entries: Counter,
@@ -121,6 +124,7 @@ impl OutgoingTransfers {
         Self {
             choosing: tokio::sync::Mutex::default(),
             state: Mutex::default(),
+            retain_from: AtomicU64::new(0),
             sent_bytes: registry.counter(
                 "quorlite_transfer_sent_bytes_total",
                 "Total number of database bytes sent to other nodes, before compression.",
@@ -130,6 +134,17 @@ impl OutgoingTransfers {
                 "Total number of times that a log entry was too large for a follower's memory and was not sent to it.",
             ),
         }
+    }
+
+    /// Returns the lowest index from which a follower may still catch up from the log. A follower that is further
+    /// behind receives a snapshot. Zero means that the log is retained for all followers.
+    pub(crate) fn retain_from(&self) -> u64 {
+        self.retain_from.load(Ordering::Relaxed)
+    }
+
+    /// Stops retaining the log for followers that have not reached `index`.
+    pub(crate) fn set_retain_from(&self, index: u64) {
+        self.retain_from.store(index, Ordering::Relaxed);
     }
 
     /// Returns the position of the oldest copy from which a follower can continue with the log.

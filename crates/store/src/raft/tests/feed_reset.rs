@@ -44,7 +44,7 @@ async fn leader_that_has_not_applied_the_start_of_change_capture_does_not_skip_t
     // Pause the applier, and then commit the entry that enables change capture.
     let (resume, resumed) = std::sync::mpsc::channel::<()>();
     let (paused_tx, paused) = tokio::sync::oneshot::channel();
-    let executor = node.inner.executor.clone();
+    let executor = node.storage().executor.clone();
     tokio::spawn(async move {
         let pause = executor.run(move |_| {
             paused_tx.send(()).ok();
@@ -66,13 +66,17 @@ async fn leader_that_has_not_applied_the_start_of_change_capture_does_not_skip_t
     });
     let committed = tokio::time::timeout(TIMEOUT, committed).await;
     let enabled_at = committed.expect("committed in time").expect("a running node");
-    assert!(!node.captures_changes());
+    assert!(!node.change_capture().is_enabled());
 
     let mut reset = pin!(propose_feed_reset(raft_node, 1));
     assert!(reset.as_mut().now_or_never().is_none(), "the reset was skipped");
     drop(resume);
     node.wait_applied(enabled_at, TIMEOUT).await.expect("applied");
     reset.await.expect("a reset");
-    let item = node.changes().read_after(enabled_at).read_next(&WithoutValues);
+    let item = node
+        .change_capture()
+        .log()
+        .read_after(enabled_at)
+        .read_next(&WithoutValues);
     assert!(matches!(item.expect("readable"), Some(ChangeItem::Group(group)) if group.is_reset));
 }

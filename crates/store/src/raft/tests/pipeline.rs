@@ -16,13 +16,12 @@ use protocol::request::{Statement, WriteRequest};
 use tokio::sync::mpsc;
 
 use crate::config::Config;
-use crate::environment::tests;
 use crate::raft::link::LinkStatus;
 use crate::raft::messages::{self, AppendResponse, AppendResponseKind};
 use crate::raft::network::{AppendPipeline, FollowerProgress};
 use crate::raft::proposal::{RaftEntry, TypeConfig, Vote, log_id};
+use crate::raft::snapshot::outgoing::OutgoingTransfers;
 use crate::raft::timeouts::Timeouts;
-use crate::state::NodeState;
 
 /// Returns an append request with one entry at `index`. The entry is about `bytes` bytes long.
 fn make_append_request(index: u64, bytes: usize) -> AppendEntriesRequest<TypeConfig> {
@@ -63,15 +62,15 @@ fn start_pipeline<S>(
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
 {
-    let state = Arc::new(NodeState::new(Arc::new(tests::FrozenClock), Arc::default()));
-    state.set_retain_from(retain_from);
+    let outgoing = Arc::new(OutgoingTransfers::new(&metrics::Registry::default()));
+    outgoing.set_retain_from(retain_from);
     let config = Config::new(PathBuf::new(), String::new(), String::new());
     let follower = FollowerProgress {
         link: Arc::new(LinkStatus::new(Timeouts::new(&config))),
         id: 2,
         term: 1,
         acknowledged: Arc::default(),
-        state,
+        outgoing,
     };
     let requests = stream::iter([first.clone()]).chain(rest);
     AppendPipeline::start(follower, requests.map(Ok), Duplex::new(tx, rx))

@@ -7,7 +7,7 @@ use crate::raft::tests::members::{TIMEOUT, start_single_node};
 #[tokio::test]
 async fn shutdown_keeps_the_directory_locked_until_pending_generations_are_removed() {
     let (_dir, node) = start_single_node().await;
-    let pending = node.inner.databases.begin_generation().expect("a directory");
+    let pending = node.storage().databases.begin_generation().expect("a directory");
     let dir = pending.dir().to_owned();
     let mut closing = node.shutdown();
     let closed = tokio::time::timeout(Duration::from_millis(300), &mut closing).await;

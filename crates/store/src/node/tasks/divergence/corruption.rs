@@ -6,13 +6,19 @@
 //!                                        └────────── REINDEX, DROP INDEX, restart ◄──┘
 //! ```
 
+use std::time::Duration;
+
+use apply::ApplyStatus;
 use apply::state_hash::HashKind;
+use sqlite::ReaderPool;
 use tokio::time::Instant;
 
-use super::REQUESTED_VERIFICATION_INTERVAL_MIN;
-use crate::node::Inner;
+use crate::health::ReplicaHealth;
 
-/// The state of corruption handling that is carried from one consistency check to the next.
+/// Minimum time between verifications that are triggered by suspected corruption.
+pub(super) const REQUESTED_VERIFICATION_INTERVAL_MIN: Duration = Duration::from_secs(60);
+
+/// The state of corruption handling that is carried from one round of reports to the next.
 #[derive(Default)]
 pub(super) struct CorruptionMonitor {
     /// When a report of corruption last caused an urgent verification.
@@ -24,11 +30,14 @@ pub(super) struct CorruptionMonitor {
 impl CorruptionMonitor {
     /// Requests a verification if one is needed. Returns whether it is urgent, so that it must not wait because an
     /// unrelated verification was requested recently.
-    pub(super) fn request_verification(&mut self, inner: &Inner) -> bool {
-        let health = &inner.health;
-        let state = &inner.state;
+    pub(super) fn request_verification(
+        &mut self,
+        health: &ReplicaHealth,
+        applier: &ApplyStatus,
+        readers: &ReaderPool,
+    ) -> bool {
         let is_known = health.corruption.problem().is_some();
-        let changed_index = state.applier.schema_changed_index();
+        let changed_index = applier.schema_changed_index();
         let change = Some((health.state_hashes.epoch(), changed_index));
         // A pass that began before the change may have checked the affected table too early.
         let is_change_verified = health.state_hashes.last(HashKind::IntegrityCheck).is_some()
@@ -40,8 +49,8 @@ impl CorruptionMonitor {
                 .request_pass("the corrupt database may have been repaired");
             return true;
         }
-        let is_reported_by_reader = inner.databases.readers().take_corruption_flag();
-        if !state.applier.take_corruption_flag() && !is_reported_by_reader {
+        let is_reported_by_reader = readers.take_corruption_flag();
+        if !applier.take_corruption_flag() && !is_reported_by_reader {
             return false;
         }
         health.verifier.request_pass("database may be corrupt");

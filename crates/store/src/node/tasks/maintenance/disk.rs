@@ -7,13 +7,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use apply::changes::ChangeLog;
 use tokio::task::JoinHandle;
 
+use crate::database::Databases;
 use crate::environment::Runner;
-use crate::node::Inner;
-use crate::node::tasks::problem_checks::check_disk_usage;
-use crate::node::tasks::retention;
-use crate::problems::{ProblemKind, ProblemList, Reporter, Watchdog};
+use crate::node::components::Components;
+use crate::node::disk_space::DiskSpace;
+use crate::node::tasks::retention::Retention;
+use crate::problems::{Finding, ProblemKind, ProblemList, Reporter, Watchdog};
 
 /// How long the loop waits for the work before it continues with the previous measurements.
 const WAIT_TIME_MAX: Duration = Duration::from_millis(100);
@@ -62,14 +64,46 @@ impl DiskWorker {
 }
 
 /// Measures the free disk space, and releases the space that is no longer needed.
-pub(super) fn maintain(inner: &Inner, reporter: &Reporter) {
-    // Check the free disk space on every iteration. At 100 MB/s, free space can fall below the watermark and run out
-    // within a second.
-    inner.disk_space.update();
-    if inner.disk_space.headroom_bytes() < CHANGES_HEADROOM_BYTES && inner.changes.delete_oldest_segment() {
-        inner.disk_space.update();
+pub(super) struct DiskCleanup {
+    disk_space: Arc<DiskSpace>,
+    databases: Arc<Databases>,
+    changes: ChangeLog,
+    retention: Retention,
+}
+
+impl DiskCleanup {
+    pub(super) fn new(components: &Components) -> Self {
+        Self {
+            disk_space: components.disk_space.clone(),
+            databases: components.databases.clone(),
+            changes: components.changes.clone(),
+            retention: Retention::new(components),
+        }
     }
-    retention::review(inner, &inner.raft_node.status());
-    inner.databases.readers().release_idle_snapshots();
-    reporter.report(check_disk_usage(inner));
+
+    pub(super) fn run(&self, reporter: &Reporter) {
+        // Check the free disk space on every iteration. At 100 MB/s, free space can fall below the watermark and run
+        // out within a second.
+        self.disk_space.update();
+        if self.disk_space.headroom_bytes() < CHANGES_HEADROOM_BYTES && self.changes.delete_oldest_segment() {
+            self.disk_space.update();
+        }
+        self.retention.review();
+        self.databases.readers().release_idle_snapshots();
+        reporter.report(self.check_disk_usage());
+    }
+
+    /// Checks the disk budget and the change log.
+    fn check_disk_usage(&self) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        if self.databases.budget.was_exceeded_recently() {
+            let description = "a transfer or backup was canceled in the last 10 minutes";
+            findings.push(Finding::new(ProblemKind::DiskBudgetExceeded, description));
+        }
+        if self.changes.has_delivery_backlog() {
+            let description = "changes are kept beyond the size limit until CDC has delivered them";
+            findings.push(Finding::new(ProblemKind::CdcBacklog, description));
+        }
+        findings
+    }
 }

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 
 use crate::member::NodeId;
-use crate::node::tasks::divergence::{HashComparison, QuorumView};
+use crate::node::tasks::divergence::hashes::{self, HashComparison, QuorumView};
 
 /// Compares the hashes in `reports`, assuming that no node's database is a copy of another node's database.
 fn compare_independent_nodes(voters: &BTreeSet<NodeId>, reports: &BTreeMap<NodeId, Vec<StateHash>>) -> HashComparison {
-    crate::node::tasks::divergence::compare_hashes(&QuorumView::new(voters.clone(), &BTreeMap::new()), reports)
+    hashes::compare_hashes(&QuorumView::new(voters.clone(), &BTreeMap::new()), reports)
 }
 
 fn node_ids(ids: &[u64]) -> BTreeSet<NodeId> {
@@ -254,8 +254,7 @@ fn run_copy_case(line: &str) -> String {
         let content = state_hash(HashKind::Content, 100, content?.into());
         Some((node, vec![content, state_hash(HashKind::InternalState, 100, 5)]))
     });
-    let comparison =
-        crate::node::tasks::divergence::compare_hashes(&QuorumView::new(voters, &copies.collect()), &reports.collect());
+    let comparison = hashes::compare_hashes(&QuorumView::new(voters, &copies.collect()), &reports.collect());
     let format_nodes = |nodes: Vec<u64>| match nodes.iter().map(u64::to_string).collect::<String>() {
         none if none.is_empty() => "-".to_owned(),
         some => some,
@@ -293,8 +292,7 @@ fn confirmation_requires_matching_internal_state_hash() {
         (NodeId(3), make_report(2)),
     ]);
     let copies = BTreeMap::from([(NodeId(2), NodeId(1))]);
-    let comparison =
-        crate::node::tasks::divergence::compare_hashes(&QuorumView::new(node_ids(&[1, 2, 3]), &copies), &reports);
+    let comparison = hashes::compare_hashes(&QuorumView::new(node_ids(&[1, 2, 3]), &copies), &reports);
     assert_eq!(
         (comparison.confirmed, comparison.tie),
         (BTreeMap::new(), Some((HashKind::InternalState, 100)))
@@ -346,7 +344,7 @@ fn copy_of_a_removed_copy_shares_its_vote_with_the_root() {
     let roots = BTreeMap::from([(NodeId(2), NodeId(1))]);
     let quorum_view = QuorumView::new(node_ids(&[1, 2, 3]), &copies).merge_groups(&roots);
     let reports = content_reports(&[(1, 7), (2, 7), (3, 8)]);
-    let comparison = crate::node::tasks::divergence::compare_hashes(&quorum_view, &reports);
+    let comparison = hashes::compare_hashes(&quorum_view, &reports);
     assert!(minority_ids(&comparison).is_empty());
     assert_eq!(comparison.tie, Some((HashKind::Content, 100)));
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::node::tasks::divergence::PersistentSchedule;
+use crate::node::tasks::schedule::PersistentSchedule;
 
 const HOUR: Duration = Duration::from_secs(3600);
 const HOUR_US: i64 = 3_600_000_000;
