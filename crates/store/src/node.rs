@@ -81,10 +81,10 @@ pub use crate::recovery::identity::{is_data_directory, reject_rqlite_dir};
 /// this crate, instead of again in every crate that awaits them.
 #[derive(Clone)]
 pub struct Node {
-    pub(crate) inner: Arc<Inner>,
+    inner: Arc<Inner>,
 }
 
-pub(crate) struct Inner {
+struct Inner {
     writer: Writer,
     reader: Reader,
     transactions: Arc<Transactions>,
@@ -95,7 +95,7 @@ pub(crate) struct Inner {
     change_capture: ChangeCapture,
     storage: Storage,
     monitor: Arc<Monitor>,
-    pub raft_node: Arc<RaftNode>,
+    raft_node: Arc<RaftNode>,
     state: Arc<NodeState>,
     /// Set during shutdown to close incoming peer streams and to end the background tasks.
     closing: watch::Sender<bool>,
@@ -262,6 +262,12 @@ impl Node {
     /// Returns the handle that reports on this node's files and disk space.
     pub fn storage(&self) -> &Storage {
         &self.inner.storage
+    }
+
+    /// Gives the tests of `raft` access to the consensus of a running node.
+    #[cfg(test)]
+    pub(crate) fn raft_node(&self) -> &Arc<RaftNode> {
+        &self.inner.raft_node
     }
 
     /// Returns the handle that tracks this node's problems and jobs.

@@ -35,7 +35,7 @@ async fn add_read_replica(raft_node: &RaftNode) {
 #[tokio::test(flavor = "multi_thread")]
 async fn leader_that_has_not_applied_the_start_of_change_capture_does_not_skip_the_reset() {
     let (_dir, node) = start_single_node().await;
-    let raft_node = &node.inner.raft_node;
+    let raft_node = node.raft_node();
     let initialized = node.writer().change_settings(SettingsChange::default(), TIMEOUT).await;
     initialized.expect("initial settings");
     add_read_replica(raft_node).await;

@@ -122,7 +122,7 @@ async fn send_heartbeat(node: &Node, term: u64) -> ControlResponseKind {
 async fn stale_heartbeat_does_not_count_as_leader_contact() {
     let (_dir, node) = start_single_node().await;
     send_heartbeat(&node, 0).await;
-    assert!(node.inner.raft_node.last_leader_contact().at.is_none());
+    assert!(node.raft_node().last_leader_contact().at.is_none());
 }
 
 #[tokio::test(flavor = "multi_thread")]
