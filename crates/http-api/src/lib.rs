@@ -28,6 +28,7 @@ mod libsql;
 mod live;
 mod phase;
 pub mod request;
+mod request_metrics;
 pub mod response;
 pub mod route;
 pub mod server;
@@ -43,10 +44,9 @@ use service::Ingress;
 use store::config::Config;
 use tokio::sync::watch;
 
-use crate::endpoint::sql::SqlMetrics;
 use crate::history::MetricsHistory;
 use crate::live::LiveQueries;
-use crate::route::RouteMetrics;
+use crate::request_metrics::{RouteMetrics, SqlMetrics};
 
 pub use crate::phase::{Backend, Phase, Startup};
 
@@ -117,26 +117,6 @@ pub struct ApiState {
 }
 
 impl ApiState {
-    /// Creates the API state in [`Phase::OpeningStore`].
-    pub fn new(options: ApiOptions, ingress: Ingress) -> Self {
-        let metrics = &ingress.metrics;
-        Self {
-            history: Arc::new(MetricsHistory::new(metrics.clone())),
-            route_metrics: RouteMetrics::register(metrics),
-            sql_metrics: SqlMetrics::register(metrics),
-            options,
-            startup: Startup::new(&ingress),
-            ingress,
-            started: SystemTime::now(),
-            started_at: Instant::now(),
-            last_backup: Mutex::default(),
-            live_queries: LiveQueries::default(),
-            feed_backlog_lock: tokio::sync::Mutex::default(),
-            has_synced: AtomicBool::new(false),
-            is_stopping: watch::Sender::new(false),
-        }
-    }
-
     /// Makes `/readyz` report that this node is stopping, and closes change feeds so that their clients reconnect to
     /// another node. All other requests are still served.
     pub fn announce_stop(&self) {

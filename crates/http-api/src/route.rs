@@ -20,7 +20,6 @@ use hyper::header::{
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Request, StatusCode};
 use memory::{Reservation, Share};
-use metrics::{Counter, Registry};
 use net::BoxFuture;
 use service::{AccessDenied, Authorization, Caller, CallerIdentity, Credentials, NonLeaderPolicy, Permission};
 
@@ -58,40 +57,9 @@ static ROUTES: &[&[ApiRoute]] = &[
     activity::ROUTES,
 ];
 
-/// Counts the requests that reach each route's handler, and the results of authorization.
-pub(crate) struct RouteMetrics {
-    /// Each of the [`ROUTES`] and its counter. Routes that have the same path share a counter.
-    requests: Vec<(&'static ApiRoute, Counter)>,
-    allowed: Counter,
-    denied: Counter,
-}
-
-impl RouteMetrics {
-    pub(crate) fn register(registry: &Registry) -> Self {
-        let requests = registry.counter_family(
-            "quorlite_http_requests_total",
-            "Total number of authorized HTTP requests, by the path of their endpoint. Dry runs and WebSockets \
-             are not counted.",
-        );
-        let authorizations = registry.counter_family(
-            "quorlite_http_authorizations_total",
-            "Total number of HTTP requests that were checked against the -auth file, by outcome.",
-        );
-        let routes = ROUTES.iter().copied().flatten();
-        Self {
-            requests: routes
-                .map(|route| (route, requests.with_labels(&[("path", route.path)])))
-                .collect(),
-            allowed: authorizations.with_labels(&[("outcome", "allowed")]),
-            denied: authorizations.with_labels(&[("outcome", "denied")]),
-        }
-    }
-
-    fn count_request(&self, route: &ApiRoute) {
-        if let Some((_, requests)) = self.requests.iter().find(|(known, _)| std::ptr::eq(*known, route)) {
-            requests.inc();
-        }
-    }
+/// Returns the path of each route.
+pub(crate) fn list_paths() -> impl Iterator<Item = &'static str> {
+    ROUTES.iter().copied().flatten().map(|route| route.path)
 }
 
 impl ApiRoute {
@@ -113,7 +81,7 @@ impl ApiRoute {
     fn handle<'r>(&self, request: &'r mut ApiRequest, backend: Option<&'r Backend>) -> BoxFuture<'r, HandlerResult> {
         let is_dry_run = dry_run::is_requested(&request.params);
         if !is_dry_run {
-            request.state.route_metrics.count_request(self);
+            request.state.route_metrics.count_request(self.path);
         }
         match (self.handler, backend) {
             (_, Some(backend)) if is_dry_run => Box::pin(dry_run::handle(request, &backend.service, self.path)),

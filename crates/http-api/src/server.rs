@@ -12,8 +12,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll};
-use std::time::Duration;
+use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
 use http_body_util::Full;
@@ -25,20 +26,26 @@ use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use net::tls::Acceptor;
 use net::{BoundPort, BoxFuture};
+use parking_lot::Mutex;
+use service::Ingress;
 use service::{TruncatedBody, VERSION};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::ApiState;
 use crate::connection_limits::{
     BusyGuard, ConnectionLimiter, ConnectionSlot, ConnectionState, MonitoredStream, raw_unavailable_response,
 };
+use crate::history::MetricsHistory;
+use crate::live::LiveQueries;
+use crate::phase::Startup;
 use crate::request;
+use crate::request_metrics::{RouteMetrics, SqlMetrics};
 use crate::response::{self, ApiResponse, Payload, TEXT_CONTENT_TYPE};
 use crate::route;
 use crate::stream_limits::{SharedStreams, StreamLimiter, StreamPermit};
+use crate::{ApiOptions, ApiState};
 
 #[cfg(test)]
 mod tests;
@@ -169,6 +176,28 @@ impl HttpListener {
         }
         drop(self.socket);
         while connections.join_next().await.is_some() {}
+    }
+}
+
+impl ApiState {
+    /// Creates the API state in [`crate::Phase::OpeningStore`].
+    pub fn new(options: ApiOptions, ingress: Ingress) -> Self {
+        let metrics = &ingress.metrics;
+        Self {
+            history: Arc::new(MetricsHistory::new(metrics.clone())),
+            route_metrics: RouteMetrics::register(metrics, route::list_paths()),
+            sql_metrics: SqlMetrics::register(metrics),
+            options,
+            startup: Startup::new(&ingress),
+            ingress,
+            started: SystemTime::now(),
+            started_at: Instant::now(),
+            last_backup: Mutex::default(),
+            live_queries: LiveQueries::default(),
+            feed_backlog_lock: tokio::sync::Mutex::default(),
+            has_synced: AtomicBool::new(false),
+            is_stopping: watch::Sender::new(false),
+        }
     }
 }
 

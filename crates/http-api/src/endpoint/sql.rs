@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use memory::Share;
-use metrics::{Counter, Histogram, Registry};
 use protocol::error::SqlError;
 use protocol::request::{RESULTS_EXCEED_MEMORY, ReplyOutcome, RequestFailure, RequestKind, Statement, WriteReply};
 use protocol::rows::{ResultEnd, RowSink};
@@ -22,7 +21,6 @@ use service::{
 };
 use sql_syntax::{Setting, StatementKind};
 use store::Node;
-use store::register_write_stage;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::PathMatch::Prefix;
@@ -66,30 +64,6 @@ pub enum RawStatements {
     Json(Bytes),
     /// Plain SQL text. An empty string contains no statements.
     Text(Bytes),
-}
-
-/// The metrics of the SQL endpoints.
-pub(crate) struct SqlMetrics {
-    /// Time from a write's first byte until its statements are parsed.
-    parse: Histogram,
-    queued_writes: Counter,
-    leader_not_found: Counter,
-}
-
-impl SqlMetrics {
-    pub(crate) fn register(registry: &Registry) -> Self {
-        Self {
-            parse: register_write_stage(registry, "parse"),
-            queued_writes: registry.counter(
-                "quorlite_http_queued_writes_total",
-                "Total number of requests to /db/execute?queue, including rejected requests.",
-            ),
-            leader_not_found: registry.counter(
-                "quorlite_http_leader_not_found_total",
-                "Total number of SQL requests to /db/* that failed because no leader was available.",
-            ),
-        }
-    }
 }
 
 async fn handle_execute(request: &mut ApiRequest, service: &Service) -> HandlerResult {
