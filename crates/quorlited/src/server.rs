@@ -158,12 +158,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let node = open_store(&config, &backup_configs, environment, &mut signals).await?;
     let client = PeerClient::with_access(transport.clone(), node.metrics(), Arc::clone(&access));
     let service = Service::new(ingress, node.clone(), Arc::new(client.clone()), random.next());
-    let backend = Arc::new(Backend {
-        service: service.clone(),
-        backups: Backups::new(backup_configs.backup.as_ref(), service.clone()),
-        search_status: join_method.search_status.clone(),
-        cdc_status: Arc::default(),
-    });
+    let backend = build_backend(service.clone(), &backup_configs, &join_method);
     api.startup.enter(Phase::Preparing(service.clone()));
     let checks = ProcessChecks {
         node: node.clone(),
@@ -175,13 +170,12 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     checks.start();
 
     let dir = &config.store.dir;
-    let me = node.peer().clone();
-    let bootstrap = Bootstrap::open(dir, me, join_method.bootstrap_expect, client.clone(), secret_file);
+    let expect = join_method.bootstrap_expect;
+    let bootstrap = Bootstrap::open(dir, node.peer().clone(), expect, client.clone(), secret_file);
     let bootstrap = Arc::new(bootstrap.map_err(error_with_causes)?);
     let server = PeerServer::new(node.clone(), service.clone(), Arc::clone(&bootstrap), client.clone());
     let (inter_node, is_open) = serve_inter_node(listeners.inter_node, node.clone(), server);
     let prepare = async {
-        let expect = join_method.bootstrap_expect;
         let checked = split::check_at_startup(&join_method.plan, expect, &node, &client, &config.service.api_url).await;
         checked
             .inspect_err(|_| crash_guard.expect_exit())
@@ -228,11 +222,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     // the next startup as a crash caused by the log entry that is currently being applied.
     crash_guard.expect_exit();
     signals.ignore_further_signals();
-    if config.is_ephemeral {
-        running.stop_immediately(reason).await
-    } else {
-        running.shutdown(reason, &config).await
-    }
+    running.shutdown(reason, &config).await
 }
 
 /// Applies the resource limits: the file descriptor and memory limits, which are derived from the machine, and the disk
@@ -391,6 +381,9 @@ impl RunningServer {
     /// Shuts down gracefully after a signal, or aborts the listeners after a fatal error. Also fails if queued writes
     /// are lost during the shutdown.
     async fn shutdown(mut self, reason: StopReason, config: &Config) -> Result<()> {
+        if config.is_ephemeral {
+            return self.stop_immediately(reason).await;
+        }
         let shutdown = &config.shutdown;
         let name = match reason {
             StopReason::Signal(name) => name,
@@ -700,6 +693,15 @@ fn build_api_state(config: &Config, listeners: &Listeners, ingress: Ingress) -> 
         command_line: process::redacted_command_line(),
     };
     Arc::new(ApiState::new(options, ingress))
+}
+
+fn build_backend(service: Service, backups: &BackupConfigs, join_method: &JoinMethod) -> Arc<Backend> {
+    Arc::new(Backend {
+        backups: Backups::new(backups.backup.as_ref(), service.clone()),
+        service,
+        search_status: join_method.search_status.clone(),
+        cdc_status: Arc::default(),
+    })
 }
 
 /// Returns the `quorlite` command that connects to this node.
