@@ -94,7 +94,13 @@ class _SocketChannel:
             raise ChannelTimeoutError
 
     def send(self, data: memoryview, timeout_s: float) -> int | None:
-        return self._call_when_ready(lambda: self.socket.send(data), _WRITABLE, timeout_s)
+        def send_some() -> int:
+            # When it is full, gevent's TLS socket returns 0 instead of raising an exception.
+            if sent_bytes := self.socket.send(data):
+                return sent_bytes
+            raise BlockingIOError
+
+        return self._call_when_ready(send_some, _WRITABLE, timeout_s)
 
     def receive(self, timeout_s: float) -> bytes | None:
         return self._call_when_ready(lambda: self.socket.recv(RECEIVE_BYTES_MAX), _READABLE, timeout_s)
