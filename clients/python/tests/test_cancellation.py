@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import itertools
 import random
 import time
 
@@ -11,6 +12,8 @@ from secure_node import TOKEN
 from support import NUMBERS, list_numbers, wait_for_free_write_lock
 
 import quorlite
+from quorlite import _asyncio
+from quorlite._effects import Connect, Spawn
 
 
 async def cancel_after_execution(proxy, pattern, call):
@@ -80,6 +83,124 @@ def test_canceled_commit_can_be_repeated(proxy, observer):
 
     run(proxy.url, scenario)
     assert list_numbers(observer) == [1]
+
+
+def test_canceled_commit_needs_no_rollback(proxy, observer):
+    async def scenario(db):
+        await db.execute("INSERT INTO t VALUES (1)")
+        await cancel_after_execution(proxy, "COMMIT", db.commit())
+        assert not db.in_transaction
+        await db.execute("INSERT INTO t SELECT max(n) + 1 FROM t")
+        await db.commit()
+
+    run(proxy.url, scenario)
+    assert list_numbers(observer) == [1, 2]
+
+
+class Canceler:
+    """Cancels the asyncio transport at a chosen point: before each effect, or after it has transferred data."""
+
+    def __init__(self, monkeypatch):
+        self._perform, self._points_left = _asyncio._perform, None
+        monkeypatch.setattr(_asyncio, "_perform", self._perform_or_cancel)
+
+    async def cancel_at(self, point, call):
+        """Awaits `call`. Returns false if it has finished before `point`."""
+        self._points_left = point
+        try:
+            await call
+        except asyncio.CancelledError:
+            return True
+        finally:
+            self._points_left = None
+        return False
+
+    async def _perform_or_cancel(self, effect):
+        if isinstance(effect, Spawn):
+            return await self._perform(effect)
+        self._pass_point()
+        result = await self._perform(effect)
+        # A wait that has timed out does not count, so the number of points does not depend on the machine's speed.
+        if result is None and self._points_left is not None:
+            self._points_left += 1
+        elif not isinstance(effect, Connect):
+            self._pass_point()
+        return result
+
+    def _pass_point(self):
+        if self._points_left is not None:
+            self._points_left -= 1
+            if self._points_left == -1:
+                raise asyncio.CancelledError
+
+
+async def fetch_numbers(db):
+    return [n async for (n,) in await db.execute("SELECT n FROM t ORDER BY n")]
+
+
+async def end_block(db):
+    async with db:
+        pass
+
+
+@pytest.mark.parametrize("is_replayed", [False, True])
+@pytest.mark.parametrize(
+    ("call", "outcomes", "needs_rollback"),
+    [
+        pytest.param(lambda db: db.commit(), ([], [1]), False, id="commit"),
+        pytest.param(lambda db: db.execute("COMMIT"), ([], [1]), False, id="COMMIT"),
+        pytest.param(end_block, ([], [1]), False, id="block"),
+        pytest.param(lambda db: db.executescript("SELECT 1"), ([], [1]), False, id="script"),
+        pytest.param(lambda db: db.rollback(), ([],), False, id="rollback"),
+        pytest.param(lambda db: db.execute("INSERT INTO t VALUES (2)"), ([],), True, id="write"),
+        pytest.param(lambda db: db.execute("SELECT 2"), ([],), True, id="query"),
+    ],
+)
+def test_cancellation_at_every_point(proxy, observer, monkeypatch, call, outcomes, needs_rollback, is_replayed):
+    canceler = Canceler(monkeypatch)
+
+    async def scenario(db):
+        for point in itertools.count():
+            await db.execute("INSERT INTO t VALUES (1)")
+            if is_replayed:
+                proxy.inject("lose", "baton")
+            if not await canceler.cancel_at(point, call(db)):
+                assert point >= 4
+                return
+            proxy.inject(None, "")
+            assert db.in_transaction == needs_rollback
+            if needs_rollback:
+                await db.rollback()
+            numbers = await fetch_numbers(db)
+            assert numbers in outcomes
+            # The write lock is released, and the transaction does not commit after the query.
+            assert observer.execute("DELETE FROM t").rowcount == len(numbers)
+
+    run(proxy.url, scenario)
+
+
+def test_second_commit_reports_the_outcome_of_a_canceled_commit(observer, quorlite_url, monkeypatch):
+    canceler, outcomes = Canceler(monkeypatch), set()
+
+    async def scenario(db):
+        for point in itertools.count():
+            await db.execute("INSERT INTO t VALUES (1)")
+            if not await canceler.cancel_at(point, db.commit()):
+                return
+            # Let the rollback in the background finish, so that a COMMIT that was not sent has no effect.
+            wait_for_free_write_lock(quorlite_url)
+            # A second cancellation does not lose the outcome.
+            with contextlib.suppress(quorlite.RetryTransactionError):
+                assert await canceler.cancel_at(0, db.commit())
+            has_committed = False
+            with contextlib.suppress(quorlite.RetryTransactionError):
+                await db.commit()
+                has_committed = True
+            assert observer.execute("DELETE FROM t").rowcount == has_committed
+            outcomes.add(has_committed)
+
+    run(quorlite_url, scenario)
+    assert outcomes == {False, True}
 
 
 def test_canceled_commit_ends_its_block(proxy, observer):

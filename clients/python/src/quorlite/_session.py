@@ -6,6 +6,8 @@ Invariants:
   remaining statements would be committed without the earlier ones.
 * `commit` returns only if the transaction has committed. `rollback` always ends the transaction.
 * A request that is interrupted does not leave a transaction holding the write lock.
+* An interrupted `commit` ends the transaction. A statement that follows it first waits for the outcome, so that the
+  transaction cannot commit after that statement has run.
 * A transaction whose node was lost is replayed at most once, and continues only if the application cannot tell the
   difference. The replayed statements never commit. See `_journal`.
 """
@@ -96,6 +98,10 @@ class Session:
         # Whether the previous call, e.g. the end of a `with` block, discarded a transaction that was in doubt. Another
         # commit cannot determine its outcome, and must not look like a success either.
         self._is_outcome_lost = False
+        # The COMMIT of the previous call, if that call was interrupted after the request may have been sent.
+        self._interrupted_commit: Request | None = None
+        # The request that is in flight, or whose failure has interrupted the transaction.
+        self._unanswered_request: Request | None = None
         self._is_commit_forbidden = False
         self._process_id = os.getpid()
 
@@ -151,7 +157,7 @@ class Session:
 
     def execute_many(self, sql: str, parameter_sets: Iterable[Parameters]) -> Operation[Result]:
         """Runs a DML statement for each set of parameters. Without a transaction, applies all of them or none."""
-        self._prepare_for_statement()
+        yield from self._prepare_for_statement()
         statement = scan_statement(sql)
         if statement.kind is not Kind.DML:
             raise sqlite3.ProgrammingError("executemany() can only execute DML statements.")
@@ -203,7 +209,7 @@ class Session:
             self._is_commit_forbidden = False
 
     def commit(self) -> Operation[None]:
-        """Commits any transaction. After `OutcomeUnknownError`, another call determines the outcome."""
+        """Commits any transaction. After `OutcomeUnknownError` or an interruption, another call reports the outcome."""
         self.check_open()
         if self._is_commit_forbidden:
             raise sqlite3.ProgrammingError(
@@ -215,6 +221,8 @@ class Session:
                 "could not determine whether the previous transaction was committed; "
                 "check the data before you repeat it"
             )
+        if self._interrupted_commit:
+            self._has_commit_failed = not (yield from self._resolve_commit(self._interrupted_commit))
         if self._state is _State.ABORTED or self._has_commit_failed:
             yield from self.rollback()
             self._has_commit_failed = True
@@ -225,11 +233,15 @@ class Session:
         except sqlite3.Error:
             self._has_commit_failed = not self.in_transaction
             raise
+        except BaseException:
+            self._end_interrupted_commit()
+            raise
 
     def rollback(self) -> Operation[None]:
         """Ends any transaction. It cannot commit without a COMMIT, so a failure of the request is not an error."""
         self.check_open()
-        self._has_commit_failed = self._is_outcome_lost = self.begins_on_next_query = False
+        self._forget_previous_commit()
+        self.begins_on_next_query = False
         if self._state is _State.IDLE:
             return
         baton = self._baton
@@ -259,10 +271,13 @@ class Session:
         return cast(int, result.rows[0][0])
 
     def _roll_back_after(self, error: BaseException) -> Operation[None]:
+        if not self.in_transaction and not isinstance(error, sqlite3.Error):
+            # An interrupted commit has ended the transaction, and another commit can still report its outcome.
+            return
         was_in_doubt = self._state is _State.IN_DOUBT
         if isinstance(error, Exception):
             yield from self._roll_back_if_open()
-        elif self.in_transaction:
+        else:
             # The caller was interrupted, and must not wait.
             baton = self._baton
             self._forget_transaction()
@@ -275,10 +290,44 @@ class Session:
 
     def _forget_transaction(self) -> None:
         self._state, self._baton, self._journal = _State.IDLE, self._idle_baton, None
+        self._unanswered_request = None
 
-    def _prepare_for_statement(self) -> None:
-        self.check_open()
+    def _forget_previous_commit(self) -> None:
         self._has_commit_failed = self._is_outcome_lost = False
+        self._interrupted_commit = None
+
+    def _end_interrupted_commit(self) -> None:
+        # `_send` or `_replay` has already started the rollback, which has no effect if the COMMIT arrives first.
+        if self._state is _State.IN_DOUBT and self._unanswered_request:
+            self._interrupted_commit = self._unanswered_request
+            self._forget_transaction()
+        elif self._state is _State.ABORTED:
+            self._has_commit_failed = True
+            self._forget_transaction()
+
+    def _resolve_commit(self, request: Request) -> Operation[bool]:
+        """Returns whether an interrupted COMMIT was applied, and prevents it from being applied later.
+
+        Raises `OutcomeUnknownError` if the cluster is unavailable, or no longer knows the outcome.
+        """
+        request.forbid_execution()
+        response = _hrana.parse_pipeline((yield from self._client.send(request, self.settings.retry_timeout)).body)
+        if isinstance(response.error, OutcomeUnknownError):
+            raise response.error
+        self._interrupted_commit = None
+        if response.is_autocommit:
+            self._baton = self._idle_baton = response.baton
+        return response.error is None
+
+    def _prepare_for_statement(self) -> Operation[None]:
+        self.check_open()
+        if self._interrupted_commit:
+            try:
+                yield from self._resolve_commit(self._interrupted_commit)
+            except OutcomeUnknownError as error:
+                # The application did not wait for the outcome, and this error would seem to be about its statement.
+                _log.info("could not resolve an interrupted commit: %s", error)
+        self._forget_previous_commit()
         if self._state is _State.ABORTED:
             raise make_retry_error("the transaction was aborted and had no effect; roll it back and run it again")
         if self._state is _State.IN_DOUBT:
@@ -312,7 +361,7 @@ class Session:
         if self.in_transaction and kind in (Kind.COMMIT, Kind.ROLLBACK):
             yield from self.commit() if kind is Kind.COMMIT else self.rollback()
             return Result()
-        self._prepare_for_statement()
+        yield from self._prepare_for_statement()
         is_autocommit = not self.in_transaction and not begin
         if not self.in_transaction:
             self._began_with_savepoint = is_autocommit and kind is Kind.SAVEPOINT
@@ -338,7 +387,7 @@ class Session:
         changes = 0
         for batch in _split_into_batches(steps):
             # The application's iterator runs between the batches, and may have used the connection.
-            self._prepare_for_statement()
+            yield from self._prepare_for_statement()
             if not self.in_transaction and not begin:
                 raise sqlite3.ProgrammingError("the transaction ended while executemany() was reading its parameters")
             if not self.in_transaction:
@@ -485,11 +534,13 @@ class Session:
     def _send(self, request: Request, batch: Batch, *, may_begin: bool) -> Operation[Response]:
         """Sends `request`. Without a response, aborts the transaction, because its baton is then out of date."""
         request.node_failures = batch.node_failures
+        self._unanswered_request = request
         try:
             response = yield from self._client.send(request, self.settings.retry_timeout)
         except BaseException as error:
             pool = self._client.pool
             if not self.in_transaction:
+                self._unanswered_request = None
                 if request.may_have_run and (may_begin or request.may_commit):
                     yield Spawn(_resolve_in_background(pool, request))
                 raise
@@ -498,6 +549,7 @@ class Session:
             if not isinstance(error, OutcomeUnknownError):
                 yield Spawn(_roll_back_in_background(pool, self._baton))
             raise
+        self._unanswered_request = None
         batch.node_failures = request.node_failures
         return response
 

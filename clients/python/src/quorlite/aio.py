@@ -5,6 +5,7 @@ Any call can be canceled, and the connection stays usable:
 * Inside a transaction, a canceled statement aborts the transaction and releases the write lock. Further statements
   raise `RetryTransactionError` until you call `rollback()`.
 * A canceled `commit()`, or a canceled write outside a transaction, is applied either completely or not at all.
+* A canceled `commit()` or `rollback()` ends the transaction. Another `commit()` reports the outcome of the first.
 """
 
 from __future__ import annotations
