@@ -13,7 +13,7 @@ from support import NUMBERS, list_numbers, wait_for_free_write_lock
 
 import quorlite
 from quorlite import _asyncio
-from quorlite._effects import Connect, Spawn
+from quorlite._effects import CleanUp, Connect, Spawn
 
 
 async def cancel_after_execution(proxy, pattern, call):
@@ -116,7 +116,7 @@ class Canceler:
         return False
 
     async def _perform_or_cancel(self, effect):
-        if isinstance(effect, Spawn):
+        if isinstance(effect, Spawn | CleanUp):
             return await self._perform(effect)
         self._pass_point()
         result = await self._perform(effect)

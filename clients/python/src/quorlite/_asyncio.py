@@ -7,8 +7,20 @@ import socket
 import threading
 from typing import Any, cast
 
-from quorlite._blocking import RECEIVE_BYTES_MAX, configure_socket, spawn
-from quorlite._effects import ChannelError, ChannelTimeoutError, Connect, Operation, Receive, Send, Sleep, Spawn, T
+from quorlite._blocking import RECEIVE_BYTES_MAX, configure_socket, spawn, start_cleanup, wait_if_suspended
+from quorlite._effects import (
+    ChannelError,
+    ChannelTimeoutError,
+    CleanUp,
+    Connect,
+    Effect,
+    Operation,
+    Receive,
+    Send,
+    Sleep,
+    Spawn,
+    T,
+)
 
 
 async def run(operation: Operation[T]) -> T:
@@ -17,7 +29,10 @@ async def run(operation: Operation[T]) -> T:
         effect = next(operation)
         while True:
             try:
-                result = await _perform(effect)
+                result = await _perform_unless_suspended(effect)
+            except GeneratorExit:
+                _cancel(operation)
+                raise
             except BaseException as error:
                 effect = operation.throw(error)
             else:
@@ -27,6 +42,19 @@ async def run(operation: Operation[T]) -> T:
         return value
 
 
+def _cancel(operation: Operation[Any]) -> None:
+    """Cancels the operation of a task that is destroyed while it waits, e.g. because its event loop was closed."""
+    # A generator that receives `GeneratorExit` could not yield its cleanup.
+    with contextlib.suppress(asyncio.CancelledError):
+        effect = operation.throw(asyncio.CancelledError())
+        while isinstance(effect, Spawn | CleanUp):
+            if isinstance(effect, CleanUp):
+                start_cleanup(effect.operation)
+            else:
+                spawn(effect.operation)
+            effect = next(operation)
+
+
 async def _wait(future: asyncio.Future[Any], timeout_s: float) -> bool:
     """Returns whether `future` finished in time. Before Python 3.12, `asyncio.wait_for` can lose a cancellation."""
     done, _ = await asyncio.wait([future], timeout=timeout_s)
@@ -34,8 +62,9 @@ async def _wait(future: asyncio.Future[Any], timeout_s: float) -> bool:
 
 
 class _LoopChannel(asyncio.Protocol):
-    def __init__(self, peer_ip: str) -> None:
-        self.peer_ip = peer_ip
+    def __init__(self, sock: socket.socket) -> None:
+        self.peer_ip: str = sock.getpeername()[0]
+        self._socket = sock
         self._loop = asyncio.get_running_loop()
         self._process_id, self._thread_id = os.getpid(), threading.get_ident()
         self._received = bytearray()
@@ -92,6 +121,9 @@ class _LoopChannel(asyncio.Protocol):
         if os.getpid() != self._process_id:
             # A forked child shares the loop's selector with its parent, which still uses this socket.
             return
+        # The transport closes the socket only if the loop runs again. Until then, a canceled statement would continue.
+        with contextlib.suppress(OSError):
+            self._socket.shutdown(socket.SHUT_RDWR)
         # If the loop is closed, the garbage collector closes the socket.
         with contextlib.suppress(RuntimeError):
             if threading.get_ident() == self._thread_id:
@@ -131,7 +163,7 @@ async def _connect_within(sock: socket.socket, address: Any, timeout_s: float) -
 async def _connect(effect: Connect) -> _LoopChannel:
     sock = await _connect_socket(effect)
     try:
-        channel = _LoopChannel(sock.getpeername()[0])
+        channel = _LoopChannel(sock)
     except OSError:
         sock.close()
         raise
@@ -146,7 +178,15 @@ async def _connect(effect: Connect) -> _LoopChannel:
     return channel
 
 
-async def _perform(effect: Connect | Send | Receive | Sleep | Spawn) -> Any:
+async def _perform_unless_suspended(effect: Effect) -> Any:
+    wait_if_suspended()
+    try:
+        return await _perform(effect)
+    finally:
+        wait_if_suspended()
+
+
+async def _perform(effect: Effect) -> Any:
     match effect:
         case Send():
             return effect.channel.send(effect.data)
@@ -162,3 +202,5 @@ async def _perform(effect: Connect | Send | Receive | Sleep | Spawn) -> Any:
         case Spawn():
             # Unlike a task, a thread also finishes its work if the event loop stops.
             return spawn(effect.operation)
+        case CleanUp():
+            return start_cleanup(effect.operation)

@@ -3,10 +3,11 @@
 import functools
 import math
 import sqlite3
+import sys
 from collections.abc import Callable
 from typing import Any, NoReturn
 
-from quorlite import _blocking
+from quorlite import _blocking, _exit
 from quorlite._effects import Operation
 from quorlite._result import Result
 from quorlite._row import Row
@@ -54,6 +55,7 @@ class BaseConnection:
         self._session = session
         self.row_factory: RowFactory | None = None
         self.text_factory: TextFactory = str
+        _exit.sessions.add(session)
 
     @property
     def closed(self) -> bool:
@@ -96,10 +98,13 @@ class BaseConnection:
     def terminate(self) -> None:
         """Closes the connection without waiting. Any transaction is rolled back in the background."""
         if rollback := self._session.abandon():
-            _blocking.spawn(rollback)
+            _blocking.start_cleanup(rollback)
 
     def __del__(self) -> None:
-        self.terminate()
+        # During finalization, the transaction has already been rolled back, and modules may be unusable.
+        if not sys.is_finalizing():
+            self.terminate()
+            _exit.sessions.discard(self._session)
 
     def __repr__(self) -> str:
         cluster = self._session.settings.cluster

@@ -5,6 +5,7 @@ handler would be indistinguishable from the socket's own.
 """
 
 import contextlib
+import dataclasses
 import errno
 import os
 import select
@@ -13,10 +14,23 @@ import ssl
 import sys
 import threading
 import time
+from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from quorlite._effects import ChannelError, ChannelTimeoutError, Connect, Operation, Receive, Send, Sleep, Spawn, T
+from quorlite._effects import (
+    ChannelError,
+    ChannelTimeoutError,
+    CleanUp,
+    Connect,
+    Effect,
+    Operation,
+    Receive,
+    Send,
+    Sleep,
+    Spawn,
+    T,
+)
 
 RECEIVE_BYTES_MAX = 64 * 1024
 
@@ -35,14 +49,28 @@ _DEAD_CONNECTION_OPTIONS = {
 _READABLE = getattr(select, "POLLIN", 1)
 _WRITABLE = getattr(select, "POLLOUT", 4)
 
+_CLEANUP_THREAD_NAME = "quorlite-cleanup"
+
+# The cleanups for which no thread could be started. Python 3.12 starts no threads once it has begun to exit.
+_deferred_cleanups: list[Operation[None]] = []
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_deferred_cleanups.clear)
+
+# Once this is set, no other thread's operations make progress.
+_exiting_thread_id: int | None = None
+
 
 def run(operation: Operation[T]) -> T:
     """Runs `operation` to completion, and returns its result."""
+    return _drive(operation, _perform_unless_suspended)
+
+
+def _drive(operation: Operation[T], perform: Callable[[Effect], Any]) -> T:
     try:
         effect = next(operation)
         while True:
             try:
-                result = _perform(effect)
+                result = perform(effect)
             except BaseException as error:
                 effect = operation.throw(error)
             else:
@@ -54,10 +82,67 @@ def run(operation: Operation[T]) -> T:
 
 def spawn(operation: Operation[None]) -> None:
     """Runs `operation` on a thread that does not keep the process alive."""
-    # No thread can start during shutdown. The server then cleans up through its timeouts.
-    if not sys.is_finalizing():
-        with contextlib.suppress(RuntimeError):
-            threading.Thread(target=run, args=(operation,), name="quorlite", daemon=True).start()
+    _start_thread(operation, "quorlite")
+
+
+def start_cleanup(operation: Operation[None]) -> None:
+    """Like `spawn`, but `finish_cleanups` waits for `operation`."""
+    if not _start_thread(operation, _CLEANUP_THREAD_NAME):
+        _deferred_cleanups.append(operation)
+
+
+def finish_cleanups(timeout_s: float) -> None:
+    """Waits until all cleanups have finished, but no longer than `timeout_s`."""
+    deadline = time.monotonic() + timeout_s
+    _run_deferred_cleanups(deadline)
+    for thread in threading.enumerate():
+        if thread.name == _CLEANUP_THREAD_NAME and thread.is_alive():
+            thread.join(max(deadline - time.monotonic(), 0))
+
+
+def _run_deferred_cleanups(deadline: float) -> None:
+    # The cleanups take turns, because one of them may wait for the write lock that another one releases.
+    turns: deque[tuple[Operation[None], Any]] = deque((operation, None) for operation in _deferred_cleanups)
+    _deferred_cleanups.clear()
+    while turns and (remaining_s := deadline - time.monotonic()) > 0:
+        operation, result = turns.popleft()
+        try:
+            effect = operation.throw(result) if isinstance(result, ChannelError) else operation.send(result)
+        except StopIteration:
+            continue
+        if isinstance(effect, Connect):
+            # The core's other waits are short.
+            effect = dataclasses.replace(effect, timeout_s=min(effect.timeout_s, remaining_s))
+        try:
+            turns.append((operation, _perform(effect)))
+        except ChannelError as error:
+            turns.append((operation, error))
+
+
+def suspend_other_threads() -> None:
+    """Stops the operations of daemon threads for good, shortly before the exiting interpreter stops these threads.
+
+    Otherwise such a thread could take the write lock again after its transaction was rolled back.
+    """
+    global _exiting_thread_id
+    _exiting_thread_id = threading.get_ident()
+
+
+def wait_if_suspended() -> None:
+    """Never returns if another thread has called `suspend_other_threads`."""
+    while _exiting_thread_id is not None and _exiting_thread_id != threading.get_ident():
+        time.sleep(60)
+
+
+def _start_thread(operation: Operation[None], name: str) -> bool:
+    """Returns whether a thread could be started."""
+    if sys.is_finalizing():
+        return False
+    try:
+        threading.Thread(target=_drive, args=(operation, _perform), name=name, daemon=True).start()
+    except RuntimeError:
+        return False
+    return True
 
 
 def configure_socket(sock: socket.socket) -> None:
@@ -183,7 +268,15 @@ def _translate(error: OSError) -> Exception:
     return error if error.errno is None else ChannelError(error)
 
 
-def _perform(effect: Connect | Send | Receive | Sleep | Spawn) -> Any:
+def _perform_unless_suspended(effect: Effect) -> Any:
+    wait_if_suspended()
+    try:
+        return _perform(effect)
+    finally:
+        wait_if_suspended()
+
+
+def _perform(effect: Effect) -> Any:
     match effect:
         case Send():
             return effect.channel.send(effect.data, effect.timeout_s)
@@ -195,3 +288,5 @@ def _perform(effect: Connect | Send | Receive | Sleep | Spawn) -> Any:
             return time.sleep(effect.seconds)
         case Spawn():
             return spawn(effect.operation)
+        case CleanUp():
+            return start_cleanup(effect.operation)

@@ -5,8 +5,9 @@ and sends its result or throws its exception into the generator. `_blocking` doe
 `_asyncio` with an event loop, so both APIs share all protocol logic.
 
 A transport also throws `KeyboardInterrupt`, `CancelledError` and the exceptions of signal handlers into the generator.
-While it handles one of those, a generator may yield only `Spawn`. A signal handler often raises `TimeoutError`, which
-is an `OSError`, so transports report network failures as `ChannelError` and the core never catches `OSError`.
+While it handles one of those, a generator may yield only `Spawn` and `CleanUp`. A signal handler often raises
+`TimeoutError`, which is an `OSError`, so transports report network failures as `ChannelError` and the core never
+catches `OSError`.
 """
 
 import ssl
@@ -85,4 +86,12 @@ class Spawn:
     operation: "Operation[None]"
 
 
-Operation = Generator[Connect | Send | Receive | Sleep | Spawn, Any, T]
+@dataclass
+class CleanUp:
+    """Like `Spawn`, for an operation that ends a transaction. The process waits for it before it exits."""
+
+    operation: "Operation[None]"
+
+
+Effect = Connect | Send | Receive | Sleep | Spawn | CleanUp
+Operation = Generator[Effect, Any, T]

@@ -69,6 +69,8 @@ class Request:
     body: bytes = field(repr=False)
     # Whether the request can change the database permanently.
     may_commit: bool = False
+    # Whether the request can begin a transaction, if none is open.
+    may_begin: bool = False
     # How much of a successful response is received while the request can still be resent.
     prefetch_bytes: float = math.inf
     key: str = field(default_factory=_generate_key)

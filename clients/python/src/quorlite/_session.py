@@ -8,11 +8,13 @@ Invariants:
 * A request that is interrupted does not leave a transaction holding the write lock.
 * An interrupted `commit` ends the transaction. A statement that follows it first waits for the outcome, so that the
   transaction cannot commit after that statement has run.
+* A transaction belongs to the process that began it. In a forked child, it counts as aborted.
 * A transaction whose node was lost is replayed at most once, and continues only if the application cannot tell the
   difference. The replayed statements never commit. See `_journal`.
 """
 
 import contextlib
+import copy
 import enum
 import logging
 import os
@@ -21,7 +23,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, cast
 
 from quorlite import _hrana
-from quorlite._effects import Operation, Spawn, T
+from quorlite._effects import CleanUp, Operation, T
 from quorlite._errors import (
     OutcomeUnknownError,
     ResultLostError,
@@ -143,11 +145,29 @@ class Session:
 
     def abandon(self) -> Operation[None] | None:
         """Closes the session without I/O. Returns the operation that rolls back its transaction, if there is one."""
-        # A child process must not roll back the transaction of its parent.
-        must_roll_back = self.in_transaction and self._process_id == os.getpid()
-        self.is_closed, self._state = True, _State.IDLE
+        rollback = self.make_rollback()
+        self.is_closed = True
+        self._forget_transaction()
         self._client.close()
-        return _roll_back_in_background(self._client.pool, self._baton) if must_roll_back else None
+        return rollback
+
+    def disconnect(self) -> None:
+        """Closes the network connections, which makes the server cancel a running statement."""
+        self._client.close()
+
+    def make_rollback(self) -> Operation[None] | None:
+        """Returns the operation that rolls back the open transaction, or one that a request in flight may begin.
+
+        This does not change the session, so it may be called while another thread is in the middle of an operation.
+        """
+        if self._process_id != os.getpid():
+            return None
+        if self.in_transaction:
+            return _roll_back_in_background(self._client.pool, self._baton)
+        request = self._unanswered_request
+        if request and request.may_have_run and request.may_begin:
+            return _resolve_in_background(self._client.pool, copy.copy(request))
+        return None
 
     def execute(self, sql: str, parameters: Parameters) -> Operation[Result]:
         """Runs one statement, after an implicit BEGIN if the transaction mode requires one."""
@@ -211,6 +231,7 @@ class Session:
     def commit(self) -> Operation[None]:
         """Commits any transaction. After `OutcomeUnknownError` or an interruption, another call reports the outcome."""
         self.check_open()
+        self._disown_inherited_transaction()
         if self._is_commit_forbidden:
             raise sqlite3.ProgrammingError(
                 "cannot commit inside run_transaction(); do not use commit(), executescript() or `with connection:`"
@@ -240,6 +261,7 @@ class Session:
     def rollback(self) -> Operation[None]:
         """Ends any transaction. It cannot commit without a COMMIT, so a failure of the request is not an error."""
         self.check_open()
+        self._disown_inherited_transaction()
         self._forget_previous_commit()
         self.begins_on_next_query = False
         if self._state is _State.IDLE:
@@ -249,7 +271,7 @@ class Session:
         try:
             self._baton = self._idle_baton = (yield from _roll_back(self._client, baton)) or self._idle_baton
         except BaseException:
-            yield Spawn(_roll_back_in_background(self._client.pool, baton))
+            yield CleanUp(_roll_back_in_background(self._client.pool, baton))
             raise
 
     def end_block(self, error_class: type[BaseException] | None) -> Operation[None]:
@@ -279,9 +301,10 @@ class Session:
             yield from self._roll_back_if_open()
         else:
             # The caller was interrupted, and must not wait.
-            baton = self._baton
+            rollback = self.make_rollback()
             self._forget_transaction()
-            yield Spawn(_roll_back_in_background(self._client.pool, baton))
+            if rollback:
+                yield CleanUp(rollback)
         self._is_outcome_lost = was_in_doubt
 
     def _roll_back_if_open(self) -> Operation[None]:
@@ -291,6 +314,16 @@ class Session:
     def _forget_transaction(self) -> None:
         self._state, self._baton, self._journal = _State.IDLE, self._idle_baton, None
         self._unanswered_request = None
+
+    def _disown_inherited_transaction(self) -> None:
+        """Drops the parent's baton in a forked child, whose `close()` or `with` block would end the transaction."""
+        if self._process_id == os.getpid():
+            return
+        was_in_transaction = self.in_transaction
+        self._forget_transaction()
+        self._process_id, self._interrupted_commit = os.getpid(), None
+        if was_in_transaction:
+            self._state = _State.ABORTED
 
     def _forget_previous_commit(self) -> None:
         self._has_commit_failed = self._is_outcome_lost = False
@@ -321,6 +354,7 @@ class Session:
 
     def _prepare_for_statement(self) -> Operation[None]:
         self.check_open()
+        self._disown_inherited_transaction()
         if self._interrupted_commit:
             try:
                 yield from self._resolve_commit(self._interrupted_commit)
@@ -444,7 +478,7 @@ class Session:
             replay_baton = self._baton
             self._baton, self._idle_baton, self.last_insert_rowid = lost_session
             if was_open:
-                yield Spawn(_roll_back_in_background(self._client.pool, replay_baton))
+                yield CleanUp(_roll_back_in_background(self._client.pool, replay_baton))
             raise
         return True
 
@@ -467,8 +501,8 @@ class Session:
         body = _hrana.encode_cursor(
             self._baton, _hrana.encode_batch(batch.steps, requires_transaction=self.in_transaction)
         )
-        request = Request(self._cursor_path, body, prefetch_bytes=PREFETCH_BYTES)
-        response = yield from self._send(request, batch, may_begin=begins_transaction)
+        request = Request(self._cursor_path, body, may_begin=begins_transaction, prefetch_bytes=PREFETCH_BYTES)
+        response = yield from self._send(request, batch)
         self._baton = _hrana.parse_baton(response)
         if begins_transaction:
             self._state = _State.OPEN
@@ -498,9 +532,10 @@ class Session:
         may_commit = batch.kind is BatchKind.MAY_COMMIT
         # An unconditional COMMIT is what lets the server look up the outcome of an earlier COMMIT.
         steps = _hrana.encode_batch(batch.steps, requires_transaction=self.in_transaction and not may_commit)
-        request = Request(_hrana.PIPELINE_PATH, _hrana.encode_pipeline(self._baton, steps), may_commit)
+        body = _hrana.encode_pipeline(self._baton, steps)
+        request = Request(_hrana.PIPELINE_PATH, body, may_commit=may_commit, may_begin=not may_commit)
         request.may_have_run = self._state is _State.IN_DOUBT
-        response = _hrana.parse_pipeline((yield from self._send(request, batch, may_begin=not may_commit)).body)
+        response = _hrana.parse_pipeline((yield from self._send(request, batch)).body)
         if batch.fingerprint:
             response.add_to(batch.fingerprint)
         for step in response.steps:
@@ -531,7 +566,7 @@ class Session:
         else:
             self._state = _State.ABORTED if is_lost or response.is_autocommit is None else _State.OPEN
 
-    def _send(self, request: Request, batch: Batch, *, may_begin: bool) -> Operation[Response]:
+    def _send(self, request: Request, batch: Batch) -> Operation[Response]:
         """Sends `request`. Without a response, aborts the transaction, because its baton is then out of date."""
         request.node_failures = batch.node_failures
         self._unanswered_request = request
@@ -541,13 +576,13 @@ class Session:
             pool = self._client.pool
             if not self.in_transaction:
                 self._unanswered_request = None
-                if request.may_have_run and (may_begin or request.may_commit):
-                    yield Spawn(_resolve_in_background(pool, request))
+                if request.may_have_run and (request.may_begin or request.may_commit):
+                    yield CleanUp(_resolve_in_background(pool, request))
                 raise
             self._state = _State.IN_DOUBT if request.may_commit and request.may_have_run else _State.ABORTED
             # After a timeout, leave a transaction in doubt alone, so that another COMMIT can still succeed.
             if not isinstance(error, OutcomeUnknownError):
-                yield Spawn(_roll_back_in_background(pool, self._baton))
+                yield CleanUp(_roll_back_in_background(pool, self._baton))
             raise
         self._unanswered_request = None
         batch.node_failures = request.node_failures
