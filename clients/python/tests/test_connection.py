@@ -167,7 +167,7 @@ def test_dropped_connection_releases_the_write_lock(observer, quorlite_url):
 def test_closed_and_unsupported_operations(connect):
     db = connect()
     with pytest.raises(quorlite.NotSupportedError, match="extension"):
-        db.create_function("twice", 1, lambda n: 2 * n)
+        db.load_extension("twice")
     cursor = db.execute("SELECT 1")
     db.close()
     for call in (cursor.fetchone, db.cursor, db.commit, db.rollback):

@@ -208,11 +208,13 @@ def test_url_names_hosts_and_a_path_prefix():
 
 
 def register_functions(connection, _):
-    connection.create_function("REGEXP", 2, lambda pattern, text: False)
-    connection.create_aggregate("percentile", 2, object)
-    for register, name in ((connection.create_function, "percentile"), (connection.create_aggregate, "regexp")):
-        with pytest.raises(quorlite.NotSupportedError):
-            register(name, 2, object)
+    with pytest.warns(RuntimeWarning, match="built-in function regexp"):
+        connection.create_function("REGEXP", 2, lambda pattern, text: False)
+    with pytest.warns(RuntimeWarning, match="built-in function percentile"):
+        connection.create_aggregate("percentile", 2, object)
+    connection.create_function("twice", 1, lambda n: 2 * n, deterministic=True)
+    connection.create_window_function("running", 1, object)
+    connection.create_collation("reversed", lambda a, b: 0)
 
 
 @pytest.mark.parametrize(("query", "foreign_keys"), [("", 0), ("?foreign_keys=true", 1)])
@@ -220,6 +222,8 @@ def test_sqlite_scheme(url, query, foreign_keys):
     def check(connection):
         assert connection.exec_driver_sql("SELECT 'ab' REGEXP '^a', percentile(7, 50)").one() == (1, 7)
         assert connection.exec_driver_sql("PRAGMA foreign_keys").scalar() == foreign_keys
+        with pytest.raises(exc.OperationalError, match="as an extension"):
+            connection.exec_driver_sql("SELECT twice(1)")
 
     async def check_async():
         engine = create_async_engine(f"sqlite+{url}{query}", poolclass=NullPool)

@@ -9,6 +9,7 @@ from typing import Any, NoReturn
 
 from quorlite import _blocking, _exit
 from quorlite._effects import Operation
+from quorlite._functions import Namespace
 from quorlite._result import Result
 from quorlite._row import Row
 from quorlite._session import Session, check_autocommit, check_isolation_level
@@ -111,18 +112,14 @@ class BaseConnection:
         url = f"{cluster.scheme}://{','.join(map(str, cluster.addresses))}{cluster.prefix}"
         return f"<{type(self).__module__}.{type(self).__name__} {url}>"
 
-    def create_function(self, name: str, narg: int, func: object, *, deterministic: bool = False) -> None:
-        """Accepts only `regexp`, for which SQL uses the server's function. Otherwise raises `NotSupportedError`."""
-        if (name.lower(), narg) != ("regexp", 2) or func is None:
-            raise sqlite3.NotSupportedError(f"create_function() is not supported; {_LOAD_EXTENSION}")
+    def _register_function(self, name: str, argument_count: int, callback: object) -> Operation[None]:
+        self._session.check_open()
+        return self._session.registry.register(Namespace.FUNCTION, name, argument_count, callback)
 
-    def create_aggregate(self, name: str, n_arg: int, aggregate_class: object) -> None:
-        """Like `create_function`, for `percentile`."""
-        if (name.lower(), n_arg) != ("percentile", 2) or aggregate_class is None:
-            raise sqlite3.NotSupportedError(f"create_aggregate() is not supported; {_LOAD_EXTENSION}")
+    def _register_collation(self, name: str, callback: object) -> Operation[None]:
+        self._session.check_open()
+        return self._session.registry.register(Namespace.COLLATION, name, -1, callback)
 
-    create_window_function = _unsupported("create_window_function", _LOAD_EXTENSION)
-    create_collation = _unsupported("create_collation", _LOAD_EXTENSION)
     enable_load_extension = _unsupported("enable_load_extension", _LOAD_EXTENSION)
     load_extension = _unsupported("load_extension", _LOAD_EXTENSION)
     set_authorizer = _unsupported("set_authorizer", _NO_CALLBACKS)
@@ -175,7 +172,11 @@ class BaseCursor:
         self._check_open()
         self._result.close()
         self.description, self.rowcount = None, -1
-        self._result = yield from statement
+        try:
+            self._result = yield from statement
+        except sqlite3.Error as error:
+            self._session.registry.add_hint(error)
+            raise
         self._converter = RowConverter(self._result.columns, self._session.settings.detect_types)
         self.description = _describe(tuple(self._converter.names))
         self.rowcount = self._result.changes

@@ -98,6 +98,25 @@ class Connection(BaseConnection):
         """Rolls back any transaction, and closes the connection."""
         self._run(self._session.close())
 
+    def create_function(self, name: str, narg: int, func: object, *, deterministic: bool = False) -> None:
+        """Accepts a function that the server cannot call, so a statement that uses it raises `OperationalError`.
+
+        If the server has a function of that name, statements use it, and this method issues a `RuntimeWarning`.
+        """
+        self._run(self._register_function(name, narg, func))
+
+    def create_aggregate(self, name: str, n_arg: int, aggregate_class: object) -> None:
+        """Like `create_function`, for an aggregate."""
+        self._run(self._register_function(name, n_arg, aggregate_class))
+
+    def create_window_function(self, name: str, num_params: int, aggregate_class: object, /) -> None:
+        """Like `create_function`, for a window function."""
+        self._run(self._register_function(name, num_params, aggregate_class))
+
+    def create_collation(self, name: str, callback: object, /) -> None:
+        """Like `create_function`, for a collation."""
+        self._run(self._register_collation(name, callback))
+
     @property
     def total_changes(self) -> int:
         """The number of rows that this connection has inserted, updated or deleted."""

@@ -12,7 +12,7 @@ import sqlite3
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 from quorlite._settings import Address, ClusterSettings, parse_address
 
@@ -45,6 +45,16 @@ class Node:
     health_check: HealthCheck | None = None
 
 
+class BuiltIn(NamedTuple):
+    """A function or collation of the server, including its extensions."""
+
+    namespace: str
+    # In lower case.
+    name: str
+    # Negative if the number of arguments is variable.
+    argument_count: int
+
+
 class NodePool:
     """The listed nodes of one cluster, followed by the discovered voters."""
 
@@ -57,6 +67,8 @@ class NodePool:
         # The latest `X-Quorlite-Key-Since` that a node has sent. It can decrease, e.g. after a cluster is replaced.
         self.recent_index = 1
         self.index_received_at = -math.inf
+        # Empty until the application registers a function or collation.
+        self.built_ins: Sequence[BuiltIn] = ()
         # Whether a connection has ever been established.
         self.is_initialized = False
         # Behind a path prefix, a reverse proxy selects the node.

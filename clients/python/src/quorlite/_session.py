@@ -33,6 +33,7 @@ from quorlite._errors import (
     make_retry_error,
 )
 from quorlite._failover import FailoverClient, Request
+from quorlite._functions import Registry
 from quorlite._http import AttemptError, Response
 from quorlite._journal import Batch, BatchKind, Fingerprint, Journal
 from quorlite._nodes import NodePool, find_pool
@@ -85,6 +86,7 @@ class Session:
         self.last_insert_rowid = 0
         self.is_closed = False
         self._client = FailoverClient(find_pool(settings.cluster))
+        self.registry = Registry(self._client)
         self._cursor_path = _hrana.make_cursor_path(settings.consistency, settings.freshness)
         self._state = _State.IDLE
         self._baton: str | None = None

@@ -87,6 +87,22 @@ class Connection(BaseConnection):
         """Rolls back any transaction, and closes the connection."""
         await self._run(self._session.close())
 
+    async def create_function(self, name: str, num_params: int, func: object, deterministic: bool = False) -> None:
+        """Like `quorlite.Connection.create_function`."""
+        await self._run(self._register_function(name, num_params, func))
+
+    async def create_aggregate(self, name: str, n_arg: int, aggregate_class: object) -> None:
+        """Like `create_function`, for an aggregate."""
+        await self._run(self._register_function(name, n_arg, aggregate_class))
+
+    async def create_window_function(self, name: str, num_params: int, aggregate_class: object, /) -> None:
+        """Like `create_function`, for a window function."""
+        await self._run(self._register_function(name, num_params, aggregate_class))
+
+    async def create_collation(self, name: str, callback: object, /) -> None:
+        """Like `create_function`, for a collation."""
+        await self._run(self._register_collation(name, callback))
+
     async def __aenter__(self) -> Self:
         self._session.check_open()
         return self

@@ -37,10 +37,16 @@ class _AdaptedConnection(AsyncAdapt_dbapi_connection):
         return self._connection.closed
 
     def create_function(self, *args: Any, **kwargs: Any) -> None:
-        self._connection.create_function(*args, **kwargs)
+        await_only(self._connection.create_function(*args, **kwargs))
 
     def create_aggregate(self, *args: Any, **kwargs: Any) -> None:
-        self._connection.create_aggregate(*args, **kwargs)
+        await_only(self._connection.create_aggregate(*args, **kwargs))
+
+    def create_window_function(self, *args: Any) -> None:
+        await_only(self._connection.create_window_function(*args))
+
+    def create_collation(self, *args: Any) -> None:
+        await_only(self._connection.create_collation(*args))
 
 
 class _AdaptedModule:
