@@ -26,7 +26,7 @@ class BlockingFacade:
 
     def __getattr__(self, name):
         attribute = getattr(self._target, name)
-        if not inspect.iscoroutinefunction(attribute):
+        if not inspect.iscoroutinefunction(inspect.unwrap(attribute)):
             return attribute
 
         def call(*args):

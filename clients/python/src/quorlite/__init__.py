@@ -39,15 +39,11 @@ from quorlite._dbapi import Connection, Cursor, connect, run_transaction
 from quorlite._errors import OutcomeUnknownError, ResultLostError, RetryTransactionError, UnavailableError
 from quorlite._row import Row
 from quorlite._session import LEGACY_TRANSACTION_CONTROL
+from quorlite._version import paramstyle, sqlite_version, sqlite_version_info
 
 apilevel = "2.0"
-paramstyle = "qmark"
 # Threads may share the module and connections, but not cursors.
 threadsafety = 2
-
-# The oldest SQLite version in any Quorlite release. For the version of your cluster, run `SELECT sqlite_version()`.
-sqlite_version_info = (3, 54, 1)
-sqlite_version = ".".join(map(str, sqlite_version_info))
 
 __all__ = [
     "LEGACY_TRANSACTION_CONTROL",

@@ -173,10 +173,13 @@ class BaseCursor:
         self._result.close()
         self.description, self.rowcount = None, -1
         try:
-            self._result = yield from statement
+            self._load_result((yield from statement))
         except sqlite3.Error as error:
             self._session.registry.add_hint(error)
             raise
+
+    def _load_result(self, result: Result) -> None:
+        self._result = result
         self._converter = RowConverter(self._result.columns, self._session.settings.detect_types)
         self.description = _describe(tuple(self._converter.names))
         self.rowcount = self._result.changes

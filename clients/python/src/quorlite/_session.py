@@ -84,6 +84,8 @@ class Session:
         self.begins_on_query = True
         self.begins_on_next_query = False
         self.last_insert_rowid = 0
+        # Unlike `total_changes()`, this needs no request, but does not include the changes of triggers.
+        self.changed_rows = 0
         self.is_closed = False
         self._client = FailoverClient(find_pool(settings.cluster))
         self.registry = Registry(self._client)
@@ -416,6 +418,7 @@ class Session:
         step = (yield from self._run_with_replay(self._send_batch, batch))[-1]
         result = _hrana.parse_step_result(step)
         result.changes = step["affected_row_count"] if kind is Kind.DML else -1
+        self.changed_rows += max(result.changes, 0)
         return result
 
     def _run_writes(self, steps: Iterable[bytes], begin: list[bytes]) -> Operation[int]:
@@ -431,6 +434,7 @@ class Session:
             results = yield from self._run_with_replay(self._send_batch, Batch(batch, BatchKind.UNCOMMITTED))
             changes += sum(result["affected_row_count"] for result in results)
             begin = []
+        self.changed_rows += changes
         return changes
 
     def _run_with_replay(self, send: Callable[[Batch], Operation[T]], batch: Batch) -> Operation[T]:

@@ -65,6 +65,8 @@ class Options(TypedDict, total=False):
     autocommit: bool | int
     detect_types: int
     check_same_thread: bool
+    cached_statements: int
+    uri: bool
 
 
 class Address(NamedTuple):

@@ -1,5 +1,11 @@
 """The asyncio API. It mirrors the blocking API, but the methods that wait for the network are coroutines.
 
+It also supports the forms of aiosqlite, so most applications can use `import quorlite.aio as aiosqlite`:
+
+    async with quorlite.aio.connect(url) as db, db.execute("SELECT name FROM users") as cursor:
+        async for (name,) in cursor:
+            ...
+
 Any call can be canceled, and the connection stays usable:
 
 * Inside a transaction, a canceled statement aborts the transaction and releases the write lock. Further statements
@@ -11,28 +17,111 @@ Any call can be canceled, and the connection stays usable:
 from __future__ import annotations
 
 import asyncio
+import functools
 import math
-from collections.abc import Awaitable, Callable, Iterable
-from typing import TYPE_CHECKING, Any, TypeVar
+from collections import deque
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable
+from sqlite3 import (
+    DatabaseError,
+    Error,
+    IntegrityError,
+    NotSupportedError,
+    OperationalError,
+    ProgrammingError,
+    Warning,
+    register_adapter,
+    register_converter,
+)
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
 from quorlite import _asyncio
 from quorlite._base import BaseConnection, BaseCursor
 from quorlite._effects import Operation
+from quorlite._result import Result
 from quorlite._retry import ATTEMPTS_DEFAULT, retry_async
+from quorlite._row import Row
 from quorlite._session import Session
 from quorlite._settings import Options, parse_settings
-from quorlite._values import Parameters
+from quorlite._values import Column, Parameters
+from quorlite._version import paramstyle, sqlite_version, sqlite_version_info
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
-__all__ = ["Connection", "Cursor", "connect", "run_transaction"]
+__all__ = [
+    "Connection",
+    "Cursor",
+    "DatabaseError",
+    "Error",
+    "IntegrityError",
+    "NotSupportedError",
+    "OperationalError",
+    "ProgrammingError",
+    "Row",
+    "Warning",
+    "connect",
+    "paramstyle",
+    "register_adapter",
+    "register_converter",
+    "run_transaction",
+    "sqlite_version",
+    "sqlite_version_info",
+]
 
+P = ParamSpec("P")
 T = TypeVar("T")
+ResourceT = TypeVar("ResourceT", "Connection", "Cursor")
 
 
-async def connect(url: str, **options: Unpack[Options]) -> Connection:
-    """Connects to a cluster. The arguments and errors are those of `quorlite.connect()`."""
+class _ClosingCoroutine(Coroutine[Any, Any, ResourceT]):
+    """A coroutine that also works in `async with`, which awaits it and closes its result at the end of the block."""
+
+    def __init__(self, coroutine: Coroutine[Any, Any, ResourceT]) -> None:
+        self._coroutine: Coroutine[Any, Any, ResourceT] = coroutine
+
+    def __await__(self) -> Generator[Any, None, ResourceT]:
+        return self._coroutine.__await__()
+
+    def send(self, value: Any) -> Any:
+        return self._coroutine.send(value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._coroutine.throw(*error)
+
+    def close(self) -> None:
+        self._coroutine.close()
+
+    async def __aenter__(self) -> ResourceT:
+        self._resource: ResourceT = await self._coroutine
+        return self._resource
+
+    async def __aexit__(self, *_: object) -> None:
+        await self._resource.close()
+
+
+def _closing(function: Callable[P, Coroutine[Any, Any, ResourceT]]) -> Callable[P, _ClosingCoroutine[ResourceT]]:
+    @functools.wraps(function)
+    def call(*args: P.args, **kwargs: P.kwargs) -> _ClosingCoroutine[ResourceT]:
+        return _ClosingCoroutine(function(*args, **kwargs))
+
+    return call
+
+
+class _AwaitsToSelf:
+    """Makes `await` optional where aiosqlite requires it, e.g. in `await db.cursor()`."""
+
+    def __await__(self) -> Generator[Any, None, Self]:
+        yield from ()
+        return self
+
+
+@_closing
+async def connect(url: str, *, iter_chunk_size: int = 0, **options: Unpack[Options]) -> Connection:
+    """Connects to a cluster. The arguments and errors are those of `quorlite.connect()`.
+
+    `async with connect(url) as db:` closes the connection at the end of the block, and does not commit. aiosqlite's
+    `iter_chunk_size` is ignored, because rows are received as they arrive.
+    """
     session = Session(parse_settings(url, options))
     await _asyncio.run(session.open())
     return Connection(session)
@@ -52,7 +141,7 @@ async def run_transaction(
     return await retry_async(run_once, attempts)
 
 
-class Connection(BaseConnection):
+class Connection(BaseConnection, _AwaitsToSelf):
     """Like `quorlite.Connection`. Tasks can share a connection, but then also share its transaction."""
 
     def __init__(self, session: Session) -> None:
@@ -63,17 +152,38 @@ class Connection(BaseConnection):
         """Returns a new cursor."""
         return Cursor(self)
 
-    async def execute(self, sql: str, parameters: Parameters = (), /) -> Cursor:
+    @_closing
+    async def execute(self, sql: str, parameters: Parameters | None = None) -> Cursor:
         """Calls `Cursor.execute` on a new cursor."""
         return await self.cursor().execute(sql, parameters)
 
-    async def executemany(self, sql: str, parameters: Iterable[Parameters], /) -> Cursor:
+    @_closing
+    async def executemany(self, sql: str, parameters: Iterable[Parameters]) -> Cursor:
         """Calls `Cursor.executemany` on a new cursor."""
         return await self.cursor().executemany(sql, parameters)
 
-    async def executescript(self, script: str, /) -> Cursor:
+    @_closing
+    async def executescript(self, sql_script: str) -> Cursor:
         """Calls `Cursor.executescript` on a new cursor."""
-        return await self.cursor().executescript(script)
+        return await self.cursor().executescript(sql_script)
+
+    async def execute_fetchall(self, sql: str, parameters: Parameters | None = None) -> list[Any]:
+        """Runs one statement, and returns all of its rows."""
+        async with self.execute(sql, parameters) as cursor:
+            return await cursor.fetchall()
+
+    async def execute_insert(self, sql: str, parameters: Parameters | None = None) -> Any:
+        """Runs one statement, and returns a row whose only column is `last_insert_rowid()`."""
+        async with self.execute(sql, parameters) as cursor:
+            # A query could begin a transaction, or see the insert of another task.
+            cursor._load_result(Result([Column("last_insert_rowid()", "")], deque([[cursor.lastrowid]])))
+            return await cursor.fetchone()
+
+    @property
+    def total_changes(self) -> int:
+        """The number of rows that this connection's statements have changed directly, i.e. not through triggers."""
+        self._session.check_open()
+        return self._session.changed_rows
 
     async def commit(self) -> None:
         """Like `quorlite.Connection.commit`."""
@@ -115,26 +225,26 @@ class Connection(BaseConnection):
             return await _asyncio.run(operation)
 
 
-class Cursor(BaseCursor):
+class Cursor(BaseCursor, _AwaitsToSelf):
     """Like `quorlite.Cursor`. Iterate over it with `async for`."""
 
     def __init__(self, connection: Connection) -> None:
         super().__init__(connection)
         self.connection = connection
 
-    async def execute(self, sql: str, parameters: Parameters = (), /) -> Self:
+    async def execute(self, sql: str, parameters: Parameters | None = None) -> Self:
         """Runs one statement. The rows of a large result are received as you fetch them."""
-        await self.connection._run(self._execute(sql, parameters))
+        await self.connection._run(self._execute(sql, () if parameters is None else parameters))
         return self
 
-    async def executemany(self, sql: str, parameters: Iterable[Parameters], /) -> Self:
+    async def executemany(self, sql: str, parameters: Iterable[Parameters]) -> Self:
         """Runs an INSERT, UPDATE or DELETE for each item of `parameters`, in one transaction."""
         await self.connection._run(self._replace_result(self._session.execute_many(sql, parameters)))
         return self
 
-    async def executescript(self, script: str, /) -> Self:
+    async def executescript(self, sql_script: str) -> Self:
         """Runs statements that are separated by semicolons. Unless `autocommit` is set, commits first."""
-        await self.connection._run(self._replace_result(self._session.execute_script(script)))
+        await self.connection._run(self._replace_result(self._session.execute_script(sql_script)))
         return self
 
     async def fetchone(self) -> Any:
