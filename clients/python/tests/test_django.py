@@ -105,9 +105,38 @@ def test_host_and_port():
     assert make_url(empty | {"HOST": "::1", "PORT": "80"}) == "http://[::1]:80/"
     options = {"host": ["b", "c:443"], "tls": True, "prefix": "/db"}
     assert make_url(empty | {"HOST": "a", "OPTIONS": options}) == "https://a:4001,b:4001,c:443/db"
-    for settings in ({}, {"NAME": "app", "HOST": "a"}, {"NAME": "http://a", "HOST": "b"}):
+    assert make_url(empty | {"NAME": "http://a", "HOST": "b", "PORT": 5432}) == "http://a"
+    for settings in ({}, {"NAME": "app", "HOST": "a"}, {"NAME": "http://a", "OPTIONS": {"tls": True}}):
         with pytest.raises(ImproperlyConfigured, match="leave NAME empty"):
             make_url(empty | settings)
+
+
+SQLITE_SETTINGS = """
+import sqlite3
+DATABASES['default'] |= {
+    'HOST': 'localhost', 'PORT': 5432, 'USER': 'app', 'PASSWORD': 'unused',
+    'ATOMIC_REQUESTS': True, 'CONN_MAX_AGE': None, 'CONN_HEALTH_CHECKS': True, 'DISABLE_SERVER_SIDE_CURSORS': True,
+    'OPTIONS': {
+        'timeout': 20, 'detect_types': 3, 'isolation_level': None, 'check_same_thread': False, 'cached_statements': 0,
+        'uri': True, 'factory': type('Traced', (sqlite3.Connection,), {}), 'transaction_mode': 'exclusive',
+        'init_command': 'PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL; PRAGMA mmap_size=134217728;'
+            'PRAGMA journal_size_limit=27103364; PRAGMA cache_size=2000; PRAGMA temp_store=MEMORY;',
+    },
+}
+"""
+
+
+def test_settings_of_the_sqlite_backend(project, quorlite_url):
+    project.configure(quorlite_url, SQLITE_SETTINGS)
+    output = project.manage("migrate", "django_app")
+    assert "Applying django_app.0001_initial... OK" in output
+    assert "['factory'] is ignored" in output
+
+
+@pytest.mark.parametrize("name", ["':memory:'", "BASE_DIR / 'test.sqlite3'"])
+def test_sqlite_test_name_selects_an_ephemeral_node(project, untouchable_url, name):
+    project.configure(untouchable_url, f"DATABASES['default']['TEST'] = {{'NAME': {name}}}")
+    assert "Ran 1 test" in project.manage("test", "small")
 
 
 def test_tests_do_not_use_the_configured_host(project, untouchable_url):

@@ -50,6 +50,17 @@ class TransactionTests(TransactionTestCase):
         self.use_deferred_mode()
         self.check_increments(Event.objects.select_for_update(of=["self"]))
 
+    def test_select_for_update_accepts_every_argument(self):
+        self.use_deferred_mode()
+        for arguments in ({"nowait": True}, {"skip_locked": True}, {"no_key": True, "of": ["unknown"]}):
+            with self.subTest(arguments):
+                query = Event.objects.select_for_update(**arguments)
+                Event.objects.all().delete()
+                self.check_increments(query)
+                # The SQLite backend does not require a transaction.
+                self.assertEqual(query.get().number, 20)
+                self.assertEqual(Event.objects.filter(pk__in=query[:1]).update(number=0), 1)
+
     def test_run_transaction_retries_a_conflict(self):
         self.use_deferred_mode()
         Event.objects.create(number=0)

@@ -13,15 +13,22 @@ TEST_CLONES = "QUORLITE_TEST_CLONES"
 
 # The parts of a URL for which Django has no setting. They have the same names in a SQLAlchemy URL.
 _URL_OPTIONS = ("host", "tls", "prefix")
-_BACKEND_OPTIONS = ("transaction_mode", "init_command", *_URL_OPTIONS)
+# Django's SQLite backend passes these to `sqlite3.connect()`. They select a file and a subclass of its connection.
+_IGNORED_OPTIONS = ("database", "factory")
+_BACKEND_OPTIONS = ("transaction_mode", "init_command", *_URL_OPTIONS, *_IGNORED_OPTIONS)
+
+
+def is_url(name: object) -> bool:
+    """Returns whether a `NAME` is the URL of a cluster, and not e.g. the path of a SQLite file."""
+    return isinstance(name, str) and name.startswith(("http://", "https://"))
 
 
 def make_url(settings: Mapping[str, Any]) -> str:
     """Returns the URL of the cluster, which is either in `NAME` or made from `HOST` and `PORT`."""
     name, options = str(settings["NAME"] or ""), settings["OPTIONS"]
-    has_parts = settings["HOST"] or settings["PORT"] or any(option in options for option in _URL_OPTIONS)
-    # During tests, `HOST` still names the configured database, which must not be used.
-    if name.startswith(("http://", "https://")) and (not has_parts or TEST_CLONES in settings):
+    # As in the SQLite backend, `NAME` overrides `HOST` and `PORT`. Ignoring an option such as `tls` would be unsafe,
+    # except during tests, when the options still describe the configured database.
+    if is_url(name) and (TEST_CLONES in settings or not any(option in options for option in _URL_OPTIONS)):
         return name
     if name or not (settings["HOST"] or settings["PORT"]):
         raise ImproperlyConfigured(

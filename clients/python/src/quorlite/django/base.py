@@ -1,6 +1,8 @@
 """The connection class, which Django loads from this module."""
 
 import re
+import sqlite3
+import warnings
 from collections.abc import Iterable, Mapping
 from itertools import chain, islice
 from typing import Any
@@ -40,6 +42,9 @@ class DatabaseWrapper(sqlite.DatabaseWrapper):
                 f"settings.DATABASES[{self.alias!r}]['OPTIONS']['transaction_mode'] must be one of "
                 f"{', '.join(_TRANSACTION_MODES)}."
             )
+        if settings["OPTIONS"].get("factory", sqlite3.Connection) is not sqlite3.Connection:
+            message = f"settings.DATABASES[{self.alias!r}]['OPTIONS']['factory'] is ignored by Quorlite."
+            warnings.warn(message, RuntimeWarning, stacklevel=1)
         detect_types = quorlite.PARSE_DECLTYPES | quorlite.PARSE_COLNAMES
         return {"url": make_url(settings), "detect_types": detect_types, **make_driver_options(settings)}
 

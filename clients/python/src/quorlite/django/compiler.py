@@ -4,6 +4,7 @@ Most replacements use an argument more than once. That is possible only here, wh
 """
 
 import contextlib
+import copy
 from typing import Any
 
 import django
@@ -59,6 +60,16 @@ _DAY_US = 86_400_000_000
 
 
 class SQLCompiler(compiler.SQLCompiler):
+    def as_sql(self, *args: Any, **kwargs: Any) -> Any:
+        if self.query.select_for_update:
+            # The SQLite backend ignores `select_for_update()`, so no use of it may fail here. The lock covers the whole
+            # database, so there are no tables to choose and no rows to skip. Without a transaction, it has no purpose.
+            query = self.query = copy.copy(self.query)
+            query.select_for_update = not self.connection.get_autocommit()
+            query.select_for_update_nowait = query.select_for_update_skip_locked = False
+            query.select_for_update_of = ()
+        return super().as_sql(*args, **kwargs)
+
     def compile(self, node: Any) -> Any:
         if isinstance(node, Func):
             replacement = self._compile_function(node)

@@ -1,7 +1,7 @@
 """Provides the test database. A cluster has only one database, so tests need another cluster.
 
-By default, that is an ephemeral node. With `TEST["NAME"]`, it is the cluster at that URL, which must be empty or
-contain an earlier test database.
+By default, that is an ephemeral node. If `TEST["NAME"]` is a URL, it is the cluster at that URL, which must be empty
+or contain an earlier test database.
 """
 
 import contextlib
@@ -15,7 +15,7 @@ from django.db.backends.base.creation import BaseDatabaseCreation
 
 import quorlite
 from quorlite._settings import parse_settings
-from quorlite.django._options import TEST_CLONES, make_driver_options, make_url
+from quorlite.django._options import TEST_CLONES, is_url, make_driver_options, make_url
 from quorlite.testing import EphemeralNode
 
 # The `PRAGMA application_id` of a test database, "QTST". Only a database with this mark is ever emptied.
@@ -47,15 +47,17 @@ class DatabaseCreation(BaseDatabaseCreation):
 
     def test_db_signature(self) -> Any:
         settings = self.connection.settings_dict
-        return (settings["ENGINE"], settings["TEST"]["NAME"] or (settings["NAME"], settings["HOST"], settings["PORT"]))
+        if is_url(settings["TEST"]["NAME"]):
+            return (settings["ENGINE"], settings["TEST"]["NAME"])
+        return (settings["ENGINE"], settings["NAME"], settings["HOST"], settings["PORT"], settings["TEST"]["NAME"])
 
     def create_test_db(self, *args: Any, **kwargs: Any) -> str:
         # Django reads the name before it calls `_create_test_db`, but the URL of a node is known only once it runs.
         settings = self.connection.settings_dict
         self._configured_options = settings["OPTIONS"]
         self._test_url = settings["TEST"]["NAME"]
-        # With pytest-xdist, pytest-django sets a name such as "test_NAME_gw0".
-        if not self._test_url or self._test_url.startswith("test_"):
+        # The name can be a path or ":memory:" for SQLite. With pytest-xdist, pytest-django sets "test_NAME_gw0".
+        if not is_url(self._test_url):
             self._test_url = self._start_node().url
             settings["OPTIONS"] = {key: value for key, value in settings["OPTIONS"].items() if key not in _TLS_OPTIONS}
         return super().create_test_db(*args, **kwargs)
