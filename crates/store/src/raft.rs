@@ -23,6 +23,8 @@ mod contact;
 pub(crate) mod control;
 pub(crate) mod dialer;
 pub(crate) mod election;
+mod entry_body;
+mod errors;
 mod heartbeats;
 pub(crate) mod large_entries;
 pub(crate) mod latency;
@@ -33,6 +35,7 @@ pub(crate) mod log_storage;
 mod membership;
 mod messages;
 mod network;
+mod peer_client;
 pub(crate) mod proposal;
 mod read_index;
 mod runtime;
@@ -54,12 +57,12 @@ use apply::changes::ChangeLog;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
 use metrics::Registry;
+use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::errors::{ClientWriteError, Fatal, ForwardReason, ForwardToLeader, InitializeError, RaftError};
+use openraft::errors::{Fatal, RaftError};
 use openraft::metrics::RaftServerMetrics;
 use openraft::raft::WriteOption;
 use openraft::type_config::alias::WatchReceiverOf;
-use openraft::{Config, ServerState, SnapshotPolicy, StepDownPolicy};
 use parking_lot::Mutex;
 use protocol::request::WriteReply;
 use protocol::{Position, fault};
@@ -74,6 +77,7 @@ use crate::member::{ClusterMember, Leadership, NodeId, Peer, Role};
 use crate::raft::codec::VoteMessage;
 use crate::raft::contact::LeaderContactState;
 use crate::raft::election::CampaignState;
+use crate::raft::errors::{RaftStopped, convert_fatal_error, convert_initialize_error, convert_write_error};
 use crate::raft::heartbeats::PendingTransfer;
 use crate::raft::link::PeerLinks;
 use crate::raft::log_check::LogConsistencyCheck;
@@ -81,7 +85,7 @@ use crate::raft::log_storage::LogStorage;
 use crate::raft::membership::ReapMetrics;
 use crate::raft::messages::StreamHeader;
 use crate::raft::network::NetworkFactory;
-use crate::raft::proposal::{AppendRequest, Membership, Proposal, TypeConfig, position};
+use crate::raft::proposal::{AppendRequest, Membership, Proposal, RaftMetrics, TypeConfig, position};
 use crate::raft::read_index::{ConfirmationRounds, FollowerReadIndex, LeaderReadIndex};
 use crate::raft::snapshot::incoming::IncomingTransfers;
 use crate::raft::snapshot::outgoing::OutgoingTransfers;
@@ -100,12 +104,8 @@ type Raft = openraft::Raft<TypeConfig, StateMachine>;
 /// The results of a proposed batch, one per proposal and in order. Each result is either the entry's log position and
 /// its reply after it is applied, or an error. The stream ends early if Raft stops.
 pub(crate) type ProposalResults = BoxStream<'static, Result<(Position, WriteReply), Error>>;
-type RaftMetrics = openraft::RaftMetrics<TypeConfig>;
 /// Signals changes of the vote, the role or the membership. The channel closes when Raft stops.
 type ServerMetricsWatcher = WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>;
-
-/// The value of all of openraft's timeouts, in milliseconds: about a century. See [`election`].
-const OPENRAFT_TIMEOUT_MS: u64 = 100 * 365 * 24 * 3600 * 1000;
 
 /// Delay before retrying a read index request, which gives the cluster time to elect a new leader.
 const READ_INDEX_RETRY_DELAY: Duration = Duration::from_millis(10);
@@ -151,16 +151,6 @@ pub(crate) struct RaftNode {
     pub(crate) incoming: IncomingTransfers,
     pub(crate) databases: Arc<Databases>,
     pub(crate) runner: Runner,
-}
-
-/// The error of a task that ends because Raft has stopped. [`RaftNode::wait_stopped`] reports the reason.
-#[derive(Clone, Copy, Debug)]
-struct RaftStopped;
-
-impl From<Fatal<TypeConfig>> for RaftStopped {
-    fn from(_: Fatal<TypeConfig>) -> Self {
-        Self
-    }
 }
 
 impl RaftNode {
@@ -436,8 +426,8 @@ impl RaftNode {
         self.shutdown().await;
         self.state.stop(format!(
             "another process is running at {address} with this node's identity, so one of the two processes uses a \
-             copy of the data directory; stop the other process first, or start this one with a new data directory \
-             and its own address"
+         copy of the data directory; stop the other process first, or start this one with a new data directory \
+         and its own address"
         ));
     }
 
@@ -563,78 +553,4 @@ impl RaftNode {
             (error, _) => error,
         }
     }
-}
-
-/// Returns openraft's configuration, in which nothing ever times out. See [`election`].
-fn make_openraft_config() -> Config {
-    Config {
-        cluster_name: "quorlite".to_owned(),
-        enable_tick: false,
-        enable_elect: false,
-        heartbeat_interval: OPENRAFT_TIMEOUT_MS,
-        election_timeout_min: OPENRAFT_TIMEOUT_MS + 1,
-        election_timeout_max: OPENRAFT_TIMEOUT_MS + 2,
-        removed_leader_step_down: StepDownPolicy::Never,
-        // By default, a restarted leader starts an election without a pre-vote, which would depose its successor.
-        enable_leader_restore: Some(false),
-        snapshot_policy: SnapshotPolicy::Never,
-        // Disables openraft's automatic purges, because `node::tasks::maintenance` requests all purges. The automatic
-        // policy ignores a pending purge request, and then fails an assertion if that request extends further than the
-        // automatic purge (simulator seed 49, at the commit that added this line).
-        max_in_snapshot_log_to_keep: u64::MAX,
-        max_payload_entries: 512,
-        replication_lag_threshold: u64::MAX,
-        ..Config::default()
-    }
-}
-
-/// Converts openraft's error for a failed write.
-fn convert_write_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Error {
-    match error {
-        // The write was definitely not appended.
-        RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => match forward.reason {
-            ForwardReason::LeadershipTransfer => Error::TransferInProgress,
-            // `LeaseExpired` means that no quorum has acknowledged this leader yet. The error must not redirect the
-            // client back to this node. openraft names no leader in that case, so the error contains no redirect.
-            ForwardReason::LeaseExpired | ForwardReason::NotLeader => Error::NotLeader {
-                leader: forwarded_leader(&forward),
-            },
-        },
-        // The entry was appended on this node and then replaced by another leader. Other nodes may still have the entry
-        // and commit it, so the outcome is unknown.
-        RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => Error::LeadershipLost,
-        RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => {
-            Error::Membership(membership::describe_rejection(&error))
-        }
-        RaftError::APIError(ClientWriteError::PreconditionFailed(_)) => {
-            Error::Membership("the Raft log changed while the request was being processed; try again".to_owned())
-        }
-        RaftError::Fatal(error) => convert_fatal_error(&error),
-    }
-}
-
-/// Converts the error that stopped openraft.
-fn convert_fatal_error(error: &Fatal<TypeConfig>) -> Error {
-    Error::Stopped(error.to_string())
-}
-
-/// Converts openraft's error for a rejected bootstrap.
-fn convert_initialize_error(error: RaftError<TypeConfig, InitializeError<TypeConfig>>) -> Error {
-    match error {
-        RaftError::APIError(InitializeError::NotAllowed(_)) => {
-            Error::Membership("this node already belongs to a cluster".to_owned())
-        }
-        RaftError::APIError(InitializeError::NotInMembers(_)) => {
-            Error::Membership("this node is not among the voters of the new cluster".to_owned())
-        }
-        RaftError::APIError(InitializeError::InvalidMembership(error)) => Error::Membership(error.to_string()),
-        RaftError::Fatal(error) => convert_fatal_error(&error),
-    }
-}
-
-/// Returns the leader named in a `ForwardToLeader` error.
-fn forwarded_leader(forward: &ForwardToLeader<TypeConfig>) -> Option<Peer> {
-    let id = forward.leader_id?;
-    let record = forward.leader_node.as_ref()?;
-    Some(membership::peer(id, record))
 }

@@ -13,13 +13,10 @@ use prost::Message;
 use protocol::Position;
 use protocol::entry::{Command, LoadEntry, LoadFormat};
 
+use crate::raft::entry_body::{KIND_BLANK, KIND_COMMAND, KIND_MEMBERSHIP, encode_body};
 use crate::raft::proposal::{
     LogId, MemberRecord, Membership, Proposal, RaftEntry, StoredMembership, Vote, log_id, position,
 };
-
-const KIND_BLANK: u8 = 0;
-const KIND_MEMBERSHIP: u8 = 1;
-const KIND_COMMAND: u8 = 2;
 
 /// A vote: the node that was voted for in a term, and whether a quorum has granted the vote.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
@@ -88,11 +85,6 @@ impl From<VoteMessage> for PlainVote {
             committed: message.committed,
         }
     }
-}
-
-/// Encodes a command as the body of a log record.
-pub(crate) fn encode_command(command: &Command) -> Bytes {
-    encode_body(KIND_COMMAND, command)
 }
 
 /// Returns the body of an entry's log record. A command reuses its existing encoding.
@@ -292,13 +284,4 @@ fn to_membership(message: &MembershipMessage) -> io::Result<Membership> {
     }
     Membership::new(sets, nodes)
         .map_err(|e| io::Error::new(io::ErrorKind::InvalidData, format!("invalid membership: {e}")))
-}
-
-fn encode_body(kind: u8, message: &impl Message) -> Bytes {
-    let mut bytes = Vec::with_capacity(1 + message.encoded_len());
-    bytes.push(kind);
-    message
-        .encode(&mut bytes)
-        .unwrap_or_else(|_| unreachable!("encoding into a Vec cannot fail"));
-    bytes.into()
 }

@@ -11,7 +11,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::member::{Leadership, Peer};
-use crate::raft::{RaftMetrics, RaftNode, membership};
+use crate::raft::proposal::RaftMetrics;
+use crate::raft::{RaftNode, membership};
 
 /// The last contact with a leader, and the commit index that leaders have reported.
 #[derive(Clone, Copy, Debug, Default)]

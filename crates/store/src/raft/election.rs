@@ -32,13 +32,13 @@ use tokio::time::{Instant, timeout_at};
 use tracing::{debug, warn};
 
 use crate::member::{Leadership, Peer};
+use crate::raft::cluster_membership::ClusterMembership;
 use crate::raft::codec::VoteMessage;
+use crate::raft::errors::RaftStopped;
 use crate::raft::log_storage::SavedVote;
 use crate::raft::messages::{self, ControlRequestKind, ControlResponseKind, VoteRequestMessage, VoteResponseMessage};
-use crate::raft::proposal::{TypeConfig, log_id};
-use crate::raft::{
-    ClusterMembership, RaftMetrics, RaftNode, RaftStopped, ServerMetricsWatcher, heartbeats, membership,
-};
+use crate::raft::proposal::{RaftMetrics, TypeConfig, log_id};
+use crate::raft::{RaftNode, ServerMetricsWatcher, heartbeats, membership};
 
 /// The candidate in a vote that only raises the term. No node has this identity.
 const NO_CANDIDATE: u64 = 0;

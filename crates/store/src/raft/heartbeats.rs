@@ -19,9 +19,11 @@ use tracing::{info, warn};
 
 use crate::events::{Event, EventKind};
 use crate::member::Leadership;
+use crate::raft::errors::RaftStopped;
 use crate::raft::messages::KeepaliveRequest;
+use crate::raft::proposal::RaftMetrics;
 use crate::raft::successor::TransferReason;
-use crate::raft::{RaftMetrics, RaftNode, RaftStopped, ServerMetricsWatcher, membership};
+use crate::raft::{RaftNode, ServerMetricsWatcher, membership};
 
 /// A leadership transfer that this node has started. openraft accepts no more writes in that term.
 #[derive(Clone, Copy, Debug)]

@@ -21,7 +21,7 @@ use tracing::warn;
 
 use crate::raft::control;
 use crate::raft::messages::AppendResponseKind;
-use crate::raft::network::RaftPeerClient;
+use crate::raft::peer_client::RaftPeerClient;
 use crate::raft::proposal::{AppendRequest, EntryPayload, LogId};
 use crate::raft::snapshot::outgoing::CopyRequirement;
 

@@ -11,7 +11,8 @@ use tokio::time::Instant;
 
 use crate::error::Error;
 use crate::member::Leadership;
-use crate::raft::{RaftMetrics, RaftNode, membership};
+use crate::raft::proposal::RaftMetrics;
+use crate::raft::{RaftNode, membership};
 
 impl RaftNode {
     /// Returns whether this node is the leader and has reached `state`. This is cheap enough to run for every request.

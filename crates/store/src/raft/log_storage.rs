@@ -31,7 +31,7 @@ use tokio::time::Instant;
 
 use crate::executor::Executor;
 use crate::member::NodeId;
-use crate::raft::ClusterMembership;
+use crate::raft::cluster_membership::ClusterMembership;
 use crate::raft::codec::{self, VoteMessage};
 use crate::raft::latency::WriteLatency;
 use crate::raft::proposal::{EntryPayload, LogId, RaftEntry, StoredMembership, TypeConfig, Vote, log_id, position};

@@ -17,7 +17,6 @@ use std::time::Duration;
 use metrics::{Counter, Registry};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
-use openraft::type_config::alias::ChangeMembershipErrorOf;
 use openraft::{ChangeMembers, ServerState};
 use protocol::fault;
 use tokio::sync::Semaphore;
@@ -27,8 +26,9 @@ use tracing::{info, warn};
 use crate::config::ReapTimeouts;
 use crate::error::Error;
 use crate::member::{AddMemberOutcome, ClusterMember, Leadership, NodeId, Peer, RemovalPolicy};
-use crate::raft::proposal::{MemberRecord, Membership, TypeConfig};
-use crate::raft::{Raft, RaftMetrics, RaftNode, control, convert_write_error};
+use crate::raft::errors::convert_write_error;
+use crate::raft::proposal::{MemberRecord, Membership, RaftMetrics, TypeConfig};
+use crate::raft::{Raft, RaftNode, control};
 
 #[cfg(test)]
 mod tests;
@@ -451,25 +451,6 @@ fn find_conflicting_members(membership: &Membership, peer: &Peer) -> Vec<u64> {
         .filter(|(_, record)| record.name == peer.name || record.address == peer.address)
         .map(|(id, _)| *id)
         .collect()
-}
-
-/// Explains to an operator why openraft rejected a membership change.
-pub(super) fn describe_rejection(error: &ChangeMembershipErrorOf<TypeConfig>) -> String {
-    let text = match error {
-        ChangeMembershipError::InProgress(_) | ChangeMembershipError::UncommittedLeaderLog(_) => {
-            "another membership change is still in progress; try again"
-        }
-        ChangeMembershipError::EmptyMembership(_) => "a cluster needs at least one voter",
-        ChangeMembershipError::LearnerNotFound(_) => "the node is no longer a member",
-        ChangeMembershipError::UnsupportedMembershipTransition(_) | ChangeMembershipError::NodeMetadataChanged(_) => {
-            "the membership was changed concurrently; check the current members and try again"
-        }
-        // These concern custom quorum rules, which Quorlite does not use.
-        ChangeMembershipError::UnprovenReadWriteIntersection(_)
-        | ChangeMembershipError::WriteVoterWithoutReceiveLogs(_)
-        | ChangeMembershipError::UserDefined(_) => return error.to_string(),
-    };
-    text.to_owned()
 }
 
 /// Returns the members, sorted by name.

@@ -31,23 +31,21 @@ use openraft::raft::{
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
-use tracing::{debug, warn};
 
 use crate::database::Databases;
 use crate::environment::{Random, Runner};
-use crate::error::error_chain;
 use crate::health::ReplicaHealth;
-use crate::raft::dialer::{AbortOnDrop, PeerDialer, stream_closed_error};
+use crate::raft::dialer::{AbortOnDrop, stream_closed_error};
 use crate::raft::large_entries::LargeEntryFilter;
-use crate::raft::link::{LinkStatus, PeerLink, PeerLinks};
+use crate::raft::link::{LinkStatus, PeerLinks};
 use crate::raft::log_check::AckedIndexes;
 use crate::raft::membership;
 use crate::raft::messages::{
-    self, AppendMessage, AppendResponse, AppendResponseKind, ControlRequestKind, ControlResponseKind, TransferRequest,
+    self, AppendMessage, AppendResponse, ControlRequestKind, ControlResponseKind, TransferRequest,
 };
+use crate::raft::peer_client::RaftPeerClient;
 use crate::raft::proposal::{AppendRequest, AppendResult, LogId, MemberRecord, TypeConfig, Vote};
 use crate::raft::snapshot::outgoing::{CopyRequirement, OutgoingTransfers};
-use crate::raft::snapshot::send::DatabaseSender;
 use crate::raft::snapshot::{Snapshot, SnapshotData};
 use crate::state::NodeState;
 
@@ -63,20 +61,6 @@ pub(crate) struct NetworkFactory {
     pub health: Arc<ReplicaHealth>,
     pub outgoing: Arc<OutgoingTransfers>,
     pub databases: Arc<Databases>,
-}
-
-/// A client for one peer on one channel.
-#[derive(Clone)]
-pub(crate) struct RaftPeerClient {
-    dialer: PeerDialer,
-    pub(super) link: Arc<PeerLink>,
-    runner: Runner,
-    random: Arc<dyn Random>,
-    channel: Channel,
-    pub(super) state: Arc<NodeState>,
-    health: Arc<ReplicaHealth>,
-    pub(super) outgoing: Arc<OutgoingTransfers>,
-    databases: Arc<Databases>,
 }
 
 impl NetworkFactory {
@@ -112,27 +96,6 @@ impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
 }
 
 impl RaftPeerClient {
-    /// Sends `request` without its entries on the control connection. Attaches the index that the peer has already
-    /// acknowledged, so that the peer can detect lost entries after a restart.
-    pub(super) async fn send_without_entries(&self, request: &AppendRequest) -> io::Result<AppendResponse> {
-        let term = request.vote.leader_id.term;
-        let message = AppendMessage {
-            acknowledged: self.dialer.acknowledged.acked_index(self.link.peer.id.0, term),
-            ..AppendMessage::from(&AppendRequest {
-                entries: Vec::new(),
-                ..*request
-            })
-        };
-        let ControlResponseKind::Append(response) = self.link.call(ControlRequestKind::Heartbeat(message)).await?
-        else {
-            return Err(messages::invalid_data("unexpected response to append request"));
-        };
-        if response.kind() != AppendResponseKind::HigherVote {
-            self.link.status.record_acknowledgment(term);
-        }
-        Ok(response)
-    }
-
     fn follower_progress(&self, request: &AppendRequest) -> FollowerProgress {
         FollowerProgress {
             id: self.link.peer.id.0,
@@ -141,45 +104,6 @@ impl RaftPeerClient {
             link: self.link.status.clone(),
             outgoing: self.outgoing.clone(),
         }
-    }
-
-    /// Sends this node's database to the peer, and returns the peer's vote.
-    pub(super) async fn send_snapshot(&self, vote: Vote, requirement: CopyRequirement) -> io::Result<Vote> {
-        if self.health.is_quarantined() {
-            return Err(io::Error::other("could not send database: this node is in quarantine"));
-        }
-        let duplex = self.dialer.dial(&self.link.peer, Channel::Bulk).await?;
-        // Start retaining log entries for the transfer only after connecting, so that a follower that is down cannot
-        // block log purges.
-        let _transfer = self.link.status.begin_transfer();
-        let sender = DatabaseSender {
-            state: &self.state,
-            health: &self.health,
-            outgoing: &self.outgoing,
-            databases: &self.databases,
-            random: self.random.as_ref(),
-            runner: self.runner,
-            peer: &self.link.peer,
-        };
-        let sent = sender.push(duplex, vote, requirement).await;
-        sent.inspect_err(|error| self.report_send_failure(error))
-    }
-
-    /// Logs a failed snapshot transfer, which openraft will retry. Requests a cluster-wide verification if this node's
-    /// database may be corrupt.
-    fn report_send_failure(&self, error: &io::Error) {
-        if error.kind() == io::ErrorKind::WouldBlock {
-            return debug!(peer = %self.link.peer.name, %error, "database transfer postponed");
-        }
-        let source = error
-            .get_ref()
-            .and_then(|source| source.downcast_ref::<sqlite::Error>());
-        if source.is_some_and(sqlite::Error::is_corruption) || error.kind() == io::ErrorKind::InvalidData {
-            self.health
-                .verifier
-                .request_pass("a peer found a problem in the database that this node sent");
-        }
-        warn!(peer = %self.link.peer.name, error = error_chain(error), "could not send database, will retry");
     }
 
     /// Sends the requests from `input` on a pipelined stream, and returns their results.

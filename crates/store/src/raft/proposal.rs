@@ -14,7 +14,7 @@ use protocol::entry::Command;
 use protocol::request::WriteReply;
 use tokio::time::Instant;
 
-use crate::raft::codec;
+use crate::raft::entry_body::encode_command;
 use crate::raft::runtime::BatchingRuntime;
 
 pub(super) use openraft::EntryPayload;
@@ -37,7 +37,7 @@ impl Proposal {
     /// Encodes a command that was submitted at `proposed_at`.
     pub(crate) fn new(command: Arc<Command>, proposed_at: Instant) -> Self {
         Self {
-            bytes: codec::encode_command(&command),
+            bytes: encode_command(&command),
             command,
             proposed_at: Some(proposed_at),
         }
@@ -169,6 +169,7 @@ pub(super) type StoredMembership = openraft::type_config::alias::StoredMembershi
 pub(super) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<TypeConfig>;
 pub(super) type AppendRequest = openraft::raft::AppendEntriesRequest<TypeConfig>;
 pub(super) type AppendResult = openraft::raft::AppendResult<TypeConfig>;
+pub(super) type RaftMetrics = openraft::RaftMetrics<TypeConfig>;
 pub(super) type Responder = ApplyResponder<TypeConfig>;
 
 /// Converts a position to an openraft log ID.

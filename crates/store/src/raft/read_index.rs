@@ -20,9 +20,10 @@ use tokio::sync::oneshot;
 
 use crate::error::Error;
 use crate::member::Peer;
+use crate::raft::errors::{convert_fatal_error, forwarded_leader};
 use crate::raft::link::PeerLinks;
 use crate::raft::messages::{ControlRequestKind, ControlResponseKind, ReadIndexRequest};
-use crate::raft::{Raft, convert_fatal_error, forwarded_leader, membership};
+use crate::raft::{Raft, membership};
 use crate::supervisor::restart_on_panic;
 
 /// Maximum number of reads waiting for the next round. Further reads are rejected, because so many waiting reads mean

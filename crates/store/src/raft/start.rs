@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use apply::changes::ChangeLog;
+use openraft::{SnapshotPolicy, StepDownPolicy};
 use raft_log::Log;
 use tracing::warn;
 
@@ -21,8 +22,11 @@ use crate::raft::log_storage::LogStorage;
 use crate::raft::network::NetworkFactory;
 use crate::raft::snapshot::outgoing::OutgoingTransfers;
 use crate::raft::state_machine::{EntrySource, StateMachine};
-use crate::raft::{Raft, RaftNode, make_openraft_config};
+use crate::raft::{Raft, RaftNode};
 use crate::state::NodeState;
+
+/// The value of all of openraft's timeouts, in milliseconds: about a century. See [`super::election`].
+const OPENRAFT_TIMEOUT_MS: u64 = 100 * 365 * 24 * 3600 * 1000;
 
 /// The components needed to start Raft.
 #[derive(Clone, Copy)]
@@ -124,4 +128,27 @@ fn build_state_machine(parts: &RaftParts<'_>, log: LogStorage, outgoing: Arc<Out
         parts.flags.clone(),
         source,
     )
+}
+
+/// Returns openraft's configuration, in which nothing ever times out. See [`super::election`].
+pub(super) fn make_openraft_config() -> openraft::Config {
+    openraft::Config {
+        cluster_name: "quorlite".to_owned(),
+        enable_tick: false,
+        enable_elect: false,
+        heartbeat_interval: OPENRAFT_TIMEOUT_MS,
+        election_timeout_min: OPENRAFT_TIMEOUT_MS + 1,
+        election_timeout_max: OPENRAFT_TIMEOUT_MS + 2,
+        removed_leader_step_down: StepDownPolicy::Never,
+        // By default, a restarted leader starts an election without a pre-vote, which would depose its successor.
+        enable_leader_restore: Some(false),
+        snapshot_policy: SnapshotPolicy::Never,
+        // Disables openraft's automatic purges, because `node::tasks::maintenance` requests all purges. The automatic
+        // policy ignores a pending purge request, and then fails an assertion if that request extends further than the
+        // automatic purge (simulator seed 49, at the commit that added this line).
+        max_in_snapshot_log_to_keep: u64::MAX,
+        max_payload_entries: 512,
+        replication_lag_threshold: u64::MAX,
+        ..openraft::Config::default()
+    }
 }

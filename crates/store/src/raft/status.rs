@@ -6,8 +6,10 @@ use protocol::Position;
 
 use crate::error::Error;
 use crate::member::Leadership;
-use crate::raft::proposal::position;
-use crate::raft::{ClusterMembership, RaftMetrics, RaftNode, convert_fatal_error, membership};
+use crate::raft::cluster_membership::ClusterMembership;
+use crate::raft::errors::convert_fatal_error;
+use crate::raft::proposal::{RaftMetrics, position};
+use crate::raft::{RaftNode, membership};
 
 /// A point-in-time view of Raft on this node.
 #[derive(Clone, Debug)]

@@ -76,7 +76,7 @@ pub(crate) struct OutgoingTransfers {
     retain_from: AtomicU64,
     pub(super) sent_bytes: Counter,
     /// Counts the transfers that replace a log entry; see [`crate::raft::large_entries`].
-    pub(in crate::raft) withheld_entries: Counter,
+    pub(crate) withheld_entries: Counter,
 }
 
 #[derive(Default)]

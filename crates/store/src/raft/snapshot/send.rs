@@ -20,9 +20,8 @@ use crate::jobs::{Job, JobKind, JobPhase};
 use crate::member::Peer;
 use crate::raft::codec::VoteMessage;
 use crate::raft::messages::{
-    self, BulkFrameKind, InstallResponse, LoadDataChunk, ReceiverProgress, SnapshotHeader, StartRequest,
+    BulkFrameKind, InstallResponse, LoadDataChunk, ReceiverProgress, SnapshotHeader, StartRequest,
 };
-use crate::raft::proposal::Vote;
 use crate::raft::snapshot::copy::SharedCopy;
 use crate::raft::snapshot::frames::{
     CHUNK_BYTES, compress_chunk, encode_bulk_frame, recv_message, send_frame, send_message, unexpected_frame_error,
@@ -56,15 +55,15 @@ impl DatabaseSender<'_> {
     ///
     /// Returns `InvalidData` if the follower found the database to be invalid, and `WouldBlock` if the transfer has to
     /// wait for its turn.
-    pub(in crate::raft) async fn push(
+    pub(crate) async fn push(
         &self,
         duplex: Duplex,
-        vote: Vote,
+        vote: VoteMessage,
         requirement: CopyRequirement,
-    ) -> io::Result<Vote> {
-        let lease = self.lease_copy(vote.leader_id.term, requirement).await?;
-        let response = self.transfer(duplex, lease, Some(VoteMessage::from(&vote))).await?;
-        messages::required_vote(response.vote)
+    ) -> io::Result<Option<VoteMessage>> {
+        let lease = self.lease_copy(vote.term, requirement).await?;
+        let response = self.transfer(duplex, lease, Some(vote)).await?;
+        Ok(response.vote)
     }
 
     pub(super) async fn lease_copy(&self, term: u64, requirement: CopyRequirement) -> io::Result<CopyLease> {

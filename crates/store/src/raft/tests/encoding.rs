@@ -11,6 +11,7 @@ use protocol::entry::{Command, CommandAction, TransactionCommit};
 use protocol::request::WriteRequest;
 use sql_syntax::Setting;
 
+use crate::raft::entry_body::encode_command;
 use crate::raft::proposal::{MemberRecord, Membership, RaftEntry, TypeConfig, Vote, log_id};
 use crate::raft::tests::make_proposal;
 use crate::raft::{codec, messages};
@@ -115,7 +116,7 @@ fn unknown_entry_kind_is_named_in_the_error() {
 fn command_from_a_newer_version_is_rejected() {
     let mut command = Command::new(None);
     command.version = 99;
-    let error = codec::decode_entry(at(1, 1), codec::encode_command(&command)).expect_err("newer");
+    let error = codec::decode_entry(at(1, 1), encode_command(&command)).expect_err("newer");
     assert!(error.to_string().contains("version 99"), "{error}");
 }
 
@@ -186,7 +187,7 @@ fn transaction_timestamp_is_decoded() {
     };
     let command = Command::new(Some(CommandAction::Transaction(transaction)));
     assert_eq!(
-        codec::decode_timestamp(&codec::encode_command(&command)).expect("readable"),
+        codec::decode_timestamp(&encode_command(&command)).expect("readable"),
         Some(7)
     );
 }

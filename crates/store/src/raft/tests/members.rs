@@ -17,11 +17,12 @@ use crate::environment::{Clock, Environment, HostMachine, Random, Runner, Transp
 use crate::member::{Leadership, Peer};
 use crate::node::Node;
 use crate::raft::codec::VoteMessage;
+use crate::raft::membership;
 use crate::raft::messages::{
     self, AppendMessage, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind, StreamHeader,
 };
+use crate::raft::proposal::RaftMetrics;
 use crate::raft::proposal::{MemberRecord, Membership, StoredMembership, log_id};
-use crate::raft::{RaftMetrics, membership};
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(20);
 

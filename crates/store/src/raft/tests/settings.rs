@@ -2,7 +2,7 @@
 
 use openraft::SnapshotPolicy;
 
-use crate::raft::make_openraft_config;
+use crate::raft::start::make_openraft_config;
 
 #[test]
 fn config_disables_timers_and_leader_restore() {

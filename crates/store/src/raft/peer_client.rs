@@ -1,0 +1,99 @@
+//! The requests to a peer that do not use an append stream: heartbeats, and the transfer of a whole database.
+
+use std::io;
+use std::sync::Arc;
+
+use net::Channel;
+use tracing::{debug, warn};
+
+use crate::database::Databases;
+use crate::environment::{Random, Runner};
+use crate::error::error_chain;
+use crate::health::ReplicaHealth;
+use crate::raft::codec::VoteMessage;
+use crate::raft::dialer::PeerDialer;
+use crate::raft::link::PeerLink;
+use crate::raft::messages::{
+    self, AppendMessage, AppendResponse, AppendResponseKind, ControlRequestKind, ControlResponseKind,
+};
+use crate::raft::proposal::{AppendRequest, Vote};
+use crate::raft::snapshot::outgoing::{CopyRequirement, OutgoingTransfers};
+use crate::raft::snapshot::send::DatabaseSender;
+use crate::state::NodeState;
+
+/// A client for one peer on one channel.
+#[derive(Clone)]
+pub(crate) struct RaftPeerClient {
+    pub(super) dialer: PeerDialer,
+    pub(super) link: Arc<PeerLink>,
+    pub(super) runner: Runner,
+    pub(super) random: Arc<dyn Random>,
+    pub(super) channel: Channel,
+    pub(super) state: Arc<NodeState>,
+    pub(super) health: Arc<ReplicaHealth>,
+    pub(super) outgoing: Arc<OutgoingTransfers>,
+    pub(super) databases: Arc<Databases>,
+}
+
+impl RaftPeerClient {
+    /// Sends `request` without its entries on the control connection. Attaches the index that the peer has already
+    /// acknowledged, so that the peer can detect lost entries after a restart.
+    pub(super) async fn send_without_entries(&self, request: &AppendRequest) -> io::Result<AppendResponse> {
+        let term = request.vote.leader_id.term;
+        let message = AppendMessage {
+            acknowledged: self.dialer.acknowledged.acked_index(self.link.peer.id.0, term),
+            ..AppendMessage::from(&AppendRequest {
+                entries: Vec::new(),
+                ..*request
+            })
+        };
+        let ControlResponseKind::Append(response) = self.link.call(ControlRequestKind::Heartbeat(message)).await?
+        else {
+            return Err(messages::invalid_data("unexpected response to append request"));
+        };
+        if response.kind() != AppendResponseKind::HigherVote {
+            self.link.status.record_acknowledgment(term);
+        }
+        Ok(response)
+    }
+
+    /// Sends this node's database to the peer, and returns the peer's vote.
+    pub(super) async fn send_snapshot(&self, vote: Vote, requirement: CopyRequirement) -> io::Result<Vote> {
+        if self.health.is_quarantined() {
+            return Err(io::Error::other("could not send database: this node is in quarantine"));
+        }
+        let duplex = self.dialer.dial(&self.link.peer, Channel::Bulk).await?;
+        // Start retaining log entries for the transfer only after connecting, so that a follower that is down cannot
+        // block log purges.
+        let _transfer = self.link.status.begin_transfer();
+        let sender = DatabaseSender {
+            state: &self.state,
+            health: &self.health,
+            outgoing: &self.outgoing,
+            databases: &self.databases,
+            random: self.random.as_ref(),
+            runner: self.runner,
+            peer: &self.link.peer,
+        };
+        let sent = sender.push(duplex, VoteMessage::from(&vote), requirement).await;
+        sent.and_then(messages::required_vote)
+            .inspect_err(|error| self.report_send_failure(error))
+    }
+
+    /// Logs a failed snapshot transfer, which openraft will retry. Requests a cluster-wide verification if this node's
+    /// database may be corrupt.
+    fn report_send_failure(&self, error: &io::Error) {
+        if error.kind() == io::ErrorKind::WouldBlock {
+            return debug!(peer = %self.link.peer.name, %error, "database transfer postponed");
+        }
+        let source = error
+            .get_ref()
+            .and_then(|source| source.downcast_ref::<sqlite::Error>());
+        if source.is_some_and(sqlite::Error::is_corruption) || error.kind() == io::ErrorKind::InvalidData {
+            self.health
+                .verifier
+                .request_pass("a peer found a problem in the database that this node sent");
+        }
+        warn!(peer = %self.link.peer.name, error = error_chain(error), "could not send database, will retry");
+    }
+}
