@@ -68,7 +68,9 @@ use crate::node::storage::Storage;
 use crate::node::tasks::TaskHandles;
 use crate::node::transaction::Transactions;
 use crate::node::writer::Writer;
-use crate::raft::{RaftNode, control};
+use crate::raft::RaftNode;
+use crate::raft::compaction::LogCompaction;
+use crate::raft::server::PeerServer;
 use crate::state::NodeState;
 use crate::supervisor::stop_on_panic;
 
@@ -96,6 +98,8 @@ struct Inner {
     storage: Storage,
     monitor: Arc<Monitor>,
     raft_node: Arc<RaftNode>,
+    peer_server: Arc<PeerServer>,
+    compaction: Arc<LogCompaction>,
     state: Arc<NodeState>,
     /// Set during shutdown to close incoming peer streams and to end the background tasks.
     closing: watch::Sender<bool>,
@@ -139,11 +143,13 @@ impl Node {
             reader,
             storage,
             monitor,
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
+            peer_server: components.consensus.server.clone(),
+            compaction: components.consensus.compaction.clone(),
             state: components.state.clone(),
             closing: opened.closing,
         });
-        inner.raft_node.elect_if_only_voter().await;
+        components.consensus.elections.elect_if_only_voter().await;
         start_proposer(components);
         let handles = TaskHandles {
             writer: inner.writer.clone(),
@@ -166,7 +172,7 @@ impl Node {
                 // not to a new process that is replacing this node.
                 biased;
                 _ = closing.wait_for(|closing| *closing) => {}
-                () = control::serve(self.inner.raft_node.clone(), channel, duplex) => {}
+                () = self.inner.peer_server.clone().serve(channel, duplex) => {}
             }
         })
     }
@@ -196,7 +202,7 @@ impl Node {
             inner.storage.abort_forks();
             // Close peer streams only after Raft has stopped, so that Raft does not see the closed streams as failures.
             inner.closing.send_replace(true);
-            inner.raft_node.outgoing.discard_all();
+            inner.compaction.outgoing.discard_all();
             inner.storage.close().await;
         })
     }
@@ -368,7 +374,7 @@ fn start_proposer(components: &Components) {
         proposal_queue: components.proposal_queue.clone(),
         admission: components.admission.clone(),
         write_lock: components.write_lock.clone(),
-        raft_node: components.raft_node.clone(),
+        raft_node: components.consensus.node.clone(),
         log: components.log.clone(),
         executor: components.executor.clone(),
         databases: components.databases.clone(),

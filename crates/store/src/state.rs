@@ -1,7 +1,7 @@
-//! [`NodeState`] is the state that the apply thread, Raft and the node's background tasks share, e.g. the applied index.
+//! [`NodeState`] reports how far this node has applied the log, and whether it has paused or stopped.
 //!
-//! Each value is stored here once. The task that knows a value writes it, and every other task reads it directly. Values
-//! that are only reported are metrics instead, and the state of divergence detection in `health`.
+//! Raft's state machine writes the indexes and pauses apply, and only the applier can write [`ApplyStatus`]. Any task
+//! can stop the node or record an event. A value that one task owns does not belong here.
 //!
 //! This module also contains the mechanism that pauses the application of log entries ([`ApplyWait`]).
 
@@ -17,7 +17,6 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tracing::{error, info, warn};
 
-use crate::environment::crash_guard::CrashGuard;
 use crate::environment::{Clock, ClockMonitor};
 use crate::events::EventLog;
 
@@ -26,30 +25,6 @@ const BACKOFF_MIN: Duration = Duration::from_millis(100);
 
 /// Maximum backoff before retrying a batch. This bounds how long an operator waits after freeing disk space.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
-
-/// How much a leadership transfer is needed. The discriminants are part of the wire format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
-#[repr(i32)]
-pub(crate) enum TransferKind {
-    /// The leader cannot continue, e.g. because its disk is full or it is shutting down.
-    Necessary = 0,
-    /// A necessary transfer that an operator has requested. The voters' priorities do not undo it.
-    Manual = 1,
-    /// The leader could continue, but another voter is preferred.
-    Optional = 2,
-}
-
-/// The latest leadership transfer that this node has started, or that a leader has announced to it.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct LeadershipTransfer {
-    /// The term of the leader that gave up leadership, or 0 if there was no transfer.
-    pub term: u64,
-    /// The identity of the voter that the leader has chosen.
-    pub successor: u64,
-    pub kind: TransferKind,
-    /// The leader's explanation, e.g. `this node is shutting down`.
-    pub reason: String,
-}
 
 /// The state that the tasks of one node share.
 pub(crate) struct NodeState {
@@ -66,15 +41,13 @@ pub(crate) struct NodeState {
     pub stopped: watch::Sender<Option<String>>,
     /// The position of the last snapshot taken or installed.
     pub last_snapshot: watch::Sender<Position>,
-    pub last_leadership_transfer: Mutex<LeadershipTransfer>,
     /// Monitors clock skew between nodes. The applier notifies the monitor when write timestamps go backward.
     pub clocks: Arc<ClockMonitor>,
-    pub crash_guard: Arc<CrashGuard>,
     pub events: EventLog,
 }
 
 impl NodeState {
-    pub(crate) fn new(clock: Arc<dyn Clock>, crash_guard: Arc<CrashGuard>) -> Self {
+    pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
         Self {
             applied: watch::Sender::new(0),
             received_index: AtomicU64::new(0),
@@ -82,9 +55,7 @@ impl NodeState {
             apply_wait: ApplyWait::default(),
             stopped: watch::Sender::new(None),
             last_snapshot: watch::Sender::new(Position::default()),
-            last_leadership_transfer: Mutex::default(),
             clocks: Arc::new(ClockMonitor::new(clock.clone())),
-            crash_guard,
             events: EventLog::new(clock),
         }
     }

@@ -78,7 +78,7 @@ impl Archive {
         Self {
             writer,
             backups: BackupSource::new(components),
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
             log: components.log.clone(),
             databases: components.databases.clone(),
             health: components.health.clone(),

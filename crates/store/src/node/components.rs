@@ -16,7 +16,7 @@ use crate::node::disk_space::DiskSpace;
 use crate::node::proposal_queue::ProposalQueue;
 use crate::node::write_lock::WriteLock;
 use crate::problems::ProblemList;
-use crate::raft::RaftNode;
+use crate::raft::Consensus;
 use crate::state::NodeState;
 
 /// The input to the constructors of the handles and the background tasks, each of which clones the parts that it uses.
@@ -27,7 +27,7 @@ pub(super) struct Components {
     pub peer: Peer,
     pub state: Arc<NodeState>,
     pub health: Arc<ReplicaHealth>,
-    pub raft_node: Arc<RaftNode>,
+    pub consensus: Consensus,
     pub executor: Executor,
     pub log: raft_log::Log,
     pub databases: Arc<Databases>,

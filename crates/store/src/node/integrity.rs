@@ -29,7 +29,7 @@ pub struct Integrity {
 impl Integrity {
     pub(super) fn new(components: &Components, writer: Writer) -> Self {
         Self {
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
             health: components.health.clone(),
             databases: components.databases.clone(),
             runner: components.environment.runner,

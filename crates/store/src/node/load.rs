@@ -38,6 +38,7 @@ use crate::node::proposal_queue::WriteOptions;
 use crate::node::snapshots::Snapshots;
 use crate::node::write_lock::WriteAccess;
 use crate::node::writer::Writer;
+use crate::raft::compaction::LogCompaction;
 use crate::raft::state_machine::decode_apply_entry;
 use crate::raft::{ClusterMembership, RaftNode};
 
@@ -76,6 +77,7 @@ pub struct Loader {
     snapshots: Snapshots,
     admission: Admission,
     raft_node: Arc<RaftNode>,
+    compaction: Arc<LogCompaction>,
     executor: Executor,
     databases: Arc<Databases>,
     disk_space: Arc<DiskSpace>,
@@ -91,7 +93,8 @@ impl Loader {
             writer,
             snapshots: Snapshots::new(components),
             admission: components.admission.clone(),
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
+            compaction: components.consensus.compaction.clone(),
             executor: components.executor.clone(),
             databases: components.databases.clone(),
             disk_space: components.disk_space.clone(),
@@ -297,7 +300,7 @@ impl Loader {
                 "replaced the database with the file uploaded to /boot"
             );
             self.snapshots.purge_through(reply.index).await?;
-            let purged = self.raft_node.wait_for_purge(reply.index);
+            let purged = self.compaction.wait_for_purge(reply.index);
             // A timeout is harmless. If a new node replays the log before the purge, the new node cannot apply the
             // `/boot` entry, because the uploaded file is not in the log. That node then receives a snapshot.
             let _ = tokio::time::timeout(PURGE_TIMEOUT, purged).await;

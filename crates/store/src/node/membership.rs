@@ -17,13 +17,17 @@ use crate::node::components::Components;
 use crate::node::extensions;
 use crate::node::write_lock::WriteLock;
 use crate::raft::RaftNode;
+use crate::raft::membership_changes::MembershipChanges;
 use crate::raft::successor::TransferReason;
+use crate::raft::transfer::LeadershipTransfers;
 use crate::recovery::identity::NodeIdentity;
 
 /// Reports and changes the cluster's members and its leader.
 #[derive(Clone)]
 pub struct Membership {
     raft_node: Arc<RaftNode>,
+    changes: Arc<MembershipChanges>,
+    transfers: Arc<LeadershipTransfers>,
     log: Log,
     databases: Arc<Databases>,
     write_lock: Arc<WriteLock>,
@@ -37,7 +41,9 @@ pub struct Membership {
 impl Membership {
     pub(super) fn new(components: &Components, identity: NodeIdentity) -> Self {
         Self {
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
+            changes: components.consensus.membership.clone(),
+            transfers: components.consensus.transfers.clone(),
             log: components.log.clone(),
             databases: components.databases.clone(),
             write_lock: components.write_lock.clone(),
@@ -57,7 +63,7 @@ impl Membership {
     pub fn initialize(&self, voters: Vec<Peer>) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let cluster = self.random.next().max(1);
-            self.raft_node.initialize(voters, cluster).await
+            self.changes.initialize(voters, cluster).await
         })
     }
 
@@ -78,7 +84,7 @@ impl Membership {
     /// Returns [`Error::Overloaded`] if the running write does not end within [`Self::progress_timeout`]. The caller
     /// should then repeat the request.
     pub fn add_member(&self, peer: Peer, voter: bool) -> BoxFuture<'_, Result<AddMemberOutcome, Error>> {
-        Box::pin(async move { self.raft_node.add_member(peer, voter).await })
+        Box::pin(async move { self.changes.add_member(peer, voter).await })
     }
 
     /// Removes a node by name (leader only). Removing an unknown node succeeds. The removal of a node that does not
@@ -89,7 +95,7 @@ impl Membership {
     /// Returns [`Error::Membership`] if the node is the last voter, or if `policy` is [`RemovalPolicy::PreserveQuorum`]
     /// and too few of the remaining voters are reachable.
     pub fn remove_member<'a>(&'a self, name: &'a str, policy: RemovalPolicy) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move { self.raft_node.remove_member(name, policy).await })
+        Box::pin(async move { self.changes.remove_member(name, policy).await })
     }
 
     /// Returns the cluster members according to this node's log.
@@ -174,9 +180,11 @@ impl Membership {
     ///
     /// See [`Self::transfer_leadership`].
     pub fn hand_over_leadership(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
-        let raft_node = &self.raft_node;
         let timeout = timeout.min(self.progress_timeout);
-        Box::pin(raft_node.transfer_leadership(None, TransferReason::Shutdown, timeout))
+        Box::pin(
+            self.transfers
+                .transfer_leadership(None, TransferReason::Shutdown, timeout),
+        )
     }
 
     /// Returns whether [`Self::announce_shutdown`] has been called.
@@ -192,13 +200,12 @@ impl Membership {
         reason: TransferReason,
         timeout: Duration,
     ) -> Result<(), Error> {
-        let raft_node = &self.raft_node;
         let started_at = Instant::now();
-        raft_node
+        self.transfers
             .wait_for_successor(target, reason, started_at + timeout)
             .await?;
         let remaining = timeout.saturating_sub(started_at.elapsed());
-        let transfer = raft_node.transfer_leadership(target, reason, remaining);
+        let transfer = self.transfers.transfer_leadership(target, reason, remaining);
         self.write_lock.pause_during(transfer).await
     }
 }

@@ -40,7 +40,7 @@ use crate::node::proposal_queue::ProposalQueue;
 use crate::node::storage::Resources;
 use crate::node::write_lock::WriteLock;
 use crate::problems::ProblemList;
-use crate::raft::{ClusterMembership, RaftNode, RaftParts, log_storage};
+use crate::raft::{ClusterMembership, Consensus, RaftParts, log_storage};
 use crate::recovery::identity::{self, NodeIdentity};
 use crate::recovery::{self, DatabaseRecovery, new_membership};
 use crate::state::NodeState;
@@ -67,9 +67,7 @@ pub(super) async fn open_node(config: Config, environment: Environment) -> Resul
     let identity = open_identity(&config, &environment)?;
     let databases = Arc::new(Databases::open(&config, environment.runner)?);
     let health = Arc::new(ReplicaHealth::open(&config, &databases.current())?);
-    let clock = environment.clock.clone();
-    let crash_guard = environment.crash_guard.clone();
-    let state = Arc::new(NodeState::new(clock, crash_guard));
+    let state = Arc::new(NodeState::new(environment.clock.clone()));
     let (log, flush_thread) = open_log(&config, &environment, identity.salt, &state)?;
     let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &health);
     let recovery_hints = RecoveryHints::open(&config.dir)?;
@@ -102,9 +100,9 @@ pub(super) async fn open_node(config: Config, environment: Environment) -> Resul
     };
     let executor = start_executor(Applier::new(database, parts), &config, &environment, &state)?;
     recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
-    let identity = recover_cluster(identity, &log, &applied, &config, &environment, &state, &health).await?;
+    let identity = recover_cluster(identity, &log, &applied, &config, &environment, &health).await?;
     let committed_at_start = log.status().committed.map_or(0, |at| at.index);
-    let raft_node = RaftNode::start(RaftParts {
+    let consensus = Consensus::start(RaftParts {
         config: &config,
         environment: &environment,
         id: identity.id(),
@@ -119,7 +117,7 @@ pub(super) async fn open_node(config: Config, environment: Environment) -> Resul
     .await?;
     let closing = watch::Sender::new(false);
     let components = Components {
-        admission: Admission::new(raft_node.clone(), state.clone(), health.clone()),
+        admission: Admission::new(consensus.node.clone(), state.clone(), health.clone()),
         disk_space: Arc::new(DiskSpace::new(&config)),
         problems: ProblemList::new(&config.name, state.clone()),
         proposal_queue: Arc::new(ProposalQueue::new()),
@@ -129,7 +127,7 @@ pub(super) async fn open_node(config: Config, environment: Environment) -> Resul
         environment,
         state,
         health,
-        raft_node,
+        consensus,
         executor,
         log,
         databases,
@@ -383,7 +381,6 @@ async fn recover_cluster(
     applied: &LastApplied,
     config: &Config,
     environment: &Environment,
-    state: &NodeState,
     health: &ReplicaHealth,
 ) -> Result<NodeIdentity, Error> {
     let recoveries = environment.metrics.counter(
@@ -399,7 +396,7 @@ async fn recover_cluster(
     // Recovery assigns a new identity to every node, so a changed identity shows that a recovery took place.
     if recovered.id() != before {
         // Recovery may have discarded the blocked entry and stored the new membership at the same log index.
-        state.crash_guard.unblock_entry();
+        environment.crash_guard.unblock_entry();
         recoveries.inc();
     }
     claim_identity(recovered, log, applied, config, environment).await

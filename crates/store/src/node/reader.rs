@@ -23,12 +23,14 @@ use crate::node::components::Components;
 use crate::node::read_metrics::ReadMetrics;
 use crate::node::writer::Writer;
 use crate::raft::RaftNode;
+use crate::raft::read_index::ReadIndexes;
 use crate::state::NodeState;
 
 /// Confirms reads, and provides the connections on which they run.
 #[derive(Clone)]
 pub struct Reader {
     raft_node: Arc<RaftNode>,
+    reads: Arc<ReadIndexes>,
     state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
     databases: Arc<Databases>,
@@ -39,7 +41,8 @@ pub struct Reader {
 impl Reader {
     pub(super) fn new(components: &Components, writer: Writer) -> Self {
         Self {
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
+            reads: components.consensus.reads.clone(),
             state: components.state.clone(),
             health: components.health.clone(),
             databases: components.databases.clone(),
@@ -125,7 +128,7 @@ impl Reader {
                 raft_node.wait_until_current(read.timeout).await?;
             }
             ReadLevel::Linearizable => {
-                let read_index = tokio::time::timeout(read.timeout, raft_node.fetch_read_index_on_any_node()).await;
+                let read_index = tokio::time::timeout(read.timeout, self.reads.fetch_read_index_on_any_node()).await;
                 let at =
                     read_index.map_err(|_| Error::LeaderUnverified("timed out waiting for a quorum".to_owned()))??;
                 raft_node.wait_applied(at, read.timeout).await?;

@@ -20,7 +20,7 @@ pub(super) struct Readiness {
 impl Readiness {
     pub(super) fn new(components: &Components) -> Self {
         Self {
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
             state: components.state.clone(),
             committed_at_start: components.committed_at_start,
             has_been_ready: Arc::default(),

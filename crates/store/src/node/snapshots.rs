@@ -11,7 +11,7 @@ use tracing::debug;
 use crate::config::Config;
 use crate::error::Error;
 use crate::node::components::Components;
-use crate::raft::RaftNode;
+use crate::raft::compaction::LogCompaction;
 use crate::state::NodeState;
 
 #[cfg(test)]
@@ -31,7 +31,7 @@ const TRAILING_BYTES_MAX: u64 = 256 * 1024 * 1024;
 #[derive(Clone)]
 pub struct Snapshots {
     config: Arc<Config>,
-    raft_node: Arc<RaftNode>,
+    compaction: Arc<LogCompaction>,
     state: Arc<NodeState>,
     log: Log,
 }
@@ -40,7 +40,7 @@ impl Snapshots {
     pub(super) fn new(components: &Components) -> Self {
         Self {
             config: components.config.clone(),
-            raft_node: components.raft_node.clone(),
+            compaction: components.consensus.compaction.clone(),
             state: components.state.clone(),
             log: components.log.clone(),
         }
@@ -72,7 +72,7 @@ impl Snapshots {
         let index = self.ensure_snapshot(applied).await?;
         debug!(index, "took snapshot");
         let retained_entries = trailing.unwrap_or_else(|| trailing_entry_count(&self.config, &self.log.status()));
-        let outgoing = &self.raft_node.outgoing;
+        let outgoing = &self.compaction.outgoing;
         if trailing.is_some() {
             outgoing.stop_retaining_for_catch_up();
         }
@@ -83,8 +83,8 @@ impl Snapshots {
 
     /// Purges the log as far as has been requested, except for the entries that the receivers of transfers need.
     pub(super) async fn purge_log(&self) -> Result<(), Error> {
-        match self.raft_node.outgoing.advance_purge() {
-            Some(through) => self.raft_node.trigger_purge(through).await,
+        match self.compaction.outgoing.advance_purge() {
+            Some(through) => self.compaction.trigger_purge(through).await,
             None => Ok(()),
         }
     }
@@ -92,7 +92,7 @@ impl Snapshots {
     /// Purges the log through `index`, retaining no trailing entries.
     pub(super) async fn purge_through(&self, index: u64) -> Result<(), Error> {
         self.ensure_snapshot(index).await?;
-        self.raft_node.trigger_purge(index).await
+        self.compaction.trigger_purge(index).await
     }
 
     /// Ensures that a snapshot exists at index `applied` or later, and returns the snapshot's index.
@@ -111,13 +111,13 @@ impl Snapshots {
     /// `applied`.
     async fn request_snapshot(&self, applied: u64) -> Result<u64, Error> {
         loop {
-            let before = self.raft_node.snapshot_index();
+            let before = self.compaction.snapshot_index();
             if before >= applied {
                 return Ok(before);
             }
-            self.raft_node.trigger_snapshot().await?;
+            self.compaction.trigger_snapshot().await?;
             // Raft can purge the log only after it has learned of the snapshot.
-            let published = self.raft_node.wait_for_snapshot_after(before);
+            let published = self.compaction.wait_for_snapshot_after(before);
             if let Ok(result) = tokio::time::timeout(SNAPSHOT_RETRY_INTERVAL, published).await {
                 result?;
             }

@@ -142,7 +142,7 @@ impl Monitor {
             readiness: Readiness::new(components),
             registry: components.environment.metrics.clone(),
             config: components.config.clone(),
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
             log: components.log.clone(),
             databases: components.databases.clone(),
             state: components.state.clone(),

@@ -34,7 +34,7 @@ use crate::node::tasks::spawner::Spawner;
 use crate::node::tasks::sqlite_versions::VersionMonitor;
 use crate::node::tasks::write_limits::WriteLimits;
 use crate::node::writer::Writer;
-use crate::raft::{RaftNode, election};
+use crate::raft::{Consensus, RaftNode, election};
 use crate::supervisor::restart_on_panic;
 
 mod change_capture;
@@ -70,7 +70,7 @@ pub(super) struct TaskHandles {
 pub(super) async fn start(components: &Components, handles: TaskHandles) {
     let started = Event::info(EventKind::Startup, format!("{} started", components.peer.name));
     components.state.events.record(started);
-    start_raft_tasks(&components.raft_node);
+    start_raft_tasks(&components.consensus);
 
     let writer = handles.writer;
     let spawner = Spawner::new(components);
@@ -98,16 +98,14 @@ pub(super) async fn start(components: &Components, handles: TaskHandles) {
 }
 
 /// Starts the tasks that end when Raft stops.
-fn start_raft_tasks(raft_node: &Arc<RaftNode>) {
-    let monitored = raft_node.clone();
+fn start_raft_tasks(consensus: &Consensus) {
+    let monitored = consensus.node.clone();
     tokio::spawn(restart_on_panic("raft-monitor", move || {
         stop_on_raft_exit(monitored.clone())
     }));
-    tokio::spawn(raft_node.clone().stop_if_identity_in_use());
-    let raft_node = raft_node.clone();
-    tokio::spawn(restart_on_panic("heartbeats", move || {
-        election::run_timer(raft_node.clone())
-    }));
+    tokio::spawn(election::stop_if_identity_in_use(consensus.node.clone()));
+    let elections = consensus.elections.clone();
+    tokio::spawn(restart_on_panic("heartbeats", move || elections.clone().run_timer()));
 }
 
 /// Stops the node if Raft exits unexpectedly.

@@ -189,7 +189,7 @@ impl Transactions {
             checkpoints: Checkpoints::new(components),
             proposal_queue: components.proposal_queue.clone(),
             write_lock: components.write_lock.clone(),
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
             log: components.log.clone(),
             databases: components.databases.clone(),
             state: components.state.clone(),

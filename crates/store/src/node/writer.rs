@@ -71,7 +71,7 @@ impl Writer {
             proposal_queue: components.proposal_queue.clone(),
             admission: components.admission.clone(),
             write_lock: components.write_lock.clone(),
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
             executor: components.executor.clone(),
             state: components.state.clone(),
             config: components.config.clone(),

@@ -14,7 +14,7 @@ const KIND: ProblemKind = ProblemKind::ArchiveFailing;
 const SECOND: Duration = Duration::from_secs(1);
 
 pub(crate) fn make_list() -> ProblemList {
-    ProblemList::new("a", Arc::new(NodeState::new(Arc::new(FrozenClock), Arc::default())))
+    ProblemList::new("a", Arc::new(NodeState::new(Arc::new(FrozenClock))))
 }
 
 fn list_descriptions(list: &ProblemList) -> Vec<String> {
@@ -82,7 +82,7 @@ async fn failures_are_reported_until_an_attempt_succeeds() {
 
 #[tokio::test(start_paused = true)]
 async fn start_and_end_are_published_once() {
-    let state = Arc::new(NodeState::new(Arc::new(FrozenClock), Arc::default()));
+    let state = Arc::new(NodeState::new(Arc::new(FrozenClock)));
     let list = ProblemList::new("a", state.clone());
     let reporter = list.add_reporter();
     for second in 0..2 * KIND.delay().as_secs() {

@@ -4,15 +4,11 @@
 //! openraft's own view is not sufficient. It reports the leader of the current term until another leader is elected,
 //! which never happens after quorum loss, and it reports nothing new while it waits for an fsync.
 
-use std::ops::Range;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
-
-use crate::member::{Leadership, Peer};
-use crate::raft::proposal::RaftMetrics;
-use crate::raft::{RaftNode, membership};
 
 /// The last contact with a leader, and the commit index that leaders have reported.
 #[derive(Clone, Copy, Debug, Default)]
@@ -49,67 +45,44 @@ impl LeaderContactState {
     }
 }
 
-impl RaftNode {
-    /// Returns the current leader, or `None` if there is none or it is presumed to have failed.
-    pub(crate) fn leader(&self) -> Option<Peer> {
-        self.with_metrics(|metrics| {
-            let id = self.find_leader(metrics)?;
-            let record = metrics.membership_config.membership().get_node(&id)?;
-            Some(membership::peer(id, record))
-        })
+/// Records the contact with leaders, including this node's own terms as the leader.
+#[derive(Default)]
+pub(super) struct LeaderContact {
+    state: Mutex<LeaderContactState>,
+    /// This node must not act as the leader in this term or an earlier one, because it has stepped down or has seen
+    /// another leader. openraft learns that only after an fsync, which may never finish.
+    ended_term: AtomicU64,
+}
+
+impl LeaderContact {
+    pub(super) fn get(&self) -> LeaderContactState {
+        *self.state.lock()
     }
 
-    /// Returns the identity of [`Self::leader`], without checking that it is a member.
-    pub(crate) fn leader_id(&self) -> Option<u64> {
-        self.with_metrics(|metrics| self.find_leader(metrics))
+    /// Returns whether this node must not act as the leader of `term`.
+    pub(super) fn has_term_ended(&self, term: u64) -> bool {
+        term <= self.ended_term.load(Ordering::Relaxed)
     }
 
-    /// Like [`Self::leader_id`], for a caller that already has the `metrics`.
-    pub(super) fn find_leader(&self, metrics: &RaftMetrics) -> Option<u64> {
-        if self.has_leadership(metrics, Leadership::Active) {
-            return Some(self.id.0);
-        }
-        let contact = self.last_leader_contact();
-        let silence = contact.at?.elapsed();
-        // The first comparison avoids looking up the latency for every request.
-        let is_alive = silence < self.timeouts.silence(Duration::ZERO)
-            || silence < self.timeouts.silence(self.links.latency(contact.leader));
-        (is_alive && contact.term >= metrics.current_term).then_some(contact.leader)
-    }
-
-    /// Returns whether any node, including this one, was recently an active leader, or a leader is being elected. If
-    /// that is the case but no leader is known now, a new leader can be expected soon.
-    pub(crate) fn expects_leader(&self) -> bool {
-        let contact = self.last_leader_contact();
-        let latency = self.voter_latency();
-        let wait = self.timeouts.silence(latency) + self.timeouts.lease(latency);
-        let last_active = contact.at.max(contact.last_led_at);
-        last_active.is_some_and(|at| at.elapsed() < wait) || self.is_election_running()
-    }
-
-    /// Records the current time as the last time that this node was the leader and in contact with a quorum, if that is
-    /// the case now. Called periodically.
-    pub(crate) fn record_leadership(&self) {
-        if self.is_leader(Leadership::Active) {
-            self.leader_contact.lock().last_led_at = Some(Instant::now());
-        }
-    }
-
-    /// Returns the highest term that this node has seen, even if openraft has not recorded it yet.
-    pub(super) fn highest_term(&self) -> u64 {
-        let voted = self.storage.last_vote().map_or(0, |saved| saved.vote.term);
-        let recorded = self.with_metrics(|metrics| metrics.current_term);
-        recorded.max(voted).max(self.last_leader_contact().term)
-    }
-
-    /// Records that a request has just arrived from `leader`, with its `term` and commit index. Ignores a request from
-    /// an earlier term.
-    pub(super) fn record_leader_contact(&self, leader: u64, term: u64, committed: u64) {
-        if term < self.highest_term() {
-            return;
-        }
+    /// Prevents this node from acting as the leader of `term` or of an earlier term.
+    pub(super) fn end_term(&self, term: u64) {
         self.ended_term.fetch_max(term, Ordering::Relaxed);
-        let mut contact = self.leader_contact.lock();
+    }
+
+    /// Records that this node is the leader and in contact with a quorum.
+    pub(super) fn record_leadership(&self) {
+        self.state.lock().last_led_at = Some(Instant::now());
+    }
+
+    /// Records when the contact of this node, as the leader of `term`, with a quorum expires.
+    pub(super) fn set_quorum_until(&self, term: u64, until: Option<Instant>) {
+        self.state.lock().quorum_until = until.map(|until| (term, until));
+    }
+
+    /// Records that a request has just arrived from `leader`, with its `term` and commit index.
+    pub(super) fn record_request(&self, leader: u64, term: u64, committed: u64) {
+        self.end_term(term);
+        let mut contact = self.state.lock();
         let now = Instant::now();
         if term >= contact.term {
             contact.at = Some(now);
@@ -128,32 +101,13 @@ impl RaftNode {
 
     /// Records that a part of a slow append request has just arrived from the node `sender`. The request can saturate
     /// the link, and so delay the heartbeats. It does not replace them indefinitely, because its bytes keep arriving
-    /// from the socket buffers after the sender has stepped down.
-    pub(super) fn record_partial_request(&self, sender: u64) {
-        let highest_term = self.highest_term();
-        let mut contact = self.leader_contact.lock();
-        let is_recent = contact.request_at.is_some_and(|at| at.elapsed() < self.timeouts.stall);
+    /// from the socket buffers after the sender has stepped down. It therefore counts only for `age_max` after the last
+    /// complete request, and only if the sender leads `highest_term`, the highest term that this node has seen.
+    pub(super) fn record_partial_request(&self, sender: u64, highest_term: u64, age_max: Duration) {
+        let mut contact = self.state.lock();
+        let is_recent = contact.request_at.is_some_and(|at| at.elapsed() < age_max);
         if contact.leader == sender && contact.term >= highest_term && is_recent {
             contact.at = Some(Instant::now());
         }
-    }
-
-    /// Returns the time of the last contact with a leader, and the commit indexes that leaders have reported.
-    pub(crate) fn last_leader_contact(&self) -> LeaderContactState {
-        *self.leader_contact.lock()
-    }
-
-    /// Returns the indexes of the entries in each slow append request that has recently made progress toward a voter.
-    pub(crate) fn entries_being_delivered(&self) -> Vec<Range<u64>> {
-        let membership = self.membership();
-        let links = membership.voter_ids().filter_map(|id| self.links.find(id));
-        links.filter_map(|link| link.status.entries_being_delivered()).collect()
-    }
-
-    /// Returns the highest latency to another voter.
-    pub(crate) fn voter_latency(&self) -> Duration {
-        let config = self.with_metrics(|metrics| metrics.membership_config.clone());
-        let latencies = config.membership().voter_ids().map(|id| self.links.latency(id));
-        latencies.max().unwrap_or_default()
     }
 }

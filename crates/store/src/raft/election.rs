@@ -24,24 +24,24 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use openraft::errors::RaftError;
-use openraft::raft::{VoteRequest, VoteResponse};
-use protocol::Position;
+use openraft::raft::VoteRequest;
+use parking_lot::Mutex;
+use protocol::fault;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
 use tracing::{debug, warn};
 
+use crate::environment::Random;
 use crate::member::{Leadership, Peer};
 use crate::raft::cluster_membership::ClusterMembership;
 use crate::raft::codec::VoteMessage;
 use crate::raft::errors::RaftStopped;
-use crate::raft::log_storage::SavedVote;
+use crate::raft::leadership::NO_CANDIDATE;
 use crate::raft::messages::{self, ControlRequestKind, ControlResponseKind, VoteRequestMessage, VoteResponseMessage};
-use crate::raft::proposal::{RaftMetrics, TypeConfig, log_id};
-use crate::raft::{RaftNode, ServerMetricsWatcher, heartbeats, membership};
-
-/// The candidate in a vote that only raises the term. No node has this identity.
-const NO_CANDIDATE: u64 = 0;
+use crate::raft::node::{RaftNode, ServerMetricsWatcher};
+use crate::raft::proposal::{RaftMetrics, TypeConfig};
+use crate::raft::transfer::LeadershipTransfers;
+use crate::raft::{control, heartbeats, membership};
 
 /// The range of the random delay doubles with each election that has no winner, up to this many times.
 const BACKOFF_DOUBLINGS_MAX: u32 = 3;
@@ -52,51 +52,189 @@ pub(crate) const RELUCTANT_ELECTION_TIMEOUTS: u32 = 10;
 
 /// The state that this node's campaigns share with its handling of other nodes' pre-votes.
 #[derive(Debug, Default)]
-pub(super) struct CampaignState {
+struct CampaignState {
     is_pre_voting: bool,
     /// When this node last postponed its campaign in favor of another node.
     postponed_at: Option<Instant>,
-    /// See [`RaftNode::set_election_delay`].
+    /// See [`Elections::set_election_delay`].
     delay: Duration,
 }
 
-/// Runs for election when the leader is silent, and sends heartbeats after winning. Returns when Raft stops.
-pub(crate) async fn run_timer(node: Arc<RaftNode>) {
-    let mut changes = node.raft().server_metrics();
-    loop {
-        let result = if node.with_metrics(membership::is_openraft_leader) {
-            heartbeats::lead(&node, &mut changes).await
-        } else {
-            ElectionTimer::new(&node).run(&mut changes).await
-        };
-        if result.is_err() {
+/// Runs this node's campaigns, and responds to the campaigns of other nodes.
+pub(crate) struct Elections {
+    node: Arc<RaftNode>,
+    transfers: Arc<LeadershipTransfers>,
+    random: Arc<dyn Random>,
+    campaign: Mutex<CampaignState>,
+}
+
+impl Elections {
+    pub(super) fn new(node: Arc<RaftNode>, transfers: Arc<LeadershipTransfers>, random: Arc<dyn Random>) -> Self {
+        Self {
+            node,
+            transfers,
+            random,
+            campaign: Mutex::default(),
+        }
+    }
+
+    /// Runs for election when the leader is silent, and sends heartbeats after winning. Returns when Raft stops.
+    pub(crate) async fn run_timer(self: Arc<Self>) {
+        let mut changes = self.node.raft.server_metrics();
+        loop {
+            let result = if self.node.with_metrics(membership::is_openraft_leader) {
+                heartbeats::lead(&self.node, &self.transfers, &mut changes).await
+            } else {
+                ElectionTimer::new(&self).run(&mut changes).await
+            };
+            if result.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Starts an election immediately if this node is the only voter, instead of waiting for the election timeout.
+    pub(crate) async fn elect_if_only_voter(&self) {
+        if !self.node.membership().voter_ids().eq([self.node.id.0]) {
             return;
         }
+        if let Err(error) = self.node.raft.trigger().elect(false).await {
+            warn!(%error, "could not start an election");
+        }
+        let elected = self.node.wait_for_metrics(|metrics| metrics.current_leader);
+        // A timeout is harmless, because the election timer keeps running.
+        let _ = tokio::time::timeout(Duration::from_secs(1), elected).await;
+    }
+
+    /// Makes this node wait until the leader has been silent for `delay` before it runs for election, so that a better
+    /// candidate can win first.
+    pub(crate) fn set_election_delay(&self, delay: Duration) {
+        self.campaign.lock().delay = delay;
+    }
+
+    /// Returns when the lease of the last known leader expires, unless this node has since moved to a later term.
+    fn lease_end(&self) -> Option<Instant> {
+        let contact = self.node.last_leader_contact();
+        let at = contact.at?;
+        if contact.term < self.node.highest_term() {
+            return None;
+        }
+        Some(at + self.node.timeouts.lease(self.node.links.latency(contact.leader)))
+    }
+
+    /// Returns whether this node is the leader, or its leader's lease is valid.
+    fn has_live_leader(&self) -> bool {
+        self.node.is_leader(Leadership::Elected) || self.lease_end() > Some(Instant::now())
+    }
+
+    /// Asks the voters whether they would elect this node. If a quorum would, returns the highest of their terms.
+    async fn hold_pre_vote(&self) -> Option<u64> {
+        let metrics = self.node.metrics();
+        let request = ControlRequestKind::PreVote(VoteRequestMessage {
+            vote: Some(VoteMessage {
+                term: metrics.current_term + 1,
+                node: self.node.id.0,
+                committed: false,
+            }),
+            last_log: self.node.storage.last_position(),
+            transfer_from: None,
+        });
+        let ask = |peer: Peer| {
+            let link = self.node.links.link_to(&peer);
+            let request = request.clone();
+            async move { (peer.id.0, link.call(request).await) }
+        };
+        let mut responses: FuturesUnordered<_> = self.node.other_voters().into_iter().map(ask).collect();
+        // Do not wait long for an unreachable voter, because a voter that has denied the pre-vote may soon grant it.
+        let deadline = Instant::now() + self.node.timeouts.lease(2 * self.node.voter_latency());
+        let voters = ClusterMembership(metrics.membership_config.clone());
+        let mut granted = BTreeSet::from([self.node.id.0]);
+        let mut term = metrics.current_term;
+        while !voters.is_quorum(|id| granted.contains(&id)) {
+            match timeout_at(deadline, responses.next()).await.ok()?? {
+                (voter, Ok(ControlResponseKind::Vote(response))) if response.granted => {
+                    self.node.check_term(response.vote.as_ref()).ok()?;
+                    granted.insert(voter);
+                    term = term.max(response.vote.map_or(0, |vote| vote.term));
+                }
+                (_, Ok(_)) => {}
+                (voter, Err(error)) => debug!(voter, %error, "pre-vote request failed"),
+            }
+        }
+        Some(term)
+    }
+
+    /// Responds to a pre-vote request, without waiting for openraft or the disk.
+    pub(super) fn handle_pre_vote(&self, request: &VoteRequestMessage) -> io::Result<VoteResponseMessage> {
+        let candidate = messages::required_vote(request.vote)?.leader_id.voted_for;
+        let last_log = self.node.storage.last_position();
+        let is_busy = self.has_live_leader() || self.node.election_end() > Some(Instant::now());
+        let granted = !is_busy && request.last_log >= last_log;
+        if granted {
+            let contact_at = self.node.last_leader_contact().at;
+            let mut campaign = self.campaign.lock();
+            // Of two simultaneous campaigns, the one with the longer log or the higher identity continues. Postpone
+            // only once in a row, because the other node may be unable to reach a quorum.
+            let wins_tie = campaign.is_pre_voting && (last_log, self.node.id.0) > (request.last_log, candidate);
+            if !wins_tie && campaign.postponed_at.is_none_or(|at| Some(at) < contact_at) {
+                campaign.postponed_at = Some(Instant::now());
+            }
+        }
+        let vote = VoteMessage {
+            term: self.node.highest_term(),
+            node: NO_CANDIDATE,
+            committed: false,
+        };
+        Ok(VoteResponseMessage {
+            vote: Some(vote),
+            granted,
+            last_log,
+        })
+    }
+
+    /// Responds to a vote request. While there is a live leader, only the successor that it has chosen can get a vote.
+    pub(super) async fn handle_vote(&self, message: VoteRequestMessage) -> io::Result<VoteResponseMessage> {
+        let request = VoteRequest::<TypeConfig>::try_from(message)?;
+        if request.leadership_transfer_from.is_none() && self.has_live_leader() {
+            return Ok(VoteResponseMessage {
+                vote: Some(self.node.with_metrics(|metrics| VoteMessage::from(&metrics.vote))),
+                granted: false,
+                last_log: self.node.storage.last_position(),
+            });
+        }
+        let term = request.vote.leader_id.term;
+        let response = self.node.vote_despite_lease(request).await.map_err(io::Error::other)?;
+        if response.vote_granted {
+            self.node.log_check.record_vote(term);
+        }
+        Ok(VoteResponseMessage::from(&response))
     }
 }
 
 /// The state of the timer while this node is not the leader.
 struct ElectionTimer<'a> {
     node: &'a Arc<RaftNode>,
+    elections: &'a Elections,
     /// When this node started, or stopped being the leader.
     started_at: Instant,
     /// When the last campaign ended.
     campaigned_at: Instant,
     /// Number of elections that this node has started since its last contact with a leader.
-    elections: u32,
+    attempts: u32,
     /// Selects the random delay before the next campaign.
     random: u64,
     identity_check: Option<JoinHandle<()>>,
 }
 
 impl<'a> ElectionTimer<'a> {
-    fn new(node: &'a Arc<RaftNode>) -> Self {
+    fn new(elections: &'a Elections) -> Self {
         Self {
-            node,
+            node: &elections.node,
+            elections,
             started_at: Instant::now(),
             campaigned_at: Instant::now(),
-            elections: 0,
-            random: node.random.next(),
+            attempts: 0,
+            random: elections.random.next(),
             identity_check: None,
         }
     }
@@ -124,15 +262,15 @@ impl<'a> ElectionTimer<'a> {
         let now = Instant::now();
         let contact = node.last_leader_contact();
         if contact.at > Some(self.campaigned_at) {
-            self.elections = 0;
+            self.attempts = 0;
         }
         let latency = node.voter_latency();
         let (postponed_at, mut reluctance) = {
-            let campaign = node.campaign.lock();
+            let campaign = self.elections.campaign.lock();
             (campaign.postponed_at, campaign.delay)
         };
         let blocked_until = [
-            node.lease_end(),
+            self.elections.lease_end(),
             node.election_end(),
             postponed_at.map(|at| at + node.timeouts.lease(latency)),
         ];
@@ -145,17 +283,13 @@ impl<'a> ElectionTimer<'a> {
         }
         // If another process uses this node's identity, the check normally stops this process during the delay.
         if self.identity_check.as_ref().is_none_or(JoinHandle::is_finished) {
-            self.identity_check = Some(tokio::spawn(node.clone().stop_if_identity_in_use()));
+            self.identity_check = Some(tokio::spawn(stop_if_identity_in_use(node.clone())));
         }
-        if node
-            .pending_transfer
-            .lock()
-            .is_some_and(|transfer| transfer.term > contact.term)
-        {
+        if self.elections.transfers.has_started_after(contact.term) {
             // This node tried to give up leadership, and no other node has taken over yet.
             reluctance = reluctance.max(RELUCTANT_ELECTION_TIMEOUTS * node.timeouts.election);
         }
-        let spread = match self.elections {
+        let spread = match self.attempts {
             0 => node.timeouts.election / 2,
             failed => (node.timeouts.election / 2 + latency) * (1 << failed.min(BACKOFF_DOUBLINGS_MAX)),
         };
@@ -168,17 +302,17 @@ impl<'a> ElectionTimer<'a> {
     async fn campaign(&mut self) -> Result<(), RaftStopped> {
         let node = self.node;
         let started_at = Instant::now();
-        node.campaign.lock().is_pre_voting = true;
-        let voter_term = node.hold_pre_vote().await;
+        self.elections.campaign.lock().is_pre_voting = true;
+        let voter_term = self.elections.hold_pre_vote().await;
         let is_postponed = {
-            let mut campaign = node.campaign.lock();
+            let mut campaign = self.elections.campaign.lock();
             campaign.is_pre_voting = false;
             campaign.postponed_at.take_if(|at| *at < started_at);
             campaign.postponed_at.is_some()
         };
         self.campaigned_at = Instant::now();
-        self.random = node.random.next();
-        let is_superseded = is_postponed || node.has_live_leader() || node.is_election_running();
+        self.random = self.elections.random.next();
+        let is_superseded = is_postponed || self.elections.has_live_leader() || node.is_election_running();
         if is_superseded {
             return Ok(());
         }
@@ -189,15 +323,15 @@ impl<'a> ElectionTimer<'a> {
             // Catch up first, because the voters would reject a term that they have already passed.
             node.abstain(voter_term).await?;
         }
-        self.elections += 1;
-        if self.elections > 2 {
+        self.attempts += 1;
+        if self.attempts > 2 {
             warn!(
-                elections = self.elections - 1,
+                elections = self.attempts - 1,
                 hint = "if the network or the disks are slow, raise -raft-heartbeat-timeout on all nodes",
                 "no leader was elected; starting another election"
             );
         }
-        Ok(node.raft().trigger().elect(false).await?)
+        Ok(node.raft.trigger().elect(false).await?)
     }
 }
 
@@ -210,155 +344,24 @@ fn may_run_for_election(metrics: &RaftMetrics) -> bool {
     voter_sets.any(|voters| voters.contains(&metrics.id))
 }
 
-impl RaftNode {
-    /// Makes this node wait until the leader has been silent for `delay` before it runs for election, so that a better
-    /// candidate can win first.
-    pub(crate) fn set_election_delay(&self, delay: Duration) {
-        self.campaign.lock().delay = delay;
+/// Stops this node if another process responds at this node's address with this node's identity. One of the two
+/// processes is then running on a copy of the data directory. This process must not vote, or the same member could
+/// vote twice in one term.
+pub(crate) async fn stop_if_identity_in_use(node: Arc<RaftNode>) {
+    fault!(KeepIdentity, return);
+    let me = node.with_metrics(|metrics| {
+        let record = metrics.membership_config.membership().get_node(&node.id.0)?;
+        Some(membership::peer(node.id.0, record))
+    });
+    let Some(me) = me else { return };
+    let address = me.address.clone();
+    if !control::is_running_elsewhere(&node.links.dialer, me).await {
+        return;
     }
-
-    /// Returns when the lease of the last known leader expires, unless this node has since moved to a later term.
-    fn lease_end(&self) -> Option<Instant> {
-        let contact = self.last_leader_contact();
-        let at = contact.at?;
-        if contact.term < self.highest_term() {
-            return None;
-        }
-        Some(at + self.timeouts.lease(self.links.latency(contact.leader)))
-    }
-
-    /// Returns whether this node is the leader, or its leader's lease is valid.
-    fn has_live_leader(&self) -> bool {
-        self.is_leader(Leadership::Elected) || self.lease_end() > Some(Instant::now())
-    }
-
-    /// Returns when the election in which this node last voted should be over. The other nodes need up to three more
-    /// fsyncs, which are assumed to take as long as the fsync of this node's vote.
-    fn election_end(&self) -> Option<Instant> {
-        let saved = self.storage.last_vote()?;
-        let Some(flushed_at) = saved.flushed_at else {
-            return Some(Instant::now() + self.timeouts.election);
-        };
-        if saved.vote.committed || saved.vote.node == NO_CANDIDATE {
-            return None;
-        }
-        let fsyncs = (3 * (flushed_at - saved.started_at)).min(self.timeouts.stall);
-        Some(flushed_at + fsyncs + self.timeouts.lease(2 * self.voter_latency()))
-    }
-
-    /// Returns whether this node has voted in an election that may still produce a leader.
-    pub(super) fn is_election_running(&self) -> bool {
-        let is_recent = |saved: SavedVote| saved.started_at.elapsed() < 2 * self.timeouts.stall;
-        self.storage.last_vote().is_some_and(is_recent) && self.election_end() > Some(Instant::now())
-    }
-
-    /// Asks the voters whether they would elect this node. If a quorum would, returns the highest of their terms.
-    async fn hold_pre_vote(&self) -> Option<u64> {
-        let metrics = self.metrics();
-        let request = ControlRequestKind::PreVote(VoteRequestMessage {
-            vote: Some(VoteMessage {
-                term: metrics.current_term + 1,
-                node: self.id.0,
-                committed: false,
-            }),
-            last_log: self.storage.last_position(),
-            transfer_from: None,
-        });
-        let ask = |peer: Peer| {
-            let link = self.links.link_to(&peer);
-            let request = request.clone();
-            async move { (peer.id.0, link.call(request).await) }
-        };
-        let mut responses: FuturesUnordered<_> = self.other_voters().into_iter().map(ask).collect();
-        // Do not wait long for an unreachable voter, because a voter that has denied the pre-vote may soon grant it.
-        let deadline = Instant::now() + self.timeouts.lease(2 * self.voter_latency());
-        let voters = ClusterMembership(metrics.membership_config.clone());
-        let mut granted = BTreeSet::from([self.id.0]);
-        let mut term = metrics.current_term;
-        while !voters.is_quorum(|id| granted.contains(&id)) {
-            match timeout_at(deadline, responses.next()).await.ok()?? {
-                (voter, Ok(ControlResponseKind::Vote(response))) if response.granted => {
-                    self.check_term(response.vote.as_ref()).ok()?;
-                    granted.insert(voter);
-                    term = term.max(response.vote.map_or(0, |vote| vote.term));
-                }
-                (_, Ok(_)) => {}
-                (voter, Err(error)) => debug!(voter, %error, "pre-vote request failed"),
-            }
-        }
-        Some(term)
-    }
-
-    /// Responds to a pre-vote request, without waiting for openraft or the disk.
-    pub(super) fn handle_pre_vote(&self, request: &VoteRequestMessage) -> io::Result<VoteResponseMessage> {
-        let candidate = messages::required_vote(request.vote)?.leader_id.voted_for;
-        let last_log = self.storage.last_position();
-        let is_busy = self.has_live_leader() || self.election_end() > Some(Instant::now());
-        let granted = !is_busy && request.last_log >= last_log;
-        if granted {
-            let contact_at = self.last_leader_contact().at;
-            let mut campaign = self.campaign.lock();
-            // Of two simultaneous campaigns, the one with the longer log or the higher identity continues. Postpone only
-            // once in a row, because the other node may be unable to reach a quorum.
-            let wins_tie = campaign.is_pre_voting && (last_log, self.id.0) > (request.last_log, candidate);
-            if !wins_tie && campaign.postponed_at.is_none_or(|at| Some(at) < contact_at) {
-                campaign.postponed_at = Some(Instant::now());
-            }
-        }
-        let vote = VoteMessage {
-            term: self.highest_term(),
-            node: NO_CANDIDATE,
-            committed: false,
-        };
-        Ok(VoteResponseMessage {
-            vote: Some(vote),
-            granted,
-            last_log,
-        })
-    }
-
-    /// Responds to a vote request. While there is a live leader, only the successor that it has chosen can get a vote.
-    pub(super) async fn handle_vote(&self, message: VoteRequestMessage) -> io::Result<VoteResponseMessage> {
-        let request = VoteRequest::<TypeConfig>::try_from(message)?;
-        if request.leadership_transfer_from.is_none() && self.has_live_leader() {
-            return Ok(VoteResponseMessage {
-                vote: Some(self.with_metrics(|metrics| VoteMessage::from(&metrics.vote))),
-                granted: false,
-                last_log: self.storage.last_position(),
-            });
-        }
-        let term = request.vote.leader_id.term;
-        let response = self.vote_despite_lease(request).await.map_err(io::Error::other)?;
-        if response.vote_granted {
-            self.log_check.record_vote(term);
-        }
-        Ok(VoteResponseMessage::from(&response))
-    }
-
-    /// Moves this node to `term` without voting for any node in that term, which makes a leader a follower. Does nothing
-    /// if this node has already reached `term`. This is always safe, because a vote that is not cast elects no one.
-    pub(super) async fn abstain(&self, term: u64) -> Result<(), RaftStopped> {
-        let vote = VoteMessage {
-            term,
-            node: NO_CANDIDATE,
-            committed: false,
-        };
-        // Claim a log that is newer than any log from an earlier term.
-        let request = VoteRequest::new(vote.into(), Some(log_id(Position { term, index: 0 })));
-        self.vote_despite_lease(request)
-            .await
-            .map(drop)
-            .map_err(|_| RaftStopped)
-    }
-
-    /// Passes a vote request to openraft, whose own lease never expires. openraft ignores that lease only in an election
-    /// that its current leader has authorized, so the request names that leader.
-    async fn vote_despite_lease(
-        &self,
-        mut request: VoteRequest<TypeConfig>,
-    ) -> Result<VoteResponse<TypeConfig>, RaftError<TypeConfig>> {
-        let current_vote = self.raft().with_raft_state(|state| *state.vote_ref()).await?;
-        request.leadership_transfer_from = Some(current_vote);
-        self.raft().vote(request).await
-    }
+    node.shutdown().await;
+    node.state.stop(format!(
+        "another process is running at {address} with this node's identity, so one of the two processes uses a \
+         copy of the data directory; stop the other process first, or start this one with a new data directory \
+         and its own address"
+    ));
 }

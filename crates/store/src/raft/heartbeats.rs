@@ -10,7 +10,6 @@
 //! still reach no longer appear fresh or ready. See the Raft dissertation, §6.2.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::task::JoinHandle;
@@ -20,20 +19,12 @@ use tracing::{info, warn};
 use crate::events::{Event, EventKind};
 use crate::member::Leadership;
 use crate::raft::errors::RaftStopped;
+use crate::raft::membership;
 use crate::raft::messages::KeepaliveRequest;
+use crate::raft::node::{RaftNode, ServerMetricsWatcher};
 use crate::raft::proposal::RaftMetrics;
 use crate::raft::successor::TransferReason;
-use crate::raft::{RaftNode, ServerMetricsWatcher, membership};
-
-/// A leadership transfer that this node has started. openraft accepts no more writes in that term.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct PendingTransfer {
-    pub term: u64,
-    pub successor: u64,
-    /// When the transfer started, or when the successor's match index last advanced.
-    pub progress_at: Instant,
-    pub match_index: Option<u64>,
-}
+use crate::raft::transfer::LeadershipTransfers;
 
 /// Why a leader steps down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +36,8 @@ enum StepDownReason {
 
 /// The state of the timer during one term.
 struct LeaderTimer<'a> {
-    node: &'a Arc<RaftNode>,
+    node: &'a RaftNode,
+    transfers: &'a Arc<LeadershipTransfers>,
     term: u64,
     /// When this node became the leader, or when its process resumed after a pause. Silence before that does not count.
     listening_since: Instant,
@@ -63,9 +55,14 @@ enum Departure {
 }
 
 /// Sends heartbeats until this node is no longer the leader of its current term.
-pub(super) async fn lead(node: &Arc<RaftNode>, changes: &mut ServerMetricsWatcher) -> Result<(), RaftStopped> {
+pub(super) async fn lead(
+    node: &RaftNode,
+    transfers: &Arc<LeadershipTransfers>,
+    changes: &mut ServerMetricsWatcher,
+) -> Result<(), RaftStopped> {
     let mut timer = LeaderTimer {
         node,
+        transfers,
         term: node.with_metrics(|metrics| metrics.current_term),
         listening_since: Instant::now(),
         ticked_at: Instant::now(),
@@ -79,7 +76,7 @@ pub(super) async fn lead(node: &Arc<RaftNode>, changes: &mut ServerMetricsWatche
         if let Some(reason) = timer.find_step_down_reason(&metrics) {
             log_step_down(reason, timer.term);
             record_step_down(node, &metrics, reason);
-            node.ended_term.fetch_max(timer.term, Ordering::Relaxed);
+            node.contact.end_term(timer.term);
         }
         if !node.has_leadership(&metrics, Leadership::Elected) {
             // Raft has no message for stepping down, but a vote in a later term has that effect.
@@ -111,7 +108,7 @@ impl LeaderTimer<'_> {
             }
         }
         if followers > 0 {
-            self.node.raft().trigger().heartbeat().await?;
+            self.node.raft.trigger().heartbeat().await?;
         }
         Ok(followers)
     }
@@ -120,7 +117,7 @@ impl LeaderTimer<'_> {
         if self.has_lost_quorum(metrics) {
             return Some(StepDownReason::QuorumLost);
         }
-        if self.is_transfer_stalled(metrics) {
+        if self.transfers.is_stalled(self.term, metrics) {
             return Some(StepDownReason::TransferStalled);
         }
         let is_removed =
@@ -134,16 +131,17 @@ impl LeaderTimer<'_> {
         match &self.departure {
             None => {
                 // Use a task, because the heartbeats must continue while the successor is being chosen.
-                let node = self.node.clone();
+                let transfers = self.transfers.clone();
+                let timeout = self.node.timeouts.stall;
                 self.departure = Some(Departure::Choosing(tokio::spawn(async move {
                     // If the transfer fails, the voters hold an election.
-                    let _ = node
-                        .transfer_leadership(None, TransferReason::Removed, node.timeouts.stall)
+                    let _ = transfers
+                        .transfer_leadership(None, TransferReason::Removed, timeout)
                         .await;
                 })));
             }
             Some(Departure::Choosing(task)) => {
-                if task.is_finished() || self.node.is_transferring_leadership(self.term) {
+                if task.is_finished() || self.transfers.is_transferring_leadership(self.term) {
                     self.departure = Some(Departure::HandedOver(Instant::now()));
                 }
             }
@@ -176,26 +174,8 @@ impl LeaderTimer<'_> {
             })
         };
         let until = contact_until(None).flatten();
-        self.node.leader_contact.lock().quorum_until = until.map(|until| (self.term, until));
+        self.node.contact.set_quorum_until(self.term, until);
         until < Some(now) && contact_until(Some(self.listening_since)).flatten() < Some(now)
-    }
-
-    /// Returns whether a leadership transfer was started, but the successor is neither catching up nor taking over.
-    fn is_transfer_stalled(&self, metrics: &RaftMetrics) -> bool {
-        let mut transfer = self.node.pending_transfer.lock();
-        let Some(transfer) = transfer.as_mut().filter(|transfer| transfer.term == self.term) else {
-            return false;
-        };
-        let match_index = membership::match_index(metrics, transfer.successor);
-        if match_index > transfer.match_index {
-            transfer.match_index = match_index;
-            transfer.progress_at = Instant::now();
-        }
-        let link = self.node.links.find(transfer.successor);
-        let delivered_at = link.and_then(|link| link.status.delivered_at());
-        let progress_at = delivered_at.map_or(transfer.progress_at, |at| at.max(transfer.progress_at));
-        let latency = self.node.links.latency(transfer.successor);
-        progress_at.elapsed() > self.node.timeouts.durable_step(latency)
     }
 }
 

@@ -1,18 +1,28 @@
-//! Determines the [`Leadership`] state of this node. No other code decides whether this node is the leader.
+//! Determines the [`Leadership`] state of this node, and which node it considers the leader. No other code decides
+//! that.
 //!
 //! Winning an election shows that a node has every committed entry in its log, but not that it has applied them. For
 //! example, followers start a 20-second UPDATE only after the leader has finished it. A follower that is elected in the
 //! meantime is *active* at once, but becomes *current* only 20 seconds later.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use openraft::errors::RaftError;
+use openraft::raft::{VoteRequest, VoteResponse};
+use protocol::Position;
 use tokio::time::Instant;
 
 use crate::error::Error;
-use crate::member::Leadership;
-use crate::raft::proposal::RaftMetrics;
-use crate::raft::{RaftNode, membership};
+use crate::member::{Leadership, Peer};
+use crate::raft::codec::VoteMessage;
+use crate::raft::errors::RaftStopped;
+use crate::raft::log_storage::SavedVote;
+use crate::raft::membership;
+use crate::raft::node::RaftNode;
+use crate::raft::proposal::{RaftMetrics, TypeConfig, log_id};
+
+/// The candidate in a vote that only raises the term. No node has this identity.
+pub(super) const NO_CANDIDATE: u64 = 0;
 
 impl RaftNode {
     /// Returns whether this node is the leader and has reached `state`. This is cheap enough to run for every request.
@@ -61,8 +71,7 @@ impl RaftNode {
     pub(super) fn has_leadership(&self, metrics: &RaftMetrics, state: Leadership) -> bool {
         match state {
             Leadership::Elected => {
-                membership::is_openraft_leader(metrics)
-                    && metrics.current_term > self.ended_term.load(Ordering::Relaxed)
+                membership::is_openraft_leader(metrics) && !self.contact.has_term_ended(metrics.current_term)
             }
             Leadership::Active => {
                 self.has_leadership(metrics, Leadership::Elected)
@@ -98,5 +107,108 @@ impl RaftNode {
         // The term's first entry is blank. It need not be applied, and may be waiting behind the term's first write.
         let is_from_this_term = |index| self.storage.position_at(index).is_some_and(|at| at.term == term);
         has_applied_own_entry || is_from_this_term(applied + 1) || is_from_this_term(applied)
+    }
+}
+
+/// Which node is the leader, and whether one is being elected.
+impl RaftNode {
+    /// Returns the current leader, or `None` if there is none or it is presumed to have failed.
+    pub(crate) fn leader(&self) -> Option<Peer> {
+        self.with_metrics(|metrics| {
+            let id = self.find_leader(metrics)?;
+            let record = metrics.membership_config.membership().get_node(&id)?;
+            Some(membership::peer(id, record))
+        })
+    }
+
+    /// Returns the identity of [`Self::leader`], without checking that it is a member.
+    pub(crate) fn leader_id(&self) -> Option<u64> {
+        self.with_metrics(|metrics| self.find_leader(metrics))
+    }
+
+    /// Like [`Self::leader_id`], for a caller that already has the `metrics`.
+    pub(super) fn find_leader(&self, metrics: &RaftMetrics) -> Option<u64> {
+        if self.has_leadership(metrics, Leadership::Active) {
+            return Some(self.id.0);
+        }
+        let contact = self.last_leader_contact();
+        let silence = contact.at?.elapsed();
+        // The first comparison avoids looking up the latency for every request.
+        let is_alive = silence < self.timeouts.silence(Duration::ZERO)
+            || silence < self.timeouts.silence(self.links.latency(contact.leader));
+        (is_alive && contact.term >= metrics.current_term).then_some(contact.leader)
+    }
+
+    /// Returns whether any node, including this one, was recently an active leader, or a leader is being elected. If
+    /// that is the case but no leader is known now, a new leader can be expected soon.
+    pub(crate) fn expects_leader(&self) -> bool {
+        let contact = self.last_leader_contact();
+        let latency = self.voter_latency();
+        let wait = self.timeouts.silence(latency) + self.timeouts.lease(latency);
+        let last_active = contact.at.max(contact.last_led_at);
+        last_active.is_some_and(|at| at.elapsed() < wait) || self.is_election_running()
+    }
+
+    /// Records the current time as the last time that this node was the leader and in contact with a quorum, if that is
+    /// the case now. Called periodically.
+    pub(crate) fn record_leadership(&self) {
+        if self.is_leader(Leadership::Active) {
+            self.contact.record_leadership();
+        }
+    }
+
+    /// Returns the highest term that this node has seen, even if openraft has not recorded it yet.
+    pub(super) fn highest_term(&self) -> u64 {
+        let voted = self.storage.last_vote().map_or(0, |saved| saved.vote.term);
+        let recorded = self.with_metrics(|metrics| metrics.current_term);
+        recorded.max(voted).max(self.last_leader_contact().term)
+    }
+
+    /// Returns when the election in which this node last voted should be over. The other nodes need up to three more
+    /// fsyncs, which are assumed to take as long as the fsync of this node's vote.
+    pub(super) fn election_end(&self) -> Option<Instant> {
+        let saved = self.storage.last_vote()?;
+        let Some(flushed_at) = saved.flushed_at else {
+            return Some(Instant::now() + self.timeouts.election);
+        };
+        if saved.vote.committed || saved.vote.node == NO_CANDIDATE {
+            return None;
+        }
+        let fsyncs = (3 * (flushed_at - saved.started_at)).min(self.timeouts.stall);
+        Some(flushed_at + fsyncs + self.timeouts.lease(2 * self.voter_latency()))
+    }
+
+    /// Returns whether this node has voted in an election that may still produce a leader.
+    pub(super) fn is_election_running(&self) -> bool {
+        let is_recent = |saved: SavedVote| saved.started_at.elapsed() < 2 * self.timeouts.stall;
+        self.storage.last_vote().is_some_and(is_recent) && self.election_end() > Some(Instant::now())
+    }
+
+    /// Moves this node to `term` without voting for any node in that term, which makes a leader a follower. Does
+    /// nothing if this node has already reached `term`. This is always safe, because a vote that is not cast elects no
+    /// one.
+    pub(super) async fn abstain(&self, term: u64) -> Result<(), RaftStopped> {
+        let vote = VoteMessage {
+            term,
+            node: NO_CANDIDATE,
+            committed: false,
+        };
+        // Claim a log that is newer than any log from an earlier term.
+        let request = VoteRequest::new(vote.into(), Some(log_id(Position { term, index: 0 })));
+        self.vote_despite_lease(request)
+            .await
+            .map(drop)
+            .map_err(|_| RaftStopped)
+    }
+
+    /// Passes a vote request to openraft, whose own lease never expires. openraft ignores that lease only in an
+    /// election that its current leader has authorized, so the request names that leader.
+    pub(super) async fn vote_despite_lease(
+        &self,
+        mut request: VoteRequest<TypeConfig>,
+    ) -> Result<VoteResponse<TypeConfig>, RaftError<TypeConfig>> {
+        let current_vote = self.raft.with_raft_state(|state| *state.vote_ref()).await?;
+        request.leadership_transfer_from = Some(current_vote);
+        self.raft.vote(request).await
     }
 }

@@ -17,7 +17,6 @@ use protocol::Position;
 use crate::health::report::HealthReport;
 use crate::raft::codec::{self, VoteMessage};
 use crate::raft::proposal::{AppendResult, TypeConfig, Vote, log_id, position};
-use crate::state::TransferKind;
 
 /// The first frame of every stream.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
@@ -111,6 +110,18 @@ pub(crate) enum AppendResponseKind {
     Conflict = 3,
     /// The receiver's `vote` is higher than the sender's vote.
     HigherVote = 4,
+}
+
+/// How much a leadership transfer is needed. The discriminants are part of the wire format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub(crate) enum TransferKind {
+    /// The leader cannot continue, e.g. because its disk is full or it is shutting down.
+    Necessary = 0,
+    /// A necessary transfer that an operator has requested. The voters' priorities do not undo it.
+    Manual = 1,
+    /// The leader could continue, but another voter is preferred.
+    Optional = 2,
 }
 
 #[derive(Clone, PartialEq, Message)]

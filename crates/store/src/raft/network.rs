@@ -47,6 +47,7 @@ use crate::raft::peer_client::RaftPeerClient;
 use crate::raft::proposal::{AppendRequest, AppendResult, LogId, MemberRecord, TypeConfig, Vote};
 use crate::raft::snapshot::outgoing::{CopyRequirement, OutgoingTransfers};
 use crate::raft::snapshot::{Snapshot, SnapshotData};
+use crate::raft::transfer::LeadershipTransfer;
 use crate::state::NodeState;
 
 type RpcError = RPCError<TypeConfig>;
@@ -61,6 +62,7 @@ pub(crate) struct NetworkFactory {
     pub health: Arc<ReplicaHealth>,
     pub outgoing: Arc<OutgoingTransfers>,
     pub databases: Arc<Databases>,
+    pub last_transfer: Arc<Mutex<LeadershipTransfer>>,
 }
 
 impl NetworkFactory {
@@ -75,6 +77,7 @@ impl NetworkFactory {
             health: self.health.clone(),
             outgoing: self.outgoing.clone(),
             databases: self.databases.clone(),
+            last_transfer: self.last_transfer.clone(),
         }
     }
 }
@@ -205,7 +208,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         rpc: TransferLeaderRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
-        let transfer = self.state.last_leadership_transfer.lock().clone();
+        let transfer = self.last_transfer.lock().clone();
         let request = ControlRequestKind::Transfer(TransferRequest {
             kind: transfer.kind.into(),
             reason: transfer.reason,

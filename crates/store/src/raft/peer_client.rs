@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use net::Channel;
+use parking_lot::Mutex;
 use tracing::{debug, warn};
 
 use crate::database::Databases;
@@ -19,6 +20,7 @@ use crate::raft::messages::{
 use crate::raft::proposal::{AppendRequest, Vote};
 use crate::raft::snapshot::outgoing::{CopyRequirement, OutgoingTransfers};
 use crate::raft::snapshot::send::DatabaseSender;
+use crate::raft::transfer::LeadershipTransfer;
 use crate::state::NodeState;
 
 /// A client for one peer on one channel.
@@ -33,6 +35,7 @@ pub(crate) struct RaftPeerClient {
     pub(super) health: Arc<ReplicaHealth>,
     pub(super) outgoing: Arc<OutgoingTransfers>,
     pub(super) databases: Arc<Databases>,
+    pub(super) last_transfer: Arc<Mutex<LeadershipTransfer>>,
 }
 
 impl RaftPeerClient {

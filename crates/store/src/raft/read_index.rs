@@ -19,19 +19,123 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::error::Error;
-use crate::member::Peer;
+use crate::member::{Leadership, Peer};
 use crate::raft::errors::{convert_fatal_error, forwarded_leader};
 use crate::raft::link::PeerLinks;
+use crate::raft::membership;
 use crate::raft::messages::{ControlRequestKind, ControlResponseKind, ReadIndexRequest};
-use crate::raft::{Raft, membership};
+use crate::raft::node::{Raft, RaftNode};
 use crate::supervisor::restart_on_panic;
 
 /// Maximum number of reads waiting for the next round. Further reads are rejected, because so many waiting reads mean
 /// that the current round is stuck.
 const WAITING_READS_MAX: usize = 65_536;
 
+/// Delay before retrying a read index request, which gives the cluster time to elect a new leader.
+const READ_INDEX_RETRY_DELAY: Duration = Duration::from_millis(10);
+
+/// Obtains the read indexes of one node.
+pub(crate) struct ReadIndexes {
+    node: Arc<RaftNode>,
+    /// Batches linearizable reads while this node is the leader, and confirms leadership once per batch.
+    leader_rounds: Arc<ConfirmationRounds<LeaderReadIndex>>,
+    /// Batches linearizable reads while this node is a follower, and fetches one read index from the leader per batch.
+    follower_rounds: Arc<ConfirmationRounds<FollowerReadIndex>>,
+}
+
+impl ReadIndexes {
+    pub(super) fn new(node: Arc<RaftNode>) -> Self {
+        let timeout = node.timeouts.stall;
+        let leader_source = LeaderReadIndex {
+            raft: node.raft.clone(),
+            timeout,
+        };
+        let follower_source = FollowerReadIndex {
+            raft: node.raft.clone(),
+            links: node.links.clone(),
+        };
+        Self {
+            node,
+            leader_rounds: ConfirmationRounds::new(leader_source, timeout),
+            follower_rounds: ConfirmationRounds::new(follower_source, timeout),
+        }
+    }
+
+    /// Confirms this node's leadership, and returns the index that must be applied before a linearizable read may run.
+    /// Fails unless this node is the leader.
+    pub(crate) async fn confirm_read_index(&self) -> Result<u64, Error> {
+        match self.single_voter_read_index() {
+            Some(index) => Ok(index),
+            None => self.leader_rounds.wait_for_read_index().await,
+        }
+    }
+
+    /// Returns the read index without a confirmation round, or `None` unless this node is the leader, is the only
+    /// voter, and has applied an entry from the current term.
+    ///
+    /// This is safe for the following reasons:
+    /// * No other node can commit an entry until this node steps down or adds a voter. Both require an entry or a vote
+    ///   from this node, and openraft publishes its new state before it handles the next message.
+    /// * An entry from the current term has been applied, so all entries that were acknowledged in earlier terms have
+    ///   been applied too.
+    /// * `NodeState::applied` covers every write that this process has acknowledged. openraft's metrics do not,
+    ///   because openraft learns that a batch is applied only after the replies are sent.
+    ///
+    /// A read replica can apply a committed entry and return its data to a client before this node applies the entry.
+    /// If there are replicas, the read must therefore wait for every entry that is durable on this node, since an entry
+    /// is committed as soon as the only voter has fsynced it.
+    fn single_voter_read_index(&self) -> Option<u64> {
+        let has_replicas = self.node.with_metrics(|metrics| {
+            let applied = metrics.last_applied.as_ref()?;
+            let is_current_term = applied.committed_leader_id().term == metrics.current_term;
+            let is_single_voter =
+                membership::is_openraft_leader(metrics) && membership::is_only_voter(metrics) && is_current_term;
+            is_single_voter.then(|| metrics.membership_config.membership().nodes().count() > 1)
+        })?;
+        let visible_index = if has_replicas {
+            self.node.log_check.flushed_index()
+        } else {
+            0
+        };
+        Some(visible_index.max(*self.node.state.applied.borrow()))
+    }
+
+    /// Like [`Self::confirm_read_index`], but works on any node. A follower requests the index from the leader. A
+    /// leader that does not respond may have crashed, so the request is retried for as long as
+    /// [`RaftNode::expects_leader`] is true.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::NotLeader`] only if no leader is known.
+    pub(crate) async fn fetch_read_index_on_any_node(&self) -> Result<u64, Error> {
+        match self.try_fetch_read_index().await {
+            // Box the retry loop to keep the future small in the common case.
+            Err(Error::LeaderUnverified(_)) if self.node.expects_leader() => Box::pin(self.retry_read_index()).await,
+            result => result,
+        }
+    }
+
+    async fn try_fetch_read_index(&self) -> Result<u64, Error> {
+        if self.node.is_leader(Leadership::Active) {
+            return self.confirm_read_index().await;
+        }
+        self.node.leader().ok_or(Error::NotLeader { leader: None })?;
+        self.follower_rounds.wait_for_read_index().await
+    }
+
+    async fn retry_read_index(&self) -> Result<u64, Error> {
+        loop {
+            tokio::time::sleep(READ_INDEX_RETRY_DELAY).await;
+            match self.try_fetch_read_index().await {
+                Err(Error::LeaderUnverified(_)) if self.node.expects_leader() => {}
+                result => return result,
+            }
+        }
+    }
+}
+
 /// Batches read index requests to one [`ReadIndexSource`].
-pub(crate) struct ConfirmationRounds<S> {
+struct ConfirmationRounds<S> {
     source: S,
     /// Timeout for one round, so that a stuck round does not delay later reads indefinitely.
     timeout: Duration,
@@ -45,7 +149,7 @@ struct State {
 }
 
 impl<S: ReadIndexSource> ConfirmationRounds<S> {
-    pub(crate) fn new(source: S, timeout: Duration) -> Arc<Self> {
+    fn new(source: S, timeout: Duration) -> Arc<Self> {
         Arc::new(Self {
             source,
             timeout,
@@ -54,7 +158,7 @@ impl<S: ReadIndexSource> ConfirmationRounds<S> {
     }
 
     /// Waits for the next round, and returns the index that must be applied before a linearizable read may run.
-    pub(crate) async fn wait_for_read_index(self: &Arc<Self>) -> Result<u64, Error> {
+    async fn wait_for_read_index(self: &Arc<Self>) -> Result<u64, Error> {
         let (tx, rx) = oneshot::channel();
         let should_start = {
             let mut state = self.state.lock();
@@ -105,7 +209,7 @@ enum RoundError {
 type Waiter = oneshot::Sender<Result<u64, RoundError>>;
 
 /// Obtains the read index for one round.
-pub(crate) trait ReadIndexSource: Send + Sync + 'static {
+trait ReadIndexSource: Send + Sync + 'static {
     /// Runs one round, and returns a read index that was determined after this call started.
     fn obtain_read_index(&self) -> impl Future<Output = Result<u64, Error>> + Send;
 }
@@ -151,10 +255,10 @@ impl From<RoundError> for Error {
 }
 
 /// Obtains a read index on the leader, by confirming its leadership with a quorum.
-pub(crate) struct LeaderReadIndex {
-    pub raft: Raft,
+struct LeaderReadIndex {
+    raft: Raft,
     /// How long openraft waits for the quorum. The wait ends earlier if this node steps down.
-    pub timeout: Duration,
+    timeout: Duration,
 }
 
 impl ReadIndexSource for LeaderReadIndex {
@@ -175,9 +279,9 @@ impl ReadIndexSource for LeaderReadIndex {
 }
 
 /// Obtains a read index on a follower, by requesting it from the leader.
-pub(crate) struct FollowerReadIndex {
-    pub raft: Raft,
-    pub links: Arc<PeerLinks>,
+struct FollowerReadIndex {
+    raft: Raft,
+    links: Arc<PeerLinks>,
 }
 
 impl ReadIndexSource for FollowerReadIndex {

@@ -1,12 +1,10 @@
 //! Starts Raft on a node whose log and database are open.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use apply::changes::ChangeLog;
 use openraft::{SnapshotPolicy, StepDownPolicy};
 use raft_log::Log;
-use tracing::warn;
 
 use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
@@ -15,14 +13,23 @@ use crate::error::{Error, error_chain};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::member::NodeId;
+use crate::raft::compaction::LogCompaction;
+use crate::raft::contact::LeaderContact;
+use crate::raft::database_transfers::DatabaseTransfers;
 use crate::raft::dialer::PeerDialer;
+use crate::raft::election::Elections;
 use crate::raft::link::PeerLinks;
 use crate::raft::log_check::LogConsistencyCheck;
 use crate::raft::log_storage::LogStorage;
+use crate::raft::membership_changes::MembershipChanges;
 use crate::raft::network::NetworkFactory;
+use crate::raft::node::{Raft, RaftNode};
+use crate::raft::read_index::ReadIndexes;
+use crate::raft::server::PeerServer;
+use crate::raft::snapshot::incoming::IncomingTransfers;
 use crate::raft::snapshot::outgoing::OutgoingTransfers;
 use crate::raft::state_machine::{EntrySource, StateMachine};
-use crate::raft::{Raft, RaftNode};
+use crate::raft::transfer::LeadershipTransfers;
 use crate::state::NodeState;
 
 /// The value of all of openraft's timeouts, in milliseconds: about a century. See [`super::election`].
@@ -43,9 +50,21 @@ pub(crate) struct RaftParts<'a> {
     pub flags: &'a FlagSettings,
 }
 
-impl RaftNode {
+/// The parts of Raft on one node. Each user clones only the parts that it needs.
+pub(crate) struct Consensus {
+    pub node: Arc<RaftNode>,
+    pub reads: Arc<ReadIndexes>,
+    pub membership: Arc<MembershipChanges>,
+    pub elections: Arc<Elections>,
+    pub transfers: Arc<LeadershipTransfers>,
+    pub compaction: Arc<LogCompaction>,
+    pub database_transfers: Arc<DatabaseTransfers>,
+    pub server: Arc<PeerServer>,
+}
+
+impl Consensus {
     /// Applies the committed part of the log and starts Raft.
-    pub(crate) async fn start(parts: RaftParts<'_>) -> Result<Arc<Self>, Error> {
+    pub(crate) async fn start(parts: RaftParts<'_>) -> Result<Self, Error> {
         let RaftParts {
             config,
             environment,
@@ -69,6 +88,7 @@ impl RaftNode {
             health: health.clone(),
             outgoing: Arc::new(OutgoingTransfers::new(&environment.metrics)),
             databases: databases.clone(),
+            last_transfer: Arc::default(),
         };
         let log_check =
             LogConsistencyCheck::new(log.clone()).map_err(Error::io("could not read the persisted vote"))?;
@@ -87,28 +107,74 @@ impl RaftNode {
         )
         .await
         .map_err(|error| Error::Stopped(format!("could not start Raft: {}", error_chain(&error))))?;
-        let raft_node = Self::new(raft, network, storage, changes.clone(), log_check, &environment.metrics);
+        let node = Arc::new(RaftNode {
+            id,
+            metrics: raft.metrics(),
+            raft,
+            contact: LeaderContact::default(),
+            log_check,
+            storage,
+            execution_lock: tokio::sync::Mutex::default(),
+            links: network.links.clone(),
+            timeouts: network.links.dialer.timeouts,
+            state: state.clone(),
+            health: health.clone(),
+        });
         // Raft's metrics are empty until its core task has run once. Without this wait, a node that is already a cluster
         // member would briefly appear to be uninitialized.
         let last = log.status().last.map(|at| at.index);
-        let started = raft_node.wait_for_metrics(|metrics| (metrics.last_log_index >= last).then_some(()));
+        let started = node.wait_for_metrics(|metrics| (metrics.last_log_index >= last).then_some(()));
         started
             .await
             .ok_or_else(|| Error::Stopped("Raft stopped during startup".to_owned()))?;
-        Ok(Arc::new(raft_node))
+        Ok(Self::assemble(node, network, environment, changes.clone()))
     }
 
-    /// Starts an election immediately if this node is the only voter, instead of waiting for the election timeout.
-    pub(crate) async fn elect_if_only_voter(&self) {
-        if !self.membership().voter_ids().eq([self.id.0]) {
-            return;
+    /// Builds the other parts on top of `node`, which must have been started with a clone of `network`.
+    fn assemble(node: Arc<RaftNode>, network: NetworkFactory, environment: &Environment, changes: ChangeLog) -> Self {
+        let reads = Arc::new(ReadIndexes::new(node.clone()));
+        let transfers = Arc::new(LeadershipTransfers::new(node.clone(), network.last_transfer));
+        let elections = Arc::new(Elections::new(node.clone(), transfers.clone(), network.random.clone()));
+        let database_transfers = Arc::new(DatabaseTransfers {
+            node: node.clone(),
+            incoming: IncomingTransfers::new(
+                network.databases.clone(),
+                network.health,
+                network.runner,
+                &environment.metrics,
+            ),
+            outgoing: network.outgoing.clone(),
+            databases: network.databases.clone(),
+            random: network.random,
+            runner: network.runner,
+        });
+        let server = Arc::new(PeerServer {
+            node: node.clone(),
+            elections: elections.clone(),
+            transfers: transfers.clone(),
+            reads: reads.clone(),
+            database_transfers: database_transfers.clone(),
+            databases: network.databases,
+            changes,
+            crash_guard: environment.crash_guard.clone(),
+        });
+        Self {
+            membership: Arc::new(MembershipChanges::new(
+                node.clone(),
+                reads.clone(),
+                &environment.metrics,
+            )),
+            compaction: Arc::new(LogCompaction {
+                node: node.clone(),
+                outgoing: network.outgoing,
+            }),
+            node,
+            reads,
+            elections,
+            transfers,
+            database_transfers,
+            server,
         }
-        if let Err(error) = self.raft.trigger().elect(false).await {
-            warn!(%error, "could not start an election");
-        }
-        let elected = self.wait_for_metrics(|metrics| metrics.current_leader);
-        // A timeout is harmless, because the election timer keeps running.
-        let _ = tokio::time::timeout(Duration::from_secs(1), elected).await;
     }
 }
 

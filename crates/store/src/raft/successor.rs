@@ -14,9 +14,9 @@ use futures_util::stream::FuturesUnordered;
 
 use crate::health::report::{Fitness, HealthReport};
 use crate::member::Peer;
-use crate::raft::RaftNode;
 use crate::raft::control::{self, APPLY_POLL_INTERVAL};
-use crate::state::TransferKind;
+use crate::raft::messages::TransferKind;
+use crate::raft::node::RaftNode;
 
 #[cfg(test)]
 mod tests;
@@ -154,72 +154,70 @@ fn choose_successor(reason: TransferReason, candidates: &[Candidate]) -> Option<
     })
 }
 
-impl RaftNode {
-    /// Returns whether [`Self::find_successor`] may find a voter, according to the latest health reports.
-    pub(crate) fn may_have_successor(&self, reason: TransferReason) -> bool {
-        choose_successor(reason, &self.list_candidates()).is_some()
-    }
+/// Returns whether [`find_successor`] may find a voter, according to the latest health reports.
+pub(super) fn may_have_successor(node: &RaftNode, reason: TransferReason) -> bool {
+    choose_successor(reason, &list_candidates(node)).is_some()
+}
 
-    /// Measures the apply lag of the voters for at most `time_max`, and returns the best successor. Returns `None` if no
-    /// voter is eligible.
-    pub(super) async fn find_successor(&self, reason: TransferReason, time_max: Duration) -> Option<Peer> {
-        let committed = self.commit_index();
-        let mut candidates = self.list_candidates();
-        let measure = async |(place, candidate)| (place, self.measure_candidate(candidate, committed, time_max).await);
-        let mut measurements: FuturesUnordered<_> = candidates.clone().into_iter().enumerate().map(measure).collect();
-        while let Some((place, measured)) = measurements.next().await {
-            candidates[place] = measured;
-            // Do not wait for a voter that would not be chosen even if it were up to date.
-            let best = choose_successor(reason, &candidates);
-            if let Some(best) = best.filter(|best| best.progress != ApplyProgress::Unmeasured) {
-                return Some(best.peer.clone());
-            }
+/// Measures the apply lag of the voters for at most `time_max`, and returns the best successor. Returns `None` if no
+/// voter is eligible.
+pub(super) async fn find_successor(node: &RaftNode, reason: TransferReason, time_max: Duration) -> Option<Peer> {
+    let committed = node.commit_index();
+    let mut candidates = list_candidates(node);
+    let measure = async |(place, candidate)| (place, measure_candidate(node, candidate, committed, time_max).await);
+    let mut measurements: FuturesUnordered<_> = candidates.clone().into_iter().enumerate().map(measure).collect();
+    while let Some((place, measured)) = measurements.next().await {
+        candidates[place] = measured;
+        // Do not wait for a voter that would not be chosen even if it were up to date.
+        let best = choose_successor(reason, &candidates);
+        if let Some(best) = best.filter(|best| best.progress != ApplyProgress::Unmeasured) {
+            return Some(best.peer.clone());
         }
-        None
     }
+    None
+}
 
-    fn list_candidates(&self) -> Vec<Candidate> {
-        let status = self.status();
-        let peers = self.health.peers();
-        let to_candidate = |peer: Peer| Candidate {
-            fitness: peers.fitness(peer.id).unwrap_or_default(),
-            is_reachable: self.links.is_reachable(peer.id.0),
-            is_quarantined: peers.is_quarantined(peer.id),
-            is_known_intact: peers.get(peer.id).is_some_and(HealthReport::is_known_intact),
-            is_blocked: peers.is_blocked(peer.id),
-            has_committed_entries: status.match_index(peer.id.0) >= status.committed,
-            progress: ApplyProgress::Unmeasured,
-            peer,
-        };
-        self.other_voters().into_iter().map(to_candidate).collect()
-    }
+fn list_candidates(node: &RaftNode) -> Vec<Candidate> {
+    let status = node.status();
+    let peers = node.health.peers();
+    let to_candidate = |peer: Peer| Candidate {
+        fitness: peers.fitness(peer.id).unwrap_or_default(),
+        is_reachable: node.links.is_reachable(peer.id.0),
+        is_quarantined: peers.is_quarantined(peer.id),
+        is_known_intact: peers.get(peer.id).is_some_and(HealthReport::is_known_intact),
+        is_blocked: peers.is_blocked(peer.id),
+        has_committed_entries: status.match_index(peer.id.0) >= status.committed,
+        progress: ApplyProgress::Unmeasured,
+        peer,
+    };
+    node.other_voters().into_iter().map(to_candidate).collect()
+}
 
-    /// Updates `candidate` from its health reports, until it has fsynced and applied the entry `committed`, or has turned
-    /// out not to be up to date, or `time_max` has elapsed.
-    async fn measure_candidate(&self, mut candidate: Candidate, committed: u64, time_max: Duration) -> Candidate {
-        let link = self.links.link_to(&candidate.peer);
-        let id = candidate.peer.id.0;
-        candidate.progress = ApplyProgress::Behind { applied: 0 };
-        let polling = async {
-            while let Ok(report) = control::fetch_health_report(&link).await {
-                candidate.fitness = report.fitness;
-                candidate.is_reachable = true;
-                candidate.is_quarantined = report.quarantine.is_some();
-                candidate.is_blocked = report.blocked_index.is_some();
-                candidate.has_committed_entries = self.status().match_index(id) >= Some(committed);
-                if candidate.has_committed_entries && report.applied >= committed {
-                    candidate.progress = ApplyProgress::UpToDate;
-                    return;
-                }
-                candidate.progress = ApplyProgress::Behind {
-                    applied: report.applied,
-                };
-                tokio::time::sleep(APPLY_POLL_INTERVAL).await;
+/// Updates `candidate` from its health reports, until it has fsynced and applied the entry `committed`, or has turned
+/// out not to be up to date, or `time_max` has elapsed.
+async fn measure_candidate(node: &RaftNode, mut candidate: Candidate, committed: u64, time_max: Duration) -> Candidate {
+    let link = node.links.link_to(&candidate.peer);
+    let id = candidate.peer.id.0;
+    candidate.progress = ApplyProgress::Behind { applied: 0 };
+    let polling = async {
+        while let Ok(report) = control::fetch_health_report(&link).await {
+            candidate.fitness = report.fitness;
+            candidate.is_reachable = true;
+            candidate.is_quarantined = report.quarantine.is_some();
+            candidate.is_blocked = report.blocked_index.is_some();
+            candidate.has_committed_entries = node.status().match_index(id) >= Some(committed);
+            if candidate.has_committed_entries && report.applied >= committed {
+                candidate.progress = ApplyProgress::UpToDate;
+                return;
             }
-        };
-        // After a timeout, the candidate remains behind.
-        let timeout = time_max.min(APPLY_LAG_MAX + 2 * link.status.latency());
-        let _ = tokio::time::timeout(timeout, polling).await;
-        candidate
-    }
+            candidate.progress = ApplyProgress::Behind {
+                applied: report.applied,
+            };
+            tokio::time::sleep(APPLY_POLL_INTERVAL).await;
+        }
+    };
+    // After a timeout, the candidate remains behind.
+    let timeout = time_max.min(APPLY_LAG_MAX + 2 * link.status.latency());
+    let _ = tokio::time::timeout(timeout, polling).await;
+    candidate
 }

@@ -5,20 +5,76 @@
 //! ignore the leader's lease. If the successor makes no progress, the leader steps down instead
 //! ([`crate::raft::heartbeats`]).
 
-use std::sync::atomic::Ordering;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use openraft::raft::TransferLeaderRequest;
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 use tracing::info;
 
 use crate::error::Error;
 use crate::member::{Leadership, Peer};
-use crate::raft::RaftNode;
-use crate::raft::heartbeats::PendingTransfer;
-use crate::raft::successor::TransferReason;
-use crate::state::{LeadershipTransfer, TransferKind};
+use crate::raft::membership;
+use crate::raft::messages::{TransferKind, TransferRequest};
+use crate::raft::node::RaftNode;
+use crate::raft::proposal::RaftMetrics;
+use crate::raft::successor::{self, TransferReason};
 
-impl RaftNode {
+/// The latest leadership transfer that this node has started, or that a leader has announced to it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LeadershipTransfer {
+    /// The term of the leader that gave up leadership, or 0 if there was no transfer.
+    pub term: u64,
+    /// The identity of the voter that the leader has chosen.
+    pub successor: u64,
+    pub kind: TransferKind,
+    /// The leader's explanation, e.g. `this node is shutting down`.
+    pub reason: String,
+}
+
+/// A leadership transfer that this node has started. openraft accepts no more writes in that term.
+#[derive(Clone, Copy, Debug)]
+struct PendingTransfer {
+    term: u64,
+    successor: u64,
+    /// When the transfer started, or when the successor's match index last advanced.
+    progress_at: Instant,
+    match_index: Option<u64>,
+}
+
+/// Starts leadership transfers on the leader, and handles their announcements on the other nodes.
+pub(crate) struct LeadershipTransfers {
+    node: Arc<RaftNode>,
+    /// Shared with the network, which adds the kind and the reason to openraft's announcement.
+    last: Arc<Mutex<LeadershipTransfer>>,
+    pending: Mutex<Option<PendingTransfer>>,
+    /// The last term whose leader reported that an operator ended it, or 0.
+    manually_ended_term: AtomicU64,
+}
+
+impl LeadershipTransfers {
+    pub(super) fn new(node: Arc<RaftNode>, last: Arc<Mutex<LeadershipTransfer>>) -> Self {
+        Self {
+            node,
+            last,
+            pending: Mutex::default(),
+            manually_ended_term: AtomicU64::new(0),
+        }
+    }
+
+    /// Returns the latest transfer that this node has started, or that a leader has announced to it.
+    pub(crate) fn last(&self) -> LeadershipTransfer {
+        self.last.lock().clone()
+    }
+
+    /// Returns whether a transfer for `reason` may find a successor, according to the latest health reports.
+    pub(crate) fn may_have_successor(&self, reason: TransferReason) -> bool {
+        successor::may_have_successor(&self.node, reason)
+    }
+
     /// Transfers leadership to the voter named `target`, or else to the best [successor](super::successor). See
     /// [`crate::node::membership::Membership::transfer_leadership`].
     pub(crate) async fn transfer_leadership(
@@ -37,7 +93,7 @@ impl RaftNode {
                         "no node took over leadership in time; the transfer may still complete".to_owned(),
                     )
                 })??;
-            let is_reelected = leader == self.id.0;
+            let is_reelected = leader == self.node.id.0;
             if leader == successor.id.0 || (target.is_none() && !is_reelected) {
                 return Ok(());
             }
@@ -75,21 +131,26 @@ impl RaftNode {
         reason: TransferReason,
         deadline: Instant,
     ) -> Result<(u64, Peer), Error> {
-        let before = self.status();
+        let before = self.node.status();
         loop {
-            self.require_leadership(Leadership::Elected)?;
+            self.node.require_leadership(Leadership::Elected)?;
             // Leave half of the remaining time for the transfer itself.
             let time_max = deadline.saturating_duration_since(Instant::now()) / 2;
             let successor = match target {
                 Some(name) => self.check_successor(name)?,
-                None => self.find_successor(reason, time_max).await.ok_or(Error::NoPeer)?,
+                None => successor::find_successor(&self.node, reason, time_max)
+                    .await
+                    .ok_or(Error::NoPeer)?,
             };
-            let has_caught_up = || self.status().match_index(successor.id.0) >= before.committed;
+            let has_caught_up = || self.node.status().match_index(successor.id.0) >= before.committed;
             // Choose again after a while, because the successor may have failed.
-            let caught_up =
-                tokio::time::timeout(self.timeouts.heartbeat_interval, self.wait_until(has_caught_up)).await;
+            let caught_up = tokio::time::timeout(
+                self.node.timeouts.heartbeat_interval,
+                self.node.wait_until(has_caught_up),
+            )
+            .await;
             if let Ok(result) = caught_up
-                && let Some(term) = self.leader_term(Leadership::Elected)
+                && let Some(term) = self.node.leader_term(Leadership::Elected)
             {
                 result?;
                 let is_superseded = term != before.term || self.is_transferring_leadership(term);
@@ -105,24 +166,24 @@ impl RaftNode {
     async fn hand_over(&self, term: u64, successor: &Peer, reason: TransferReason) -> Result<u64, Error> {
         let stopped = || Error::Stopped("consensus has stopped".to_owned());
         info!(to = %successor, reason = reason.describe(), "transferring leadership");
-        *self.state.last_leadership_transfer.lock() = LeadershipTransfer {
+        *self.last.lock() = LeadershipTransfer {
             term,
             successor: successor.id.0,
             kind: reason.kind(),
             reason: reason.describe().to_owned(),
         };
-        let match_index = self.status().match_index(successor.id.0);
-        *self.pending_transfer.lock() = Some(PendingTransfer {
+        let match_index = self.node.status().match_index(successor.id.0);
+        *self.pending.lock() = Some(PendingTransfer {
             term,
             successor: successor.id.0,
             progress_at: Instant::now(),
             match_index,
         });
-        let requested = self.raft().trigger().transfer_leader(successor.id.0).await;
+        let requested = self.node.raft.trigger().transfer_leader(successor.id.0).await;
         requested.map_err(|_| stopped())?;
-        let decided = self.wait_for_metrics(|now| {
+        let decided = self.node.wait_for_metrics(|now| {
             if now.current_term > term {
-                self.find_leader(now)
+                self.node.find_leader(now)
             } else {
                 None
             }
@@ -132,13 +193,13 @@ impl RaftNode {
 
     /// Returns the member `name`, if that member can take over leadership. It need not have applied its log.
     fn check_successor(&self, name: &str) -> Result<Peer, Error> {
-        let peers = self.health.peers();
-        let mut members = self.membership().members().into_iter();
+        let peers = self.node.health.peers();
+        let mut members = self.node.membership().members().into_iter();
         let member = members
             .find(|member| member.peer.name == name)
             .ok_or(Error::UnknownNode)?;
         let id = member.peer.id;
-        if id == self.id {
+        if id == self.node.id {
             return Err(Error::AlreadyLeader);
         }
         if !member.is_active_voter() {
@@ -148,9 +209,9 @@ impl RaftNode {
         }
         let problem = if peers.is_quarantined(id) {
             "is in quarantine"
-        } else if peers.is_blocked(id) && self.state.apply_wait.blocked_index().is_none() {
+        } else if peers.is_blocked(id) && self.node.state.apply_wait.blocked_index().is_none() {
             "is blocked by a log entry that it cannot apply"
-        } else if !self.links.is_reachable(id.0) {
+        } else if !self.node.links.is_reachable(id.0) {
             // Stepping down for an unreachable node would leave the cluster unable to accept writes until the next
             // election.
             "has not responded recently"
@@ -164,15 +225,67 @@ impl RaftNode {
 
     /// Returns whether this node has started to transfer leadership in `term`.
     pub(crate) fn is_transferring_leadership(&self, term: u64) -> bool {
-        self.pending_transfer
-            .lock()
-            .is_some_and(|transfer| transfer.term == term)
+        self.pending.lock().is_some_and(|transfer| transfer.term == term)
     }
 
     /// Returns whether an operator has transferred leadership, and no other node has been the leader since. If this node
     /// is the leader, it is then the result of that transfer.
     pub(crate) fn follows_manual_transfer(&self) -> bool {
         let term = self.manually_ended_term.load(Ordering::Relaxed);
-        term > 0 && self.last_leader_contact().term <= term
+        term > 0 && self.node.last_leader_contact().term <= term
+    }
+
+    /// Returns whether this node has started to transfer leadership in a term after `term`.
+    pub(super) fn has_started_after(&self, term: u64) -> bool {
+        self.pending.lock().is_some_and(|transfer| transfer.term > term)
+    }
+
+    /// Returns whether a leadership transfer was started in `term`, but the successor is neither catching up nor taking
+    /// over.
+    pub(super) fn is_stalled(&self, term: u64, metrics: &RaftMetrics) -> bool {
+        let mut transfer = self.pending.lock();
+        let Some(transfer) = transfer.as_mut().filter(|transfer| transfer.term == term) else {
+            return false;
+        };
+        let match_index = membership::match_index(metrics, transfer.successor);
+        if match_index > transfer.match_index {
+            transfer.match_index = match_index;
+            transfer.progress_at = Instant::now();
+        }
+        let link = self.node.links.find(transfer.successor);
+        let delivered_at = link.and_then(|link| link.status.delivered_at());
+        let progress_at = delivered_at.map_or(transfer.progress_at, |at| at.max(transfer.progress_at));
+        let latency = self.node.links.latency(transfer.successor);
+        progress_at.elapsed() > self.node.timeouts.durable_step(latency)
+    }
+
+    /// Handles the announcement of a leadership transfer. If this node is the successor, waits until it has the
+    /// leader's whole log, and starts an election. Returns the reason if the transfer is rejected.
+    pub(super) async fn handle_announcement(&self, message: TransferRequest) -> io::Result<Option<String>> {
+        self.node.check_term(message.from.as_ref())?;
+        {
+            // A delayed announcement must not replace a later transfer, which this node may be announcing itself.
+            let mut known = self.last.lock();
+            let term = message.from.map_or(0, |from| from.term);
+            if term >= known.term {
+                known.term = term;
+                known.successor = message.to;
+                known.kind = message.kind();
+                known.reason = message.reason.clone();
+            }
+        }
+        if self.node.health.is_quarantined() {
+            return Ok(Some(
+                "this node is in quarantine and cannot become the leader".to_owned(),
+            ));
+        }
+        if message.kind() == TransferKind::Manual
+            && let Some(from) = message.from
+        {
+            self.manually_ended_term.fetch_max(from.term, Ordering::Relaxed);
+        }
+        let request = TransferLeaderRequest::try_from(message)?;
+        let response = self.node.raft.handle_transfer_leader(request).await;
+        Ok(response.map_err(io::Error::other)?.err().map(|error| error.to_string()))
     }
 }

@@ -28,7 +28,7 @@ impl CaptureMonitor {
     pub(super) fn new(components: &Components, capture: ChangeCapture) -> Self {
         Self {
             capture,
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
             state: components.state.clone(),
             timeout: components.config.progress_timeout(),
         }

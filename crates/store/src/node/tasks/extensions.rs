@@ -60,7 +60,7 @@ impl Subscriber for ExtensionMonitor {
 impl ExtensionMonitor {
     pub(super) fn new(components: &Components, writer: Writer, pending_reason: watch::Sender<Option<String>>) -> Self {
         Self {
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
             state: components.state.clone(),
             databases: components.databases.clone(),
             writer,

@@ -29,7 +29,7 @@ impl LeaderMonitor {
     pub(super) fn new(components: &Components) -> Self {
         let registry = &components.environment.metrics;
         Self {
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
             transport: components.environment.transport.clone(),
             stops_when_removed: components.config.stops_when_removed,
             leader: None,

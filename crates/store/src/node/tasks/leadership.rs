@@ -33,10 +33,12 @@ use crate::node::disk_space::DiskSpace;
 use crate::node::membership::Membership;
 use crate::node::tasks::progress::LocalCondition;
 use crate::node::writer::Writer;
+use crate::raft::election::Elections;
 use crate::raft::election::RELUCTANT_ELECTION_TIMEOUTS;
 use crate::raft::successor::{PROBATION_TIME, Problem, TransferReason};
-use crate::raft::{RaftNode, RaftStatus};
-use crate::state::{NodeState, TransferKind};
+use crate::raft::transfer::LeadershipTransfers;
+use crate::raft::{RaftNode, RaftStatus, TransferKind};
+use crate::state::NodeState;
 
 /// How long a leader's disk must be full before it gives way. The other disks are likely to fill up at the same time,
 /// and their reports need time to arrive.
@@ -83,6 +85,8 @@ impl RetrySchedule {
 /// State carried from one application of the rule to the next.
 pub(super) struct LeadershipRule {
     raft_node: Arc<RaftNode>,
+    elections: Arc<Elections>,
+    transfers: Arc<LeadershipTransfers>,
     state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
     disk_space: Arc<DiskSpace>,
@@ -109,7 +113,9 @@ pub(super) struct LeadershipRule {
 impl LeadershipRule {
     pub(super) fn new(components: &Components, writer: Writer, membership: Membership) -> Self {
         Self {
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
+            elections: components.consensus.elections.clone(),
+            transfers: components.consensus.transfers.clone(),
             state: components.state.clone(),
             health: components.health.clone(),
             disk_space: components.disk_space.clone(),
@@ -162,14 +168,15 @@ impl LeadershipRule {
             is_replication_stalled: condition.is_replication_stalled,
             reaches_quorum,
         };
-        raft_node.set_election_delay(self.election_delay(status, is_healthy));
+        self.elections
+            .set_election_delay(self.election_delay(status, is_healthy));
         self.observe_takeover(status);
     }
 
     /// Backs off if a transfer by priority has resulted in a leader other than its successor.
     fn observe_takeover(&mut self, status: &RaftStatus) {
         let Some(leader) = status.leader else { return };
-        let transfer = self.state.last_leadership_transfer.lock();
+        let transfer = self.transfers.last();
         let has_ended = self.observed_transfer_term < transfer.term && transfer.term < status.leader_term;
         if transfer.kind != TransferKind::Optional || !has_ended {
             return;
@@ -185,7 +192,7 @@ impl LeadershipRule {
     /// Returns the work that makes this node give way, if it is the leader and should do so now.
     pub(super) fn decide(&mut self, status: &RaftStatus) -> Option<impl Future<Output = ()> + use<>> {
         let raft_node = &self.raft_node;
-        if !raft_node.is_leader(Leadership::Active) || raft_node.is_transferring_leadership(status.term) {
+        if !raft_node.is_leader(Leadership::Active) || self.transfers.is_transferring_leadership(status.term) {
             return None;
         }
         let problem = self.problem.map(|(problem, _)| problem);
@@ -197,7 +204,7 @@ impl LeadershipRule {
             raft_node.links.is_reachable(id) && !fitness.is_fsync_slow
         };
         let may_give_way = match self.problem {
-            None => self.failed_takeovers.is_due() && !raft_node.follows_manual_transfer(),
+            None => self.failed_takeovers.is_due() && !self.transfers.follows_manual_transfer(),
             Some((Problem::Quarantined | Problem::Blocked, _)) => true,
             Some((Problem::DiskFull | Problem::ApplyPaused, since)) => since.elapsed() >= FULL_DISK_DELAY,
             // Without a quorum that can fsync its votes, the cluster would be left without any leader.
@@ -211,7 +218,7 @@ impl LeadershipRule {
             Some(problem) => (TransferReason::Problem(problem), &mut self.necessary_attempts),
             None => (TransferReason::Priority { own_priority }, &mut self.optional_attempts),
         };
-        if !may_give_way || !attempts.is_due() || !raft_node.may_have_successor(reason) {
+        if !may_give_way || !attempts.is_due() || !self.transfers.may_have_successor(reason) {
             return None;
         }
         if attempts.not_before.elapsed() > PROBATION_TIME {
@@ -223,6 +230,7 @@ impl LeadershipRule {
         }
         Some(give_way(
             self.raft_node.clone(),
+            self.transfers.clone(),
             self.writer.clone(),
             self.membership.clone(),
             reason,
@@ -270,7 +278,13 @@ impl LeadershipRule {
 }
 
 /// Transfers leadership to the best successor, and logs a failure.
-async fn give_way(raft_node: Arc<RaftNode>, writer: Writer, membership: Membership, reason: TransferReason) {
+async fn give_way(
+    raft_node: Arc<RaftNode>,
+    transfers: Arc<LeadershipTransfers>,
+    writer: Writer,
+    membership: Membership,
+    reason: TransferReason,
+) {
     let timeout = membership.progress_timeout();
     let transfer = async {
         if reason.kind() == TransferKind::Optional {
@@ -280,7 +294,7 @@ async fn give_way(raft_node: Arc<RaftNode>, writer: Writer, membership: Membersh
             membership.run_planned_transfer(None, reason, timeout).await
         } else {
             warn!(reason = reason.describe(), "giving up leadership");
-            raft_node.transfer_leadership(None, reason, timeout).await
+            transfers.transfer_leadership(None, reason, timeout).await
         }
     };
     match transfer.await {

@@ -38,6 +38,7 @@ use crate::node::tasks::progress::ProgressMonitor;
 use crate::node::tasks::spawner::Task;
 use crate::node::writer::Writer;
 use crate::problems::Reporter;
+use crate::raft::membership_changes::MembershipChanges;
 use crate::raft::{RaftNode, RaftStatus};
 
 mod disk;
@@ -63,6 +64,7 @@ const FORKS_TRIM_INTERVAL: Duration = Duration::from_secs(10);
 pub(super) struct Maintenance {
     peer: Peer,
     raft_node: Arc<RaftNode>,
+    membership_changes: Arc<MembershipChanges>,
     databases: Arc<Databases>,
     applied: watch::Receiver<u64>,
     reap_timeouts: ReapTimeouts,
@@ -116,7 +118,8 @@ impl Maintenance {
         let now = Instant::now();
         Self {
             peer: components.peer.clone(),
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
+            membership_changes: components.consensus.membership.clone(),
             databases: components.databases.clone(),
             applied: components.state.applied.subscribe(),
             reap_timeouts: components.config.reap_timeouts,
@@ -194,14 +197,14 @@ impl Maintenance {
     /// Updates this node's address or promotes a learner, or else removes a member that has been unreachable for longer
     /// than the reap timeout.
     fn start_membership_change(&mut self) {
-        let raft_node = self.raft_node.clone();
+        let changes = self.membership_changes.clone();
         let slot = &mut self.slots.membership_change;
         let downtime = |id| self.downtimes.downtime_for_leader(id);
-        if raft_node.has_pending_change(&self.peer) {
+        if changes.has_pending_change(&self.peer) {
             let peer = self.peer.clone();
-            slot.spawn_if_idle(async move { raft_node.run_pending_change(&peer).await });
-        } else if let Some(name) = raft_node.find_member_to_reap(self.reap_timeouts, downtime) {
-            slot.spawn_if_idle(async move { raft_node.reap_member(&name).await });
+            slot.spawn_if_idle(async move { changes.run_pending_change(&peer).await });
+        } else if let Some(name) = changes.find_member_to_reap(self.reap_timeouts, downtime) {
+            slot.spawn_if_idle(async move { changes.reap_member(&name).await });
         }
     }
 }

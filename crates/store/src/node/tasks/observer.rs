@@ -14,6 +14,7 @@ use crate::events::{Event, EventKind};
 use crate::health::ReplicaHealth;
 use crate::member::{ClusterMember, Peer};
 use crate::node::components::Components;
+use crate::raft::transfer::LeadershipTransfers;
 use crate::raft::{RaftNode, RaftStatus};
 use crate::state::NodeState;
 
@@ -28,6 +29,7 @@ struct ObservedLeader {
 pub(super) struct EventObserver {
     peer: Peer,
     raft_node: Arc<RaftNode>,
+    transfers: Arc<LeadershipTransfers>,
     state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
     clock: Arc<dyn Clock>,
@@ -45,7 +47,8 @@ impl EventObserver {
     pub(super) fn new(components: &Components) -> Self {
         Self {
             peer: components.peer.clone(),
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
+            transfers: components.consensus.transfers.clone(),
             state: components.state.clone(),
             health: components.health.clone(),
             clock: components.environment.clock.clone(),
@@ -87,7 +90,7 @@ impl EventObserver {
         if !status.membership.is_voter(self.peer.id.0) {
             return;
         }
-        let transfer = self.state.last_leadership_transfer.lock().clone();
+        let transfer = self.transfers.last();
         self.state.events.record(match previous {
             // The election took place before this node started.
             None if id != self.peer.id.0 => return,

@@ -27,6 +27,7 @@ use crate::node::tasks::problem_checks::blocking_writes::BlockingWrites;
 use crate::node::tasks::problem_checks::disk_trend::DiskTrend;
 use crate::node::tasks::progress::{LocalCondition, ProgressMonitor};
 use crate::problems::{Finding, ProblemKind, ProblemList, Reporter};
+use crate::raft::transfer::LeadershipTransfers;
 use crate::raft::{RaftNode, RaftStatus};
 use crate::state::NodeState;
 
@@ -60,6 +61,7 @@ pub(super) struct ProblemChecks {
     config: Arc<Config>,
     clock: Arc<dyn Clock>,
     raft_node: Arc<RaftNode>,
+    transfers: Arc<LeadershipTransfers>,
     state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
     log: Log,
@@ -86,7 +88,8 @@ impl ProblemChecks {
         Self {
             config: components.config.clone(),
             clock: components.environment.clock.clone(),
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
+            transfers: components.consensus.transfers.clone(),
             state: components.state.clone(),
             health: components.health.clone(),
             log: components.log.clone(),
@@ -127,7 +130,7 @@ impl ProblemChecks {
             && let Some(previous) = self.leader_term.replace(term)
             && previous < term
             && status.membership.is_voter(self.raft_node.id().0)
-            && !(previous..term).contains(&self.state.last_leadership_transfer.lock().term)
+            && !(previous..term).contains(&self.transfers.last().term)
         {
             self.elections.push_back(Instant::now());
         }

@@ -65,7 +65,7 @@ pub(super) struct ProgressMonitor {
 impl ProgressMonitor {
     pub(super) fn new(components: &Components) -> Self {
         Self {
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
             state: components.state.clone(),
             health: components.health.clone(),
             log: components.log.clone(),

@@ -33,7 +33,7 @@ pub(super) struct ReportCollector {
 impl ReportCollector {
     pub(super) fn new(components: &Components) -> Self {
         Self {
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
             health: components.health.clone(),
             changes: components.changes.clone(),
             interval: components.config.compare_interval,

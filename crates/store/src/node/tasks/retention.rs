@@ -13,10 +13,11 @@ use raft_log::{Log, LogStatus};
 use tracing::warn;
 
 use crate::database::Databases;
-use crate::environment::Runner;
 use crate::health::ReplicaHealth;
 use crate::node::components::Components;
 use crate::raft::RaftNode;
+use crate::raft::compaction::LogCompaction;
+use crate::raft::database_transfers::DatabaseTransfers;
 
 #[cfg(test)]
 mod tests;
@@ -27,20 +28,22 @@ const SLOW_FOLLOWER_BYTES_MIN: u64 = 256 * 1024 * 1024;
 
 pub(super) struct Retention {
     raft_node: Arc<RaftNode>,
+    compaction: Arc<LogCompaction>,
+    database_transfers: Arc<DatabaseTransfers>,
     health: Arc<ReplicaHealth>,
     log: Log,
     databases: Arc<Databases>,
-    runner: Runner,
 }
 
 impl Retention {
     pub(super) fn new(components: &Components) -> Self {
         Self {
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
+            compaction: components.consensus.compaction.clone(),
+            database_transfers: components.consensus.database_transfers.clone(),
             health: components.health.clone(),
             log: components.log.clone(),
             databases: components.databases.clone(),
-            runner: components.environment.runner,
         }
     }
 
@@ -48,21 +51,21 @@ impl Retention {
     pub(super) fn review(&self) {
         let databases = &self.databases;
         let log = self.log.status();
-        let outgoing = &self.raft_node.outgoing;
+        let outgoing = &self.compaction.outgoing;
         outgoing.record_log_usage(|entries| estimate_bytes(&log, entries));
         databases.budget.enforce();
         if self.health.is_quarantined() {
             outgoing.discard_all();
         }
         outgoing.review(&self.raft_node.status(), databases);
-        self.raft_node.incoming.remove_abandoned(databases, self.runner);
+        self.database_transfers.incoming.remove_abandoned();
         self.limit_retention_for_slow_followers(&log);
     }
 
     /// Stops retaining the log for followers that are too slow. Those followers receive a snapshot instead. A follower
     /// that never catches up would otherwise postpone the purge forever.
     fn limit_retention_for_slow_followers(&self, log: &LogStatus) {
-        let outgoing = &self.raft_node.outgoing;
+        let outgoing = &self.compaction.outgoing;
         let purge_target = outgoing.purged_through();
         let purged = log.purged.map_or(0, |at| at.index);
         let bytes = estimate_bytes(log, purge_target.saturating_sub(purged));

@@ -84,7 +84,7 @@ impl ScheduledStatements {
             jobs.push(job("ANALYZE", "analyzed", config.analyze_interval, |last| last.analyze));
         }
         Self {
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
             clock: components.environment.clock.clone(),
             writer,
             applier: components.state.applier.clone(),

@@ -44,7 +44,7 @@ pub(super) fn encode_bulk_frame(kind: BulkFrameKind) -> Bytes {
     messages::encode_frame(&BulkFrame { kind: Some(kind) })
 }
 
-pub(super) async fn send_message(tx: &mpsc::Sender<Bytes>, kind: BulkFrameKind) -> io::Result<()> {
+pub(crate) async fn send_message(tx: &mpsc::Sender<Bytes>, kind: BulkFrameKind) -> io::Result<()> {
     send_frame(tx, encode_bulk_frame(kind)).await
 }
 
@@ -52,7 +52,7 @@ pub(super) async fn send_frame(tx: &mpsc::Sender<Bytes>, frame: Bytes) -> io::Re
     tx.send(frame).await.map_err(|_| stream_closed_error())
 }
 
-pub(super) async fn recv_message(rx: &mut mpsc::Receiver<Bytes>) -> io::Result<BulkFrameKind> {
+pub(crate) async fn recv_message(rx: &mut mpsc::Receiver<Bytes>) -> io::Result<BulkFrameKind> {
     let frame = tokio::time::timeout(STALL_TIMEOUT, rx.recv()).await.map_err(|_| {
         let text = format!("peer sent nothing for {STALL_TIMEOUT:?} during a database transfer");
         io::Error::new(io::ErrorKind::TimedOut, text)

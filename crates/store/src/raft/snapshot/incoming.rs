@@ -24,10 +24,10 @@ use tracing::{info, warn};
 use crate::database::Databases;
 use crate::environment::{Runner, run_transfer_step};
 use crate::error::error_chain;
+use crate::health::ReplicaHealth;
 use crate::health::origin::DatabaseOrigin;
 use crate::jobs::{Job, JobPhase};
 use crate::member::NodeId;
-use crate::raft::RaftNode;
 use crate::raft::codec::VoteMessage;
 use crate::raft::messages::{BulkFrameKind, InstallResponse, ReceiverProgress, SnapshotHeader, StartRequest};
 use crate::raft::snapshot::frames::{
@@ -50,11 +50,22 @@ pub(crate) struct IncomingTransfers {
     /// Changes whenever a transfer from the leader begins.
     latest_push: watch::Sender<()>,
     resumed: Counter,
+    databases: Arc<Databases>,
+    health: Arc<ReplicaHealth>,
+    runner: Runner,
 }
 
 impl IncomingTransfers {
-    pub(crate) fn new(registry: &Registry) -> Self {
+    pub(crate) fn new(
+        databases: Arc<Databases>,
+        health: Arc<ReplicaHealth>,
+        runner: Runner,
+        registry: &Registry,
+    ) -> Self {
         Self {
+            databases,
+            health,
+            runner,
             // The previous process may have left a partial database.
             partial: Arc::new(Mutex::new(Some(Instant::now()))),
             push: Mutex::default(),
@@ -68,7 +79,7 @@ impl IncomingTransfers {
 
     /// Supersedes any earlier transfer from the leader, whose connection is probably dead, and waits until it has
     /// ended.
-    pub(super) async fn begin_push(&self) -> PushGuard<'_> {
+    pub(crate) async fn begin_push(&self) -> PushGuard<'_> {
         self.latest_push.send_replace(());
         PushGuard {
             latest_push: self.latest_push.subscribe(),
@@ -77,7 +88,7 @@ impl IncomingTransfers {
     }
 
     /// Deletes a partially received database whose sender has stopped keeping its copy.
-    pub(crate) fn remove_abandoned(&self, databases: &Databases, runner: Runner) {
+    pub(crate) fn remove_abandoned(&self) {
         let Ok(mut unused_since) = self.partial.try_lock() else {
             return;
         };
@@ -87,11 +98,11 @@ impl IncomingTransfers {
         {
             return;
         }
-        let remover = match runner {
+        let remover = match self.runner {
             Runner::Threads => FileRemover::Incremental,
             Runner::Inline => FileRemover::Immediate,
         };
-        if let Err(error) = DatabaseReceiver::remove_partial(&databases.generations_dir(), remover) {
+        if let Err(error) = DatabaseReceiver::remove_partial(&self.databases.generations_dir(), remover) {
             warn!(
                 error = error_chain(&error),
                 "could not remove a partially received database"
@@ -101,14 +112,14 @@ impl IncomingTransfers {
 }
 
 /// The exclusive right to install a database that the leader has pushed.
-pub(super) struct PushGuard<'t> {
+pub(crate) struct PushGuard<'t> {
     latest_push: watch::Receiver<()>,
     _lock: MutexGuard<'t, ()>,
 }
 
 impl PushGuard<'_> {
     /// Waits until a newer transfer from the leader has begun.
-    pub(super) async fn superseded(&mut self) {
+    pub(crate) async fn superseded(&mut self) {
         // The channel cannot close while this guard borrows its owner.
         self.latest_push.changed().await.ok();
     }
@@ -125,7 +136,7 @@ impl Drop for PartialGuard {
 
 /// Why a database could not be received.
 #[derive(Debug)]
-pub(super) enum ReceiveError {
+pub(crate) enum ReceiveError {
     /// The connection failed. The transfer can resume.
     Interrupted(io::Error),
     /// The database failed its checksum or its integrity check.
@@ -150,7 +161,7 @@ impl From<ReceiveError> for io::Error {
 }
 
 /// Waits for `work`, and reports the progress of `job` to the sender in the meantime.
-pub(super) async fn report_progress<T>(tx: &mpsc::Sender<Bytes>, job: &Job, work: impl Future<Output = T>) -> T {
+pub(crate) async fn report_progress<T>(tx: &mpsc::Sender<Bytes>, job: &Job, work: impl Future<Output = T>) -> T {
     let mut work = pin!(work);
     loop {
         if let Ok(done) = tokio::time::timeout(REPORT_INTERVAL, &mut work).await {
@@ -169,7 +180,7 @@ pub(super) async fn report_progress<T>(tx: &mpsc::Sender<Bytes>, job: &Job, work
 }
 
 /// Sends this node's vote or the error to the sender. An interruption is not reported, so the sender keeps its copy.
-pub(super) async fn report_result(tx: &mpsc::Sender<Bytes>, result: Result<Option<VoteMessage>, &ReceiveError>) {
+pub(crate) async fn report_result(tx: &mpsc::Sender<Bytes>, result: Result<Option<VoteMessage>, &ReceiveError>) {
     let (error, vote, is_database_invalid) = match result {
         Ok(vote) => (String::new(), vote, false),
         Err(ReceiveError::Interrupted(_)) => return,
@@ -222,13 +233,13 @@ struct ReceivedFiles {
 }
 
 impl ReceivedFiles {
-    async fn open(raft_node: &RaftNode, header: &SnapshotHeader, job: &Job) -> io::Result<Self> {
-        let lock = PartialGuard(raft_node.incoming.partial.clone().lock_owned().await);
+    async fn open(transfers: &IncomingTransfers, header: &SnapshotHeader, job: &Job) -> io::Result<Self> {
+        let lock = PartialGuard(transfers.partial.clone().lock_owned().await);
         let copy_id = header.copy_id;
         let bytes = header.bytes;
-        let loads = LoadFiles::with_guards(&raft_node.databases.generations_dir());
-        let pending = raft_node.databases.begin_generation().map_err(io::Error::other)?;
-        let opened = run_phase(raft_node.runner, job.clone(), JobPhase::Resuming, move |progress| {
+        let loads = LoadFiles::with_guards(&transfers.databases.generations_dir());
+        let pending = transfers.databases.begin_generation().map_err(io::Error::other)?;
+        let opened = run_phase(transfers.runner, job.clone(), JobPhase::Resuming, move |progress| {
             Ok::<_, sqlite::Error>(Self {
                 loads,
                 changes: IncomingChanges::new(pending.dir()),
@@ -276,7 +287,7 @@ impl ReceivedFiles {
 }
 
 /// A database that has been received completely, but has not been checked yet.
-pub(super) struct Download {
+pub(crate) struct Download {
     files: ReceivedFiles,
     digest: StreamDigest,
     /// See [`SnapshotHeader::root`].
@@ -286,13 +297,13 @@ pub(super) struct Download {
 
 impl Download {
     /// Requests and stores the part of the copy in `header` that this node is missing.
-    pub(super) async fn receive(
-        raft_node: &RaftNode,
+    pub(crate) async fn receive(
+        transfers: &IncomingTransfers,
         duplex: &mut Duplex,
         header: &SnapshotHeader,
         job: &Job,
     ) -> Result<Self, ReceiveError> {
-        let mut files = ReceivedFiles::open(raft_node, header, job).await?;
+        let mut files = ReceivedFiles::open(transfers, header, job).await?;
         let bytes = header.bytes;
         let offset = files.database.bytes();
         info!(
@@ -302,13 +313,13 @@ impl Download {
             "receiving database"
         );
         if offset > 0 {
-            raft_node.incoming.resumed.inc();
+            transfers.resumed.inc();
         }
-        let changes_from = if raft_node.health.is_quarantined() {
+        let changes_from = if transfers.health.is_quarantined() {
             // A quarantined node's captured row changes may be incorrect too, so request all of the sender's changes.
             0
         } else {
-            transfer::last_segment_start(&transfer::changes_dir(&raft_node.databases.generations_dir()))
+            transfer::last_segment_start(&transfer::changes_dir(&transfers.databases.generations_dir()))
         };
         let requested = send_message(&duplex.tx, BulkFrameKind::Start(StartRequest { offset, changes_from })).await;
         requested.map_err(ReceiveError::Interrupted)?;
@@ -326,15 +337,15 @@ impl Download {
                     job,
                 });
             }
-            let written = run_transfer_step(raft_node.runner, move || files.write(frame).map(|()| files)).await;
+            let written = run_transfer_step(transfers.runner, move || files.write(frame).map(|()| files)).await;
             files = written.map_err(io::Error::other)??;
         }
     }
 
     /// Checks the database, which `source` has sent with all entries through `position`. Returns the new generation.
-    pub(super) async fn check(
+    pub(crate) async fn check(
         self,
-        raft_node: &RaftNode,
+        transfers: &IncomingTransfers,
         source: NodeId,
         position: Position,
     ) -> Result<PendingGeneration, ReceiveError> {
@@ -348,9 +359,9 @@ impl Download {
             digest,
             position: Some(position),
         };
-        let databases = raft_node.databases.clone();
+        let databases = transfers.databases.clone();
         job.set_progress(JobPhase::Checking, 0, digest.bytes);
-        let checked = run_phase(raft_node.runner, job, JobPhase::Checking, move |progress| {
+        let checked = run_phase(transfers.runner, job, JobPhase::Checking, move |progress| {
             let pending = files.finish(sent, &databases, progress)?;
             DatabaseOrigin::record(pending.dir(), source, root, position.index).map_err(io::Error::other)?;
             Ok(pending)

@@ -38,9 +38,9 @@ use crate::database::Databases;
 use crate::database::budget::DiskClaim;
 use crate::environment::Runner;
 use crate::member::NodeId;
-use crate::raft::RaftStatus;
 use crate::raft::dialer::AbortOnDrop;
 use crate::raft::snapshot::copy::{self, SharedCopy};
+use crate::raft::status::RaftStatus;
 
 /// How long the copy and the log are kept for a receiver that is disconnected or makes no progress in the log. This is
 /// enough for its machine to reboot.
@@ -374,8 +374,8 @@ impl CopyEntry {
 
 /// One attempt to send a copy to a receiver. Dropping the lease keeps the copy for the next attempt, unless the
 /// receiver has been removed.
-pub(super) struct CopyLease {
-    pub copy: Arc<SharedCopy>,
+pub(crate) struct CopyLease {
+    pub(super) copy: Arc<SharedCopy>,
     alive: watch::Receiver<()>,
     transfers: Arc<OutgoingTransfers>,
     request: CopyRequest,

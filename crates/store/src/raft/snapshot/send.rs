@@ -66,7 +66,7 @@ impl DatabaseSender<'_> {
         Ok(response.vote)
     }
 
-    pub(super) async fn lease_copy(&self, term: u64, requirement: CopyRequirement) -> io::Result<CopyLease> {
+    pub(crate) async fn lease_copy(&self, term: u64, requirement: CopyRequirement) -> io::Result<CopyLease> {
         let request = CopyRequest {
             peer: self.peer.id,
             term,
@@ -78,7 +78,7 @@ impl DatabaseSender<'_> {
     }
 
     /// Sends the copy of `lease`, and returns the receiver's response once it has succeeded.
-    pub(super) async fn transfer(
+    pub(crate) async fn transfer(
         &self,
         mut duplex: Duplex,
         lease: CopyLease,

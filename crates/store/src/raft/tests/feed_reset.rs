@@ -28,7 +28,7 @@ async fn add_read_replica(raft_node: &RaftNode) {
     };
     let nodes = BTreeMap::from([(me, own), (me.wrapping_add(1), replica)]);
     let members = Membership::new(vec![BTreeSet::from([me])], nodes).expect("valid");
-    let appended = raft_node.raft().append_membership(members, EntryPayload::Blank, []);
+    let appended = raft_node.raft.append_membership(members, EntryPayload::Blank, []);
     appended.await.expect("a new membership");
 }
 

@@ -17,7 +17,7 @@ use crate::environment::{Clock, Environment, HostMachine, Random, Runner, Transp
 use crate::member::{Leadership, Peer};
 use crate::node::Node;
 use crate::raft::codec::VoteMessage;
-use crate::raft::membership;
+use crate::raft::membership_changes;
 use crate::raft::messages::{
     self, AppendMessage, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind, StreamHeader,
 };
@@ -156,8 +156,9 @@ fn make_leader_metrics(matched: Option<u64>) -> RaftMetrics {
 
 #[test]
 fn learner_is_promoted_when_caught_up_and_reachable() {
-    let find =
-        |matched, is_reachable| membership::find_promotable_learner(&make_leader_metrics(matched), |_| is_reachable);
+    let find = |matched, is_reachable| {
+        membership_changes::find_promotable_learner(&make_leader_metrics(matched), |_| is_reachable)
+    };
     assert_eq!(find(Some(9_999), true), Some(2));
     assert_eq!(find(Some(100), true), None, "the learner is lagging");
     assert_eq!(find(None, true), None, "the learner has no entries");
@@ -167,9 +168,9 @@ fn learner_is_promoted_when_caught_up_and_reachable() {
 #[test]
 fn removed_leader_cannot_change_the_membership() {
     let mut metrics = make_leader_metrics(None);
-    assert!(membership::may_change_membership(&metrics));
+    assert!(membership_changes::may_change_membership(&metrics));
     // A non-voter can still be elected, and remains the leader until its removal is committed.
     metrics.id = 2;
     metrics.current_leader = Some(2);
-    assert!(!membership::may_change_membership(&metrics));
+    assert!(!membership_changes::may_change_membership(&metrics));
 }

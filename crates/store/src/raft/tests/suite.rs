@@ -121,7 +121,7 @@ impl Fixture {
         let database = ReplicaDatabase::open(&databases.path(), databases.options()).expect("a writer");
         let applier = Applier::new(database, ApplierParts::default());
         let executor = Executor::start(applier, Runner::Threads).expect("a thread");
-        let state = Arc::new(NodeState::new(Arc::new(tests::FrozenClock), Arc::default()));
+        let state = Arc::new(NodeState::new(Arc::new(tests::FrozenClock)));
         let health = Arc::<ReplicaHealth>::default();
         let metrics = Registry::default();
         let log = LogStorage::new(log, Arc::new(NoopSync), &metrics);

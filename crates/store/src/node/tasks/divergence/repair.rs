@@ -11,8 +11,9 @@ use crate::error::error_chain;
 use crate::health::ReplicaHealth;
 use crate::node::admission::Admission;
 use crate::node::components::Components;
+use crate::raft::database_transfers::DatabaseTransfers;
 use crate::raft::dialer::AbortOnDrop;
-use crate::raft::{RaftNode, control, snapshot};
+use crate::raft::{RaftNode, control};
 
 /// Initial delay after a failed resync. It doubles with each further failure.
 const RESYNC_BACKOFF_MIN: Duration = Duration::from_secs(1);
@@ -21,6 +22,7 @@ const RESYNC_BACKOFF_MAX: Duration = Duration::from_secs(30);
 
 pub(super) struct Repair {
     raft_node: Arc<RaftNode>,
+    database_transfers: Arc<DatabaseTransfers>,
     health: Arc<ReplicaHealth>,
     databases: Arc<Databases>,
     admission: Admission,
@@ -31,7 +33,8 @@ pub(super) struct Repair {
 impl Repair {
     pub(super) fn new(components: &Components) -> Self {
         Self {
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
+            database_transfers: components.consensus.database_transfers.clone(),
             health: components.health.clone(),
             databases: components.databases.clone(),
             admission: components.admission.clone(),
@@ -47,7 +50,8 @@ impl Repair {
         }
         quarantine.persist(self.databases.current().number());
         if needs_resync(&self.raft_node) && self.resync_task.as_ref().is_none_or(|task| task.0.is_finished()) {
-            self.resync_task = Some(AbortOnDrop(tokio::spawn(resync(self.raft_node.clone()))));
+            let task = resync(self.raft_node.clone(), self.database_transfers.clone());
+            self.resync_task = Some(AbortOnDrop(tokio::spawn(task)));
         }
     }
 
@@ -83,12 +87,12 @@ fn needs_resync(raft_node: &RaftNode) -> bool {
 }
 
 /// Resyncs from the leader, retrying with exponential backoff until it succeeds or is no longer needed.
-async fn resync(raft_node: Arc<RaftNode>) {
+async fn resync(raft_node: Arc<RaftNode>, transfers: Arc<DatabaseTransfers>) {
     let mut backoff = Backoff::new(RESYNC_BACKOFF_MIN, RESYNC_BACKOFF_MAX);
     while needs_resync(&raft_node) {
         let delay = backoff.next_delay();
         if let Some(leader) = raft_node.leader().filter(|leader| leader.id != raft_node.id()) {
-            let Err(error) = snapshot::resync(&raft_node, &leader).await else {
+            let Err(error) = transfers.resync(&leader).await else {
                 return;
             };
             let error = error_chain(&error);

@@ -42,7 +42,7 @@ impl VerificationScheduler {
         Self {
             config: components.config.clone(),
             clock: components.environment.clock.clone(),
-            raft_node: components.raft_node.clone(),
+            raft_node: components.consensus.node.clone(),
             health: components.health.clone(),
             databases: components.databases.clone(),
             writer,

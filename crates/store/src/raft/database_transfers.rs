@@ -1,0 +1,287 @@
+//! Connects the [transfers of whole databases](super::snapshot) to Raft: installs a snapshot that the leader pushes,
+//! and runs both ends of a resync.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use net::{Channel, Duplex};
+use protocol::Position;
+use tracing::{info, warn};
+
+use crate::database::Databases;
+use crate::environment::{Random, Runner};
+use crate::error::error_chain;
+use crate::jobs::{Job, JobKind, JobPhase};
+use crate::member::{Leadership, NodeId, Peer};
+use crate::raft::codec::{self, VoteMessage};
+use crate::raft::messages::{self, BulkFrameKind, ResyncRequest, SnapshotHeader};
+use crate::raft::node::RaftNode;
+use crate::raft::proposal::{AppendRequest, Membership, SnapshotMeta, Vote, log_id};
+use crate::raft::snapshot::frames::{recv_message, send_message};
+use crate::raft::snapshot::incoming::{self, Download, IncomingTransfers, ReceiveError};
+use crate::raft::snapshot::outgoing::{CopyRequirement, OutgoingTransfers};
+use crate::raft::snapshot::send::DatabaseSender;
+use crate::raft::snapshot::{Snapshot, SnapshotData};
+use crate::raft::{control, membership};
+
+/// The database transfers of one node, except for the snapshots that openraft sends through the network.
+pub(crate) struct DatabaseTransfers {
+    pub(super) node: Arc<RaftNode>,
+    /// The database that this node is receiving.
+    pub incoming: IncomingTransfers,
+    pub(super) outgoing: Arc<OutgoingTransfers>,
+    pub(super) databases: Arc<Databases>,
+    pub(super) random: Arc<dyn Random>,
+    pub(super) runner: Runner,
+}
+
+impl DatabaseTransfers {
+    /// Serves one bulk stream from the node `from`. Either receives and installs a snapshot, or sends this node's
+    /// database in response to a resync request.
+    pub(super) async fn serve(&self, from: NodeId, mut duplex: Duplex) -> io::Result<()> {
+        let header = match recv_message(&mut duplex.rx).await? {
+            BulkFrameKind::Resync(request) => {
+                let peer = self
+                    .node
+                    .with_metrics(|metrics| find_peer(metrics.membership_config.membership(), from));
+                return self.serve_resync(&peer, duplex, request).await;
+            }
+            BulkFrameKind::Header(header) => header,
+            _ => return Err(messages::invalid_data("snapshot transfer does not start with a header")),
+        };
+        // A new node has no membership of its own yet.
+        let source = find_peer(codec::decode_stored_membership(&header.membership)?.membership(), from);
+        let jobs = &self.databases.jobs;
+        let tx = duplex.tx.clone();
+        let job = jobs.begin(JobKind::ReceiveDatabase, Some(&source.name));
+        let installing = self.receive_and_install(&mut duplex, header, &job);
+        let installed = incoming::report_progress(&tx, &job, installing).await;
+        let result = installed.as_ref().map(|vote| Some(VoteMessage::from(vote)));
+        incoming::report_result(&tx, result).await;
+        installed.map(drop).map_err(io::Error::from)
+    }
+
+    async fn receive_and_install(
+        &self,
+        duplex: &mut Duplex,
+        header: SnapshotHeader,
+        job: &Job,
+    ) -> Result<Vote, ReceiveError> {
+        self.node.check_term(header.vote.as_ref())?;
+        let vote = messages::required_vote(header.vote)?;
+        let last_membership = codec::decode_stored_membership(&header.membership)?;
+        let last = required_position(&header)?;
+        let mut push = self.incoming.begin_push().await;
+        if self.has_entry(vote, last).await? {
+            // An earlier attempt has installed the database, but its response did not reach the leader.
+            return Ok(vote);
+        }
+        let download = tokio::select! {
+            biased;
+            () = push.superseded() => {
+                return Err(ReceiveError::Interrupted(io::Error::other("a newer transfer has begun")));
+            }
+            download = Download::receive(&self.incoming, duplex, &header, job) => download?,
+        };
+        let received = download
+            .check(&self.incoming, NodeId(vote.leader_id.voted_for), last)
+            .await?;
+        job.set_progress(JobPhase::Installing, 0, 0);
+        self.truncate_conflicting_entry(vote, last).await?;
+        let snapshot = Snapshot {
+            meta: SnapshotMeta {
+                last_log_id: Some(log_id(last)),
+                last_membership,
+            },
+            snapshot: SnapshotData::Received(received),
+        };
+        let response = self.node.raft.install_full_snapshot(vote, snapshot).await;
+        let response = response.map_err(io::Error::other)?;
+        info!(index = last.index, "database installed");
+        Ok(response.vote)
+    }
+
+    /// Returns whether this node accepts the leader's `vote` and already has the entry `last` as a committed entry.
+    /// openraft would then ignore a snapshot that ends at `last`.
+    async fn has_entry(&self, vote: Vote, last: Position) -> io::Result<bool> {
+        if self.node.state.received_index.load(Ordering::Acquire) < last.index {
+            return Ok(false);
+        }
+        let request = AppendRequest {
+            vote,
+            prev_log_id: Some(log_id(last)),
+            entries: Vec::new(),
+            leader_commit: None,
+        };
+        let response = self.node.raft.append_entries(request).await;
+        Ok(response.map_err(io::Error::other)?.is_ok())
+    }
+
+    /// Truncates the local log if its last entry conflicts with a snapshot that ends at `last`. `vote` belongs to the
+    /// leader that sent the snapshot.
+    ///
+    /// openraft assumes that a snapshot that ends after the local log never has a lower term than the log's last entry.
+    /// Quorum-loss recovery can violate this assumption. Each surviving node appends the new membership to its own log
+    /// with a high term, and the leader's longer log has a different entry at that index.
+    async fn truncate_conflicting_entry(&self, vote: Vote, last: Position) -> io::Result<()> {
+        let Some(index) = self.node.log_check.conflicting_index(last) else {
+            return Ok(());
+        };
+        let term = last.term;
+        let request = AppendRequest {
+            vote,
+            prev_log_id: Some(log_id(Position { term, index })),
+            entries: Vec::new(),
+            leader_commit: None,
+        };
+        // openraft detects that the logs differ at `index`, and truncates the local log from there.
+        self.node
+            .raft
+            .append_entries(request)
+            .await
+            .map(drop)
+            .map_err(io::Error::other)
+    }
+
+    /// Replaces this node's database with a copy from `leader`. Used when the node is in quarantine or has a blocked
+    /// entry. The duration depends on the database size, and the caller may retry after an error.
+    ///
+    /// ```text
+    ///  this node:  Resync(applied) ─►                        ─► new generation, verified, fsynced
+    ///  leader:                       ─► Header, Chunk, …, End                  │
+    ///                                                                          ▼
+    ///                   apply the newer entries from the local log ◄─ switch, end quarantine
+    /// ```
+    ///
+    /// openraft is not involved. The node has already acknowledged its log entries, and applies them once the database
+    /// is replaced. The new database may be ahead of the entries that openraft has delivered to the state machine. That
+    /// can also happen after any restart, and is safe because an entry that any node has applied is committed.
+    ///
+    /// A node with a blocked entry serves reads until it has received the new database. It enters quarantine just for
+    /// the switch, so that a crash leaves the same state as in any other resync.
+    ///
+    /// Invariants:
+    /// * The new database is at least as recent as this node's applied index. Its term is no higher than the term of
+    ///   this node's last durable entry, so the log contains a vote for that term after a crash.
+    /// * A quarantined node never sends its database to another node.
+    pub(crate) async fn resync(&self, leader: &Peer) -> io::Result<()> {
+        // The leader may send a copy that it has pinned for an earlier transfer. The local log must reach back to that
+        // copy.
+        let index_min = (*self.node.state.applied.borrow())
+            .max(self.node.state.apply_wait.blocked_index().unwrap_or(0))
+            .max(self.node.storage.purged_index());
+        let mut duplex = self.node.links.dialer.dial(leader, Channel::Bulk).await?;
+        send_message(&duplex.tx, BulkFrameKind::Resync(ResyncRequest { index_min })).await?;
+        let header = match recv_message(&mut duplex.rx).await? {
+            BulkFrameKind::Header(header) => header,
+            BulkFrameKind::Rejected(reason) => return Err(io::Error::other(reason)),
+            _ => return Err(messages::invalid_data("snapshot transfer does not start with a header")),
+        };
+        let position = required_position(&header)?;
+        let tx = duplex.tx.clone();
+        let job = self.databases.jobs.begin(JobKind::ReceiveDatabase, Some(&leader.name));
+        let receiving = async {
+            let download = Download::receive(&self.incoming, &mut duplex, &header, &job).await?;
+            download.check(&self.incoming, leader.id, position).await
+        };
+        let received = incoming::report_progress(&tx, &job, receiving).await;
+        incoming::report_result(&tx, received.as_ref().map(|_| None)).await;
+        let pending = received?;
+        job.set_progress(JobPhase::Installing, 0, 0);
+        let health = &self.node.health;
+        if !health.is_quarantined() {
+            self.abandon_blocked_entry(leader)?;
+        }
+        // Reset the change feed even after a blocked entry, because the resync erases any undetected divergence. Do so
+        // before ending the quarantine. The quarantine survives a crash, so a crash cannot cause the reset to be
+        // skipped.
+        if let Err(error) = control::request_feed_reset(&self.node, leader).await {
+            // Do not wait for the leader, which may itself be blocked on an entry and need this node to take over.
+            warn!(%error, "could not reset the change feed during the resync; will retry");
+            health.pending_feed_reset.record().map_err(io::Error::other)?;
+        }
+        // This runs on the state machine's task, so no other entries are applied concurrently.
+        let installed = self.node.raft.with_state_machine(move |state_machine| {
+            Box::pin(async move { state_machine.install_resync(pending, position).await })
+        });
+        installed.await.map_err(io::Error::other)??;
+        info!(index = position.index, "resync complete");
+        Ok(())
+    }
+
+    /// Stops waiting for the blocked entry, so that the database from `leader` can be installed instead. Enters
+    /// quarantine and wakes the paused state machine, which then drops its batch.
+    fn abandon_blocked_entry(&self, leader: &Peer) -> io::Result<()> {
+        let Some(index) = self.node.state.apply_wait.blocked_index() else {
+            return Err(io::Error::other(
+                "resync is no longer needed: the blocked entry was applied during the transfer",
+            ));
+        };
+        let reason = format!(
+            "this node cannot apply entry {index} and is replacing its database with a copy from {}, which has \
+             applied it",
+            leader.name
+        );
+        let quarantine = &self.node.health.quarantine;
+        quarantine.enter(self.databases.current().number(), &reason);
+        self.node.state.apply_wait.retry();
+        Ok(())
+    }
+
+    /// Responds to a [`Self::resync`] request by sending this node's database, or the reason for rejecting the request.
+    async fn serve_resync(&self, peer: &Peer, duplex: Duplex, request: ResyncRequest) -> io::Result<()> {
+        let sender = DatabaseSender {
+            state: &self.node.state,
+            health: &self.node.health,
+            outgoing: &self.outgoing,
+            databases: &self.databases,
+            random: self.random.as_ref(),
+            runner: self.runner,
+            peer,
+        };
+        let lease = async {
+            self.check_resync_source(request)?;
+            let term = self.node.with_metrics(|metrics| metrics.current_term);
+            sender
+                .lease_copy(term, CopyRequirement::Includes(request.index_min))
+                .await
+        };
+        match lease.await {
+            Ok(lease) => sender.transfer(duplex, lease, None).await.map(drop),
+            Err(error) => send_message(&duplex.tx, BulkFrameKind::Rejected(error_chain(&error))).await,
+        }
+    }
+
+    fn check_resync_source(&self, request: ResyncRequest) -> io::Result<()> {
+        if self.node.health.is_quarantined() {
+            return Err(io::Error::other("the source node is also in quarantine"));
+        }
+        if !self.node.is_leader(Leadership::Active) {
+            return Err(io::Error::other("the source node is not the leader"));
+        }
+        let applied = *self.node.state.applied.borrow();
+        if applied < request.index_min {
+            return Err(io::Error::other(format!(
+                "the source node has applied only through entry {applied}, but entry {} is required",
+                request.index_min
+            )));
+        }
+        Ok(())
+    }
+}
+
+/// Returns the member `id`. A node that is not in `members` is named after its identity.
+fn find_peer(members: &Membership, id: NodeId) -> Peer {
+    let member = members.get_node(&id.0).map(|record| membership::peer(id.0, record));
+    member.unwrap_or_else(|| Peer {
+        id,
+        name: id.to_string(),
+        address: String::new(),
+    })
+}
+
+fn required_position(header: &SnapshotHeader) -> io::Result<Position> {
+    let missing = || messages::invalid_data("snapshot header is missing the log position");
+    header.last.ok_or_else(missing)
+}
