@@ -10,7 +10,6 @@ use protocol::Position;
 use tracing::{info, warn};
 
 use crate::database::Databases;
-use crate::environment::{Random, Runner};
 use crate::error::error_chain;
 use crate::jobs::{Job, JobKind, JobPhase};
 use crate::member::{Leadership, NodeId, Peer};
@@ -20,7 +19,7 @@ use crate::raft::node::RaftNode;
 use crate::raft::proposal::{AppendRequest, Membership, SnapshotMeta, Vote, log_id};
 use crate::raft::snapshot::frames::{recv_message, send_message};
 use crate::raft::snapshot::incoming::{self, Download, IncomingTransfers, ReceiveError};
-use crate::raft::snapshot::outgoing::{CopyRequirement, OutgoingTransfers};
+use crate::raft::snapshot::outgoing::CopyRequirement;
 use crate::raft::snapshot::send::DatabaseSender;
 use crate::raft::snapshot::{Snapshot, SnapshotData};
 use crate::raft::{control, membership};
@@ -30,10 +29,8 @@ pub(crate) struct DatabaseTransfers {
     pub(super) node: Arc<RaftNode>,
     /// The database that this node is receiving.
     pub incoming: IncomingTransfers,
-    pub(super) outgoing: Arc<OutgoingTransfers>,
+    pub(super) sender: Arc<DatabaseSender>,
     pub(super) databases: Arc<Databases>,
-    pub(super) random: Arc<dyn Random>,
-    pub(super) runner: Runner,
 }
 
 impl DatabaseTransfers {
@@ -231,24 +228,15 @@ impl DatabaseTransfers {
 
     /// Responds to a [`Self::resync`] request by sending this node's database, or the reason for rejecting the request.
     async fn serve_resync(&self, peer: &Peer, duplex: Duplex, request: ResyncRequest) -> io::Result<()> {
-        let sender = DatabaseSender {
-            state: &self.node.state,
-            health: &self.node.health,
-            outgoing: &self.outgoing,
-            databases: &self.databases,
-            random: self.random.as_ref(),
-            runner: self.runner,
-            peer,
-        };
         let lease = async {
             self.check_resync_source(request)?;
             let term = self.node.with_metrics(|metrics| metrics.current_term);
-            sender
-                .lease_copy(term, CopyRequirement::Includes(request.index_min))
+            self.sender
+                .lease_copy(peer, term, CopyRequirement::Includes(request.index_min))
                 .await
         };
         match lease.await {
-            Ok(lease) => sender.transfer(duplex, lease, None).await.map(drop),
+            Ok(lease) => self.sender.transfer(peer, duplex, lease, None).await.map(drop),
             Err(error) => send_message(&duplex.tx, BulkFrameKind::Rejected(error_chain(&error))).await,
         }
     }

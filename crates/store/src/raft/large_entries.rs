@@ -76,7 +76,7 @@ impl LargeEntryFilter {
                 "a log entry is too large for the memory of a peer; the peer will receive the whole database once \
                  the other voters have committed the entry; give the peer more memory to avoid this"
             );
-            self.client.outgoing.withheld_entries.inc();
+            self.client.sender.outgoing.withheld_entries.inc();
             self.send_database(&request, last).await?;
         }
         Ok(request)
@@ -84,7 +84,7 @@ impl LargeEntryFilter {
 
     /// Waits until this node has applied the entry `last`, and sends its database to the follower.
     async fn send_database(&self, request: &AppendRequest, last: LogId) -> io::Result<()> {
-        let mut applied = self.client.state.applied.subscribe();
+        let mut applied = self.client.sender.state.applied.subscribe();
         let is_applied = async { applied.wait_for(|applied| *applied >= last.index).await.is_ok() };
         // After a timeout, the request starts over, because the follower may have been restarted with more memory.
         let timeout = self

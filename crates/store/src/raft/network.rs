@@ -32,9 +32,6 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 
-use crate::database::Databases;
-use crate::environment::{Random, Runner};
-use crate::health::ReplicaHealth;
 use crate::raft::dialer::{AbortOnDrop, stream_closed_error};
 use crate::raft::large_entries::LargeEntryFilter;
 use crate::raft::link::{LinkStatus, PeerLinks};
@@ -46,9 +43,9 @@ use crate::raft::messages::{
 use crate::raft::peer_client::RaftPeerClient;
 use crate::raft::proposal::{AppendRequest, AppendResult, LogId, MemberRecord, TypeConfig, Vote};
 use crate::raft::snapshot::outgoing::{CopyRequirement, OutgoingTransfers};
+use crate::raft::snapshot::send::DatabaseSender;
 use crate::raft::snapshot::{Snapshot, SnapshotData};
 use crate::raft::transfer::LeadershipTransfer;
-use crate::state::NodeState;
 
 type RpcError = RPCError<TypeConfig>;
 
@@ -56,12 +53,7 @@ type RpcError = RPCError<TypeConfig>;
 #[derive(Clone)]
 pub(crate) struct NetworkFactory {
     pub links: Arc<PeerLinks>,
-    pub runner: Runner,
-    pub random: Arc<dyn Random>,
-    pub state: Arc<NodeState>,
-    pub health: Arc<ReplicaHealth>,
-    pub outgoing: Arc<OutgoingTransfers>,
-    pub databases: Arc<Databases>,
+    pub sender: Arc<DatabaseSender>,
     pub last_transfer: Arc<Mutex<LeadershipTransfer>>,
 }
 
@@ -70,13 +62,8 @@ impl NetworkFactory {
         RaftPeerClient {
             dialer: self.links.dialer.clone(),
             link: self.links.link_to(&membership::peer(target, record)),
-            runner: self.runner,
-            random: self.random.clone(),
             channel,
-            state: self.state.clone(),
-            health: self.health.clone(),
-            outgoing: self.outgoing.clone(),
-            databases: self.databases.clone(),
+            sender: self.sender.clone(),
             last_transfer: self.last_transfer.clone(),
         }
     }
@@ -105,7 +92,7 @@ impl RaftPeerClient {
             term: request.vote.leader_id.term,
             acknowledged: self.dialer.acknowledged.clone(),
             link: self.link.status.clone(),
-            outgoing: self.outgoing.clone(),
+            outgoing: self.sender.outgoing.clone(),
         }
     }
 

@@ -7,10 +7,7 @@ use net::Channel;
 use parking_lot::Mutex;
 use tracing::{debug, warn};
 
-use crate::database::Databases;
-use crate::environment::{Random, Runner};
 use crate::error::error_chain;
-use crate::health::ReplicaHealth;
 use crate::raft::codec::VoteMessage;
 use crate::raft::dialer::PeerDialer;
 use crate::raft::link::PeerLink;
@@ -18,23 +15,17 @@ use crate::raft::messages::{
     self, AppendMessage, AppendResponse, AppendResponseKind, ControlRequestKind, ControlResponseKind,
 };
 use crate::raft::proposal::{AppendRequest, Vote};
-use crate::raft::snapshot::outgoing::{CopyRequirement, OutgoingTransfers};
+use crate::raft::snapshot::outgoing::CopyRequirement;
 use crate::raft::snapshot::send::DatabaseSender;
 use crate::raft::transfer::LeadershipTransfer;
-use crate::state::NodeState;
 
 /// A client for one peer on one channel.
 #[derive(Clone)]
 pub(crate) struct RaftPeerClient {
     pub(super) dialer: PeerDialer,
     pub(super) link: Arc<PeerLink>,
-    pub(super) runner: Runner,
-    pub(super) random: Arc<dyn Random>,
     pub(super) channel: Channel,
-    pub(super) state: Arc<NodeState>,
-    pub(super) health: Arc<ReplicaHealth>,
-    pub(super) outgoing: Arc<OutgoingTransfers>,
-    pub(super) databases: Arc<Databases>,
+    pub(super) sender: Arc<DatabaseSender>,
     pub(super) last_transfer: Arc<Mutex<LeadershipTransfer>>,
 }
 
@@ -62,23 +53,17 @@ impl RaftPeerClient {
 
     /// Sends this node's database to the peer, and returns the peer's vote.
     pub(super) async fn send_snapshot(&self, vote: Vote, requirement: CopyRequirement) -> io::Result<Vote> {
-        if self.health.is_quarantined() {
+        if self.sender.health.is_quarantined() {
             return Err(io::Error::other("could not send database: this node is in quarantine"));
         }
         let duplex = self.dialer.dial(&self.link.peer, Channel::Bulk).await?;
         // Start retaining log entries for the transfer only after connecting, so that a follower that is down cannot
         // block log purges.
         let _transfer = self.link.status.begin_transfer();
-        let sender = DatabaseSender {
-            state: &self.state,
-            health: &self.health,
-            outgoing: &self.outgoing,
-            databases: &self.databases,
-            random: self.random.as_ref(),
-            runner: self.runner,
-            peer: &self.link.peer,
-        };
-        let sent = sender.push(duplex, VoteMessage::from(&vote), requirement).await;
+        let sent = self
+            .sender
+            .push(&self.link.peer, duplex, VoteMessage::from(&vote), requirement)
+            .await;
         sent.and_then(messages::required_vote)
             .inspect_err(|error| self.report_send_failure(error))
     }
@@ -93,7 +78,8 @@ impl RaftPeerClient {
             .get_ref()
             .and_then(|source| source.downcast_ref::<sqlite::Error>());
         if source.is_some_and(sqlite::Error::is_corruption) || error.kind() == io::ErrorKind::InvalidData {
-            self.health
+            self.sender
+                .health
                 .verifier
                 .request_pass("a peer found a problem in the database that this node sent");
         }

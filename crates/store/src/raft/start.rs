@@ -28,6 +28,7 @@ use crate::raft::read_index::ReadIndexes;
 use crate::raft::server::PeerServer;
 use crate::raft::snapshot::incoming::IncomingTransfers;
 use crate::raft::snapshot::outgoing::OutgoingTransfers;
+use crate::raft::snapshot::send::DatabaseSender;
 use crate::raft::state_machine::{EntrySource, StateMachine};
 use crate::raft::transfer::LeadershipTransfers;
 use crate::state::NodeState;
@@ -82,18 +83,20 @@ impl Consensus {
             .map_err(|error| Error::Membership(format!("invalid Raft configuration: {error}")))?;
         let network = NetworkFactory {
             links: Arc::new(PeerLinks::new(PeerDialer::new(id, config, environment))),
-            runner: environment.runner,
-            random: environment.random.clone(),
-            state: state.clone(),
-            health: health.clone(),
-            outgoing: Arc::new(OutgoingTransfers::new(&environment.metrics)),
-            databases: databases.clone(),
+            sender: Arc::new(DatabaseSender {
+                runner: environment.runner,
+                random: environment.random.clone(),
+                state: state.clone(),
+                health: health.clone(),
+                outgoing: Arc::new(OutgoingTransfers::new(&environment.metrics)),
+                databases: databases.clone(),
+            }),
             last_transfer: Arc::default(),
         };
         let log_check =
             LogConsistencyCheck::new(log.clone()).map_err(Error::io("could not read the persisted vote"))?;
         let storage = LogStorage::new(log.clone(), Arc::new(executor.clone()), &environment.metrics);
-        let mut state_machine = build_state_machine(&parts, storage.clone(), network.outgoing.clone());
+        let mut state_machine = build_state_machine(&parts, storage.clone(), network.sender.outgoing.clone());
         state_machine
             .replay_committed()
             .await
@@ -132,21 +135,24 @@ impl Consensus {
 
     /// Builds the other parts on top of `node`, which must have been started with a clone of `network`.
     fn assemble(node: Arc<RaftNode>, network: NetworkFactory, environment: &Environment, changes: ChangeLog) -> Self {
+        let sender = network.sender;
         let reads = Arc::new(ReadIndexes::new(node.clone()));
         let transfers = Arc::new(LeadershipTransfers::new(node.clone(), network.last_transfer));
-        let elections = Arc::new(Elections::new(node.clone(), transfers.clone(), network.random.clone()));
+        let elections = Arc::new(Elections::new(
+            node.clone(),
+            transfers.clone(),
+            environment.random.clone(),
+        ));
         let database_transfers = Arc::new(DatabaseTransfers {
             node: node.clone(),
             incoming: IncomingTransfers::new(
-                network.databases.clone(),
-                network.health,
-                network.runner,
+                sender.databases.clone(),
+                node.health.clone(),
+                environment.runner,
                 &environment.metrics,
             ),
-            outgoing: network.outgoing.clone(),
-            databases: network.databases.clone(),
-            random: network.random,
-            runner: network.runner,
+            sender: sender.clone(),
+            databases: sender.databases.clone(),
         });
         let server = Arc::new(PeerServer {
             node: node.clone(),
@@ -154,7 +160,7 @@ impl Consensus {
             transfers: transfers.clone(),
             reads: reads.clone(),
             database_transfers: database_transfers.clone(),
-            databases: network.databases,
+            databases: sender.databases.clone(),
             changes,
             crash_guard: environment.crash_guard.clone(),
         });
@@ -166,7 +172,7 @@ impl Consensus {
             )),
             compaction: Arc::new(LogCompaction {
                 node: node.clone(),
-                outgoing: network.outgoing,
+                outgoing: sender.outgoing.clone(),
             }),
             node,
             reads,

@@ -37,18 +37,17 @@ const FIRST_CHUNK_BYTES: u64 = 16 * 1024;
 /// installation report no progress. The copy is kept, and a receiver that has all pages finishes without the sender.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
-/// Sends this node's database to `peer`.
-pub(crate) struct DatabaseSender<'s> {
-    pub state: &'s NodeState,
-    pub health: &'s ReplicaHealth,
-    pub outgoing: &'s Arc<OutgoingTransfers>,
-    pub databases: &'s Arc<Databases>,
-    pub random: &'s dyn Random,
+/// Sends this node's database to its peers.
+pub(crate) struct DatabaseSender {
+    pub state: Arc<NodeState>,
+    pub health: Arc<ReplicaHealth>,
+    pub outgoing: Arc<OutgoingTransfers>,
+    pub databases: Arc<Databases>,
+    pub random: Arc<dyn Random>,
     pub runner: Runner,
-    pub peer: &'s Peer,
 }
 
-impl DatabaseSender<'_> {
+impl DatabaseSender {
     /// Sends the database to a follower and waits until the follower has installed it. Returns the follower's vote.
     ///
     /// # Errors
@@ -57,35 +56,42 @@ impl DatabaseSender<'_> {
     /// wait for its turn.
     pub(crate) async fn push(
         &self,
+        peer: &Peer,
         duplex: Duplex,
         vote: VoteMessage,
         requirement: CopyRequirement,
     ) -> io::Result<Option<VoteMessage>> {
-        let lease = self.lease_copy(vote.term, requirement).await?;
-        let response = self.transfer(duplex, lease, Some(vote)).await?;
+        let lease = self.lease_copy(peer, vote.term, requirement).await?;
+        let response = self.transfer(peer, duplex, lease, Some(vote)).await?;
         Ok(response.vote)
     }
 
-    pub(crate) async fn lease_copy(&self, term: u64, requirement: CopyRequirement) -> io::Result<CopyLease> {
+    pub(crate) async fn lease_copy(
+        &self,
+        peer: &Peer,
+        term: u64,
+        requirement: CopyRequirement,
+    ) -> io::Result<CopyLease> {
         let request = CopyRequest {
-            peer: self.peer.id,
+            peer: peer.id,
             term,
             requirement,
         };
         self.outgoing
-            .lease(request, self.databases, self.random.next(), self.runner)
+            .lease(request, &self.databases, self.random.next(), self.runner)
             .await
     }
 
     /// Sends the copy of `lease`, and returns the receiver's response once it has succeeded.
     pub(crate) async fn transfer(
         &self,
+        peer: &Peer,
         mut duplex: Duplex,
         lease: CopyLease,
         vote: Option<VoteMessage>,
     ) -> io::Result<InstallResponse> {
-        let job = self.databases.jobs.begin(JobKind::SendDatabase, Some(&self.peer.name));
-        let summary = format!("started to send the database to {}", self.peer.name);
+        let job = self.databases.jobs.begin(JobKind::SendDatabase, Some(&peer.name));
+        let summary = format!("started to send the database to {}", peer.name);
         self.state.events.record(Event::info(EventKind::Transfer, summary));
         let (start_tx, start_rx) = oneshot::channel();
         let response = tokio::select! {
@@ -94,7 +100,7 @@ impl DatabaseSender<'_> {
             error = lease.wait_discarded() => return Err(error),
             // If the stream is closed, the receiver's response may still explain why.
             Some(error) = async {
-                let sent = self.send_frames(&duplex.tx, &lease, vote, start_rx).await;
+                let sent = self.send_frames(peer, &duplex.tx, &lease, vote, start_rx).await;
                 if duplex.tx.is_closed() { None } else { sent.err() }
             } => {
                 lease.reject_copy();
@@ -102,7 +108,7 @@ impl DatabaseSender<'_> {
             }
         };
         if response.error.is_empty() {
-            lease.complete(self.databases);
+            lease.complete(&self.databases);
             Ok(response)
         } else if response.is_database_invalid {
             lease.reject_copy();
@@ -116,6 +122,7 @@ impl DatabaseSender<'_> {
     /// Sends the header, the missing pages, the data of loads in progress, the row changes and the checksum.
     async fn send_frames(
         &self,
+        peer: &Peer,
         tx: &mpsc::Sender<Bytes>,
         lease: &CopyLease,
         vote: Option<VoteMessage>,
@@ -135,8 +142,8 @@ impl DatabaseSender<'_> {
         send_message(tx, BulkFrameKind::Header(header)).await?;
         let Ok(start) = start.await else { return Ok(()) };
         match start.offset {
-            0 => info!(peer = %self.peer.name, bytes, index, "sending database"),
-            offset => info!(peer = %self.peer.name, bytes, index, offset, "resuming database transfer"),
+            0 => info!(peer = %peer.name, bytes, index, "sending database"),
+            offset => info!(peer = %peer.name, bytes, index, offset, "resuming database transfer"),
         }
         self.send_pages(tx, copy, start.offset).await?;
         self.send_load_data(tx, copy).await?;
