@@ -66,7 +66,7 @@ pub(crate) struct Checkpoints {
     worker: Worker,
     /// How far the WAL had been checkpointed when a reader in another process was first seen, while there is such a reader.
     outside_reader_at: Option<WalPosition>,
-    /// See [`crate::applier::Applier::set_disk_space_low`].
+    /// See [`crate::Applier::set_disk_space_low`].
     pub(crate) is_disk_space_low: bool,
     /// Whether the latest transaction was executed by the leader before its entries were in the log.
     pub(crate) is_executing_ahead: bool,

@@ -1,7 +1,7 @@
 //! Publishes SQLite commits, which makes them visible to readers, to the change feed and to crash recovery.
 //!
 //! A follower publishes each commit at once. The leader commits entries before it proposes them (see
-//! [`crate::applier::pipeline`]), so its commits wait here until Raft has committed the same entries:
+//! `applier::pipeline`), so its commits wait here until Raft has committed the same entries:
 //!
 //! ```text
 //!  apply thread ──► push ──► │ 5 6 │ 7 │ 8 9 │ ──► publish_committed ◄── state machine

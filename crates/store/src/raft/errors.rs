@@ -10,7 +10,7 @@ use crate::member::Peer;
 use crate::raft::membership;
 use crate::raft::proposal::TypeConfig;
 
-/// The error of a task that ends because Raft has stopped. [`RaftNode::wait_stopped`] reports the reason.
+/// The error of a task that ends because Raft has stopped. `RaftNode::wait_stopped` reports the reason.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RaftStopped;
 

@@ -6,7 +6,7 @@
 //! waits for the peer's fsync does not delay the keepalive behind it.
 //!
 //! ```text
-//!  PeerLink::call ──► queue ──► link task ──► ControlRequest ──► control::serve
+//!  PeerLink::call ──► queue ──► link task ──► ControlRequest ──► PeerServer
 //!                 ◄──────────── by sequence ◄── ControlResponse ◄──┘
 //!                                   └─► LinkStatus: latency, last response, last acknowledgment
 //! ```

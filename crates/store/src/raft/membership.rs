@@ -36,7 +36,7 @@ pub(super) fn peer(id: u64, record: &MemberRecord) -> Peer {
     }
 }
 
-/// Returns whether openraft considers this node the leader. That is less than [`Leadership::Elected`].
+/// Returns whether openraft considers this node the leader. That is less than `Leadership::Elected`.
 ///
 /// openraft still reports a node as its own leader after the node was removed or shut down, so this function also
 /// checks that the node's Raft role (openraft's server state) is leader.

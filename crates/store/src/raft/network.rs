@@ -4,7 +4,7 @@
 //!
 //! | Channel | Traffic | Implementation |
 //! | --- | --- | --- |
-//! | control | votes, heartbeats, leadership transfers | [`PeerLink`] |
+//! | control | votes, heartbeats, leadership transfers | [`crate::raft::link::PeerLink`] |
 //! | append | log entries | [`AppendPipeline`] |
 //! | bulk | whole databases | [`crate::raft::snapshot`] |
 //!

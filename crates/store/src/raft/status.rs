@@ -10,7 +10,7 @@ use crate::raft::cluster_membership::ClusterMembership;
 #[derive(Clone, Debug)]
 pub(crate) struct RaftStatus {
     pub term: u64,
-    /// Whether this node is [`Leadership::Elected`].
+    /// Whether this node is `Leadership::Elected`.
     pub is_elected: bool,
     /// The identity of the leader, which may be this node, unless it is presumed to have failed.
     pub leader: Option<u64>,
