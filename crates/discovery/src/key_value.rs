@@ -23,8 +23,6 @@ use reqwest::{Client, Method, RequestBuilder, StatusCode, Url};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-use crate::DiscoveryBackend;
-
 /// The default address of the Consul agent.
 const DEFAULT_CONSUL_ADDRESS: &str = "127.0.0.1:8500";
 
@@ -40,18 +38,18 @@ const BODY_BYTES_MAX: usize = 1024 * 1024;
 /// Maximum number of characters from a response body to include in an error.
 const ERROR_BODY_CHARS_MAX: usize = 300;
 
-/// Creates a discovery backend that keeps the leader key in `store`, under `prefix` (`-disco-key`).
-pub(crate) fn open<S: KeyValueStore>(store: S, prefix: &str, status: &ClusterSearchStatus) -> DiscoveryBackend {
+/// Creates a registry that keeps the leader key in `store`, under `prefix` (`-disco-key`).
+pub(crate) fn open<S: KeyValueStore>(store: S, prefix: &str, status: &ClusterSearchStatus) -> Arc<dyn Registry> {
     status.set_discovery_source(DiscoverySource::Registry {
         mode: S::MODE,
         register_interval: KEY_READ_INTERVAL_MAX,
         report_interval: KEY_WRITE_INTERVAL,
     });
-    DiscoveryBackend::Registry(Arc::new(LeaderKey {
+    Arc::new(LeaderKey {
         key: store.leader_key(prefix),
         store,
         status: status.clone(),
-    }))
+    })
 }
 
 /// The key in Consul or etcd that stores the record of the current leader.

@@ -99,8 +99,12 @@ fn open_backend(options: &DiscoveryOptions, status: &ClusterSearchStatus) -> Con
             )?))
         }
         DiscoveryMode::DnsSrv => DiscoveryBackend::Targets(Arc::new(Dns::from_srv_records(fields, status)?)),
-        DiscoveryMode::Consul => key_value::open(Consul::new(fields)?, &options.key, status),
-        DiscoveryMode::Etcd => key_value::open(Etcd::new(config.as_ref())?, &options.key, status),
+        DiscoveryMode::Consul => {
+            DiscoveryBackend::Registry(key_value::open(Consul::new(fields)?, &options.key, status))
+        }
+        DiscoveryMode::Etcd => {
+            DiscoveryBackend::Registry(key_value::open(Etcd::new(config.as_ref())?, &options.key, status))
+        }
     };
     fields.log_warnings("-disco-config");
     Ok(backend)
