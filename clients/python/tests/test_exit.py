@@ -178,6 +178,26 @@ def test_transaction_can_commit_after_the_main_program(run, observer, program):
     assert (run(program), list_numbers(observer)) == ("", [1])
 
 
+def test_finalizer_does_not_wait_for_a_daemon_thread(run):
+    program = f"""
+        import quorlite
+        class Store:
+            db = begin()
+            def __del__(self):
+                try:
+                    self.db.commit()
+                except quorlite.OperationalError:
+                    self.db.rollback()
+                    self.db.close()
+                    print(self.db.closed)
+        store = Store()
+        threading.Thread(target=store.db.execute, args=["{ENDLESS_QUERY}"], daemon=True).start()
+        time.sleep(0.2)
+        signal.alarm(20)
+    """
+    assert run(program) == "True\n"
+
+
 @pytest.mark.parametrize("setup", ["", WITHOUT_THREADS], ids=["threads", "no threads"])
 def test_frozen_node_does_not_block_the_exit(run, make_cluster, setup):
     (node,) = make_cluster(1).start().nodes

@@ -128,6 +128,11 @@ def suspend_other_threads() -> None:
     _exiting_thread_id = threading.get_ident()
 
 
+def are_other_threads_suspended() -> bool:
+    """Returns whether this thread has called `suspend_other_threads`."""
+    return _exiting_thread_id == threading.get_ident()
+
+
 def wait_if_suspended() -> None:
     """Never returns if another thread has called `suspend_other_threads`."""
     while _exiting_thread_id is not None and _exiting_thread_id != threading.get_ident():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import sqlite3
 import threading
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, TypeVar, overload
@@ -92,11 +93,15 @@ class Connection(BaseConnection):
 
     def rollback(self) -> None:
         """Rolls back the open transaction, if there is one. Succeeds even if no node is available."""
-        self._run(self._session.rollback())
+        if not self._is_locked_by_suspended_thread():
+            self._run(self._session.rollback())
 
     def close(self) -> None:
         """Rolls back any transaction, and closes the connection."""
-        self._run(self._session.close())
+        if self._is_locked_by_suspended_thread():
+            self.terminate()
+        else:
+            self._run(self._session.close())
 
     def create_function(self, name: str, narg: int, func: object, *, deterministic: bool = False) -> None:
         """Accepts a function that the server cannot call, so a statement that uses it raises `OperationalError`.
@@ -132,7 +137,16 @@ class Connection(BaseConnection):
     def _commit_before_autocommit(self) -> None:
         self.commit()
 
+    def _is_locked_by_suspended_thread(self) -> bool:
+        """Returns whether the exit of the process has stopped a daemon thread in a call, and rolled back for it."""
+        # The exiting thread keeps the lock, so that no daemon thread can take it after this check.
+        return _blocking.are_other_threads_suspended() and not self._lock.acquire(blocking=False)
+
     def _run(self, operation: Operation[T]) -> T:
+        if self._is_locked_by_suspended_thread():
+            raise sqlite3.OperationalError(
+                "cannot use the connection, because a daemon thread was using it when the process began to exit"
+            )
         with self._lock:
             return _blocking.run(operation)
 
