@@ -68,9 +68,7 @@ use crate::node::storage::Storage;
 use crate::node::tasks::TaskHandles;
 use crate::node::transaction::Transactions;
 use crate::node::writer::Writer;
-use crate::raft::RaftNode;
-use crate::raft::compaction::LogCompaction;
-use crate::raft::server::PeerServer;
+use crate::raft::Consensus;
 use crate::state::NodeState;
 use crate::supervisor::stop_on_panic;
 
@@ -97,9 +95,7 @@ struct Inner {
     change_capture: ChangeCapture,
     storage: Storage,
     monitor: Arc<Monitor>,
-    raft_node: Arc<RaftNode>,
-    peer_server: Arc<PeerServer>,
-    compaction: Arc<LogCompaction>,
+    consensus: Consensus,
     state: Arc<NodeState>,
     /// Set during shutdown to close incoming peer streams and to end the background tasks.
     closing: watch::Sender<bool>,
@@ -143,9 +139,7 @@ impl Node {
             reader,
             storage,
             monitor,
-            raft_node: components.consensus.node.clone(),
-            peer_server: components.consensus.server.clone(),
-            compaction: components.consensus.compaction.clone(),
+            consensus: components.consensus.clone(),
             state: components.state.clone(),
             closing: opened.closing,
         });
@@ -172,7 +166,7 @@ impl Node {
                 // not to a new process that is replacing this node.
                 biased;
                 _ = closing.wait_for(|closing| *closing) => {}
-                () = self.inner.peer_server.clone().serve(channel, duplex) => {}
+                () = self.inner.consensus.server.clone().serve(channel, duplex) => {}
             }
         })
     }
@@ -197,12 +191,12 @@ impl Node {
     pub fn shutdown(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let inner = &self.inner;
-            inner.raft_node.shutdown().await;
+            inner.consensus.node.shutdown().await;
             inner.integrity.cancel_verification();
             inner.storage.abort_forks();
             // Close peer streams only after Raft has stopped, so that Raft does not see the closed streams as failures.
             inner.closing.send_replace(true);
-            inner.compaction.outgoing.discard_all();
+            inner.consensus.compaction.outgoing.discard_all();
             inner.storage.close().await;
         })
     }
@@ -272,8 +266,8 @@ impl Node {
 
     /// Gives the tests of `raft` access to the consensus of a running node.
     #[cfg(test)]
-    pub(crate) fn raft_node(&self) -> &Arc<RaftNode> {
-        &self.inner.raft_node
+    pub(crate) fn raft_node(&self) -> &Arc<crate::raft::RaftNode> {
+        &self.inner.consensus.node
     }
 
     /// Returns the handle that tracks this node's problems and jobs.
@@ -291,23 +285,23 @@ impl Node {
 
     /// Returns the leader, if it is known and was recently active.
     pub fn leader(&self) -> Option<Peer> {
-        self.inner.raft_node.leader()
+        self.inner.consensus.node.leader()
     }
 
     /// Returns whether a leader was recently active. If so, and no leader is currently known, an election is probably
     /// in progress. Callers should then wait for the election to finish instead of failing.
     pub fn expects_leader(&self) -> bool {
-        !*self.inner.closing.borrow() && self.inner.raft_node.expects_leader()
+        !*self.inner.closing.borrow() && self.inner.consensus.node.expects_leader()
     }
 
     /// Returns whether this node is the leader and has reached `state`. This is cheap enough to run for every request.
     pub fn is_leader(&self, state: Leadership) -> bool {
-        self.inner.raft_node.is_leader(state)
+        self.inner.consensus.node.is_leader(state)
     }
 
     /// Returns the current term if this node is the leader and has reached `state`.
     pub fn leader_term(&self, state: Leadership) -> Option<u64> {
-        self.inner.raft_node.leader_term(state)
+        self.inner.consensus.node.leader_term(state)
     }
 
     /// Returns this node's current status without blocking.
@@ -327,7 +321,7 @@ impl Node {
                 return Ok(());
             }
             // A timeout is ignored here because readiness is checked again below.
-            let ready = self.inner.raft_node.wait_until(|| self.is_ready());
+            let ready = self.inner.consensus.node.wait_until(|| self.is_ready());
             let _ = tokio::time::timeout(timeout, ready).await;
             if self.is_ready() { Ok(()) } else { Err(Error::NotReady) }
         })
@@ -340,7 +334,7 @@ impl Node {
 
     /// Returns the highest log index that this node knows to be committed, which it may not have applied yet.
     pub fn committed(&self) -> u64 {
-        self.inner.raft_node.commit_index()
+        self.inner.consensus.node.commit_index()
     }
 
     /// Waits until this node has applied the entry at `index`.
@@ -349,7 +343,7 @@ impl Node {
     ///
     /// Returns [`Error::ReadTimeout`] if `timeout` expires first, and [`Error::Stopped`] if this node has stopped.
     pub fn wait_applied(&self, index: u64, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move { self.inner.raft_node.wait_applied(index, timeout).await })
+        Box::pin(async move { self.inner.consensus.node.wait_applied(index, timeout).await })
     }
 
     /// Returns the range of idempotency keys that this node's database stores.

@@ -52,6 +52,7 @@ pub(crate) struct RaftParts<'a> {
 }
 
 /// The parts of Raft on one node. Each user clones only the parts that it needs.
+#[derive(Clone)]
 pub(crate) struct Consensus {
     pub node: Arc<RaftNode>,
     pub reads: Arc<ReadIndexes>,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use protocol::request::ReadLevel;
 use store::Error;
 
-use crate::support::{Cluster, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query};
+use crate::support::{Cluster, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query, wait_for};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn single_node_serves_writes_and_reads_at_every_level() {
@@ -173,6 +173,23 @@ async fn failing_statement_returns_a_result_and_rolls_back_its_request() {
             .expect("allowed"),
         ["0"]
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn write_that_is_being_applied_during_shutdown_does_not_time_out() {
+    let cluster = Cluster::form(&["a"]).await;
+    let node = cluster.leader().await;
+    let filled = execute_ok(&node, &["CREATE TABLE t AS SELECT zeroblob(20000000)"]).await;
+    // Unlike other writes, VACUUM is executed only after it has been committed.
+    let shut_down = async {
+        wait_for("the commit of VACUUM", || {
+            (node.committed() > filled.index).then_some(())
+        })
+        .await;
+        node.shutdown().await;
+    };
+    let (result, ()) = tokio::join!(execute(&node, &["VACUUM"]), shut_down);
+    assert!(!matches!(result, Err(Error::ApplyTimeout)), "{result:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

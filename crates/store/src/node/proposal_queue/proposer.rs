@@ -107,7 +107,7 @@ impl Proposer {
             tokio::select! {
                 biased;
                 () = queue.submitted.notified() => {}
-                _ = closing.wait_for(|closing| *closing) => return,
+                _ = closing.wait_for(|closing| *closing) => break,
             }
             while queue.state.lock().peek().is_some() {
                 let Some(base) = self.wait_for_base(pipeline_end, last_batch_term).await else {
@@ -123,6 +123,9 @@ impl Proposer {
                 pipeline_end = self.run_batch(base, pipeline_end).await;
             }
         }
+        // A committed write may still be applied during the shutdown, and `deliver_results` needs the proposer to reply
+        // to it. Keep the proposer until the node is dropped.
+        while closing.changed().await.is_ok() {}
     }
 
     /// Executes and proposes one batch, and returns the new end of the pipeline.

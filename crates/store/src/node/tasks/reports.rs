@@ -45,6 +45,7 @@ impl ReportCollector {
         Subscription {
             rounds: self.health.peer_reports.subscribe(),
             subscriber,
+            has_run: false,
         }
     }
 }
@@ -71,11 +72,13 @@ pub(super) trait Subscriber: Send + 'static {
 pub(super) struct Subscription<S> {
     rounds: watch::Receiver<Arc<PeerReports>>,
     subscriber: S,
+    has_run: bool,
 }
 
 impl<S: Subscriber> Task for Subscription<S> {
     async fn run(&mut self) {
-        let mut returned_at = None;
+        // After a panic, the previous call has only just ended.
+        let mut returned_at = std::mem::replace(&mut self.has_run, true).then(Instant::now);
         while self.rounds.changed().await.is_ok() {
             let round = self.rounds.borrow_and_update().clone();
             if round.requested_at >= returned_at {

@@ -25,7 +25,12 @@ async fn subscriber_skips_the_rounds_that_were_requested_while_it_was_busy() {
     let (publisher, rounds) = watch::channel(Arc::default());
     let (sender, mut received) = mpsc::unbounded_channel();
     let subscriber = SlowSubscriber(sender);
-    tokio::spawn(async move { Subscription { rounds, subscriber }.run().await });
+    let mut subscription = Subscription {
+        rounds,
+        subscriber,
+        has_run: false,
+    };
+    tokio::spawn(async move { subscription.run().await });
     let start = Instant::now();
     // Each round takes two seconds. The first call lasts from second 2 to second 7, so the round from second 4 is
     // waiting when that call returns, and the round from second 6 is still in flight.
