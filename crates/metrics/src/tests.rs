@@ -54,7 +54,7 @@ fn bucket_upper_bounds_are_inclusive() {
     }
     let samples = registry.samples();
     let bucket = |bound| samples[&format!("wait_seconds_bucket{{le=\"{bound}\"}}")];
-    assert_eq!(["0.00005", "0.0001", "30.0", "+Inf"].map(bucket), [2.0, 4.0, 5.0, 6.0]);
+    assert_eq!(["5e-05", "0.0001", "30", "+Inf"].map(bucket), [2.0, 4.0, 5.0, 6.0]);
 }
 
 #[test]
