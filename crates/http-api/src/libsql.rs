@@ -12,6 +12,7 @@
 mod legacy;
 mod message;
 mod plan;
+mod rejection;
 mod results;
 pub mod socket;
 mod statement;
@@ -24,8 +25,7 @@ use futures_util::{Stream, StreamExt};
 use hyper::StatusCode;
 use memory::{OutputBuffer, Share};
 use service::session::AttemptError;
-use service::{Error, Service};
-use service::{Permission, ResponseBody};
+use service::{Permission, ResponseBody, Service};
 use tokio::sync::mpsc;
 
 use crate::endpoint::PathMatch::Exactly;
@@ -40,6 +40,8 @@ use crate::libsql::transport::{
 };
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
+
+pub use self::rejection::{reject_request, unavailable_response};
 
 #[cfg(test)]
 mod tests;
@@ -89,11 +91,6 @@ const PIPELINE_RESPONSE_CAPACITY: usize = 1024;
 /// Returns whether `route_path` is the path of a libSQL endpoint.
 pub fn has_route(route_path: &str) -> bool {
     ROUTES.iter().chain(ROOT_ROUTES).any(|route| route.path == route_path)
-}
-
-/// Returns the response for a request that was not executed because of a temporary `error`.
-pub fn unavailable_response(error: Error) -> ApiResponse {
-    transport::error_response(StatusCode::SERVICE_UNAVAILABLE, &error.into())
 }
 
 /// Responds to a client's probe for a protocol version.

@@ -4,6 +4,7 @@
 //!
 //! * `/status` and `/readyz` report what is known so far.
 //! * A queued write with `noleader` is accepted, and is applied once the node has a leader.
+//! * COMMIT and ROLLBACK report an unknown outcome, because an earlier COMMIT may have succeeded (invariant D9).
 //! * Some endpoints report the error in the form that their clients expect.
 
 use hyper::{Method, StatusCode};
@@ -24,20 +25,42 @@ pub async fn handle(request: &mut ApiRequest, route_path: &str) -> HandlerResult
         "/status" => status::handle_status(request, None).await,
         READYZ_PATH => cluster::handle_readyz(request, None).await,
         "/db/execute" if is_queued_write(request) => sql::execute_queued(request, None).await,
+        "/db/execute" | "/db/query" | "/db/request" if is_in_session(request) => reject_in_session(request).await,
         _ => reject(request, route_path).await,
     }
 }
 
 fn is_queued_write(request: &ApiRequest) -> bool {
-    let is_stateless = transaction::parse_session(request).is_ok_and(|state| state == SessionState::default());
-    request.params.has_flag("queue") && is_stateless
+    request.params.has_flag("queue") && !is_in_session(request)
+}
+
+/// Returns whether `request` names a session or a transaction.
+fn is_in_session(request: &ApiRequest) -> bool {
+    !transaction::parse_session(request).is_ok_and(|state| state == SessionState::default())
+}
+
+/// Rejects the statements of a session. The response depends on whether they begin or end a transaction.
+async fn reject_in_session(request: &mut ApiRequest) -> HandlerResult {
+    let statements = sql::parse_read_request(request).await?.statements;
+    let scripts: Vec<&str> = statements.iter().map(|statement| statement.sql.as_str()).collect();
+    let mut state = transaction::parse_session(request)?;
+    let error = state.reject_request(&scripts, FailureKind::NotOpen.into());
+    let response = failure::sql_error(request, &error);
+    if transaction::has_session(request) {
+        Ok(transaction::with_session_headers(response, &state))
+    } else {
+        Ok(response)
+    }
 }
 
 /// Rejects a request for the route `route_path`.
 pub async fn reject(request: &mut ApiRequest, route_path: &str) -> HandlerResult {
+    let error = Error::from(FailureKind::NotOpen);
+    if libsql::has_route(route_path) {
+        return Ok(libsql::reject_request(&request.read_body().await?, error));
+    }
     // Most clients read the response only after they have sent the whole body.
     ChunkReader::new(request.body.take()).drain().await;
-    let error = Error::from(FailureKind::NotOpen);
     let unavailable = |prefix| ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, format!("{prefix}: {error}"));
     let response = match route_path {
         // These messages match rqlite's.
@@ -47,11 +70,8 @@ pub async fn reject(request: &mut ApiRequest, route_path: &str) -> HandlerResult
         "/db/changes" | "/db/subscribe" if changes::accepts_event_stream(request) => changes::make_reconnect_response(),
         // An earlier request may have committed the transaction, so the response must not suggest otherwise.
         "/db/transaction/commit" | "/db/transaction/rollback" => {
-            let text =
-                format!("the outcome of this COMMIT is not known yet ({error}); retry the COMMIT to learn its outcome");
-            failure::sql_error(request, &Error::new(FailureKind::Unknown, text))
+            failure::sql_error(request, &Error::unknown_commit(&error))
         }
-        _ if libsql::has_route(route_path) => libsql::unavailable_response(error),
         _ => response::retry_later(error),
     };
     Err(response.into())

@@ -109,6 +109,13 @@ impl Error {
         }
     }
 
+    /// Returns the error for a COMMIT whose outcome could not be determined because of `cause`.
+    pub fn unknown_commit(cause: &Self) -> Self {
+        let text =
+            format!("the outcome of this COMMIT is not known yet ({cause}); retry the COMMIT to learn its outcome");
+        Self::new(FailureKind::Unknown, text)
+    }
+
     /// Returns what is known about whether the failed operation took effect.
     pub fn outcome(&self) -> WriteOutcome {
         match self.kind() {

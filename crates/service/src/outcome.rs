@@ -22,7 +22,7 @@ use protocol::request::{IdempotencyKey, ReplyOutcome, WriteReply};
 use store::node::transaction::CommitOutcome;
 
 use crate::caller::Caller;
-use crate::error::{Error, FailureKind, RouteError};
+use crate::error::{Error, RouteError};
 use crate::message::OperationMessage;
 use crate::operation::{Operation, Policy, Resend};
 use crate::service::Service;
@@ -94,10 +94,7 @@ impl Service {
         match self.resolve_write(caller, key).await {
             Ok(Outcome::Executed(reply) | Outcome::Undeterminable(reply)) => Ok(CommitOutcome::from_reply(&reply)?),
             Ok(Outcome::NoEffect) => Ok(CommitOutcome::Aborted),
-            Err(error) => Err(Error::new(
-                FailureKind::Unknown,
-                format!("the outcome of this COMMIT is not known yet ({error}); retry the COMMIT to learn its outcome"),
-            )),
+            Err(error) => Err(Error::unknown_commit(&error)),
         }
     }
 }

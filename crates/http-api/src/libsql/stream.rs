@@ -62,8 +62,8 @@ enum RequestEffects {
 /// The state of a stream between requests.
 #[derive(Clone, Debug)]
 pub struct StreamState {
-    session: SessionState,
-    stored_sql: StoredSql,
+    pub(super) session: SessionState,
+    pub(super) stored_sql: StoredSql,
 }
 
 /// The JSON inside a baton.
@@ -88,7 +88,7 @@ impl Default for StreamState {
 }
 
 impl StreamState {
-    fn from_baton(baton: &str) -> Option<Self> {
+    pub(super) fn from_baton(baton: &str) -> Option<Self> {
         let json = URL_SAFE_NO_PAD.decode(baton).ok()?;
         let Baton::<BTreeMap<i32, String>> { session, stored_sql } = message::parse_message(&json).ok()?;
         let session = session.parse().ok()?;

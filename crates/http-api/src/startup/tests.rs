@@ -5,12 +5,18 @@ use serde_json::{Value, json};
 use service::testing::{SingleNode, test_options};
 
 use crate::Phase;
-use crate::tests::TestServer;
+use crate::tests::{TestResponse, TestServer};
 
 const CREATE_BODY: &str = r#"["CREATE TABLE t AS SELECT 'queued'"]"#;
 
 async fn get_json(server: &TestServer, target: &str) -> Value {
     serde_json::from_str(&server.get(target).await.body).unwrap()
+}
+
+async fn execute_in_session(server: &TestServer, session: &str, sql: &str) -> TestResponse {
+    let headers = [("x-quorlite-session", session)];
+    let body = json!([sql]).to_string();
+    server.send(Method::POST, "/db/execute", &headers, &body).await
 }
 
 #[tokio::test]
@@ -74,6 +80,54 @@ async fn rejection_does_not_claim_that_an_earlier_attempt_had_no_effect() {
     }
     let commit = server.post("/db/transaction/commit", "").await;
     assert!(commit.body.contains(service::OUTCOME_UNKNOWN), "{}", commit.body);
+}
+
+#[tokio::test]
+async fn repeated_commit_of_a_session_has_an_unknown_outcome() {
+    let mut other = TestServer::with_unopened_store();
+    other.open_store().await.bootstrap().await;
+    let begun = execute_in_session(&other, "new", "BEGIN").await;
+    let session = begun.header("x-quorlite-session").unwrap();
+
+    let starting = TestServer::with_unopened_store();
+    for sql in ["COMMIT", "ROLLBACK"] {
+        let response = execute_in_session(&starting, session, sql).await;
+        assert!(response.body.contains(service::OUTCOME_UNKNOWN), "{}", response.body);
+    }
+    assert_eq!(execute_in_session(&starting, session, "SELECT 1").await.status, 503);
+    assert_eq!(execute_in_session(&starting, "new", "COMMIT").await.status, 503);
+}
+
+#[tokio::test]
+async fn repeated_commit_of_a_libsql_stream_has_an_unknown_outcome() {
+    let make_pipeline = |baton: &Value, sql: &str| {
+        json!({"baton": baton, "requests": [{"type": "execute", "stmt": {"sql": sql}}]}).to_string()
+    };
+    let mut other = TestServer::with_unopened_store();
+    other.open_store().await.bootstrap().await;
+    let begun = other.post("/v3/pipeline", &make_pipeline(&Value::Null, "BEGIN")).await;
+    let baton = &serde_json::from_str::<Value>(&begun.body).unwrap()["baton"];
+
+    let starting = TestServer::with_unopened_store();
+    let cursor = json!({"baton": baton, "batch": {"steps": [{"stmt": {"sql": "COMMIT"}}]}}).to_string();
+    for (target, body) in [("/v3/pipeline", make_pipeline(baton, "COMMIT")), ("/v3/cursor", cursor)] {
+        let response = starting.post(target, &body).await;
+        assert_eq!(response.status, 504, "{target}");
+        assert!(response.body.contains("TRANSACTION_UNKNOWN"), "{}", response.body);
+    }
+    let query = starting.post("/v3/pipeline", &make_pipeline(baton, "SELECT 1")).await;
+    assert_eq!(query.status, 503);
+}
+
+#[tokio::test]
+async fn writes_after_a_rejected_begin_are_not_committed_individually() {
+    let mut server = TestServer::with_unopened_store();
+    let rejected = execute_in_session(&server, "new", "BEGIN").await;
+    assert_eq!(rejected.status, 503);
+    server.open_store().await.bootstrap().await;
+    let session = rejected.header("x-quorlite-session").unwrap();
+    let write = execute_in_session(&server, session, "CREATE TABLE t(x)").await;
+    assert!(write.body.contains("run ROLLBACK"), "{}", write.body);
 }
 
 #[tokio::test]

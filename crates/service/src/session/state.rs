@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use prost::Message as _;
 use protocol::request::SessionContext;
-use sql_syntax::{Control, Setting};
+use sql_syntax::{Control, Setting, StatementKind};
 
 use crate::error::{Error, FailureKind};
 use crate::transaction::TransactionToken;
@@ -89,6 +89,37 @@ impl SessionState {
             self.has_temp_table = false;
             self.statement_number = 0;
         }
+    }
+
+    /// Records that a request with the SQL strings `scripts` could not be passed to a [`Session`](super::Session) because
+    /// of `cause`, and returns the error to report.
+    ///
+    /// The error is `cause` itself, unless the request would end a transaction. An earlier COMMIT may have committed that
+    /// transaction, so the error is then [`FailureKind::Unknown`] (invariant D9).
+    pub fn reject_request(&mut self, scripts: &[&str], cause: Error) -> Error {
+        let is_resolving = self.failed_commit.is_some();
+        let has_token = self.transaction.is_some() || is_resolving;
+        for statement in scripts.iter().copied().flat_map(sql_syntax::split_statements) {
+            let StatementKind::Control(control) = sql_syntax::classify(statement) else {
+                continue;
+            };
+            let ends_transaction = match control {
+                Control::Commit | Control::Rollback => has_token,
+                Control::Release(name) => is_resolving || self.is_ended_by_release(&name),
+                Control::RollbackTo(_) => is_resolving,
+                Control::Begin(_) | Control::Savepoint(_) => false,
+            };
+            if ends_transaction {
+                return Error::unknown_commit(&cause);
+            }
+        }
+        // After a failed BEGIN, the transaction's statements must not be committed individually.
+        if let ([only], None) = (scripts, self.transaction)
+            && let StatementKind::Control(Control::Begin(_)) = sql_syntax::classify(only)
+        {
+            self.has_unseen_rollback = true;
+        }
+        cause
     }
 
     /// Counts a request to the open transaction, and returns its number. All attempts of a request get the same number.
