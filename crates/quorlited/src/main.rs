@@ -18,6 +18,9 @@ const EXIT_FAILURE: u8 = 1;
 /// Exit code for flags that could not be parsed.
 const EXIT_USAGE: u8 = 2;
 
+/// Exit code of a node that may have the last copy of acknowledged writes.
+const EXIT_LAST_COPY: u8 = 3;
+
 fn main() -> ExitCode {
     if let Err(error) = service::check_sqlite_patches() {
         return print_stderr(&format!("fatal: {error}"), EXIT_FAILURE);
@@ -56,6 +59,7 @@ fn main() -> ExitCode {
     };
     match server::run(config) {
         Ok(()) => ExitCode::SUCCESS,
+        Err(error) if server::is_last_copy_error(&error) => print_stderr(&format!("fatal: {error}"), EXIT_LAST_COPY),
         Err(error) => print_stderr(&format!("fatal: {error}"), EXIT_FAILURE),
     }
 }

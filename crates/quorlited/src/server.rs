@@ -46,6 +46,7 @@ use http_api::server::{self, ShutdownHandle};
 use http_api::{ApiOptions, ApiState, Backend, Phase};
 use net::{Channel, ClusterId, ClusterSecret, Duplex, NodeSecrets, TcpTransport, tls};
 use service::{Ingress, Service, VERSION, flusher};
+use store::StopCause;
 use store::environment::crash_guard::CrashGuard;
 use store::environment::{self, Environment, Random, Runner, open_log_disk};
 use store::error::error_chain;
@@ -284,7 +285,10 @@ async fn open_store(
     };
     let has_peers_file = settings.recovery.is_some();
     let node = tokio::select! {
-        opened = Node::open(settings, environment) => opened.map_err(error_with_causes)?,
+        opened = Node::open(settings, environment) => opened.map_err(|error| match error {
+            store::Error::LastCopy(_) => error.into(),
+            _ => error_with_causes(error),
+        })?,
         name = signals.next() => return Err(interrupted_error(name)),
     };
     if let Err(error) = CrashGuard::record_fatal_signals(dir) {
@@ -311,6 +315,21 @@ enum StopReason {
     Failed(Error),
 }
 
+impl From<StopCause> for StopReason {
+    fn from(cause: StopCause) -> Self {
+        Self::Failed(match cause {
+            StopCause::Failure(reason) => anyhow!("node stopped to protect data: {reason}"),
+            StopCause::LastCopy(message) => store::Error::LastCopy(message).into(),
+        })
+    }
+}
+
+/// Returns whether `error`, which [`run`] has returned, means that the node must not be restarted, because it may have the
+/// last copy of acknowledged writes.
+pub fn is_last_copy_error(error: &Error) -> bool {
+    matches!(error.downcast_ref(), Some(store::Error::LastCopy(_)))
+}
+
 impl RunningServer {
     /// Joins, bootstraps or resumes a cluster, and then serves requests until a shutdown signal arrives or a fatal
     /// error occurs.
@@ -321,7 +340,6 @@ impl RunningServer {
         config: &Config,
         signals: &mut ShutdownSignals,
     ) -> StopReason {
-        let stopped = |reason| StopReason::Failed(anyhow!("node stopped to protect data: {reason}"));
         let leader_watch = LeaderWatch {
             node: self.node.clone(),
             client: formation.client.clone(),
@@ -338,7 +356,7 @@ impl RunningServer {
                 Some(_) => StopReason::Signal(name),
                 None => StopReason::Failed(interrupted_error(name)),
             },
-            reason = self.node.wait_stopped() => return stopped(reason),
+            reason = self.node.wait_stopped() => return reason.into(),
             never = leader_watch.run(FormationPhase::Searching) => match never {},
         }
         info!(
@@ -350,7 +368,7 @@ impl RunningServer {
         process::notify_systemd(ServiceState::Ready);
         tokio::select! {
             name = signals.next() => StopReason::Signal(name),
-            reason = self.node.wait_stopped() => stopped(reason),
+            reason = self.node.wait_stopped() => reason.into(),
             never = leader_watch.run(FormationPhase::Finished) => match never {},
             never = self.print_url_when_ready(&config.service.api_url), if config.is_ephemeral => match never {},
         }

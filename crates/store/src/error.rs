@@ -147,6 +147,10 @@ pub enum Error {
         /// The problem, and how to resolve it.
         what: String,
     },
+    /// The node may have the last copy of writes that its leader has lost, and does not run until an operator has
+    /// decided what to do with them.
+    #[error("{0}")]
+    LastCopy(String),
     /// The node was shut down, or stopped itself to protect data. The outcome of a write is unknown.
     #[error("node stopped: {0}")]
     Stopped(String),
@@ -235,6 +239,7 @@ impl Error {
             | Self::TransactionLost(_)
             | Self::TransactionBusy
             | Self::DataDirLocked(_)
+            | Self::LastCopy(_)
             | Self::Archive(_)
             | Self::ArchiveMismatch(_)
             | Self::InvalidDataDir { .. } => WriteOutcome::Rejected,

@@ -69,7 +69,7 @@ use crate::node::tasks::TaskHandles;
 use crate::node::transaction::Transactions;
 use crate::node::writer::Writer;
 use crate::raft::Consensus;
-use crate::state::NodeState;
+use crate::state::{NodeState, StopCause};
 use crate::supervisor::stop_on_panic;
 
 pub use crate::node::reader::{ReadConfirmation, ReadRequest, Reader};
@@ -172,14 +172,14 @@ impl Node {
     }
 
     /// Waits until the node stops itself to protect its data, and returns the reason. The process must then exit.
-    pub fn wait_stopped(&self) -> BoxFuture<'_, String> {
+    pub fn wait_stopped(&self) -> BoxFuture<'_, StopCause> {
         Box::pin(async move {
             let mut stopped = self.inner.state.stopped.subscribe();
             // Clone immediately, because holding the borrow would make the future `!Send`.
             let reason = stopped.wait_for(Option::is_some).await.map(|reason| reason.clone());
             match reason {
-                Ok(reason) => reason.unwrap_or_default(),
-                Err(_) => std::future::pending().await,
+                Ok(Some(reason)) => reason,
+                Ok(None) | Err(_) => std::future::pending().await,
             }
         })
     }

@@ -5,6 +5,7 @@
 //!
 //! This module also contains the mechanism that pauses the application of log entries ([`ApplyWait`]).
 
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -38,7 +39,7 @@ pub(crate) struct NodeState {
     /// Whether this node has paused applying entries, and why.
     pub apply_wait: ApplyWait,
     /// Why the node stopped applying entries. Set at most once.
-    pub stopped: watch::Sender<Option<String>>,
+    pub stopped: watch::Sender<Option<StopCause>>,
     /// The position of the last snapshot taken or installed.
     pub last_snapshot: watch::Sender<Position>,
     /// Monitors clock skew between nodes. The applier notifies the monitor when write timestamps go backward.
@@ -74,8 +75,13 @@ impl NodeState {
         });
     }
 
-    /// Records why the node must stop, and notifies the tasks that watch `stopped`. Only the first reason is kept.
+    /// Stops the node because of a [failure](StopCause::Failure).
     pub(crate) fn stop(&self, reason: String) {
+        self.stop_with_cause(StopCause::Failure(reason));
+    }
+
+    /// Records why the node must stop, and notifies the tasks that watch `stopped`. Only the first reason is kept.
+    pub(crate) fn stop_with_cause(&self, reason: StopCause) {
         self.stopped.send_if_modified(|stopped| {
             if stopped.is_some() {
                 return false;
@@ -84,6 +90,23 @@ impl NodeState {
             *stopped = Some(reason);
             true
         });
+    }
+}
+
+/// Why a node has stopped itself. Each variant contains the message for the operator.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StopCause {
+    /// A failure after which the node may be restarted, e.g. a failed flush.
+    Failure(String),
+    /// The node may have the last copy of acknowledged writes. A restart fails with
+    /// [`Error::LastCopy`](crate::Error::LastCopy).
+    LastCopy(String),
+}
+
+impl fmt::Display for StopCause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (Self::Failure(message) | Self::LastCopy(message)) = self;
+        f.write_str(message)
     }
 }
 

@@ -8,6 +8,7 @@ use crate::health::feed_reset::FEED_RESET_FORMAT;
 use crate::health::origin::{ORIGIN_FORMAT, OriginRecord};
 use crate::health::quarantine::{QUARANTINE_FORMAT, QuarantineRecord};
 use crate::health::verification::{VERIFICATION_FORMAT, VerificationRecord};
+use crate::last_copy::{LAST_COPY_FORMAT, LastCopyRecord};
 use crate::node::archive::ArchiveSegment;
 use crate::node::tasks::schedule::{LastRun, SCHEDULE_FORMAT};
 use crate::recovery::identity::{IDENTITY_FORMAT, NodeIdentity};
@@ -17,6 +18,7 @@ fn frozen_format_of_state_files() {
     fixtures::check_message::<CorruptionRecord>("file-corruption");
     fixtures::check_message::<CrashHistory>("file-crash");
     fixtures::check_message::<NodeIdentity>("file-identity");
+    fixtures::check_message::<LastCopyRecord>("file-last-copy");
     fixtures::check_message::<OriginRecord>("file-origin");
     fixtures::check_message::<QuarantineRecord>("file-quarantine");
     fixtures::check_message::<HintsRecord>("file-recall");
@@ -29,6 +31,7 @@ fn frozen_format_of_state_files() {
         ("crash", CRASH_FORMAT),
         ("feed-reset", FEED_RESET_FORMAT),
         ("identity", IDENTITY_FORMAT),
+        ("last-copy", LAST_COPY_FORMAT),
         ("origin", ORIGIN_FORMAT),
         ("quarantine", QUARANTINE_FORMAT),
         ("recall", HINTS_FORMAT),

@@ -31,7 +31,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Prints one line per check, and does not modify any files unless --reindex is given.
-Exit status: 0 if the node can start, 1 if corruption was found, 2 if the check could not run (e.g. the node is running)."
+Exit status: 0 if the files are intact, 1 if corruption was found, 2 if the check could not run (e.g. the node is running)."
 )]
 pub struct CheckArguments {
     /// The node's data directory.

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::server::{Addresses, TestServer, temp_data_dir};
+use crate::support::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
 
 fn copy_dir(from: &Path, to: &Path) {
     let status = Command::new("cp").arg("-r").args([from, to]).status();
@@ -66,6 +66,56 @@ async fn copy_of_a_running_node_is_rejected_and_no_write_is_lost() {
         .get("/db/query?level=linearizable&q=SELECT%20count(*)%20FROM%20t")
         .await;
     assert!(rows.body.ends_with(r#""values":[[1]]}]}"#), "{}", rows.body);
+}
+
+#[tokio::test]
+async fn node_with_the_last_copy_of_a_write_does_not_restart_and_can_be_recovered() {
+    let (temp_dir, voter_dir) = temp_data_dir();
+    let [replica_dir, old_copy] = ["replica", "old"].map(|name| temp_dir.path().join(name));
+    let [voter_at, replica_at] = [Addresses::free(), Addresses::free()];
+    let start_voter = async |dir: &Path| {
+        let voter = TestServer::spawn(dir, &voter_at, &[]);
+        voter.wait_ready().await;
+        voter
+    };
+    let replica_args = ["-raft-non-voter", "-join", voter_at.raft.as_str()];
+    let voter = start_voter(&voter_dir).await;
+    let replica = TestServer::spawn(&replica_dir, &replica_at, &replica_args);
+    replica.wait_ready().await;
+    voter.post_text("/db/execute", r#"["CREATE TABLE t(x)"]"#).await;
+    voter.stop().await;
+    copy_dir(&voter_dir, &old_copy);
+    let voter = start_voter(&voter_dir).await;
+    voter
+        .post_text("/db/execute", r#"["INSERT INTO t VALUES('last copy')"]"#)
+        .await;
+    let query = "/db/query?level=none&q=SELECT%20x%20FROM%20t";
+    replica.wait_for(query, |rows| rows.body.contains("last copy")).await;
+    replica.stop().await;
+    voter.stop().await;
+
+    // The second start of the old copy begins a term that the replica has not seen.
+    start_voter(&old_copy).await.stop().await;
+    let voter = start_voter(&old_copy).await;
+    let assert_replica_exits = async || {
+        let mut replica = TestServer::spawn(&replica_dir, &replica_at, &replica_args);
+        assert_eq!(replica.wait_for_exit().await.code(), Some(3), "{}", replica.log());
+        assert!(replica.log().contains("quorlited recover"), "{}", replica.log());
+    };
+    assert_replica_exits().await;
+    // Without the voter, only the recorded stop can keep the replica from running.
+    voter.stop().await;
+    assert_replica_exits().await;
+
+    let dir = replica_dir.to_str().unwrap();
+    let (code, output, _) = run_quorlited(&["check", dir]);
+    assert_eq!(code, Some(0), "{output}");
+    assert!(output.contains("the node does not start"), "{output}");
+    let (code, _, errors) = run_quorlited(&["recover", "--single-node", "--yes", dir]);
+    assert_eq!(code, Some(0), "{errors}");
+    let recovered = TestServer::spawn(&replica_dir, &replica_at, &[]);
+    recovered.wait_ready().await;
+    assert!(recovered.get(query).await.body.contains("last copy"));
 }
 
 #[tokio::test]

@@ -5,7 +5,8 @@
 //! 3. Open the database, read its applied index and resume unfinished loads.
 //! 4. Compare the cluster settings with this node's flags.
 //! 5. Reconcile the log with the database, and install a new membership if the operator requested one.
-//! 6. Apply the committed entries, then start Raft.
+//! 6. Check that the node has not stopped to protect the [last copy](crate::last_copy) of a write.
+//! 7. Apply the committed entries, then start Raft.
 //!
 //! Restart time depends on the number of entries after the applied index, not on the size of the database.
 
@@ -31,6 +32,7 @@ use crate::environment::{Clock, Environment, Random, Runner};
 use crate::error::{Error, error_chain};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
+use crate::last_copy::LastCopyFile;
 use crate::member::Peer;
 use crate::node::admission::Admission;
 use crate::node::components::Components;
@@ -101,6 +103,7 @@ pub(super) async fn open_node(config: Config, environment: Environment) -> Resul
     let executor = start_executor(Applier::new(database, parts), &config, &environment, &state)?;
     recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
     let identity = recover_cluster(identity, &log, &applied, &config, &environment, &health).await?;
+    check_last_copy(&log, &applied, &config)?;
     let committed_at_start = log.status().committed.map_or(0, |at| at.index);
     let consensus = Consensus::start(RaftParts {
         config: &config,
@@ -341,6 +344,13 @@ async fn claim_identity(
         .transport
         .set_cluster_id(own.map_or(0, ClusterMembership::cluster_id));
     identity::resolve_identity(identity, membership.as_ref(), config, environment).await
+}
+
+/// Fails if the node has stopped to protect the last copy of a write, and its cluster has not been recovered since.
+fn check_last_copy(log: &Log, applied: &LastApplied, config: &Config) -> Result<(), Error> {
+    let membership =
+        log_storage::last_membership(log, applied).map_err(Error::io("could not read the latest membership"))?;
+    LastCopyFile::new(&config.dir).check_start(membership.as_ref().map(ClusterMembership::cluster_id))
 }
 
 /// Starts the apply thread.

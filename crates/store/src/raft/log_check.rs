@@ -11,7 +11,8 @@
 //!             every request ──► LogConsistencyCheck: do its entries match the locally committed entries?
 //! ```
 //!
-//! Invariant: if two processes could disagree about a committed entry, one of them stops and preserves its data.
+//! Invariant: if two processes could disagree about a committed entry, one of them stops and preserves its data. If
+//! the leader has lost the entry, the stop [survives restarts](crate::last_copy).
 
 use std::collections::BTreeMap;
 use std::io;
@@ -23,6 +24,15 @@ use raft_log::{Log, LogStatus};
 
 use crate::raft::proposal::{AppendRequest, position};
 use crate::raft::{codec, log_storage};
+
+/// Evidence that a node has lost durable entries. Each variant contains a description for the operator.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum LogLoss {
+    /// This node has lost entries that it had acknowledged.
+    Local(String),
+    /// The leader has lost entries that are committed on this node.
+    Leader(String),
+}
 
 /// Compares the leader's requests with the local log.
 ///
@@ -65,10 +75,10 @@ impl<L: LogView> LogConsistencyCheck<L> {
     ///
     /// # Errors
     ///
-    /// Returns a message that describes the missing or conflicting entries, and how to recover.
-    pub(super) fn check(&self, request: &AppendRequest, acknowledged: u64, applied: u64) -> Result<(), String> {
+    /// Fails if this node or the leader has lost entries.
+    pub(super) fn check(&self, request: &AppendRequest, acknowledged: u64, applied: u64) -> Result<(), LogLoss> {
         let term = request.vote.leader_id.term;
-        self.startup_extent.check(term, acknowledged)?;
+        self.startup_extent.check(term, acknowledged).map_err(LogLoss::Local)?;
         // Read the log's status before its entries. An uncommitted entry can be replaced, and its replacement
         // committed, while this check runs. If the status were read afterward, the old entry would appear to be
         // committed.
@@ -78,22 +88,25 @@ impl<L: LogView> LogConsistencyCheck<L> {
             .iter()
             .chain(request.entries.iter().map(|entry| &entry.log_id));
         for sent in sent.map(position) {
-            let Some(local) = self.log.position_at(sent.index) else {
-                if sent.index > applied {
-                    // This entry and all later ones are new, so there is nothing left to compare. Usually this already
-                    // happens at the request's first entry.
-                    break;
-                }
-                continue;
+            let conflicting = match self.log.position_at(sent.index) {
+                Some(local) => (local.term != sent.term).then_some(local),
+                // This entry and all later ones are new, so there is nothing left to compare. Usually this already
+                // happens at the request's first entry.
+                None if sent.index > applied => break,
+                // The local entry has been purged. Terms never decrease along a log, so the leader's log cannot contain
+                // the last purged entry if it has a higher term at an earlier index.
+                None => state
+                    .purged
+                    .filter(|purged| sent.index < purged.index && sent.term > purged.term),
             };
-            if local.term != sent.term && has_leader_lost_entry(&state, term, local, applied) {
-                return Err(format!(
-                    "entry {} was committed on this node in term {}, but the leader of term {term} has a different \
-                     entry from term {} at that index: the leader has lost acknowledged writes that this node still \
-                     has; move this node's data directory to a safe place, compare the databases, and rejoin the \
-                     node with an empty data directory",
-                    local.index, local.term, sent.term
-                ));
+            if let Some(local) = conflicting
+                && has_leader_lost_entry(&state, term, local, applied)
+            {
+                return Err(LogLoss::Leader(format!(
+                    "entry {} was committed on this node in term {}, but the leader of term {term} has entry {} from \
+                     term {}",
+                    local.index, local.term, sent.index, sent.term
+                )));
             }
         }
         Ok(())
@@ -119,8 +132,8 @@ impl LogView for Log {
     }
 }
 
-/// Returns whether the leader of `term` has lost a committed entry, given that its log has a different entry at the
-/// index of `local`. That is the case if `local` is committed according to `state` or `applied`, and this node has not
+/// Returns whether the leader of `term` has lost a committed entry, given that its log does not contain the entry
+/// `local`. That is the case if `local` is committed according to `state` or `applied`, and this node has not
 /// voted in a later term. A leader of an earlier term may legitimately have a different entry.
 fn has_leader_lost_entry(state: &LogStatus, term: u64, local: Position, applied: u64) -> bool {
     let voted = state.vote.as_ref().and_then(|bytes| codec::decode_vote(bytes).ok());

@@ -22,11 +22,13 @@ use tracing::debug;
 use crate::database::Databases;
 use crate::environment::crash_guard::CrashGuard;
 use crate::health::report::HealthReport;
+use crate::last_copy::LastCopyFile;
 use crate::member::NodeId;
 use crate::raft::codec::VoteMessage;
 use crate::raft::database_transfers::DatabaseTransfers;
 use crate::raft::dialer::stream_closed_error;
 use crate::raft::election::Elections;
+use crate::raft::log_check::LogLoss;
 use crate::raft::messages::{
     self, AppendMessage, AppendResponse, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind,
     StreamHeader, TransferResponse,
@@ -36,6 +38,7 @@ use crate::raft::proposal::AppendRequest;
 use crate::raft::read_index::ReadIndexes;
 use crate::raft::transfer::LeadershipTransfers;
 use crate::raft::{control, membership};
+use crate::state::StopCause;
 
 /// Maximum number of requests from one control stream that are handled concurrently.
 const CONCURRENT_REQUESTS_MAX: usize = 64;
@@ -47,6 +50,7 @@ pub(crate) struct PeerServer {
     pub(super) transfers: Arc<LeadershipTransfers>,
     pub(super) reads: Arc<ReadIndexes>,
     pub(super) database_transfers: Arc<DatabaseTransfers>,
+    pub(super) last_copy: LastCopyFile,
     // The remaining fields are sources of the health report.
     pub(super) databases: Arc<Databases>,
     pub(super) changes: ChangeLog,
@@ -252,10 +256,18 @@ impl PeerServer {
     async fn check_log_consistency(&self, request: &AppendRequest, acknowledged: u64) -> io::Result<()> {
         let applied = *self.node.state.applied.borrow();
         let checked = self.node.log_check.check(request, acknowledged, applied);
-        let Err(reason) = checked else { return Ok(()) };
+        let cause = match checked {
+            Ok(()) => return Ok(()),
+            Err(LogLoss::Local(message)) => StopCause::Failure(message),
+            Err(LogLoss::Leader(conflict)) => {
+                let cluster_id = self.node.membership().cluster_id();
+                StopCause::LastCopy(self.last_copy.record(cluster_id, conflict))
+            }
+        };
         self.node.shutdown().await;
-        self.node.state.stop(reason.clone());
-        Err(io::Error::other(reason))
+        let error = io::Error::other(cause.to_string());
+        self.node.state.stop_with_cause(cause);
+        Err(error)
     }
 
     /// Returns whether this process opened the stream itself, i.e. has connected to its own address.

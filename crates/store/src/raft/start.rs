@@ -12,6 +12,7 @@ use crate::environment::Environment;
 use crate::error::{Error, error_chain};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
+use crate::last_copy::LastCopyFile;
 use crate::member::NodeId;
 use crate::raft::compaction::LogCompaction;
 use crate::raft::contact::LeaderContact;
@@ -76,8 +77,7 @@ impl Consensus {
             databases,
             state,
             health,
-            changes,
-            flags: _,
+            ..
         } = parts;
         let raft_config = make_openraft_config()
             .validate()
@@ -131,11 +131,12 @@ impl Consensus {
         started
             .await
             .ok_or_else(|| Error::Stopped("Raft stopped during startup".to_owned()))?;
-        Ok(Self::assemble(node, network, environment, changes.clone()))
+        Ok(Self::assemble(node, network, &parts))
     }
 
     /// Builds the other parts on top of `node`, which must have been started with a clone of `network`.
-    fn assemble(node: Arc<RaftNode>, network: NetworkFactory, environment: &Environment, changes: ChangeLog) -> Self {
+    fn assemble(node: Arc<RaftNode>, network: NetworkFactory, parts: &RaftParts<'_>) -> Self {
+        let environment = parts.environment;
         let sender = network.sender;
         let reads = Arc::new(ReadIndexes::new(node.clone()));
         let transfers = Arc::new(LeadershipTransfers::new(node.clone(), network.last_transfer));
@@ -161,8 +162,9 @@ impl Consensus {
             transfers: transfers.clone(),
             reads: reads.clone(),
             database_transfers: database_transfers.clone(),
+            last_copy: LastCopyFile::new(&parts.config.dir),
             databases: sender.databases.clone(),
-            changes,
+            changes: parts.changes.clone(),
             crash_guard: environment.crash_guard.clone(),
         });
         Self {

@@ -196,7 +196,7 @@ impl StateMachine {
     /// a resync, which may have left earlier entries unapplied (invariant D4).
     fn check_not_stopped(&self) -> io::Result<()> {
         let reason = self.state.stopped.borrow().clone();
-        reason.map_or(Ok(()), |reason| Err(io::Error::other(reason)))
+        reason.map_or(Ok(()), |reason| Err(io::Error::other(reason.to_string())))
     }
 
     /// Records that Raft has delivered the entry at `index`. Stops the node if the entry was delivered twice or out of

@@ -25,6 +25,7 @@ use sqlite::{DatabaseOptions, DatabaseWriter, check};
 
 use crate::error::Error;
 use crate::health::quarantine::Quarantine;
+use crate::last_copy::LastCopyFile;
 use crate::member::NodeId;
 use crate::raft::codec;
 use crate::raft::state_machine::decode_apply_entry;
@@ -67,6 +68,8 @@ pub enum CheckedComponent {
     Pointer,
     /// The file that marks the current database as corrupt or diverged.
     Quarantine,
+    /// The file that records a stop that protects the last copy of a write.
+    LastCopy,
     /// SQLite's WAL, which contains changes that have not been checkpointed yet.
     Wal,
     /// The database file.
@@ -88,6 +91,7 @@ impl CheckedComponent {
             Self::Log => "log",
             Self::Pointer => "pointer",
             Self::Quarantine => "quarantine",
+            Self::LastCopy => "last-copy",
             Self::Wal => "wal",
             Self::Database => "database",
             Self::Consistency => "consistency",
@@ -101,7 +105,7 @@ impl CheckedComponent {
 pub enum CheckSeverity {
     /// The component is intact.
     Intact,
-    /// The finding requires no action, e.g. a state that a crash can cause and that the next startup repairs.
+    /// The finding is not corruption, e.g. a state that a crash can cause and that the next startup repairs.
     Note,
     /// The component is corrupt, and the node must not start with it.
     Corrupt,
@@ -199,6 +203,7 @@ pub fn check(dir: &Path, listener: Arc<dyn CheckListener>) -> Result<(), Error> 
     if let Some(id) = id {
         listener.on_finding(intact_finding(CheckedComponent::Identity, format!("node {id}")));
     }
+    check_last_copy(dir, listener.as_ref())?;
     let salt = identity.map(|identity| identity.salt);
     let log = check_log(dir, salt, listener.as_ref())?;
     let state = check_database(dir, &listener)?;
@@ -447,6 +452,23 @@ fn check_database(dir: &Path, listener: &Arc<dyn CheckListener>) -> Result<Optio
         checked.problems.is_empty(),
         listener.as_ref(),
     )
+}
+
+/// Reports if the node has stopped to protect the last copy of a write.
+fn check_last_copy(dir: &Path, listener: &dyn CheckListener) -> Result<(), Error> {
+    let finding = match LastCopyFile::new(dir).read_message() {
+        Ok(None) => return Ok(()),
+        Ok(Some(message)) => note_finding(
+            CheckedComponent::LastCopy,
+            format!("the node does not start, because {message}"),
+        ),
+        Err(Error::InvalidDataDir { path, what }) => {
+            corrupt_finding(CheckedComponent::LastCopy, what, REJOIN_HINT).with_file(&path)
+        }
+        Err(error) => return Err(error),
+    };
+    listener.on_finding(finding);
+    Ok(())
 }
 
 /// Reports what the next startup will do with the quarantine file, given the current generation `number`.

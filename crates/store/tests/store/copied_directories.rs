@@ -1,14 +1,13 @@
 //! Tests that a copied data directory cannot impersonate the original node.
 #![expect(clippy::expect_used, reason = "test helpers may panic")]
 
-use protocol::request::ReadLevel;
 use store::Error;
 use store::config::Config;
 use store::member::{AddMemberOutcome, Peer};
 use tempfile::TempDir;
 
-use crate::crashes::{copy_dir, restore_old_copy};
-use crate::support::{Cluster, TIMEOUT, config, execute_ok, open, query, read_ids, reopen, wait_for};
+use crate::crashes::copy_dir;
+use crate::support::{Cluster, TIMEOUT, config, execute_ok, open, read_ids, reopen, wait_for};
 
 /// Copies a stopped node's directory, and returns a configuration that starts the copy at a different address.
 fn copy_node(original: &Config) -> (TempDir, Config) {
@@ -123,47 +122,4 @@ async fn member_cannot_be_renamed() {
     let text = format!("start it with -node-id {}", stopped.name);
     assert!(rejected.to_string().contains(&text), "{rejected}");
     reopen(stopped, &cluster.network).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn node_stops_and_keeps_a_committed_entry_that_the_new_leader_lost() {
-    let mut cluster = Cluster::form(&["a", "b", "c"]).await;
-    let leader = cluster.leader().await;
-    let index = execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"])
-        .await
-        .index;
-    cluster.assert_converged(index).await;
-    let first = cluster.stop_a_follower(&leader).await;
-    for name in ["log", "db"] {
-        copy_dir(&first.dir.join(name), &first.dir.join(format!("old-{name}")));
-    }
-    let restarted = reopen(first.clone(), &cluster.network).await;
-    let second = cluster.stop_a_follower(&leader).await;
-    execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await;
-    let old_leader = config(cluster.dirs[0].path(), &leader.peer().name, true);
-    for node in [&leader, &restarted] {
-        cluster.network.unregister(&node.peer().address);
-        node.shutdown().await;
-    }
-    cluster.nodes.clear();
-    drop((leader, restarted));
-    // Form a quorum from the two followers, neither of which may have the row. `second` was stopped before the insert.
-    // `first` has the row, so roll it back to an older copy of its data.
-    for name in ["log", "db"] {
-        restore_old_copy(&first.dir, name);
-    }
-    for config in [first, second] {
-        cluster.nodes.push(reopen(config, &cluster.network).await);
-    }
-    let next = cluster.leader().await;
-    execute_ok(&next, &["INSERT INTO t VALUES(2)"]).await;
-    let old_leader = reopen(old_leader, &cluster.network).await;
-    let reason = tokio::time::timeout(TIMEOUT, old_leader.wait_stopped())
-        .await
-        .expect("it stops");
-    assert!(reason.contains("the leader has lost acknowledged writes"), "{reason}");
-    let rows = query(&old_leader, "SELECT id FROM t", ReadLevel::None)
-        .await
-        .expect("readable");
-    assert_eq!(rows, ["1"]);
 }

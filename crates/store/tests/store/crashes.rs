@@ -174,7 +174,7 @@ async fn follower_restored_from_older_copy_stops() {
     }
     let rewound = reopen_with_runner(Runner::Inline, config, &cluster.network).await;
     let reason = tokio::time::timeout(TIMEOUT, rewound.wait_stopped()).await;
-    let reason = reason.expect("it stops");
+    let reason = reason.expect("it stops").to_string();
     assert!(reason.contains("restored from an older copy"), "{reason}");
     assert!(rewound.applied() < index, "the rolled-back follower accepted entries");
     // The follower must stop. Otherwise it could vote for the third node, which is also missing the entry, and the
@@ -237,7 +237,8 @@ async fn node_stops_when_raft_panics() {
         .expect("it opens");
     let reason = tokio::time::timeout(TIMEOUT, node.wait_stopped())
         .await
-        .expect("the node reports that it stopped");
+        .expect("the node reports that it stopped")
+        .to_string();
     assert!(reason.contains("consensus"), "{reason}");
 }
 

@@ -21,6 +21,7 @@ mod leadership;
 mod load;
 mod membership;
 mod network;
+mod old_copies;
 mod pipeline;
 mod plain_sqlite;
 mod problems;

@@ -9,7 +9,7 @@ use store::member::RecoveryMember;
 
 use crate::support::{Cluster, TIMEOUT, config, execute_ok, open, read_ids, reopen, wait_for};
 
-fn make_recovery_voters(names: &[&str]) -> Option<Vec<RecoveryMember>> {
+pub fn make_recovery_voters(names: &[&str]) -> Option<Vec<RecoveryMember>> {
     let member = |name: &&str| RecoveryMember {
         name: (*name).to_owned(),
         address: format!("{name}:4002"),

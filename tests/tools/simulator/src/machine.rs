@@ -658,7 +658,8 @@ impl Machine {
         tokio::select! {
             biased;
             _ = process.crashed() => {}
-            reason = node.wait_stopped() => if process.is_alive() {
+            cause = node.wait_stopped() => if process.is_alive() {
+                let reason = cause.to_string();
                 if self.is_expected_corruption_error(&reason) {
                     self.replace_disk(world, &process, &reason);
                 } else if process.may_stop() {

@@ -3,6 +3,7 @@
 use tokio::sync::watch;
 
 use crate::node::components::Components;
+use crate::state::StopCause;
 use crate::supervisor::restart_on_panic;
 
 /// A loop that runs in the background.
@@ -15,7 +16,7 @@ pub(super) trait Task: Send + 'static {
 /// Starts tasks, and ends them when the node shuts down, stops to protect its data, or is dropped.
 pub(super) struct Spawner {
     closing: watch::Receiver<bool>,
-    stopped: watch::Receiver<Option<String>>,
+    stopped: watch::Receiver<Option<StopCause>>,
 }
 
 impl Spawner {

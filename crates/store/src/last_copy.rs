@@ -1,0 +1,96 @@
+//! Keeps a node from starting again while it may hold the last copy of acknowledged writes.
+//!
+//! Suppose that an operator starts a voter from an old volume snapshot, and that this voter helps elect a leader that is
+//! missing committed entries. A node that still has those entries stops when it notices the conflict. If a service
+//! manager restarted it, the node would sooner or later receive a snapshot, which would replace the only copy of the
+//! writes. The node therefore records the stop in the `last-copy` file, and does not start while the file exists.
+//!
+//! The file names the cluster in which the conflict occurred. Recovering the cluster from this node creates a new
+//! cluster ID, so the log entry that commits the recovery also ends the stop.
+
+use std::path::{Path, PathBuf};
+
+use common::state_file::{self, StateFileFormat};
+use prost::Message;
+
+use crate::error::{Error, error_chain};
+
+const LAST_COPY_FILE: &str = "last-copy";
+pub(crate) const LAST_COPY_FORMAT: StateFileFormat = StateFileFormat {
+    magic: *b"QUORLLST",
+    version: 1,
+};
+
+/// The contents of the `last-copy` file.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct LastCopyRecord {
+    /// The cluster whose leader has lost the writes.
+    #[prost(fixed64, tag = "1")]
+    cluster_id: u64,
+    /// A description of the conflict between the two logs.
+    #[prost(string, tag = "2")]
+    conflict: String,
+}
+
+/// The `last-copy` file of one data directory.
+pub(crate) struct LastCopyFile {
+    dir: PathBuf,
+}
+
+impl LastCopyFile {
+    /// Refers to the file in the data directory `dir`, whether or not it exists.
+    pub(crate) fn new(dir: &Path) -> Self {
+        Self { dir: dir.to_owned() }
+    }
+
+    /// Durably records that the leader of the cluster `cluster_id` has lost entries, and returns the message for the
+    /// operator. The message also reports if the file could not be written. Blocks for two fsyncs.
+    pub(crate) fn record(&self, cluster_id: u64, conflict: String) -> String {
+        let record = LastCopyRecord { cluster_id, conflict };
+        let message = self.describe(&record);
+        match LAST_COPY_FORMAT.write(&self.path(), &record) {
+            Ok(()) => message,
+            Err(error) => format!(
+                "{message}; do not restart this node, because the stop could not be recorded: {}",
+                error_chain(&error)
+            ),
+        }
+    }
+
+    /// Returns the message for the operator if a stop is recorded.
+    pub(crate) fn read_message(&self) -> Result<Option<String>, Error> {
+        let record = LAST_COPY_FORMAT.read(&self.path())?;
+        Ok(record.map(|record| self.describe(&record)))
+    }
+
+    /// Checks that the node may start as a member of the cluster `cluster_id`. Removes the file if that cluster has been
+    /// recovered from this node since the stop.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::LastCopy`] if the stop still applies, and [`Error::InvalidDataDir`] if the file is corrupt.
+    pub(crate) fn check_start(&self, cluster_id: Option<u64>) -> Result<(), Error> {
+        let Some(record) = LAST_COPY_FORMAT.read::<LastCopyRecord>(&self.path())? else {
+            return Ok(());
+        };
+        if cluster_id.is_none_or(|id| id == record.cluster_id) {
+            return Err(Error::LastCopy(self.describe(&record)));
+        }
+        Ok(state_file::remove(&self.path())?)
+    }
+
+    fn path(&self) -> PathBuf {
+        self.dir.join(LAST_COPY_FILE)
+    }
+
+    fn describe(&self, record: &LastCopyRecord) -> String {
+        let dir = self.dir.display();
+        format!(
+            "the leader has lost acknowledged writes, and this node may have their last copy: {}; first save a copy \
+             of {dir}, whose db.sqlite contains the writes; to keep them, recover the cluster from this node with \
+             `quorlited recover --single-node {dir}`; to discard them, rejoin the node with an empty data directory; \
+             see docs/operations/disaster-recovery.md#recover-the-last-copy-of-a-write",
+            record.conflict
+        )
+    }
+}
