@@ -14,6 +14,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use fake_bucket::TestBucket;
 use quorlited::flags::{self, Flag, FlagSupport, FlagType};
 use serde_json::{Value, json};
 
@@ -152,13 +153,11 @@ async fn metrics_page_is_current() {
         .await;
     // A failed restore disables backups, so the restore metrics need a second node.
     let (_temporary, dir) = temp_data_dir();
-    let bucket = json!({ "dir": temporary.path().join("bucket"), "name": "missing.sqlite" });
+    let empty_bucket = TestBucket::start().await;
+    let sub = empty_bucket.s3_sub_config("missing.sqlite");
     let config = temporary.path().join("restore.json");
-    fs::write(
-        &config,
-        json!({ "type": "file", "continue_on_failure": true, "sub": bucket }).to_string(),
-    )
-    .unwrap();
+    let restore = format!(r#"{{"type": "s3", "continue_on_failure": true, "sub": {sub}}}"#);
+    fs::write(&config, restore).unwrap();
     let other = TestServer::start(
         &dir,
         &["-auto-restore", config.to_str().unwrap(), "-cdc-config", "stdout"],
@@ -281,7 +280,7 @@ fn format_labels(family: &str, sample: Option<&str>) -> String {
 /// [`ERROR_CODE_SEARCH_PATTERNS`]. The source must be searched because no enum lists the error codes. They are plain
 /// strings in the replies that the state machine produces.
 fn find_error_codes() -> BTreeSet<String> {
-    let source: String = ["http-api", "protocol", "service", "sqlite", "store"]
+    let source: String = ["apply", "http-api", "protocol", "service", "sqlite", "store"]
         .map(|name| read_sources(&repository_root().join("crates").join(name).join("src")))
         .concat();
     let is_code = |text: &&str| !text.is_empty() && text.chars().all(|c| c.is_ascii_lowercase() || c == '_');
