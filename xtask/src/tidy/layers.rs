@@ -2,8 +2,8 @@
 //!
 //! The rules also apply to dev-dependencies: a test that needs a higher-level crate belongs in that crate. There are
 //! two exceptions. The tests of `store` and `quorlited` may use the simulator, and any test may use `launcher`,
-//! `fake-bucket`, `fixtures`, `http-wire`, `patched-sqlite` and the external crates in `RESTRICTED_DEPENDENCIES` other
-//! than openraft.
+//! `fake-bucket`, `fixtures`, `http-wire`, `patched-sqlite`, `test-size` and the external crates in
+//! `RESTRICTED_DEPENDENCIES` other than openraft.
 
 use super::finding::Finding;
 use super::tree::{File, TEST_TOOLS, Tree};
@@ -73,6 +73,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("client", &[]),
     ("quorlite", &["client", "protocol", "sql-syntax"]),
     ("fixtures", &[]),
+    ("test-size", &[]),
     ("http-wire", &[]),
     ("fake-bucket", &["http-wire"]),
     ("launcher", &["http-wire"]),
@@ -174,7 +175,15 @@ fn check_dependency(
         let is_simulator_test = *target == "simulator" && ["store", "quorlited"].contains(&dir);
         let is_allowed_for_tests = dependency.is_dev
             && (is_simulator_test
-                || ["launcher", "fake-bucket", "fixtures", "http-wire", "patched-sqlite"].contains(target));
+                || [
+                    "launcher",
+                    "fake-bucket",
+                    "fixtures",
+                    "http-wire",
+                    "patched-sqlite",
+                    "test-size",
+                ]
+                .contains(target));
         let is_forbidden =
             !is_allowed_for_tests && !["common", "memory", "metrics"].contains(target) && !allowed.contains(target);
         return is_forbidden.then(|| format!("crate `{dir}` must not depend on crate `{target}`"));

@@ -315,7 +315,12 @@ fn any_action_sequence() -> impl Strategy<Value = Vec<Action>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { max_shrink_iters: 2000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: test_size::choose(32, ProptestConfig::default().cases),
+        max_shrink_iters: 2000,
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn crashes_lose_no_acknowledged_operation_and_add_no_records(actions in any_action_sequence()) {

@@ -132,7 +132,7 @@ fn fail_each_allocation(statement: &Statement, mut run: impl FnMut(AllocationFau
     });
     assert!(expected.is_some(), "{sql}");
     for is_persistent in [false, true] {
-        for successes in 0.. {
+        for successes in test_size::sample(5, 0..) {
             let fault = AllocationFault {
                 successes,
                 is_persistent,

@@ -66,7 +66,7 @@ async fn failover_takes_a_second_plus_six_commits() {
             .await
             .unwrap();
     }
-    for (round_trip_ms, fsync_ms) in [(0, 0), (200, 0), (0, 250), (300, 500)] {
+    for (round_trip_ms, fsync_ms) in test_size::sample(3, [(0, 0), (200, 0), (0, 250), (300, 500)]) {
         set_latencies(&cluster, round_trip_ms, fsync_ms);
         let mut times = Vec::new();
         for _ in 0..3 {

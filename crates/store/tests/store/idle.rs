@@ -50,7 +50,7 @@ async fn read_replicas_poll_the_voters_but_not_each_other() {
         cluster.nodes.push(replica);
         cluster.dirs.push(dir);
     }
-    tokio::time::sleep(MINUTE).await;
+    tokio::time::sleep(test_size::choose(MINUTE / 4, MINUTE)).await;
     let dialed = cluster.network.dialed.lock().clone();
     for replica in &cluster.nodes[3..] {
         let dialed_by_replica = dialed.iter().filter(|[from, _]| *from == replica.peer().name);
@@ -59,6 +59,6 @@ async fn read_replicas_poll_the_voters_but_not_each_other() {
     }
     // The leader still receives the reports of the replicas.
     cluster.nodes[5].change_capture().request();
-    tokio::time::sleep(MINUTE).await;
+    tokio::time::sleep(test_size::choose(MINUTE / 4, MINUTE)).await;
     assert!(leader.change_capture().is_enabled());
 }

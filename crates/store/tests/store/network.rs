@@ -107,8 +107,9 @@ async fn paused_follower_blocks_neither_writes_nor_shutdown() {
         .set_fault(&paused.peer().address, Some(Fault::Unresponsive));
     paused.shutdown().await;
     // Write enough to overflow the queue of frames that are waiting to be sent to the paused follower.
+    let bytes = test_size::choose(10_000, 1_000_000);
     for id in 1..=100 {
-        execute_ok(&leader, &[&format!("INSERT INTO t VALUES({id}, randomblob(1000000))")]).await;
+        execute_ok(&leader, &[&format!("INSERT INTO t VALUES({id}, randomblob({bytes}))")]).await;
     }
     tokio::time::timeout(TIMEOUT, leader.shutdown())
         .await

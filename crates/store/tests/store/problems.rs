@@ -139,7 +139,10 @@ fn troubleshooting_guide_has_one_section_per_problem() {
 
 #[tokio::test(start_paused = true)]
 async fn healthy_cluster_under_load_reports_no_problem() {
-    for (round_trip_ms, fsync_ms, duration) in [(5, 50, 30 * SECOND), (300, 500, 120 * SECOND)] {
+    for (round_trip_ms, fsync_ms, duration) in [
+        (5, 50, test_size::choose(5, 30) * SECOND),
+        (300, 500, test_size::choose(50, 120) * SECOND),
+    ] {
         let cluster = form_cluster(&["a", "b", "c"], |config| config.snapshot_entries = 256).await;
         let leader = &cluster.nodes[0];
         set_latencies(&cluster, round_trip_ms, fsync_ms);

@@ -144,12 +144,13 @@ async fn difference_or_corruption_in_any_range_is_repaired() {
     let make_index_stale = "PRAGMA writable_schema=ON; \
                             UPDATE sqlite_schema SET rootpage=(SELECT rootpage FROM sqlite_schema WHERE name='j') \
                             WHERE name='i'";
-    for (sql, reason) in [
+    let cases = [
         ("UPDATE t SET v=randomblob(1000) WHERE id=1", "the content hash"),
         ("DELETE FROM t WHERE id=50", "the content hash"),
         ("INSERT INTO t VALUES(500, 1)", "the content hash"),
         (make_index_stale, "integrity check"),
-    ] {
+    ];
+    for (sql, reason) in test_size::sample(3, cases) {
         let (mut cluster, leader) = form_cluster(&["a", "b", "c"]).await;
         let indexes = ["CREATE TABLE u(a); CREATE INDEX j ON u(a); CREATE INDEX i ON t(id)"];
         cluster
@@ -187,7 +188,7 @@ async fn join_starts_no_verification() {
             .await
             .unwrap();
         let mut polls = tokio::time::interval(Duration::from_secs(1));
-        for _ in 0..90 {
+        for _ in 0..test_size::choose(20, 90) {
             polls.tick().await;
         }
         let after = leader.status().health.verification;

@@ -285,14 +285,14 @@ fn assert_batching_is_unobservable(seed: u64, batch_max: usize, plan_count: u64)
 
 #[test]
 fn batching_and_restarts_do_not_change_results() {
-    for seed in SEEDS {
+    for seed in test_size::sample(7, SEEDS) {
         assert_batching_is_unobservable(seed, 12, 2);
     }
 }
 
 #[test]
 fn large_batches_do_not_change_results() {
-    for seed in SEEDS.filter(|seed| seed.is_multiple_of(4)) {
+    for seed in test_size::sample(4, SEEDS.filter(|seed| seed.is_multiple_of(4))) {
         assert_batching_is_unobservable(seed, RANDOM_ENTRIES_PER_SCRIPT, 1);
     }
 }

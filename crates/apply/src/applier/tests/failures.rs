@@ -225,7 +225,7 @@ fn batch_is_retried_after_disk_full() {
     let entries = space_consuming_entries();
     let expected = healthy.fixture().applier().apply(&entries).unwrap();
     for (operation, suffix) in [("write", "-wal"), ("temporary", "")] {
-        for after in [0, 1, 10, 100, 300, 1000, 3000] {
+        for after in test_size::sample(4, [0, 1, 10, 100, 300, 1000, 3000]) {
             let mut faulty = FaultyFixture::new();
             faulty.apply(&[make_create_table_entry()]).unwrap();
             let mut remaining = &entries[..];
@@ -330,7 +330,7 @@ fn failed_checkpoint_fsync_is_fatal() {
 
 #[test]
 fn durable_entries_survive_power_loss() {
-    for seed in 0..20 {
+    for seed in 0..test_size::choose(4, 20) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut faulty = FaultyFixture::new();
         let entries: Vec<Entry> = (2..400)

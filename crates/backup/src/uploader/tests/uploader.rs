@@ -254,11 +254,12 @@ async fn failed_upload_keeps_the_previous_backup_and_is_retried() {
     fixture.execute_write("CREATE TABLE t(v)").await;
     let running = fixture.start_uploader(r#""no_compress": true,"#);
     fixture.wait_until(|| fixture.stored_backup().is_some()).await;
-    for (fault, expected) in [
+    let faults = [
         (Fault::Status(500), "Broken: as the test wants it"),
         (Fault::Status(403), "access denied"),
         (Fault::Disconnect, "main.sqlite"),
-    ] {
+    ];
+    for (fault, expected) in test_size::sample(3, faults) {
         fixture.assert_upload_recovers_from(fault, expected).await;
         let before = fixture.stored_backup();
         fixture.execute_write("DELETE FROM t").await;

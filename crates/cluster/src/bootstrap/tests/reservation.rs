@@ -435,7 +435,7 @@ fn generate_list_transaction() -> impl Strategy<Value = Vec<Step>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1500))]
+    #![proptest_config(ProptestConfig::with_cases(test_size::choose(200, 1500)))]
 
     #[test]
     fn two_clusters_never_share_an_incarnation(steps in generate_list_transaction()) {

@@ -242,7 +242,7 @@ fn compare_serial_transactions(seed: u64) {
 
 #[test]
 fn random_transactions_match_plain_sqlite() {
-    for seed in 0..6 {
+    for seed in 0..test_size::choose(2, 6) {
         compare_serial_transactions(seed);
     }
 }

@@ -107,7 +107,7 @@ fn forbidden_content_never_changes_a_result() {
         .chain(unrestricted)
     {
         let mut readers = databases.each_ref().map(Fixture::open_reader);
-        for query in generate_queries(table) {
+        for query in test_size::sample(5, generate_queries(table)) {
             let [first, second] = readers
                 .each_mut()
                 .map(|reader| run_query(reader, std::slice::from_ref(&query), &options));

@@ -154,7 +154,7 @@ fn run_step(step: &Step, fixture: &Fixture, streams: &mut Vec<CheckedStream>) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 60, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: test_size::choose(10, 60), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn stream_matches_snapshot_with_interleaved_writes_and_checkpoints(steps in arbitrary_steps()) {
@@ -212,7 +212,7 @@ fn stream_matches_snapshot_with_concurrent_writes_and_checkpoints() {
             }
         });
         let _stop = StopOnDrop(&is_finished);
-        for _ in 0..300 {
+        for _ in 0..test_size::choose(40, 300) {
             let mut stream = CheckedStream::begin(&fixture);
             stream.assert_non_wal_pages_match_file();
             while stream.read_and_compare(20_000) > 0 {}

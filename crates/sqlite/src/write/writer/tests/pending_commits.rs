@@ -288,7 +288,7 @@ fn check_recovery(page_bytes: usize, seed: u64, steps: usize) {
 
 #[test]
 fn plain_sqlite_recovers_a_published_state_after_a_kill_or_a_power_loss() {
-    check_recovery(4096, 1, 600);
+    check_recovery(4096, 1, test_size::choose(200, 600));
 }
 
 #[test]
