@@ -471,7 +471,11 @@ fn create_table(connection: &Connection, number: usize, case: &GeneratedTable) -
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: test_size::choose(12, 48), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: test_size::choose(12, 48),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn arbitrary_tables_round_trip(cases in prop::collection::vec(arbitrary_table(), 1..4)) {

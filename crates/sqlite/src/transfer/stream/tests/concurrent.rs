@@ -154,7 +154,11 @@ fn run_step(step: &Step, fixture: &Fixture, streams: &mut Vec<CheckedStream>) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: test_size::choose(10, 60), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: test_size::choose(10, 60),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn stream_matches_snapshot_with_interleaved_writes_and_checkpoints(steps in arbitrary_steps()) {
