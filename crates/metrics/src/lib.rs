@@ -32,6 +32,8 @@ use prometheus_client::encoding::prometheus_text;
 use prometheus_client::metrics::{family, gauge, histogram};
 use prometheus_client::registry::{self, Metric};
 
+use crate::scrape::counter_base_name;
+
 pub use prometheus_client::encoding::prometheus_text::CONTENT_TYPE;
 pub use prometheus_client::metrics::counter::Counter;
 
@@ -164,11 +166,6 @@ impl fmt::Debug for Registry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Registry").finish_non_exhaustive()
     }
-}
-
-/// Removes the suffix that the library appends to the name of every counter.
-fn counter_base_name(name: &str) -> &str {
-    name.strip_suffix("_total").unwrap_or(name)
 }
 
 /// The counters that share a name and differ in their labels.

@@ -8,8 +8,6 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 
-use crate::counter_base_name;
-
 /// The output of a collector. Each name may be reported once per scrape.
 ///
 /// The value of a gauge is an integer or a float. The labels of a series are an array of names and values, e.g.
@@ -96,4 +94,9 @@ impl<F> fmt::Debug for CollectorFn<F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("CollectorFn").finish_non_exhaustive()
     }
+}
+
+/// Removes the suffix that the library appends to the name of every counter.
+pub(crate) fn counter_base_name(name: &str) -> &str {
+    name.strip_suffix("_total").unwrap_or(name)
 }
