@@ -129,26 +129,12 @@ fn restricted_dependencies_and_unlisted_crates_are_reported() {
 }
 
 #[test]
-fn http_and_store_may_not_depend_on_each_other() {
-    let http = "[package]\nname = \"http-api\"\n[dependencies]\nservice = { workspace = true }\n";
-    let service = make_manifest("service", "");
-    let store = make_manifest("store", "");
-    let others = [
-        ("crates/service/Cargo.toml", &*service),
-        ("crates/store/Cargo.toml", &store),
-    ];
-    assert_no_findings(&[&others[..], &[("crates/http-api/Cargo.toml", http)]].concat());
-    let depends_on_store = format!("{http}store = {{ workspace = true }}\n");
-    assert_finding(
-        &[&others[..], &[("crates/http-api/Cargo.toml", &depends_on_store)]].concat(),
-        "crates/http-api/Cargo.toml:5:",
-        "`store`",
-    );
+fn http_may_depend_on_store_but_not_the_reverse() {
+    let http = make_manifest("http-api", "[dependencies]\nstore = { workspace = true }\n");
+    let http = ("crates/http-api/Cargo.toml", http.as_str());
+    assert_no_findings(&[http, ("crates/store/Cargo.toml", &make_manifest("store", ""))]);
     let store = make_manifest("store", "[dependencies]\nhttp-api = { workspace = true }\n");
-    let both = [
-        ("crates/http-api/Cargo.toml", http),
-        ("crates/store/Cargo.toml", &store),
-    ];
+    let both = [http, ("crates/store/Cargo.toml", &store)];
     assert_finding(&both, "crates/store/Cargo.toml:5:", "`http-api`");
 }
 
