@@ -6,7 +6,8 @@
 //! writes. The node therefore records the stop in the `last-copy` file, and does not start while the file exists.
 //!
 //! The file names the cluster in which the conflict occurred. Recovering the cluster from this node creates a new
-//! cluster ID, so the log entry that commits the recovery also ends the stop.
+//! cluster ID, so the log entry that commits the recovery also ends the stop. The recovery must make this node the only
+//! voter, because the other nodes have later terms and would win the election.
 
 use std::path::{Path, PathBuf};
 
@@ -63,17 +64,17 @@ impl LastCopyFile {
         Ok(record.map(|record| self.describe(&record)))
     }
 
-    /// Checks that the node may start as a member of the cluster `cluster_id`. Removes the file if that cluster has been
-    /// recovered from this node since the stop.
+    /// Checks that the node may start. `sole_voter_of` is the ID of its cluster if no other member is a voter. Removes the
+    /// file if that cluster has been recovered from this node since the stop.
     ///
     /// # Errors
     ///
     /// Returns [`Error::LastCopy`] if the stop still applies, and [`Error::InvalidDataDir`] if the file is corrupt.
-    pub(crate) fn check_start(&self, cluster_id: Option<u64>) -> Result<(), Error> {
+    pub(crate) fn check_start(&self, sole_voter_of: Option<u64>) -> Result<(), Error> {
         let Some(record) = LAST_COPY_FORMAT.read::<LastCopyRecord>(&self.path())? else {
             return Ok(());
         };
-        if cluster_id.is_none_or(|id| id == record.cluster_id) {
+        if sole_voter_of.is_none_or(|id| id == record.cluster_id) {
             return Err(Error::LastCopy(self.describe(&record)));
         }
         Ok(state_file::remove(&self.path())?)
@@ -87,7 +88,7 @@ impl LastCopyFile {
         let dir = self.dir.display();
         format!(
             "the leader has lost acknowledged writes, and this node may have their last copy: {}; first save a copy \
-             of {dir}, whose db.sqlite contains the writes; to keep them, recover the cluster from this node with \
+             of {dir}; to keep the writes, recover the cluster from this node with \
              `quorlited recover --single-node {dir}`; to discard them, rejoin the node with an empty data directory; \
              see docs/operations/disaster-recovery.md#recover-the-last-copy-of-a-write",
             record.conflict

@@ -78,7 +78,7 @@ async fn node_with_the_last_copy_of_a_write_does_not_restart_and_can_be_recovere
         voter.wait_ready().await;
         voter
     };
-    let replica_args = ["-raft-non-voter", "-join", voter_at.raft.as_str()];
+    let replica_args = ["-node-id=replica", "-raft-non-voter", "-join", voter_at.raft.as_str()];
     let voter = start_voter(&voter_dir).await;
     let replica = TestServer::spawn(&replica_dir, &replica_at, &replica_args);
     replica.wait_ready().await;
@@ -97,15 +97,16 @@ async fn node_with_the_last_copy_of_a_write_does_not_restart_and_can_be_recovere
     // The second start of the old copy begins a term that the replica has not seen.
     start_voter(&old_copy).await.stop().await;
     let voter = start_voter(&old_copy).await;
-    let assert_replica_exits = async || {
-        let mut replica = TestServer::spawn(&replica_dir, &replica_at, &replica_args);
+    let assert_replica_exits = async |addresses: &Addresses| {
+        let mut replica = TestServer::spawn(&replica_dir, addresses, &replica_args);
         assert_eq!(replica.wait_for_exit().await.code(), Some(3), "{}", replica.log());
         assert!(replica.log().contains("quorlited recover"), "{}", replica.log());
     };
-    assert_replica_exits().await;
+    assert_replica_exits(&replica_at).await;
     // Without the voter, only the recorded stop can keep the replica from running.
     voter.stop().await;
-    assert_replica_exits().await;
+    assert_replica_exits(&replica_at).await;
+    assert_replica_exits(&Addresses::free()).await;
 
     let dir = replica_dir.to_str().unwrap();
     let (code, output, _) = run_quorlited(&["check", dir]);
@@ -113,7 +114,7 @@ async fn node_with_the_last_copy_of_a_write_does_not_restart_and_can_be_recovere
     assert!(output.contains("the node does not start"), "{output}");
     let (code, _, errors) = run_quorlited(&["recover", "--single-node", "--yes", dir]);
     assert_eq!(code, Some(0), "{errors}");
-    let recovered = TestServer::spawn(&replica_dir, &replica_at, &[]);
+    let recovered = TestServer::spawn(&replica_dir, &replica_at, &["-node-id=replica"]);
     recovered.wait_ready().await;
     assert!(recovered.get(query).await.body.contains("last copy"));
 }

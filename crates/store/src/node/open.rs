@@ -103,7 +103,7 @@ pub(super) async fn open_node(config: Config, environment: Environment) -> Resul
     let executor = start_executor(Applier::new(database, parts), &config, &environment, &state)?;
     recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
     let identity = recover_cluster(identity, &log, &applied, &config, &environment, &health).await?;
-    check_last_copy(&log, &applied, &config)?;
+    check_last_copy(&identity, &log, &applied, &config)?;
     let committed_at_start = log.status().committed.map_or(0, |at| at.index);
     let consensus = Consensus::start(RaftParts {
         config: &config,
@@ -347,10 +347,11 @@ async fn claim_identity(
 }
 
 /// Fails if the node has stopped to protect the last copy of a write, and its cluster has not been recovered since.
-fn check_last_copy(log: &Log, applied: &LastApplied, config: &Config) -> Result<(), Error> {
+fn check_last_copy(identity: &NodeIdentity, log: &Log, applied: &LastApplied, config: &Config) -> Result<(), Error> {
     let membership =
         log_storage::last_membership(log, applied).map_err(Error::io("could not read the latest membership"))?;
-    LastCopyFile::new(&config.dir).check_start(membership.as_ref().map(ClusterMembership::cluster_id))
+    let own = membership.filter(|membership| !membership.has_other_voters(identity.id()));
+    LastCopyFile::new(&config.dir).check_start(own.as_ref().map(ClusterMembership::cluster_id))
 }
 
 /// Starts the apply thread.

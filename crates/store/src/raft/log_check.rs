@@ -139,7 +139,9 @@ fn has_leader_lost_entry(state: &LogStatus, term: u64, local: Position, applied:
     let voted = state.vote.as_ref().and_then(|bytes| codec::decode_vote(bytes).ok());
     let is_deposed = voted.is_some_and(|vote| vote.leader_id.term > term);
     let committed = state.committed.max(state.purged).map_or(0, |at| at.index);
-    !is_deposed && local.index <= committed.max(applied)
+    // While a snapshot is being installed, the database is ahead of the log, whose tail may never have been committed.
+    let is_applied = local.index <= applied && state.last.is_some_and(|last| last.index >= applied);
+    !is_deposed && (local.index <= committed || is_applied)
 }
 
 /// For each peer, the highest log index that the peer has acknowledged to this node. Only the latest term in which this

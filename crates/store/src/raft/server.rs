@@ -264,9 +264,14 @@ impl PeerServer {
                 StopCause::LastCopy(self.last_copy.record(cluster_id, conflict))
             }
         };
-        self.node.shutdown().await;
         let error = io::Error::other(cause.to_string());
-        self.node.state.stop_with_cause(cause);
+        // The shutdown can end the stream of requests and thereby cancel this future, so it needs its own task.
+        let node = self.node.clone();
+        let stopping = tokio::spawn(async move {
+            node.shutdown().await;
+            node.state.stop_with_cause(cause);
+        });
+        stopping.await?;
         Err(error)
     }
 

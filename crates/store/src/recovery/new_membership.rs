@@ -289,8 +289,13 @@ pub fn preview_recovery(dir: &Path, discard_from: Option<u64>) -> Result<Recover
     };
     let last = last.ok_or_else(no_member)?;
     let end = log.status().last.max(database.applied().position);
+    // A start at another address gives the directory a new identity, which is not a member until it has joined.
+    let id = match &identity.former {
+        Some(former) if !last.contains(identity.id) => NodeId(former.id),
+        _ => identity.id(),
+    };
     Ok(RecoveryPreview {
-        id: identity.id(),
+        id,
         members: last.members(),
         cluster_id: last.cluster_id(),
         last: end.unwrap_or_default(),

@@ -86,6 +86,12 @@ async fn stop_that_protects_the_last_copy_survives_restarts_until_a_recovery() {
         ..config.clone()
     };
     assert_start_fails(&cluster, same_members).await;
+    // Another voter would win the election, and replace the writes.
+    let with_another_voter = Config {
+        recovery: make_recovery_voters(&[&config.name, &cluster.nodes[0].peer().name]),
+        ..config.clone()
+    };
+    assert_start_fails(&cluster, with_another_voter).await;
 
     let recovering = Config {
         recovery: make_recovery_voters(&[&config.name]),

@@ -55,14 +55,30 @@ impl LogView for ChangingLog {
     }
 }
 
-#[test]
-fn entry_replaced_during_the_check_is_not_reported_as_lost() {
-    let log_check = LogConsistencyCheck::new(ChangingLog::default()).expect("a log without a vote");
+/// A log that ends with an uncommitted entry, which the new leader does not have.
+struct StaleLog;
+
+impl LogView for StaleLog {
+    fn status(&self) -> LogStatus {
+        LogStatus {
+            last: self.position_at(REPLACED_INDEX),
+            ..LogStatus::default()
+        }
+    }
+
+    fn position_at(&self, index: u64) -> Option<Position> {
+        let term = NEW_LEADER_TERM - 1;
+        (index <= REPLACED_INDEX).then_some(Position { term, index })
+    }
+}
+
+/// Returns a request that shows that the new leader has its own entry at [`REPLACED_INDEX`].
+fn make_replacing_request() -> AppendRequest {
     let leader_id = LeaderId {
         term: NEW_LEADER_TERM,
         voted_for: 1,
     };
-    let request = AppendRequest {
+    AppendRequest {
         vote: Vote {
             leader_id,
             committed: true,
@@ -73,7 +89,24 @@ fn entry_replaced_during_the_check_is_not_reported_as_lost() {
         })),
         entries: Vec::new(),
         leader_commit: None,
-    };
+    }
+}
+
+#[test]
+fn stale_entry_below_a_snapshot_that_is_being_installed_is_not_reported_as_lost() {
+    let log_check = LogConsistencyCheck::new(StaleLog).expect("a log without a vote");
+    let request = make_replacing_request();
+    assert_eq!(log_check.check(&request, 0, REPLACED_INDEX + 100), Ok(()));
+    assert!(
+        log_check.check(&request, 0, REPLACED_INDEX).is_err(),
+        "the entry itself was applied"
+    );
+}
+
+#[test]
+fn entry_replaced_during_the_check_is_not_reported_as_lost() {
+    let log_check = LogConsistencyCheck::new(ChangingLog::default()).expect("a log without a vote");
+    let request = make_replacing_request();
     assert_eq!(log_check.check(&request, 0, REPLACED_INDEX - 1), Ok(()));
 }
 
