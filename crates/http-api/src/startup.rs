@@ -9,7 +9,7 @@
 
 use hyper::{Method, StatusCode};
 use service::session::SessionState;
-use service::{Error, FailureKind};
+use service::{Error, FailureKind, SqlRequest};
 
 use crate::endpoint::{HandlerResult, READYZ_PATH, changes, cluster, sql, status, transaction};
 use crate::request::{ApiRequest, ChunkReader};
@@ -25,7 +25,14 @@ pub async fn handle(request: &mut ApiRequest, route_path: &str) -> HandlerResult
         "/status" => status::handle_status(request, None).await,
         READYZ_PATH => cluster::handle_readyz(request, None).await,
         "/db/execute" if is_queued_write(request) => sql::execute_queued(request, None).await,
-        "/db/execute" | "/db/query" | "/db/request" if is_in_session(request) => reject_in_session(request).await,
+        "/db/execute" | "/db/query" if is_in_session(request) => {
+            let sql = sql::parse_read_request(request).await?;
+            reject_in_session(request, &sql)
+        }
+        "/db/request" if is_in_session(request) => {
+            let sql = sql::parse_mixed_request(request).await?;
+            reject_in_session(request, &sql)
+        }
         _ => reject(request, route_path).await,
     }
 }
@@ -40,12 +47,15 @@ fn is_in_session(request: &ApiRequest) -> bool {
 }
 
 /// Rejects the statements of a session. The response depends on whether they begin or end a transaction.
-async fn reject_in_session(request: &mut ApiRequest) -> HandlerResult {
-    let statements = sql::parse_read_request(request).await?.statements;
-    let scripts: Vec<&str> = statements.iter().map(|statement| statement.sql.as_str()).collect();
+fn reject_in_session(request: &ApiRequest, sql: &SqlRequest) -> HandlerResult {
+    let scripts: Vec<&str> = sql.statements.iter().map(|statement| statement.sql.as_str()).collect();
     let mut state = transaction::parse_session(request)?;
     let error = state.reject_request(&scripts, FailureKind::NotOpen.into());
-    let response = failure::sql_error(request, &error);
+    let mut response = failure::sql_error(request, &error);
+    if error.kind() == FailureKind::Unknown {
+        // This status makes clients send the statement to another node.
+        response.status = StatusCode::GATEWAY_TIMEOUT;
+    }
     if transaction::has_session(request) {
         Ok(transaction::with_session_headers(response, &state))
     } else {

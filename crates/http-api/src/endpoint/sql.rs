@@ -195,10 +195,15 @@ pub async fn parse_read_request(request: &mut ApiRequest) -> Result<SqlRequest, 
 /// Handles `/db/request`, which mixes reads and writes. As in rqlite, this endpoint parses even `text/plain` bodies as
 /// JSON and ignores the `queue` parameter.
 async fn handle_mixed_request(request: &mut ApiRequest, service: &Service) -> HandlerResult {
-    let source = RawStatements::Json(request.read_body().await?);
-    let sql = parse_write_request(request, &source)?;
+    let sql = parse_mixed_request(request).await?;
     let state = transaction::parse_session(request)?;
     run_in_session(request, service, state, RequestKind::Request, sql).await
+}
+
+/// Like [`parse_read_request`], for `/db/request`.
+pub async fn parse_mixed_request(request: &mut ApiRequest) -> Result<SqlRequest, Box<ApiResponse>> {
+    let source = RawStatements::Json(request.read_body().await?);
+    parse_write_request(request, &source)
 }
 
 /// What has become of the changes of a request that was executed.

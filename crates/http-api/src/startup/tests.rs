@@ -92,8 +92,14 @@ async fn repeated_commit_of_a_session_has_an_unknown_outcome() {
     let starting = TestServer::with_unopened_store();
     for sql in ["COMMIT", "ROLLBACK"] {
         let response = execute_in_session(&starting, session, sql).await;
+        assert_eq!(response.status, 504);
         assert!(response.body.contains(service::OUTCOME_UNKNOWN), "{}", response.body);
     }
+    let headers = [("x-quorlite-session", session), ("content-type", "text/plain")];
+    let mixed = starting
+        .send(Method::POST, "/db/request", &headers, r#"["COMMIT"]"#)
+        .await;
+    assert_eq!(mixed.status, 504);
     assert_eq!(execute_in_session(&starting, session, "SELECT 1").await.status, 503);
     assert_eq!(execute_in_session(&starting, "new", "COMMIT").await.status, 503);
 }
