@@ -38,7 +38,6 @@ use crate::staging::{GenerationSwitch, Loads};
 use crate::state_hash::EffectHashes;
 use crate::status::ApplyStatus;
 
-#[cfg(all(debug_assertions, feature = "mutations"))]
 #[cfg(test)]
 mod tests;
 
