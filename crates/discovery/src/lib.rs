@@ -1,7 +1,7 @@
 //! Discovers cluster nodes through DNS, Consul or etcd (`-disco-mode`).
 //!
 //! This crate only queries the discovery service, and `cluster` decides what to do with the results. The latest result
-//! is published through [`Service::cluster_search`] for `/status`.
+//! is published through [`ClusterSearchStatus`] for `/status`.
 //!
 //! ```text
 //!  dns, dns-srv        ──► dns ────────► node addresses ──► cluster::search

@@ -6,12 +6,12 @@ use std::sync::Arc;
 /// A log error. It is cheap to clone, because a failed fsync is reported to every pending operation.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
-    /// An I/O error during [`open`] or a read. Completion callbacks receive [`Error::Failed`] instead.
+    /// An I/O error during [`open`](crate::open) or a read. Completion callbacks receive [`Error::Failed`] instead.
     #[error("could not {operation} {file}")]
     Io {
         /// The operation that failed, e.g. `open`, `write` or `fsync`.
         operation: &'static str,
-        /// The file name, from [`LogDisk::describe`].
+        /// The file name, from [`LogDisk::describe`](crate::LogDisk::describe).
         file: String,
         /// The underlying I/O error.
         source: Arc<io::Error>,
@@ -33,7 +33,7 @@ pub enum Error {
          this file from a copy, or move the data directory to a safe place and rejoin the node with an empty one"
     )]
     Corrupt {
-        /// The file name, from [`LogDisk::describe`].
+        /// The file name, from [`LogDisk::describe`](crate::LogDisk::describe).
         file: String,
         /// File offset of the first corrupt byte range.
         offset: u64,
@@ -43,7 +43,7 @@ pub enum Error {
     /// The file was written by another program or by a newer Quorlite release.
     #[error("{file} has {what}; this release reads log format version {version_max} and older: {remedy}")]
     UnsupportedFormat {
-        /// The file name, from [`LogDisk::describe`].
+        /// The file name, from [`LogDisk::describe`](crate::LogDisk::describe).
         file: String,
         /// The unrecognized magic number, version or record kind.
         what: String,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::codec::{SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, SEGMENT_HEADER_BYTES};
 
-/// Options for [`open`].
+/// Options for [`open`](crate::open).
 #[derive(Clone)]
 pub struct LogOptions {
     /// Segment size in bytes. Must be a multiple of 4,096 between 16 KiB and 1 GiB, and may change across restarts. A
@@ -17,8 +17,9 @@ pub struct LogOptions {
     /// client could store a payload that looks like a valid frame, and mislead recovery when it scans for frames after
     /// an incomplete write.
     pub salt: u64,
-    /// Called whenever work is queued for the flusher. Only callers that drive [`Flusher::step`] themselves need this
-    /// callback, because [`Flusher::run`] wakes up automatically.
+    /// Called whenever work is queued for the flusher. Only callers that drive
+    /// [`Flusher::step`](crate::Flusher::step) themselves need this callback, because
+    /// [`Flusher::run`](crate::Flusher::run) wakes up automatically.
     pub notify: Option<WorkNotifier>,
 }
 
@@ -55,5 +56,5 @@ impl fmt::Debug for LogOptions {
 }
 
 /// A callback that runs, with no lock held, after work has been queued. The simulator uses it to schedule
-/// [`Flusher::step`].
+/// [`Flusher::step`](crate::Flusher::step).
 pub type WorkNotifier = Arc<dyn Fn() + Send + Sync>;
