@@ -102,6 +102,10 @@ pub struct Config {
     pub compresses_databases: bool,
     /// Whether to shut down Raft on this node if it is removed from the cluster while it is the leader.
     pub stops_when_removed: bool,
+    /// Whether a node that is the only voter in its log waits for
+    /// [`Membership::allow_leading_alone`](crate::node::membership::Membership::allow_leading_alone) before it elects
+    /// itself. The log may be a copy from before the other voters joined.
+    pub waits_to_lead_alone: bool,
     /// Timeouts for automatically removing unreachable members.
     pub reap_timeouts: ReapTimeouts,
     /// The new membership with which to recover a cluster that has permanently lost its quorum.
@@ -157,6 +161,7 @@ impl Config {
             delivers_changes: false,
             compresses_databases: false,
             stops_when_removed: false,
+            waits_to_lead_alone: false,
             reap_timeouts: ReapTimeouts::default(),
             recovery: None,
             log: raft_log::LogOptions::default(),

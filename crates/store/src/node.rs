@@ -197,6 +197,7 @@ impl Node {
             // Close peer streams only after Raft has stopped, so that Raft does not see the closed streams as failures.
             inner.closing.send_replace(true);
             inner.consensus.compaction.outgoing.discard_all();
+            inner.consensus.node.store_evidence().await;
             inner.storage.close().await;
         })
     }

@@ -11,12 +11,14 @@ use crate::health::verification::{VERIFICATION_FORMAT, VerificationRecord};
 use crate::last_copy::{LAST_COPY_FORMAT, LastCopyRecord};
 use crate::node::archive::ArchiveSegment;
 use crate::node::tasks::schedule::{LastRun, SCHEDULE_FORMAT};
+use crate::raft::evidence::{EVIDENCE_FORMAT, EvidenceRecord};
 use crate::recovery::identity::{IDENTITY_FORMAT, NodeIdentity};
 
 #[test]
 fn frozen_format_of_state_files() {
     fixtures::check_message::<CorruptionRecord>("file-corruption");
     fixtures::check_message::<CrashHistory>("file-crash");
+    fixtures::check_message::<EvidenceRecord>("file-evidence");
     fixtures::check_message::<NodeIdentity>("file-identity");
     fixtures::check_message::<LastCopyRecord>("file-last-copy");
     fixtures::check_message::<OriginRecord>("file-origin");
@@ -29,6 +31,7 @@ fn frozen_format_of_state_files() {
     let formats = [
         ("corruption", CORRUPTION_FORMAT),
         ("crash", CRASH_FORMAT),
+        ("evidence", EVIDENCE_FORMAT),
         ("feed-reset", FEED_RESET_FORMAT),
         ("identity", IDENTITY_FORMAT),
         ("last-copy", LAST_COPY_FORMAT),

@@ -16,10 +16,11 @@ use crate::member::{AddMemberOutcome, ClusterMember, Peer, RemovalPolicy};
 use crate::node::components::Components;
 use crate::node::extensions;
 use crate::node::write_lock::WriteLock;
-use crate::raft::RaftNode;
+use crate::raft::election::Elections;
 use crate::raft::membership_changes::MembershipChanges;
 use crate::raft::successor::TransferReason;
 use crate::raft::transfer::LeadershipTransfers;
+use crate::raft::{RaftNode, control};
 use crate::recovery::identity::NodeIdentity;
 
 /// Reports and changes the cluster's members and its leader.
@@ -28,6 +29,7 @@ pub struct Membership {
     raft_node: Arc<RaftNode>,
     changes: Arc<MembershipChanges>,
     transfers: Arc<LeadershipTransfers>,
+    elections: Arc<Elections>,
     log: Log,
     databases: Arc<Databases>,
     write_lock: Arc<WriteLock>,
@@ -44,6 +46,7 @@ impl Membership {
             raft_node: components.consensus.node.clone(),
             changes: components.consensus.membership.clone(),
             transfers: components.consensus.transfers.clone(),
+            elections: components.consensus.elections.clone(),
             log: components.log.clone(),
             databases: components.databases.clone(),
             write_lock: components.write_lock.clone(),
@@ -64,6 +67,18 @@ impl Membership {
         Box::pin(async move {
             let cluster = self.random.next().max(1);
             self.changes.initialize(voters, cluster).await
+        })
+    }
+
+    /// Lets this node elect itself whenever it is the only voter, and does so now if it is. Only needed with
+    /// [`Config::waits_to_lead_alone`](crate::config::Config::waits_to_lead_alone).
+    pub fn allow_leading_alone(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if self.elections.allow_leading_alone().await && self.members().len() == 1 {
+                // Repeat the work of the startup that needed a leader, such as enabling the node's extensions.
+                let round = control::fetch_peer_reports(&self.raft_node).await;
+                self.raft_node.health.peer_reports.send_replace(Arc::new(round));
+            }
         })
     }
 

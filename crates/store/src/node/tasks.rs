@@ -13,6 +13,7 @@
 //! ```
 //!
 //! `maintenance` observes this node several times per second, and `scheduled_statements` runs VACUUM and ANALYZE.
+//! `evidence` stores the voters' floors and the leaders' histories.
 
 use std::sync::Arc;
 
@@ -26,6 +27,7 @@ use crate::node::readiness::Readiness;
 use crate::node::tasks::change_capture::CaptureMonitor;
 use crate::node::tasks::clocks::SkewMonitor;
 use crate::node::tasks::divergence::DivergenceMonitor;
+use crate::node::tasks::evidence::EvidenceWriter;
 use crate::node::tasks::extensions::ExtensionMonitor;
 use crate::node::tasks::maintenance::Maintenance;
 use crate::node::tasks::reports::ReportCollector;
@@ -41,6 +43,7 @@ mod change_capture;
 mod clocks;
 mod divergence;
 mod downtime;
+mod evidence;
 mod extensions;
 mod leader_monitor;
 mod leadership;
@@ -76,6 +79,7 @@ pub(super) async fn start(components: &Components, handles: TaskHandles) {
     let spawner = Spawner::new(components);
     let maintenance = Maintenance::new(components, writer.clone(), handles.membership, handles.readiness);
     spawner.spawn("maintenance", maintenance);
+    spawner.spawn("evidence", EvidenceWriter::new(components));
     spawner.spawn(
         "scheduled-statements",
         ScheduledStatements::new(components, writer.clone()),

@@ -83,6 +83,11 @@ problem_kinds! {
         "no leader can be elected, and restarts do not help; restore the lost volumes, or stop all nodes and run \
          `quorlited recover` on a node that still has its data",
     }
+    DataDirectoryOutdated("data_directory_outdated", Critical, 2) {
+        "node has started from an old copy of its data directory",
+        "start the other voters, and the node catches up automatically; if they are permanently lost, run `quorlited \
+         recover` on the node with the most recent data",
+    }
     NoLeader("no_leader", Critical, 10) {
         "no leader, so writes are unavailable",
         "start the unreachable voters or repair the network; if most voters are permanently lost, run `quorlited \

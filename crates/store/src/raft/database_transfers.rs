@@ -22,7 +22,7 @@ use crate::raft::snapshot::incoming::{self, Download, IncomingTransfers, Receive
 use crate::raft::snapshot::outgoing::CopyRequirement;
 use crate::raft::snapshot::send::DatabaseSender;
 use crate::raft::snapshot::{Snapshot, SnapshotData};
-use crate::raft::{control, membership};
+use crate::raft::{control, data_loss, membership};
 
 /// The database transfers of one node, except for the snapshots that openraft sends through the network.
 pub(crate) struct DatabaseTransfers {
@@ -69,6 +69,7 @@ impl DatabaseTransfers {
         let vote = messages::required_vote(header.vote)?;
         let last_membership = codec::decode_stored_membership(&header.membership)?;
         let last = required_position(&header)?;
+        data_loss::check_history(&self.node, &header.history).await?;
         let mut push = self.incoming.begin_push().await;
         if self.has_entry(vote, last).await? {
             // An earlier attempt has installed the database, but its response did not reach the leader.
@@ -176,6 +177,7 @@ impl DatabaseTransfers {
             _ => return Err(messages::invalid_data("snapshot transfer does not start with a header")),
         };
         let position = required_position(&header)?;
+        data_loss::check_history(&self.node, &header.history).await?;
         let tx = duplex.tx.clone();
         let job = self.databases.jobs.begin(JobKind::ReceiveDatabase, Some(&leader.name));
         let receiving = async {

@@ -11,13 +11,13 @@
 //! ```
 //!
 //! A pre-vote checks whether the voters would grant a vote, without raising any term. A node that was partitioned
-//! therefore cannot depose a healthy leader (Raft dissertation, §9.6).
+//! therefore cannot depose a healthy leader (Raft dissertation, §9.6). [`pre_vote`](super::pre_vote) decides which of
+//! the responses count.
 //!
 //! A random delay alone prevents split votes only if it is much longer than an election, and with 500 ms fsyncs an
 //! election takes seconds. Two more rules keep the delay short. A node that grants a pre-vote postpones its own
 //! campaign, and a node that has just voted denies pre-votes until that election has had time to finish.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,14 +31,17 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
 use tracing::{debug, warn};
 
+use crate::config::Config;
 use crate::environment::Random;
+use crate::events::{Event, EventKind};
 use crate::member::{Leadership, Peer};
-use crate::raft::cluster_membership::ClusterMembership;
 use crate::raft::codec::VoteMessage;
 use crate::raft::errors::RaftStopped;
+use crate::raft::floors::Floors;
 use crate::raft::leadership::NO_CANDIDATE;
 use crate::raft::messages::{self, ControlRequestKind, ControlResponseKind, VoteRequestMessage, VoteResponseMessage};
 use crate::raft::node::{RaftNode, ServerMetricsWatcher};
+use crate::raft::pre_vote::{Ballot, ElectionBasis, PreVote, StartupPhase};
 use crate::raft::proposal::{RaftMetrics, TypeConfig};
 use crate::raft::transfer::LeadershipTransfers;
 use crate::raft::{control, heartbeats, membership};
@@ -58,6 +61,21 @@ struct CampaignState {
     postponed_at: Option<Instant>,
     /// See [`Elections::set_election_delay`].
     delay: Duration,
+    /// Whether this process has been the leader.
+    has_led: bool,
+    /// See [`Config::waits_to_lead_alone`].
+    waits_to_lead_alone: bool,
+    /// When a candidate with a more up-to-date log last requested a pre-vote.
+    surpassed_at: Option<Instant>,
+    /// See [`Elections::outdated_voters`].
+    outdated_voters: Vec<String>,
+}
+
+impl CampaignState {
+    fn record_leadership(&mut self) {
+        self.has_led = true;
+        self.surpassed_at = None;
+    }
 }
 
 /// Runs this node's campaigns, and responds to the campaigns of other nodes.
@@ -65,16 +83,26 @@ pub(crate) struct Elections {
     node: Arc<RaftNode>,
     transfers: Arc<LeadershipTransfers>,
     random: Arc<dyn Random>,
+    started_at: Instant,
     campaign: Mutex<CampaignState>,
 }
 
 impl Elections {
-    pub(super) fn new(node: Arc<RaftNode>, transfers: Arc<LeadershipTransfers>, random: Arc<dyn Random>) -> Self {
+    pub(super) fn new(
+        node: Arc<RaftNode>,
+        transfers: Arc<LeadershipTransfers>,
+        random: Arc<dyn Random>,
+        config: &Config,
+    ) -> Self {
         Self {
             node,
             transfers,
             random,
-            campaign: Mutex::default(),
+            started_at: Instant::now(),
+            campaign: Mutex::new(CampaignState {
+                waits_to_lead_alone: config.waits_to_lead_alone,
+                ..CampaignState::default()
+            }),
         }
     }
 
@@ -83,6 +111,7 @@ impl Elections {
         let mut changes = self.node.raft.server_metrics();
         loop {
             let result = if self.node.with_metrics(membership::is_openraft_leader) {
+                self.campaign.lock().record_leadership();
                 heartbeats::lead(&self.node, &self.transfers, &mut changes).await
             } else {
                 ElectionTimer::new(&self).run(&mut changes).await
@@ -95,7 +124,7 @@ impl Elections {
 
     /// Starts an election immediately if this node is the only voter, instead of waiting for the election timeout.
     pub(crate) async fn elect_if_only_voter(&self) {
-        if !self.node.membership().voter_ids().eq([self.node.id.0]) {
+        if !self.node.membership().voter_ids().eq([self.node.id.0]) || self.is_held_back() {
             return;
         }
         if let Err(error) = self.node.raft.trigger().elect(false).await {
@@ -104,6 +133,21 @@ impl Elections {
         let elected = self.node.wait_for_metrics(|metrics| metrics.current_leader);
         // A timeout is harmless, because the election timer keeps running.
         let _ = tokio::time::timeout(Duration::from_secs(1), elected).await;
+    }
+
+    /// Ends the wait that [`Config::waits_to_lead_alone`] requests. Returns whether this node has elected itself.
+    pub(crate) async fn allow_leading_alone(&self) -> bool {
+        let was_waiting = std::mem::take(&mut self.campaign.lock().waits_to_lead_alone);
+        if !was_waiting || self.has_live_leader() {
+            return false;
+        }
+        self.elect_if_only_voter().await;
+        self.node.is_leader(Leadership::Elected)
+    }
+
+    /// Describes the voters whose votes did not count in the latest pre-vote, because they have lost entries.
+    pub(crate) fn outdated_voters(&self) -> Vec<String> {
+        self.campaign.lock().outdated_voters.clone()
     }
 
     /// Makes this node wait until the leader has been silent for `delay` before it runs for election, so that a better
@@ -127,41 +171,101 @@ impl Elections {
         self.node.is_leader(Leadership::Elected) || self.lease_end() > Some(Instant::now())
     }
 
-    /// Asks the voters whether they would elect this node. If a quorum would, returns the highest of their terms.
-    async fn hold_pre_vote(&self) -> Option<u64> {
-        let metrics = self.node.metrics();
+    /// Returns whether this node is the only voter in its log, but must not elect itself, because the log may be a copy
+    /// from before the other voters joined.
+    fn is_held_back(&self) -> bool {
+        let is_only_voter = self.node.with_metrics(membership::is_only_voter);
+        let campaign = self.campaign.lock();
+        let is_surpassed = campaign
+            .surpassed_at
+            .is_some_and(|at| at.elapsed() < self.node.timeouts.stall);
+        is_only_voter && (campaign.waits_to_lead_alone || is_surpassed)
+    }
+
+    fn startup_phase(&self) -> StartupPhase {
+        let has_led = self.campaign.lock().has_led;
+        if has_led || self.node.last_leader_contact().at.is_some() {
+            return StartupPhase::Over;
+        }
+        StartupPhase::after(self.started_at.elapsed(), &self.node.timeouts)
+    }
+
+    /// Requests the voters' pre-votes, and returns the responses. The read replicas receive the request too, because
+    /// they may know higher floors.
+    async fn hold_pre_vote(&self) -> PreVote {
+        let node = &self.node;
+        let term = node.term();
+        let members = node.membership();
+        let last_log = node.storage.last_position();
         let request = ControlRequestKind::PreVote(VoteRequestMessage {
             vote: Some(VoteMessage {
-                term: metrics.current_term + 1,
-                node: self.node.id.0,
+                term: term + 1,
+                node: node.id.0,
                 committed: false,
             }),
-            last_log: self.node.storage.last_position(),
+            last_log,
             transfer_from: None,
         });
         let ask = |peer: Peer| {
-            let link = self.node.links.link_to(&peer);
+            let link = node.links.link_to(&peer);
             let request = request.clone();
             async move { (peer.id.0, link.call(request).await) }
         };
-        let mut responses: FuturesUnordered<_> = self.node.other_voters().into_iter().map(ask).collect();
+        let peers = members.members().into_iter().map(|member| member.peer);
+        let mut responses: FuturesUnordered<_> = peers.filter(|peer| peer.id != node.id).map(ask).collect();
         // Do not wait long for an unreachable voter, because a voter that has denied the pre-vote may soon grant it.
-        let deadline = Instant::now() + self.node.timeouts.lease(2 * self.node.voter_latency());
-        let voters = ClusterMembership(metrics.membership_config.clone());
-        let mut granted = BTreeSet::from([self.node.id.0]);
-        let mut term = metrics.current_term;
-        while !voters.is_quorum(|id| granted.contains(&id)) {
-            match timeout_at(deadline, responses.next()).await.ok()?? {
-                (voter, Ok(ControlResponseKind::Vote(response))) if response.granted => {
-                    self.node.check_term(response.vote.as_ref()).ok()?;
-                    granted.insert(voter);
-                    term = term.max(response.vote.map_or(0, |vote| vote.term));
-                }
-                (_, Ok(_)) => {}
-                (voter, Err(error)) => debug!(voter, %error, "pre-vote request failed"),
+        let deadline = Instant::now() + node.timeouts.lease(2 * node.voter_latency());
+        let own = Ballot {
+            is_granted: true,
+            last_log,
+            term,
+            phase: self.startup_phase(),
+        };
+        let mut pre_vote = PreVote::new(members, node.id.0, own);
+        while pre_vote.decide(&node.evidence.floors()).is_none() {
+            let Ok(Some((id, response))) = timeout_at(deadline, responses.next()).await else {
+                pre_vote.close();
+                break;
+            };
+            match response.and_then(|response| self.read_ballot(response)) {
+                Ok(ballot) => pre_vote.record(id, ballot),
+                Err(error) => debug!(member = id, %error, "pre-vote request failed"),
             }
         }
-        Some(term)
+        pre_vote
+    }
+
+    /// Validates the response to a pre-vote, and adopts its floors.
+    fn read_ballot(&self, response: ControlResponseKind) -> io::Result<Ballot> {
+        let ControlResponseKind::Vote(response) = response else {
+            return Err(messages::invalid_data("unexpected response to pre-vote request"));
+        };
+        self.node.check_term(response.vote.as_ref())?;
+        self.node.evidence.raise_floors(response.floors.iter().copied());
+        Ok(Ballot {
+            is_granted: response.granted,
+            last_log: response.last_log,
+            term: response.vote.map_or(0, |vote| vote.term),
+            phase: response.phase(),
+        })
+    }
+
+    /// Makes the votes of outdated voters count in this node's next election, and records that as an event.
+    fn waive_floors(&self, pre_vote: &PreVote, floors: &Floors) {
+        let term = self.node.highest_term() + 1;
+        self.node.evidence.waive_floors(term);
+        let outdated = pre_vote.list_outdated_voters(floors).join(", ");
+        warn!(
+            term,
+            outdated, "too few voters are intact, but all have responded; electing the most up-to-date log"
+        );
+        let summary = format!(
+            "{} runs for election in term {term} with the most up-to-date log of all voters",
+            pre_vote.describe_candidate()
+        );
+        let detail = format!("the votes of old copies count, because every voter has responded: {outdated}");
+        let event = Event::warning(EventKind::Election, summary).with_detail(detail);
+        self.node.state.events.record(event);
     }
 
     /// Responds to a pre-vote request, without waiting for openraft or the disk.
@@ -169,6 +273,9 @@ impl Elections {
         let candidate = messages::required_vote(request.vote)?.leader_id.voted_for;
         let last_log = self.node.storage.last_position();
         let is_busy = self.has_live_leader() || self.node.election_end() > Some(Instant::now());
+        if request.last_log > last_log {
+            self.campaign.lock().surpassed_at = Some(Instant::now());
+        }
         let granted = !is_busy && request.last_log >= last_log;
         if granted {
             let contact_at = self.node.last_leader_contact().at;
@@ -189,6 +296,8 @@ impl Elections {
             vote: Some(vote),
             granted,
             last_log,
+            floors: self.node.evidence.floors().to_vec(),
+            phase: self.startup_phase().into(),
         })
     }
 
@@ -200,6 +309,7 @@ impl Elections {
                 vote: Some(self.node.with_metrics(|metrics| VoteMessage::from(&metrics.vote))),
                 granted: false,
                 last_log: self.node.storage.last_position(),
+                ..VoteResponseMessage::default()
             });
         }
         let term = request.vote.leader_id.term;
@@ -207,7 +317,10 @@ impl Elections {
         if response.vote_granted {
             self.node.log_check.record_vote(term);
         }
-        Ok(VoteResponseMessage::from(&response))
+        Ok(VoteResponseMessage {
+            floors: self.node.evidence.floors().to_vec(),
+            ..VoteResponseMessage::from(&response)
+        })
     }
 }
 
@@ -303,25 +416,31 @@ impl<'a> ElectionTimer<'a> {
         let node = self.node;
         let started_at = Instant::now();
         self.elections.campaign.lock().is_pre_voting = true;
-        let voter_term = self.elections.hold_pre_vote().await;
+        let pre_vote = self.elections.hold_pre_vote().await;
+        let floors = node.evidence.floors();
         let is_postponed = {
             let mut campaign = self.elections.campaign.lock();
             campaign.is_pre_voting = false;
+            campaign.outdated_voters = pre_vote.list_outdated_voters(&floors);
             campaign.postponed_at.take_if(|at| *at < started_at);
             campaign.postponed_at.is_some()
         };
         self.campaigned_at = Instant::now();
         self.random = self.elections.random.next();
         let is_superseded = is_postponed || self.elections.has_live_leader() || node.is_election_running();
-        if is_superseded {
+        if is_superseded || self.elections.is_held_back() {
             return Ok(());
         }
-        let Some(voter_term) = voter_term else {
+        let Some(basis) = pre_vote.decide(&floors) else {
             return Ok(());
         };
+        let voter_term = pre_vote.highest_term(&floors);
         if voter_term > node.with_metrics(|metrics| metrics.current_term) {
             // Catch up first, because the voters would reject a term that they have already passed.
             node.abstain(voter_term).await?;
+        }
+        if basis == ElectionBasis::MostUpToDateLog {
+            self.elections.waive_floors(&pre_vote, &floors);
         }
         self.attempts += 1;
         if self.attempts > 2 {

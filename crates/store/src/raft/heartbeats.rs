@@ -84,6 +84,7 @@ pub(super) async fn lead(
             let has_moved_on = |metrics: &RaftMetrics| (metrics.current_term > timer.term).then_some(());
             return node.wait_for_metrics(has_moved_on).await.ok_or(RaftStopped);
         }
+        node.evidence.observe_leadership(&metrics);
         let delay = match timer.send_heartbeats(&metrics).await? {
             0 => Duration::MAX,
             _ => node.timeouts.heartbeat_interval,
@@ -98,6 +99,7 @@ impl LeaderTimer<'_> {
         let keepalive = KeepaliveRequest {
             term: self.term,
             committed: metrics.cluster_committed.as_ref().map_or(0, |id| id.index),
+            start: self.node.evidence.describe_history(self.term, 1).pop(),
         };
         let mut followers = 0;
         let members = metrics.membership_config.membership().nodes();

@@ -11,6 +11,8 @@
 //!             every request ──► LogConsistencyCheck: do its entries match the locally committed entries?
 //! ```
 //!
+//! The [`evidence`](super::evidence) covers what these checks cannot see: snapshots, reused terms and leader changes.
+//!
 //! Invariant: if two processes could disagree about a committed entry, one of them stops and preserves its data. If
 //! the leader has lost the entry, the stop [survives restarts](crate::last_copy).
 

@@ -16,7 +16,10 @@ use protocol::Position;
 
 use crate::health::report::HealthReport;
 use crate::raft::codec::{self, VoteMessage};
+use crate::raft::floors::Floor;
+use crate::raft::pre_vote::StartupPhase;
 use crate::raft::proposal::{AppendResult, TypeConfig, Vote, log_id, position};
+use crate::raft::terms::TermStart;
 
 /// The first frame of every stream.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
@@ -49,6 +52,12 @@ pub(crate) struct VoteResponseMessage {
     pub granted: bool,
     #[prost(message, optional, tag = "3")]
     pub last_log: Option<Position>,
+    /// The floors that the responding node knows.
+    #[prost(message, repeated, tag = "4")]
+    pub floors: Vec<Floor>,
+    /// The conditions under which a granted pre-vote counts.
+    #[prost(enumeration = "StartupPhase", tag = "5")]
+    pub phase: i32,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -74,6 +83,13 @@ pub(crate) struct AppendMessage {
     /// The highest index that the receiver has acknowledged to this leader in this term, or 0 if unknown.
     #[prost(uint64, tag = "5")]
     pub acknowledged: u64,
+    /// The leader's history, newest term first. The first request on a stream has all of it, and a heartbeat has only
+    /// the current term.
+    #[prost(message, repeated, tag = "6")]
+    pub history: Vec<TermStart>,
+    /// The voters' floors. Only set in a heartbeat.
+    #[prost(message, repeated, tag = "7")]
+    pub floors: Vec<Floor>,
 }
 
 /// The response to an append. `kind` determines which other fields are set.
@@ -148,6 +164,9 @@ pub(crate) struct KeepaliveRequest {
     /// The leader's commit index.
     #[prost(uint64, tag = "2")]
     pub committed: u64,
+    /// The start of the leader's term, which the receiver checks before it serves reads under that leader.
+    #[prost(message, optional, tag = "3")]
+    pub start: Option<TermStart>,
 }
 
 /// A request on a control stream.
@@ -351,6 +370,9 @@ pub(crate) struct SnapshotHeader {
     /// The `DatabaseOrigin::root` of the sender's database, or 0 if that database is not an unconfirmed copy.
     #[prost(fixed64, tag = "6")]
     pub root: u64,
+    /// The sender's history, newest term first.
+    #[prost(message, repeated, tag = "7")]
+    pub history: Vec<TermStart>,
 }
 
 /// The response to a complete snapshot transfer.
@@ -414,6 +436,7 @@ impl From<&VoteResponse<TypeConfig>> for VoteResponseMessage {
             vote: Some(VoteMessage::from(&response.vote)),
             granted: response.vote_granted,
             last_log: response.last_log_id.as_ref().map(position),
+            ..Self::default()
         }
     }
 }
@@ -442,7 +465,7 @@ impl From<&AppendEntriesRequest<TypeConfig>> for AppendMessage {
             prev: request.prev_log_id.as_ref().map(position),
             committed: request.leader_commit.as_ref().map(position),
             entries: entries.collect(),
-            acknowledged: 0,
+            ..Self::default()
         }
     }
 }

@@ -33,6 +33,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 
 use crate::raft::dialer::{AbortOnDrop, stream_closed_error};
+use crate::raft::evidence::Evidence;
 use crate::raft::large_entries::LargeEntryFilter;
 use crate::raft::link::{LinkStatus, PeerLinks};
 use crate::raft::log_check::AckedIndexes;
@@ -45,6 +46,7 @@ use crate::raft::proposal::{AppendRequest, AppendResult, LogId, MemberRecord, Ty
 use crate::raft::snapshot::outgoing::{CopyRequirement, OutgoingTransfers};
 use crate::raft::snapshot::send::DatabaseSender;
 use crate::raft::snapshot::{Snapshot, SnapshotData};
+use crate::raft::terms::{TERMS_MAX, TermStart};
 use crate::raft::transfer::LeadershipTransfer;
 
 type RpcError = RPCError<TypeConfig>;
@@ -54,6 +56,7 @@ type RpcError = RPCError<TypeConfig>;
 pub(crate) struct NetworkFactory {
     pub links: Arc<PeerLinks>,
     pub sender: Arc<DatabaseSender>,
+    pub evidence: Arc<Evidence>,
     pub last_transfer: Arc<Mutex<LeadershipTransfer>>,
 }
 
@@ -64,6 +67,7 @@ impl NetworkFactory {
             link: self.links.link_to(&membership::peer(target, record)),
             channel,
             sender: self.sender.clone(),
+            evidence: self.evidence.clone(),
             last_transfer: self.last_transfer.clone(),
         }
     }
@@ -106,6 +110,7 @@ impl RaftPeerClient {
         };
         let duplex = self.link.take_append_stream().await?;
         let follower = self.follower_progress(&first);
+        let history = self.evidence.describe_history(follower.term, TERMS_MAX);
         let requests = stream::iter([first]).chain(input);
         let filtered = stream::unfold(
             (requests, LargeEntryFilter { client: self.clone() }),
@@ -114,7 +119,7 @@ impl RaftPeerClient {
                 Some((request, (requests, filter)))
             },
         );
-        let pipeline = AppendPipeline::start(follower, filtered.boxed(), duplex);
+        let pipeline = AppendPipeline::start(follower, history, filtered.boxed(), duplex);
         let results = stream::unfold(pipeline, |mut pipeline| async move {
             let Some(result) = pipeline.next().await else {
                 pipeline.release_stream();
@@ -165,11 +170,8 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         rpc: VoteRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        let response = match self.link.call(ControlRequestKind::Vote((&rpc).into())).await {
-            Ok(ControlResponseKind::Vote(response)) => VoteResponse::<TypeConfig>::try_from(response),
-            Ok(_) => Err(messages::invalid_data("unexpected response to vote request")),
-            Err(error) => Err(error),
-        };
+        let response = self.request_vote((&rpc).into()).await;
+        let response = response.and_then(VoteResponse::<TypeConfig>::try_from);
         response.map_err(|error| to_rpc_error(&error))
     }
 
@@ -250,8 +252,9 @@ pub(crate) struct AppendPipeline {
 }
 
 impl AppendPipeline {
-    /// Starts a task that sends the requests of `input`. An error in `input` fails the pipeline.
-    pub(super) fn start<S>(follower: FollowerProgress, input: S, duplex: Duplex) -> Self
+    /// Starts a task that sends the requests of `input`. An error in `input` fails the pipeline. The first request
+    /// includes the leader's `history`.
+    pub(super) fn start<S>(follower: FollowerProgress, history: Vec<TermStart>, input: S, duplex: Duplex) -> Self
     where
         S: Stream<Item = io::Result<AppendRequest>> + OptionalSend + Unpin + 'static,
     {
@@ -262,6 +265,7 @@ impl AppendPipeline {
         let acknowledged = follower.acknowledged.acked_index(follower.id, follower.term);
         let send_task = AbortOnDrop(tokio::spawn(send_requests(
             acknowledged,
+            history,
             input,
             duplex.tx.clone(),
             window.clone(),
@@ -415,12 +419,13 @@ impl SendWindow {
 }
 
 /// Sends each request as a frame, until the input ends or the stream breaks. The first frame includes the index that
-/// the follower has `acknowledged`.
+/// the follower has `acknowledged`, and the leader's `history`.
 ///
 /// Under a steady write load, a request that only updates the commit index is delayed until the next entries are ready.
 /// Sending that request separately would cost the leader and the follower as much as another write.
 async fn send_requests<S>(
     mut acknowledged: u64,
+    mut history: Vec<TermStart>,
     mut input: S,
     tx: mpsc::Sender<Bytes>,
     window: Arc<SendWindow>,
@@ -431,6 +436,7 @@ where
     let mut send = |request: &AppendRequest| {
         let frame = messages::encode_frame(&AppendMessage {
             acknowledged: std::mem::take(&mut acknowledged),
+            history: std::mem::take(&mut history),
             ..AppendMessage::from(request)
         });
         let first = request.entries.first().map_or(0, |entry| entry.log_id.index);

@@ -14,17 +14,20 @@ use openraft::errors::{Fatal, RaftError};
 use openraft::metrics::RaftServerMetrics;
 use openraft::raft::WriteOption;
 use openraft::type_config::alias::WatchReceiverOf;
+use parking_lot::Mutex;
 use protocol::Position;
 use protocol::request::WriteReply;
 use tracing::warn;
 
 use crate::error::{Error, error_chain};
 use crate::health::ReplicaHealth;
+use crate::last_copy::LastCopyFile;
 use crate::member::{ClusterMember, Leadership, NodeId, Peer, Role};
 use crate::raft::cluster_membership::ClusterMembership;
 use crate::raft::codec::VoteMessage;
 use crate::raft::contact::{LeaderContact, LeaderContactState};
 use crate::raft::errors::{RaftStopped, convert_fatal_error, convert_write_error};
+use crate::raft::evidence::Evidence;
 use crate::raft::link::PeerLinks;
 use crate::raft::log_check::LogConsistencyCheck;
 use crate::raft::log_storage::LogStorage;
@@ -52,6 +55,9 @@ pub(crate) struct RaftNode {
     pub(super) metrics: WatchReceiverOf<TypeConfig, RaftMetrics>,
     pub(super) contact: LeaderContact,
     pub(super) log_check: LogConsistencyCheck,
+    pub evidence: Arc<Evidence>,
+    /// Locked because several requests can reveal a loss at the same time.
+    pub(super) last_copy: Mutex<LastCopyFile>,
     pub storage: LogStorage,
     /// Held while the leader executes and appends a batch of writes. Any other entry would interrupt the batch, so the
     /// membership changes that are not urgent take this lock too.
@@ -181,6 +187,12 @@ impl RaftNode {
             warn!(%error, "Raft did not stop cleanly");
         }
         self.links.close_unused(|_| false);
+    }
+
+    /// Stores the [`Evidence`] if it has changed.
+    pub(crate) async fn store_evidence(&self) {
+        let membership = self.membership();
+        self.evidence.store(|id| membership.contains(id)).await;
     }
 
     /// Rejects a vote whose term is implausibly high. If a faulty peer raised the term to `u64::MAX`, no further

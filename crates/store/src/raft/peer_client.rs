@@ -1,4 +1,4 @@
-//! The requests to a peer that do not use an append stream: heartbeats, and the transfer of a whole database.
+//! The requests to a peer that do not use an append stream: votes, heartbeats, and the transfer of a whole database.
 
 use std::io;
 use std::sync::Arc;
@@ -10,9 +10,11 @@ use tracing::{debug, warn};
 use crate::error::error_chain;
 use crate::raft::codec::VoteMessage;
 use crate::raft::dialer::PeerDialer;
+use crate::raft::evidence::Evidence;
 use crate::raft::link::PeerLink;
 use crate::raft::messages::{
     self, AppendMessage, AppendResponse, AppendResponseKind, ControlRequestKind, ControlResponseKind,
+    VoteRequestMessage, VoteResponseMessage,
 };
 use crate::raft::proposal::{AppendRequest, Vote};
 use crate::raft::snapshot::outgoing::CopyRequirement;
@@ -26,16 +28,38 @@ pub(crate) struct RaftPeerClient {
     pub(super) link: Arc<PeerLink>,
     pub(super) channel: Channel,
     pub(super) sender: Arc<DatabaseSender>,
+    pub(super) evidence: Arc<Evidence>,
     pub(super) last_transfer: Arc<Mutex<LeadershipTransfer>>,
 }
 
 impl RaftPeerClient {
+    /// Requests the peer's vote.
+    ///
+    /// # Errors
+    ///
+    /// Also fails if the peer grants a vote that does not count, so that openraft ignores the response.
+    pub(super) async fn request_vote(&self, request: VoteRequestMessage) -> io::Result<VoteResponseMessage> {
+        let term = request.vote.map_or(0, |vote| vote.term);
+        let ControlResponseKind::Vote(response) = self.link.call(ControlRequestKind::Vote(request)).await? else {
+            return Err(messages::invalid_data("unexpected response to vote request"));
+        };
+        self.evidence.raise_floors(response.floors.iter().copied());
+        if response.granted && !self.evidence.counts_vote(term, self.link.peer.id.0, response.last_log) {
+            return Err(io::Error::other(
+                "ignoring vote: the voter or this node is missing committed entries",
+            ));
+        }
+        Ok(response)
+    }
+
     /// Sends `request` without its entries on the control connection. Attaches the index that the peer has already
     /// acknowledged, so that the peer can detect lost entries after a restart.
     pub(super) async fn send_without_entries(&self, request: &AppendRequest) -> io::Result<AppendResponse> {
         let term = request.vote.leader_id.term;
         let message = AppendMessage {
             acknowledged: self.dialer.acknowledged.acked_index(self.link.peer.id.0, term),
+            history: self.evidence.describe_history(term, 1),
+            floors: self.evidence.floors().to_vec(),
             ..AppendMessage::from(&AppendRequest {
                 entries: Vec::new(),
                 ..*request

@@ -22,23 +22,21 @@ use tracing::debug;
 use crate::database::Databases;
 use crate::environment::crash_guard::CrashGuard;
 use crate::health::report::HealthReport;
-use crate::last_copy::LastCopyFile;
 use crate::member::NodeId;
 use crate::raft::codec::VoteMessage;
 use crate::raft::database_transfers::DatabaseTransfers;
 use crate::raft::dialer::stream_closed_error;
 use crate::raft::election::Elections;
-use crate::raft::log_check::LogLoss;
+use crate::raft::leadership::NO_CANDIDATE;
 use crate::raft::messages::{
     self, AppendMessage, AppendResponse, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind,
     StreamHeader, TransferResponse,
 };
 use crate::raft::node::RaftNode;
-use crate::raft::proposal::AppendRequest;
+use crate::raft::proposal::{AppendRequest, AppendResult};
 use crate::raft::read_index::ReadIndexes;
 use crate::raft::transfer::LeadershipTransfers;
-use crate::raft::{control, membership};
-use crate::state::StopCause;
+use crate::raft::{control, data_loss, membership};
 
 /// Maximum number of requests from one control stream that are handled concurrently.
 const CONCURRENT_REQUESTS_MAX: usize = 64;
@@ -50,7 +48,6 @@ pub(crate) struct PeerServer {
     pub(super) transfers: Arc<LeadershipTransfers>,
     pub(super) reads: Arc<ReadIndexes>,
     pub(super) database_transfers: Arc<DatabaseTransfers>,
-    pub(super) last_copy: LastCopyFile,
     // The remaining fields are sources of the health report.
     pub(super) databases: Arc<Databases>,
     pub(super) changes: ChangeLog,
@@ -140,13 +137,14 @@ impl PeerServer {
             ControlRequestKind::Heartbeat(message) => {
                 let request = self.accept_append(message).await?;
                 let response = self.node.raft.append_entries(request).await;
-                ControlResponseKind::Append(AppendResponse::from(&response.map_err(io::Error::other)?))
+                ControlResponseKind::Append(make_append_response(sender, &response.map_err(io::Error::other)?))
             }
             ControlRequestKind::Keepalive(keepalive) => {
                 self.node.check_term(Some(&VoteMessage {
                     term: keepalive.term,
                     ..VoteMessage::default()
                 }))?;
+                data_loss::check_history(&self.node, keepalive.start.as_slice()).await?;
                 if keepalive.term > 0 {
                     self.record_leader_contact(sender, keepalive.term, keepalive.committed);
                 }
@@ -187,11 +185,22 @@ impl PeerServer {
     }
 
     /// Validates and decodes an append request or a heartbeat, and records the contact with its leader.
-    async fn accept_append(&self, message: AppendMessage) -> io::Result<AppendRequest> {
+    ///
+    /// Stops the node if it started with fewer entries than it had acknowledged to the leader, or if the leader is
+    /// missing entries that were committed on this node.
+    async fn accept_append(&self, mut message: AppendMessage) -> io::Result<AppendRequest> {
         self.node.check_term(message.vote.as_ref())?;
+        data_loss::check_history(&self.node, &message.history).await?;
+        let floors = std::mem::take(&mut message.floors);
         let acknowledged = message.acknowledged;
         let request = AppendRequest::try_from(message)?;
-        self.check_log_consistency(&request, acknowledged).await?;
+        let applied = *self.node.state.applied.borrow();
+        if let Err(loss) = self.node.log_check.check(&request, acknowledged, applied) {
+            return Err(data_loss::stop_node(&self.node, loss).await);
+        }
+        if !floors.is_empty() {
+            self.node.evidence.raise_floors(floors);
+        }
         let leader = request.vote.leader_id;
         let committed = request.leader_commit.map_or(0, |id| id.index);
         self.record_leader_contact(leader.voted_for, leader.term, committed);
@@ -210,7 +219,7 @@ impl PeerServer {
         let respond = async {
             let mut responses = Box::pin(self.node.raft.stream_append(requests));
             while let Some(result) = responses.next().await {
-                let response = AppendResponse::from(&result.map_err(io::Error::other)?);
+                let response = make_append_response(sender, &result.map_err(io::Error::other)?);
                 let sent = tx.send(messages::encode_frame(&response)).await;
                 sent.map_err(|_| stream_closed_error())?;
             }
@@ -244,37 +253,6 @@ impl PeerServer {
         }
     }
 
-    /// Stops the node if it started with fewer entries than it had acknowledged to the leader, or if the leader's log
-    /// conflicts with entries that were committed on this node.
-    ///
-    /// Raft is shut down before the reason is reported, so that a node that lost entries cannot help elect a leader
-    /// that is missing them.
-    ///
-    /// # Errors
-    ///
-    /// Returns the reason for stopping. The request must then not be passed to openraft.
-    async fn check_log_consistency(&self, request: &AppendRequest, acknowledged: u64) -> io::Result<()> {
-        let applied = *self.node.state.applied.borrow();
-        let checked = self.node.log_check.check(request, acknowledged, applied);
-        let cause = match checked {
-            Ok(()) => return Ok(()),
-            Err(LogLoss::Local(message)) => StopCause::Failure(message),
-            Err(LogLoss::Leader(conflict)) => {
-                let cluster_id = self.node.membership().cluster_id();
-                StopCause::LastCopy(self.last_copy.record(cluster_id, conflict))
-            }
-        };
-        let error = io::Error::other(cause.to_string());
-        // The shutdown can end the stream of requests and thereby cancel this future, so it needs its own task.
-        let node = self.node.clone();
-        let stopping = tokio::spawn(async move {
-            node.shutdown().await;
-            node.state.stop_with_cause(cause);
-        });
-        stopping.await?;
-        Err(error)
-    }
-
     /// Returns whether this process opened the stream itself, i.e. has connected to its own address.
     fn is_own_stream(&self, header: &StreamHeader) -> bool {
         header.from == self.node.id.0 && header.process_id == self.node.links.dialer.process_id
@@ -286,4 +264,17 @@ impl PeerServer {
             self.node.contact.record_request(leader, term, committed);
         }
     }
+}
+
+/// Converts the result of a request from the node `leader`.
+///
+/// A leader that was started from an old copy of its data directory can be rejected with a vote for itself, from a term
+/// that it has forgotten. openraft would resume that leadership without an election, so the response only names the term.
+fn make_append_response(leader: u64, result: &AppendResult) -> AppendResponse {
+    let mut response = AppendResponse::from(result);
+    if let Some(vote) = response.vote.as_mut().filter(|vote| vote.node == leader) {
+        vote.node = NO_CANDIDATE;
+        vote.committed = false;
+    }
+    response
 }

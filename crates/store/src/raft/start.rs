@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use apply::changes::ChangeLog;
 use openraft::{SnapshotPolicy, StepDownPolicy};
+use parking_lot::Mutex;
 use raft_log::Log;
 
 use crate::config::{Config, FlagSettings};
@@ -19,6 +20,7 @@ use crate::raft::contact::LeaderContact;
 use crate::raft::database_transfers::DatabaseTransfers;
 use crate::raft::dialer::PeerDialer;
 use crate::raft::election::Elections;
+use crate::raft::evidence::Evidence;
 use crate::raft::link::PeerLinks;
 use crate::raft::log_check::LogConsistencyCheck;
 use crate::raft::log_storage::LogStorage;
@@ -74,7 +76,6 @@ impl Consensus {
             id,
             log,
             executor,
-            databases,
             state,
             health,
             ..
@@ -82,18 +83,7 @@ impl Consensus {
         let raft_config = make_openraft_config()
             .validate()
             .map_err(|error| Error::Membership(format!("invalid Raft configuration: {error}")))?;
-        let network = NetworkFactory {
-            links: Arc::new(PeerLinks::new(PeerDialer::new(id, config, environment))),
-            sender: Arc::new(DatabaseSender {
-                runner: environment.runner,
-                random: environment.random.clone(),
-                state: state.clone(),
-                health: health.clone(),
-                outgoing: Arc::new(OutgoingTransfers::new(&environment.metrics)),
-                databases: databases.clone(),
-            }),
-            last_transfer: Arc::default(),
-        };
+        let network = build_network(&parts)?;
         let log_check =
             LogConsistencyCheck::new(log.clone()).map_err(Error::io("could not read the persisted vote"))?;
         let storage = LogStorage::new(log.clone(), Arc::new(executor.clone()), &environment.metrics);
@@ -117,6 +107,8 @@ impl Consensus {
             raft,
             contact: LeaderContact::default(),
             log_check,
+            evidence: network.evidence.clone(),
+            last_copy: Mutex::new(LastCopyFile::new(&config.dir)),
             storage,
             execution_lock: tokio::sync::Mutex::default(),
             links: network.links.clone(),
@@ -144,6 +136,7 @@ impl Consensus {
             node.clone(),
             transfers.clone(),
             environment.random.clone(),
+            parts.config,
         ));
         let database_transfers = Arc::new(DatabaseTransfers {
             node: node.clone(),
@@ -162,7 +155,6 @@ impl Consensus {
             transfers: transfers.clone(),
             reads: reads.clone(),
             database_transfers: database_transfers.clone(),
-            last_copy: LastCopyFile::new(&parts.config.dir),
             databases: sender.databases.clone(),
             changes: parts.changes.clone(),
             crash_guard: environment.crash_guard.clone(),
@@ -185,6 +177,29 @@ impl Consensus {
             server,
         }
     }
+}
+
+fn build_network(parts: &RaftParts<'_>) -> Result<NetworkFactory, Error> {
+    let environment = parts.environment;
+    let dialer = PeerDialer::new(parts.id, parts.config, environment);
+    let applied = *parts.state.applied.borrow();
+    let log = parts.log.clone();
+    let evidence = Evidence::open(&parts.config.dir, log, applied, dialer.process_id, environment.runner)?;
+    let evidence = Arc::new(evidence);
+    Ok(NetworkFactory {
+        links: Arc::new(PeerLinks::new(dialer)),
+        sender: Arc::new(DatabaseSender {
+            runner: environment.runner,
+            random: environment.random.clone(),
+            state: parts.state.clone(),
+            health: parts.health.clone(),
+            outgoing: Arc::new(OutgoingTransfers::new(&environment.metrics)),
+            databases: parts.databases.clone(),
+            evidence: evidence.clone(),
+        }),
+        evidence,
+        last_transfer: Arc::default(),
+    })
 }
 
 fn build_state_machine(parts: &RaftParts<'_>, log: LogStorage, outgoing: Arc<OutgoingTransfers>) -> StateMachine {

@@ -97,7 +97,11 @@ fn reencode_control_request(message: ControlRequest) -> io::Result<ControlReques
 fn reencode_control_response(message: ControlResponse) -> io::Result<ControlResponse> {
     let kind = match message.kind {
         Some(ControlResponseKind::Vote(message)) => {
-            let reencoded = VoteResponseMessage::from(&VoteResponse::<TypeConfig>::try_from(message.clone())?);
+            let reencoded = VoteResponseMessage {
+                floors: message.floors.clone(),
+                phase: message.phase,
+                ..VoteResponseMessage::from(&VoteResponse::<TypeConfig>::try_from(message.clone())?)
+            };
             assert_eq!(reencoded, message, "vote response changed in round trip");
             Some(ControlResponseKind::Vote(reencoded))
         }
@@ -131,6 +135,8 @@ fn reencode_vote_request(message: VoteRequestMessage) -> io::Result<VoteRequestM
 fn reencode_append(message: AppendMessage) -> io::Result<AppendMessage> {
     let reencoded = AppendMessage {
         acknowledged: message.acknowledged,
+        history: message.history.clone(),
+        floors: message.floors.clone(),
         ..AppendMessage::from(&AppendEntriesRequest::<TypeConfig>::try_from(message.clone())?)
     };
     let positions = |message: &AppendMessage| -> Vec<Position> {

@@ -16,6 +16,7 @@ mod pipeline;
 mod settings;
 mod snapshot;
 mod suite;
+mod terms;
 
 fn make_proposal(command: Command) -> Proposal {
     Proposal::new(Arc::new(command), Instant::now())

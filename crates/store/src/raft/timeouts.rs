@@ -9,6 +9,7 @@
 //! | [`Timeouts::lease`] | `T + L` | 0.5 s | A follower may vote for another node. |
 //! | [`Timeouts::silence`] | `3T + 2L` | 1.5 s | The peer is presumed to have failed. |
 //! | [`Timeouts::durable_step`] | `5T + 2L` | 2.5 s | A step that includes a few fsyncs is abandoned. |
+//! | [`Timeouts::startup_wait`] | `1.5T`, at least 3 s | 3 s | A starting node no longer waits for every voter. |
 //! | [`Timeouts::stall`] | `5T`, at least 10 s | 10 s | Any other work without progress is abandoned. |
 //!
 //! Safety never depends on these values. In particular, a read is never confirmed by a lease.
@@ -51,6 +52,11 @@ impl Timeouts {
     /// during the first `T + L`, and an election starts during the second.
     pub(crate) fn silence(&self, latency: Duration) -> Duration {
         3 * self.election + 2 * latency
+    }
+
+    /// Returns how long a node that has just started waits for every voter before it runs for election.
+    pub(crate) fn startup_wait(&self) -> Duration {
+        self.stall * 3 / 10
     }
 
     /// Returns the timeout for a step that cannot report progress, and takes a round trip and a few fsyncs.

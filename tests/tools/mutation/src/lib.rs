@@ -104,6 +104,11 @@ pub enum Mutation {
     ReadBeforeCurrent,
     /// The leader takes a backup without confirming that it has every acknowledged write (invariant D8).
     BackupWithoutConfirmation,
+    /// The vote of a voter that has lost acknowledged entries counts like any other vote (invariant D1).
+    NoFloorCheck,
+    /// A node does not check that the leader's history contains its own entries, so a snapshot can replace the last
+    /// copy of a write (invariant D1).
+    NoSnapshotCheck,
 }
 
 /// The `--mutate` name of each mutation.
@@ -140,6 +145,8 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("keep-pending-commits", Mutation::KeepPendingCommits),
     ("read-before-current", Mutation::ReadBeforeCurrent),
     ("backup-without-confirmation", Mutation::BackupWithoutConfirmation),
+    ("no-floor-check", Mutation::NoFloorCheck),
+    ("no-snapshot-check", Mutation::NoSnapshotCheck),
     ("no-page-gate", Mutation::NoPageGate),
     ("propose-without-executing", Mutation::ProposeWithoutExecuting),
     (

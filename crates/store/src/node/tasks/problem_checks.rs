@@ -27,6 +27,7 @@ use crate::node::tasks::problem_checks::blocking_writes::BlockingWrites;
 use crate::node::tasks::problem_checks::disk_trend::DiskTrend;
 use crate::node::tasks::progress::{LocalCondition, ProgressMonitor};
 use crate::problems::{Finding, ProblemKind, ProblemList, Reporter};
+use crate::raft::election::Elections;
 use crate::raft::transfer::LeadershipTransfers;
 use crate::raft::{RaftNode, RaftStatus};
 use crate::state::NodeState;
@@ -61,6 +62,7 @@ pub(super) struct ProblemChecks {
     config: Arc<Config>,
     clock: Arc<dyn Clock>,
     raft_node: Arc<RaftNode>,
+    raft_elections: Arc<Elections>,
     transfers: Arc<LeadershipTransfers>,
     state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
@@ -89,6 +91,7 @@ impl ProblemChecks {
             config: components.config.clone(),
             clock: components.environment.clock.clone(),
             raft_node: components.consensus.node.clone(),
+            raft_elections: components.consensus.elections.clone(),
             transfers: components.consensus.transfers.clone(),
             state: components.state.clone(),
             health: components.health.clone(),
@@ -112,6 +115,7 @@ impl ProblemChecks {
     pub(super) fn run(&mut self, observed: &Observation<'_>) {
         let health = self.health.summary(self.clock.now_us());
         let mut findings = self.check_members(observed);
+        findings.extend(self.check_floor());
         findings.extend(self.check_leader(observed.status));
         findings.extend(self.check_elections(observed.status));
         findings.extend(self.check_catch_up(observed.status));
@@ -209,6 +213,16 @@ impl ProblemChecks {
         }
     }
 
+    fn check_floor(&self) -> Option<Finding> {
+        let (last, floor) = self.raft_node.evidence.find_own_loss(self.raft_node.id().0)?;
+        let description = format!(
+            "this node acknowledged entry {} of term {}, but its log ends at entry {} of term {}, so its vote does not \
+             count until it has caught up",
+            floor.index, floor.term, last.index, last.term
+        );
+        Some(Finding::new(ProblemKind::DataDirectoryOutdated, description))
+    }
+
     fn check_leader(&self, status: &RaftStatus) -> Option<Finding> {
         let members = &status.membership;
         // Until a node has received a membership, the `cluster` crate reports what the node is waiting for.
@@ -222,11 +236,18 @@ impl ProblemChecks {
             .filter_map(|id| members.peer(id));
         let mut unreachable: Vec<String> = unreachable.map(|peer| peer.to_string()).collect();
         unreachable.sort();
-        let description = if unreachable.is_empty() {
+        let mut description = if unreachable.is_empty() {
             "this node has no leader, although it can reach all voters".to_owned()
         } else {
             format!("this node has no leader, and cannot reach {}", unreachable.join(", "))
         };
+        let outdated = self.raft_elections.outdated_voters().join(", ");
+        if !outdated.is_empty() {
+            description = format!(
+                "{description}; waiting for a voter with the latest writes, because these voters have started from old \
+                 copies of their data directories: {outdated}"
+            );
+        }
         Some(Finding::new(ProblemKind::NoLeader, description))
     }
 

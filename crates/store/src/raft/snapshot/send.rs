@@ -19,6 +19,7 @@ use crate::health::ReplicaHealth;
 use crate::jobs::{Job, JobKind, JobPhase};
 use crate::member::Peer;
 use crate::raft::codec::VoteMessage;
+use crate::raft::evidence::Evidence;
 use crate::raft::messages::{
     BulkFrameKind, InstallResponse, LoadDataChunk, ReceiverProgress, SnapshotHeader, StartRequest,
 };
@@ -43,6 +44,7 @@ pub(crate) struct DatabaseSender {
     pub health: Arc<ReplicaHealth>,
     pub outgoing: Arc<OutgoingTransfers>,
     pub databases: Arc<Databases>,
+    pub evidence: Arc<Evidence>,
     pub random: Arc<dyn Random>,
     pub runner: Runner,
 }
@@ -138,6 +140,7 @@ impl DatabaseSender {
             bytes,
             copy_id: copy.header.id,
             root: self.health.origin_root().map_or(0, |root| root.0),
+            history: self.evidence.describe_latest_history(),
         };
         send_message(tx, BulkFrameKind::Header(header)).await?;
         let Ok(start) = start.await else { return Ok(()) };

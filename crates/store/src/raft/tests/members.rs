@@ -19,10 +19,14 @@ use crate::node::Node;
 use crate::raft::codec::VoteMessage;
 use crate::raft::membership_changes;
 use crate::raft::messages::{
-    self, AppendMessage, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind, StreamHeader,
+    self, AppendMessage, BulkFrameKind, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind,
+    SnapshotHeader, StreamHeader,
 };
 use crate::raft::proposal::RaftMetrics;
 use crate::raft::proposal::{MemberRecord, Membership, StoredMembership, log_id};
+use crate::raft::snapshot::frames::send_message;
+use crate::raft::terms::TermStart;
+use crate::state::StopCause;
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -105,10 +109,7 @@ async fn send_heartbeat(node: &Node, term: u64) -> ControlResponseKind {
             node: 99,
             committed: true,
         }),
-        prev: None,
-        committed: None,
-        entries: Vec::new(),
-        acknowledged: 0,
+        ..AppendMessage::default()
     };
     let kind = Some(ControlRequestKind::Heartbeat(heartbeat));
     to.send(messages::encode_frame(&ControlRequest { sequence: 1, kind }))
@@ -117,6 +118,43 @@ async fn send_heartbeat(node: &Node, term: u64) -> ControlResponseKind {
     let response: ControlResponse = messages::decode_frame(from.recv().await.expect("a response")).expect("readable");
     assert_eq!(response.sequence, 1);
     response.kind.expect("a known kind")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_stops_instead_of_receiving_a_snapshot_without_its_entries() {
+    let (_dir, node) = start_single_node().await;
+    let stream = StreamHeader {
+        from: 99,
+        to: node.peer().id.0,
+        process_id: 1,
+    };
+    let start = TermStart {
+        term: node.status().term + 1,
+        leadership_id: 1,
+        previous: Position::default(),
+    };
+    let header = SnapshotHeader {
+        vote: Some(VoteMessage {
+            term: start.term,
+            node: 99,
+            committed: true,
+        }),
+        last: Some(Position {
+            term: start.term,
+            index: 100,
+        }),
+        history: vec![start],
+        ..SnapshotHeader::default()
+    };
+    let (to, requests) = tokio::sync::mpsc::channel(4);
+    let (responses, _from) = tokio::sync::mpsc::channel(4);
+    to.send(messages::encode_frame(&stream)).await.expect("open");
+    send_message(&to, BulkFrameKind::Header(header)).await.expect("open");
+    drop(to);
+    node.serve_peer_stream(Channel::Bulk, Duplex::new(responses, requests))
+        .await;
+    let cause = tokio::time::timeout(TIMEOUT, node.wait_stopped()).await;
+    assert!(matches!(cause, Ok(StopCause::LastCopy(_))), "{cause:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -73,7 +73,7 @@ where
         outgoing,
     };
     let requests = stream::iter([first.clone()]).chain(rest);
-    AppendPipeline::start(follower, requests.map(Ok), Duplex::new(tx, rx))
+    AppendPipeline::start(follower, Vec::new(), requests.map(Ok), Duplex::new(tx, rx))
 }
 
 #[tokio::test]
