@@ -24,7 +24,7 @@ use store::member::Leadership;
 use tokio::time::timeout;
 
 use crate::clock::ProcessRandom;
-use crate::disk::ProcessDisk;
+use crate::disk::{ProcessDisk, copy_disk};
 use crate::files::{self, MachineFiles, ProcessFiles};
 use crate::front::Frontend;
 use crate::machine::{Machine, format_error_chain};
@@ -75,10 +75,7 @@ impl CloneRequest {
         }
         let copy = dir.with_extension("copy");
         files::copy_dir(dir, &copy, Path::new(""), &BTreeMap::new())?;
-        let disk = MemDisk::new();
-        for (name, _) in log.files() {
-            disk.put_file(&name, log.file_content(&name));
-        }
+        let disk = copy_disk(log);
         self.cloned = Some(ClonedData {
             dir: copy,
             disk,

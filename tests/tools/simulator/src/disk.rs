@@ -41,6 +41,15 @@ impl ProcessDisk {
     }
 }
 
+/// Returns a copy of `disk` on which all data is durable.
+pub fn copy_disk(disk: &MemDisk) -> MemDisk {
+    let copy = MemDisk::new();
+    for (name, _) in disk.files() {
+        copy.put_file(&name, disk.file_content(&name));
+    }
+    copy
+}
+
 /// Runs `operation` unless the process has already crashed. Returns an error if the process crashed before or during
 /// the operation.
 fn run_io<T>(process: &SimProcess, bytes: u64, operation: impl FnOnce() -> io::Result<T>) -> io::Result<T> {

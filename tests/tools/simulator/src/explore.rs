@@ -31,6 +31,7 @@ const EXPECTED_EVENTS: &[&str] = &[
     "change of release",
     "clock drift",
     "clock jump",
+    "last-copy stops",
     "disrupted election",
     "disk error",
     "divergence",

@@ -80,6 +80,11 @@ impl MachineFiles {
         copy_dir(from, to, Path::new(""), &images)
     }
 
+    /// Copies the data directory `from` of a running process to `to`, as a volume snapshot would.
+    pub fn copy_to(&self, from: &Path, to: &Path) -> io::Result<()> {
+        copy_dir(from, to, Path::new(""), &self.0.lock())
+    }
+
     /// Returns whether the machine has any file in which a `/db/load` upload is staged.
     pub fn has_staged_loads(&self) -> bool {
         self.0.lock().keys().any(|path| is_staged_load(path))

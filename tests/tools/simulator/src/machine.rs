@@ -18,19 +18,19 @@ use metrics::Registry;
 use mutation::Mutation;
 use parking_lot::Mutex;
 use raft_log::testing::MemDisk;
-use store::Node;
 use store::config::Config;
 use store::environment::crash_guard::CrashGuard;
 use store::environment::{Environment, Runner};
 use store::member::{Peer, RecoveryMember};
 use store::node::status::NodeStatus;
+use store::{Node, StopCause};
 use tokio::sync::watch;
 
 use crate::bit_rot::{self, CorruptionKind};
 use crate::clock::{MachineClock, ProcessRandom};
 use crate::clones::CloneRequest;
 use crate::corruption::{self, Corruption};
-use crate::disk::ProcessDisk;
+use crate::disk::{ProcessDisk, copy_disk};
 use crate::files::{MachineFiles, ProcessFiles};
 use crate::front::Frontend;
 use crate::network::MachineId;
@@ -70,6 +70,22 @@ pub struct Machine {
     running: watch::Sender<Option<RunningNode>>,
     /// Number of pause faults that are currently active. The process is paused while this is nonzero.
     pauses: watch::Sender<u64>,
+    power: watch::Sender<Power>,
+}
+
+/// Whether a machine restarts its process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Power {
+    On,
+    Off,
+    /// The node has stopped to protect the last copy of a write.
+    LastCopy,
+}
+
+/// A copy of everything that a machine has stored.
+pub struct VolumeSnapshot {
+    dir: PathBuf,
+    disk: MemDisk,
 }
 
 struct State {
@@ -92,6 +108,10 @@ struct State {
     /// Whether the machine's node is being removed from the cluster. The machine is wiped after the removal.
     is_retiring: bool,
     installed: InstalledRelease,
+    /// The data that replaces the machine's data at the next start.
+    pending_restore: Option<VolumeSnapshot>,
+    /// Whether the node may stop to protect the last copy of a write, because the cluster may have lost writes.
+    may_have_last_copy: bool,
 }
 
 /// The state that a new process starts with.
@@ -180,11 +200,14 @@ impl Machine {
                 corruption: None,
                 may_have_incomplete_load: false,
                 installed: InstalledRelease::default(),
+                pending_restore: None,
+                may_have_last_copy: false,
             }),
             clone_request: Mutex::default(),
             recovery: Mutex::default(),
             running: watch::Sender::new(None),
             pauses: watch::Sender::new(0),
+            power: watch::Sender::new(Power::On),
         }
     }
 
@@ -223,6 +246,43 @@ impl Machine {
     pub async fn wait_unpaused(&self) {
         // The sender lives as long as `self`, so this cannot fail.
         let _ = self.pauses.subscribe().wait_for(|pauses| *pauses == 0).await.map(drop);
+    }
+
+    /// Crashes the process, and keeps the machine down until [`Self::power_on`].
+    pub fn power_off(&self, crash: CrashKind) {
+        self.power.send_replace(Power::Off);
+        if let Some(running) = self.running() {
+            running.process.crash_now(crash);
+        }
+    }
+
+    /// Starts a machine that was powered off, or whose node has stopped to protect the last copy of a write.
+    pub fn power_on(&self) {
+        self.power.send_replace(Power::On);
+    }
+
+    /// Copies the data of the running process.
+    pub fn take_volume_snapshot(&self) -> std::io::Result<VolumeSnapshot> {
+        let state = self.state.lock();
+        let dir = self.dir.join("volume-snapshot");
+        self.files.copy_to(&self.dir.join(state.starts.to_string()), &dir)?;
+        let disk = copy_disk(&state.disk);
+        Ok(VolumeSnapshot { dir, disk })
+    }
+
+    /// Replaces the machine's data with `snapshot` the next time the machine is down.
+    pub fn schedule_restore(&self, snapshot: VolumeSnapshot) {
+        self.state.lock().pending_restore = Some(snapshot);
+    }
+
+    /// Allows the node to stop to protect the last copy of a write. The machine then stays down.
+    pub fn allow_last_copy_stop(&self) {
+        self.state.lock().may_have_last_copy = true;
+    }
+
+    /// Returns whether the machine is down because its node protects the last copy of a write.
+    pub fn has_last_copy(&self) -> bool {
+        *self.power.borrow() == Power::LastCopy
     }
 
     /// Makes the machine's next process run the other release: an upgrade from the current release, or a downgrade from
@@ -418,6 +478,13 @@ impl Machine {
                 Err(_) => None,
             };
             crash = Some(self.clean_up_after_crash(world, &process, node).await);
+            // The sender lives as long as `self`, so this cannot fail.
+            let _ = self
+                .power
+                .subscribe()
+                .wait_for(|power| *power == Power::On)
+                .await
+                .map(drop);
         }
     }
 
@@ -567,7 +634,13 @@ impl Machine {
         state.boots += u64::from(crash != CrashKind::Kill);
         let last = self.dir.join((state.starts - 1).to_string());
         state.may_have_incomplete_load |= self.files.has_staged_loads();
-        self.files.move_to(&last, dir, crash, &mut state.rng)?;
+        if let Some(snapshot) = state.pending_restore.take() {
+            self.files.move_to(&last, dir, CrashKind::Wipe, &mut state.rng)?;
+            self.files.copy_to(&snapshot.dir, dir)?;
+            state.disk = snapshot.disk;
+        } else {
+            self.files.move_to(&last, dir, crash, &mut state.rng)?;
+        }
         self.remove_old_process_dir(state.starts)?;
         match crash {
             CrashKind::Kill => state.disk.restart(),
@@ -628,7 +701,9 @@ impl Machine {
         let mut config = Config::new(dir, self.name.clone(), self.address.clone());
         config.voter = world.plan.is_voter(self.id);
         config.foreign_keys = world.plan.foreign_keys_flag(&config.dir, world.schema_index() > 0);
-        config.extensions = world.plan.extensions(world.fault_phase_elapsed());
+        config.extensions = world
+            .plan
+            .extensions(world.fault_phase_elapsed().min(world.plan.fault_phase));
         config.snapshot_entries = world.plan.snapshot_entries;
         config.snapshot_wal_bytes = world.plan.wal_bytes;
         config.effect_hash_entries = world.plan.effect_hash_entries;
@@ -663,6 +738,11 @@ impl Machine {
                 let reason = cause.to_string();
                 if self.is_expected_corruption_error(&reason) {
                     self.replace_disk(world, &process, &reason);
+                } else if matches!(cause, StopCause::LastCopy(_)) && self.state.lock().may_have_last_copy {
+                    world.counts.add("last-copy stops");
+                    world.trace.record_line(&self.name, format_args!("stopped by itself: {reason}"));
+                    self.power.send_replace(Power::LastCopy);
+                    process.crash_now(CrashKind::Kill);
                 } else if process.may_stop() {
                     world.trace.record_line(&self.name, format_args!("stopped by itself: {reason}"));
                     process.crash_now(CrashKind::PowerLoss);

@@ -101,6 +101,17 @@ pub enum SimFault {
     ClusterPause,
 }
 
+/// A way to start nodes from old copies of their data directories, such as volume snapshots.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OldCopyFault {
+    /// One voter is restored, and starts with a voter that lacks the last writes, but has seen it get further.
+    Witnessed,
+    /// All nodes but one are restored, and start before that node, so nothing keeps them from electing a leader.
+    Unwitnessed,
+    /// All nodes are restored from copies that were taken one after another.
+    Staggered,
+}
+
 /// The base weight of each fault, before the seed adjusts it.
 const FAULT_WEIGHTS: &[(u64, SimFault)] = &[
     (10, SimFault::Kill),
@@ -242,6 +253,8 @@ pub struct SimPlan {
     pub verify_interval_ms: u64,
     /// The size of one range of a verification. With the smaller sizes, faults interrupt a pass between its ranges.
     pub verify_range_bytes: u64,
+    /// How the run restores old copies of data directories after all other checks, if it does.
+    pub old_copies: Option<OldCopyFault>,
 }
 
 impl SimPlan {
@@ -324,6 +337,7 @@ impl SimPlan {
                 0
             },
             verify_range_bytes: *SeededRng::new(seed, "ranges").pick(&[4 << 10, 16 << 10, 64 << 20]),
+            old_copies: pick_old_copy_fault(seed, workload, mutation, voters),
         }
     }
 }
@@ -407,6 +421,27 @@ fn add_optional_faults(faults: &mut Vec<(u64, SimFault)>, seed: u64, workload: S
             let all: u64 = faults.iter().map(|(weight, _)| weight).sum();
             faults.push((all / one_in + 1, fault));
         }
+    }
+}
+
+/// Picks the fault that ends the run.
+fn pick_old_copy_fault(
+    seed: u64,
+    workload: SimWorkload,
+    mutation: Option<Mutation>,
+    voters: usize,
+) -> Option<OldCopyFault> {
+    let witnessed_weight = if voters == VOTERS_MAX { 2 } else { 0 };
+    let weights = [
+        (witnessed_weight, OldCopyFault::Witnessed),
+        (2, OldCopyFault::Unwitnessed),
+        (1, OldCopyFault::Staggered),
+    ];
+    match mutation {
+        Some(Mutation::NoFloorCheck) => Some(OldCopyFault::Witnessed),
+        Some(Mutation::NoSnapshotCheck) => Some(OldCopyFault::Unwitnessed),
+        None if workload == SimWorkload::Mixed => Some(SeededRng::new(seed, "old copy fault").weighted(&weights)),
+        Some(_) | None => None,
     }
 }
 
@@ -507,6 +542,8 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::ProposeWithoutExecuting
         | Mutation::QuarantineOnStatementCorruption
         | Mutation::BackupWithoutConfirmation
+        | Mutation::NoFloorCheck
+        | Mutation::NoSnapshotCheck
         | Mutation::KeepRolledBackChanges => None,
     }
 }

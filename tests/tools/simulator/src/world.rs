@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!  form cluster ─► fault phase: clients ∥ nemesis ∥ operator ∥ auditor ─► heal ─► availability ─► checkers
+//!                                                                                         old copies ◄──┘
 //! ```
 //!
 //! The *nemesis* injects faults. The *operator* repairs the cluster as a person would, e.g. by adding a wiped machine
@@ -49,6 +50,7 @@ use crate::{archive, checker, clones, sql};
 
 mod availability;
 mod inspect;
+mod old_copies;
 mod pauses;
 mod time;
 
@@ -208,6 +210,7 @@ impl World {
                     {
                         self.fail("the log archive did not catch up after all faults were healed".to_owned());
                     }
+                    self.check_old_copies().await;
                 }
             }
             Err(_) => self.fail("could not form a cluster".to_owned()),

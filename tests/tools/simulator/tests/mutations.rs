@@ -111,6 +111,16 @@ fn detects_a_backup_that_omits_acknowledged_writes() {
 }
 
 #[test]
+fn detects_a_quorum_that_includes_an_old_copy() {
+    assert_detected("no-floor-check", "1..30", &["although a voter had the evidence"]);
+}
+
+#[test]
+fn detects_a_snapshot_that_replaces_the_last_copy_of_a_write() {
+    assert_detected("no-snapshot-check", "3..30", &["no node has the acknowledged rows"]);
+}
+
+#[test]
 fn detects_a_purge_before_sqlite_is_durable() {
     assert_detected("purge-before-durable", "1..30", &["a log that starts after entry"]);
 }
