@@ -31,6 +31,13 @@ pub(crate) fn is_single_node(node: &Node) -> bool {
     node.membership().is_initialized() && members.iter().all(|member| member.peer.id == me.id) && !members.is_empty()
 }
 
+/// Returns whether this node is a voter, and no other member is.
+pub(crate) fn is_only_voter(node: &Node) -> bool {
+    let members = node.membership().members();
+    let voters = members.iter().filter(|member| member.is_active_voter());
+    voters.map(|member| member.peer.id).eq([node.peer().id])
+}
+
 /// Returns this node's place in its cluster, as it reports it to a probe.
 pub(crate) fn standing(node: &Node) -> Standing {
     if is_single_node(node) {

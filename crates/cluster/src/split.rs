@@ -5,6 +5,9 @@
 //! databases. Before such a node serves, it therefore probes its `-join` or discovery addresses, and exits if it finds
 //! another cluster. Every other node only reports such addresses, because stopping it would cause an outage.
 //!
+//! A cluster can also split if a member starts from a copy of its data directory that predates the other voters. That
+//! node considers itself the only voter, so it does not lead while one of its addresses reports another leader.
+//!
 //! Invariant: a node responds to probes before it sends its own. Of two nodes that start together, the later one
 //! therefore finds the earlier one.
 
@@ -12,16 +15,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join};
 use futures_util::stream::FuturesUnordered;
+use service::peers::{NodeDescription, Peers};
 use store::Node;
+use store::problems::{Finding, ProblemKind};
 use tokio::time::Instant;
 use tracing::warn;
 
 use crate::client::PeerClient;
 use crate::error::Error;
 use crate::join::probe_other_cluster;
-use crate::membership::is_single_node;
+use crate::membership::{is_only_voter, is_single_node};
 use crate::plan::FormationPlan;
 use crate::registry::{Registry, make_leader_record};
 use crate::search::{TargetSource, add_discovery_watchdog, look_up_once};
@@ -31,7 +36,7 @@ use crate::search_status::ClusterSearchStatus;
 /// it too.
 const KEY_SETTLE_TIME: Duration = Duration::from_secs(1);
 
-/// How often [`check_at_startup`] repeats a lookup that has failed or is incomplete.
+/// How often [`check_at_startup`] repeats a lookup that has failed or is incomplete, or its search for another leader.
 const LOOKUP_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How often [`watch_other_clusters`] repeats the address lookup.
@@ -43,14 +48,103 @@ const WATCH_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// How often [`watch_other_clusters`] checks whether this node has learned its cluster ID.
 const CLUSTER_ID_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Checks that a node that is the only member of its cluster finds no other cluster through `plan`. Does nothing on any
-/// other node. The node must already respond to probes, but must not serve clients yet. `bootstrap_expect` is the
-/// number of addresses that a complete DNS response lists.
+/// Checks that a node that is the only voter of its cluster finds no other cluster and no other leader through `plan`,
+/// and then allows it to lead. Returns at once on any other node. The node must already respond to probes, but must not
+/// serve clients yet. `bootstrap_expect` is the number of addresses that a complete DNS response lists.
 ///
 /// # Errors
 ///
 /// Returns [`Error::SingleNodeCluster`] as soon as an address belongs to another cluster.
 pub async fn check_at_startup(
+    plan: &FormationPlan,
+    bootstrap_expect: usize,
+    node: &Node,
+    client: &PeerClient,
+    api_url: &str,
+) -> Result<(), Error> {
+    let other_leader = async {
+        tokio::select! {
+            () = wait_while_another_node_leads(plan, node, client) => {}
+            // The caller reports the reason.
+            _ = node.wait_stopped() => {}
+        }
+        Ok::<_, Error>(())
+    };
+    let other_clusters = check_other_clusters(plan, bootstrap_expect, node, client, api_url);
+    if matches!(plan, FormationPlan::DiscoverLeader(_)) {
+        // The search for other clusters overwrites the key that names the other leader.
+        other_leader.await?;
+        other_clusters.await?;
+    } else {
+        try_join(other_leader, other_clusters).await?;
+    }
+    node.membership().allow_leading_alone().await;
+    Ok(())
+}
+
+/// Returns how long an address may delay a node that is not serving yet: 4 seconds by default.
+fn probe_timeout(node: &Node) -> Duration {
+    node.membership().progress_timeout() * 2 / 5
+}
+
+/// Waits while this node is the only voter in its own log, but its cluster has another leader. If that leader still has
+/// this node as a member, the wait ends when its entries arrive.
+async fn wait_while_another_node_leads(plan: &FormationPlan, node: &Node, client: &PeerClient) {
+    let reporter = node.monitor().problems().add_reporter();
+    // A cluster has no leader during an election, so one round without a leader is not enough once there is a suspicion.
+    let mut wait_until = None;
+    while is_only_voter(node) {
+        let members = describe_own_cluster(plan, node, client).await;
+        let mut leaders = members.iter().filter_map(|member| member.leader.as_ref());
+        let last_index = node.status().last_log.index;
+        if let Some(leader) = leaders.find(|leader| leader.id != node.peer().id.0) {
+            let description = format!(
+                "this node is the only voter in its own log, but {} leads the same cluster; waiting to catch up; if \
+                 this node has been removed, rejoin it with an empty data directory",
+                leader.address
+            );
+            reporter.report([Finding::new(ProblemKind::DataDirectoryOutdated, description)]);
+            wait_until = Some(Instant::now() + probe_timeout(node));
+        } else if members.iter().any(|member| member.commit_index > last_index) {
+            // If that member is a voter, its pre-votes arrive during the wait, and keep this node from electing itself.
+            wait_until.get_or_insert(Instant::now() + probe_timeout(node));
+        }
+        if wait_until.is_none_or(|until| until <= Instant::now()) {
+            return;
+        }
+        tokio::time::sleep(LOOKUP_RETRY_INTERVAL).await;
+    }
+}
+
+/// Returns the descriptions of the nodes of this node's cluster that respond at the addresses of `plan`.
+async fn describe_own_cluster(plan: &FormationPlan, node: &Node, client: &PeerClient) -> Vec<NodeDescription> {
+    let timeout = probe_timeout(node);
+    let addresses = match plan {
+        FormationPlan::Resume => Vec::new(),
+        FormationPlan::Join(options) => options.targets.clone(),
+        FormationPlan::Bootstrap { targets, .. } => look_up_once(node, targets.as_ref(), timeout).await,
+        FormationPlan::DiscoverLeader(registry) => match tokio::time::timeout(timeout, registry.read()).await {
+            Ok(Ok(Some(record))) => vec![record.addr],
+            Ok(Ok(None) | Err(_)) | Err(_) => Vec::new(),
+        },
+    };
+    let membership = node.membership();
+    let describe = async |address: &String| {
+        // Probe first. The address may lead to this process, which responds only to probes until it is serving.
+        let probed = client.probe(address, timeout).await.ok()?;
+        if probed.cluster != membership.cluster_id() || probed.process_id == membership.process_id() {
+            return None;
+        }
+        client.describe(address, timeout).await.ok()
+    };
+    let requests = addresses
+        .iter()
+        .map(|address| tokio::time::timeout(timeout, describe(address)));
+    join_all(requests).await.into_iter().flatten().flatten().collect()
+}
+
+/// Checks that a node that is the only member of its cluster finds no other cluster through `plan`.
+pub(crate) async fn check_other_clusters(
     plan: &FormationPlan,
     bootstrap_expect: usize,
     node: &Node,
@@ -110,9 +204,7 @@ async fn check_addresses(node: &Node, client: &PeerClient, addresses: &[String])
         Ok(())
     };
     // The node is not serving yet, so a frozen peer must not delay it for longer than necessary.
-    tokio::time::timeout(node.membership().progress_timeout(), found)
-        .await
-        .unwrap_or(Ok(()))
+    tokio::time::timeout(probe_timeout(node), found).await.unwrap_or(Ok(()))
 }
 
 /// Probes the address in the leader key. The key may name none of the nodes that are starting, e.g. if they are clones.

@@ -281,6 +281,8 @@ async fn open_store(
         retained_log_bytes: backups.retained_log_bytes(),
         captures_changes: !config.cdc.is_empty(),
         delivers_changes: !config.cdc.is_empty(),
+        // `split::check_at_startup` ends the wait.
+        waits_to_lead_alone: !config.cluster.join.is_empty() || config.cluster.discovery.is_some(),
         ..config.store.clone()
     };
     let has_peers_file = settings.recovery.is_some();
@@ -624,7 +626,8 @@ impl Listeners {
 /// which identifies the type of traffic, e.g. Raft messages or join requests.
 ///
 /// Connections wait until the returned sender reports that the node is serving. Probes are the exception, because nodes
-/// that start together would otherwise wait for each other's responses until their probes time out.
+/// that start together would otherwise wait for each other's responses until their probes time out. So are the
+/// Raft connections to a member, which an old copy of a single node needs to catch up before it may serve.
 fn serve_inter_node(
     listener: net::PeerListener,
     node: Node,
@@ -637,7 +640,12 @@ fn serve_inter_node(
         let server = server.clone();
         let mut is_open = is_open.clone();
         tokio::spawn(async move {
-            if channel != Channel::Admission && is_open.wait_for(|is_open| *is_open).await.is_err() {
+            let must_wait = match channel {
+                Channel::Admission => false,
+                Channel::Service => true,
+                Channel::Control | Channel::Append | Channel::Bulk => !node.membership().is_initialized(),
+            };
+            if must_wait && is_open.wait_for(|is_open| *is_open).await.is_err() {
                 return;
             }
             match channel {

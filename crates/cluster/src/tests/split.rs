@@ -44,7 +44,7 @@ impl Registry for KeyHistory {
 }
 
 async fn check(node: &TestNode, plan: &FormationPlan) -> Result<(), Error> {
-    with_timeout(split::check_at_startup(plan, 2, &node.node, &node.client, API_URL)).await
+    with_timeout(split::check_other_clusters(plan, 2, &node.node, &node.client, API_URL)).await
 }
 
 fn assert_finds(checked: Result<(), Error>, other: &TestNode) {

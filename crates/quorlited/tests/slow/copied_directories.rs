@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::process::Command;
 
+use hyper::Method;
+
 use crate::support::server::{Addresses, TestServer, run_quorlited, temp_data_dir};
 
 fn copy_dir(from: &Path, to: &Path) {
@@ -117,6 +119,53 @@ async fn node_with_the_last_copy_of_a_write_does_not_restart_and_can_be_recovere
     let recovered = TestServer::spawn(&replica_dir, &replica_at, &["-node-id=replica"]);
     recovered.wait_ready().await;
     assert!(recovered.get(query).await.body.contains("last copy"));
+}
+
+#[tokio::test]
+async fn copy_from_before_the_other_voters_joined_does_not_lead_beside_the_cluster() {
+    let (temp_dir, a_dir) = temp_data_dir();
+    let [b_dir, c_dir, first_copy, second_copy] = ["b", "c", "old1", "old2"].map(|name| temp_dir.path().join(name));
+    let [a_at, b_at, c_at] = [Addresses::free(), Addresses::free(), Addresses::free()];
+    let start = async |dir: &Path, addresses: &Addresses, args: &[&str]| {
+        let node = TestServer::spawn(dir, addresses, args);
+        node.wait_ready().await;
+        node
+    };
+    let a = start(&a_dir, &a_at, &["-node-id=a"]).await;
+    a.post_text("/db/execute", r#"["CREATE TABLE t(x)"]"#).await;
+    a.stop().await;
+    copy_dir(&a_dir, &first_copy);
+    copy_dir(&a_dir, &second_copy);
+    let a = start(&a_dir, &a_at, &["-node-id=a"]).await;
+    let b = start(&b_dir, &b_at, &["-node-id=b", "-join", &a_at.raft]).await;
+    let _c = start(&c_dir, &c_at, &["-node-id=c", "-join", &a_at.raft]).await;
+    // Without a leadership transfer, the next leader has no acknowledgments from `a`, and lets the copy catch up.
+    a.send_signal("KILL");
+    drop(a);
+    let insert = r#"["INSERT INTO t VALUES('later')"]"#;
+    b.wait_for("/db/query?level=strong&q=SELECT%201", |rows| {
+        rows.body.contains("values")
+    })
+    .await;
+    b.post_text("/db/execute", insert).await;
+
+    let args = ["-node-id=a", "-join", b_at.raft.as_str()];
+    let copy = start(&first_copy, &a_at, &args).await;
+    let rows = copy.get("/db/query?level=none&q=SELECT%20x%20FROM%20t").await;
+    assert!(rows.body.contains("later"), "{}", copy.log());
+    assert!(!copy.log().contains("became leader"), "{}", copy.log());
+    copy.stop().await;
+
+    // Once `a` has been removed, no leader contacts a copy, so only the -join address reveals the cluster.
+    let removed = b.send(Method::DELETE, "/remove", &[], r#"{"id":"a"}"#).await;
+    assert_eq!(removed.status, 200, "{}", removed.body);
+    let copy = TestServer::spawn(&second_copy, &a_at, &args);
+    copy.wait_for_log("leads the same cluster").await;
+    assert_eq!(copy.get("/readyz").await.status, 503);
+    assert!(!copy.log().contains("became leader"), "{}", copy.log());
+    // An address that does not respond only delays the node.
+    b.send_signal("STOP");
+    copy.wait_ready().await;
 }
 
 #[tokio::test]
