@@ -2,10 +2,10 @@
 //! explains the model, and draws the conclusions.
 
 use protocol::Position;
-use protocol::history::{Lineage, Origin, Point, Repair, TimelineStart};
+use protocol::history::{Lineage, Origin, Point, Repair, Timeline, TimelineStart};
 
 /// Maximum number of timelines, and of repairs, in a [`Lineage`]. The lineage is part of the row that every commit
-/// writes, and must fit in the 2 KB of metadata that S3 allows for an object.
+/// writes. A leader stores the timelines in the backup repository before it begins another one.
 const LINEAGE_LENGTH_MAX: usize = 8;
 
 /// Applies the log entry at `position`, which begins a timeline.
@@ -15,22 +15,36 @@ pub fn begin_timeline(lineage: &mut Lineage, start: &TimelineStart, position: Po
         return;
     }
     let mut timeline = start.timeline;
-    timeline.term = position.term;
+    timeline.parent = last_point_before(lineage, position.index);
+    timeline.history = last.map_or(timeline.cluster, |last| last.history);
+    timeline.set_origin(match last {
+        None => Origin::Founding,
+        Some(last) if last.cluster == timeline.cluster => Origin::Election,
+        Some(_) => Origin::Recovery,
+    });
+    push_timeline(lineage, timeline, position);
+}
+
+/// Applies the log entry at `position`, which restores the source of `timeline`.
+pub fn begin_restore(lineage: &mut Lineage, mut timeline: Timeline, position: Position) {
+    let previous = last_point_before(lineage, position.index);
     if timeline.continues_log() {
-        timeline.parent = last_point_before(lineage, position.index);
-        timeline.set_origin(match last {
-            None => Origin::Founding,
-            Some(last) if last.cluster == timeline.cluster => Origin::Election,
-            Some(_) => Origin::Recovery,
-        });
+        timeline.parent = previous;
+    } else {
+        timeline.replaces = previous;
     }
+    push_timeline(lineage, timeline, position);
+}
+
+fn push_timeline(lineage: &mut Lineage, timeline: Timeline, position: Position) {
     lineage.end_index = None;
-    let timelines = &mut lineage.timelines;
-    timelines.push(timeline);
-    if timelines.len() > LINEAGE_LENGTH_MAX {
-        // Keep the start of the cluster, which determines what the cluster supersedes.
-        let is_start = timelines[1..].iter().all(|later| later.origin() == Origin::Election);
-        timelines.remove(usize::from(is_start));
+    lineage.timelines.push(Timeline {
+        term: position.term,
+        first_index: position.index,
+        ..timeline
+    });
+    if lineage.timelines.len() > LINEAGE_LENGTH_MAX {
+        lineage.timelines.remove(0);
     }
 }
 

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use prost::Message;
 use protocol::Position;
 use protocol::entry::{ClusterSettings, SettingsChange};
+use protocol::history::{RestoreRecord, Timeline};
 use protocol::request::{IdempotencyKey, WriteReply};
 use sqlite::{DatabaseOptions, DatabaseWriter, Error};
 
@@ -144,6 +145,10 @@ impl ReplicaDatabase {
             return Ok(WriteReply::default());
         }
         let mut settings = stored.unwrap_or_default();
+        // The clock stays at 0 until the first write, which shows that the database is empty.
+        if change.clock_us != 0 && self.writer.state().clock_us != 0 {
+            self.writer.state_mut().advance_clock(change.clock_us);
+        }
         settings.foreign_keys = change.foreign_keys.unwrap_or(settings.foreign_keys);
         if let Some(set) = &change.extensions {
             settings.extensions = set.extensions.clone();
@@ -157,6 +162,20 @@ impl ReplicaDatabase {
             lineage::record_repair(lineage, node, entry.position.index);
         }
         self.store_settings(&settings)
+    }
+
+    /// Adds the settings and the ancestry of a restore to the state that the restored file adopts. The settings take
+    /// effect when that file is opened, so a rejected file changes nothing.
+    pub(crate) fn record_restore(&mut self, entry: &Entry, restore: &RestoreRecord) {
+        let state = self.writer.state_mut();
+        let mut settings = ClusterSettings::decode_stored(&state.settings).unwrap_or_default();
+        settings.foreign_keys = restore.foreign_keys.unwrap_or(settings.foreign_keys);
+        let timeline = Timeline {
+            started_us: state.clock_us,
+            ..restore.timeline
+        };
+        lineage::begin_restore(settings.lineage.get_or_insert_default(), timeline, entry.position);
+        state.settings = settings.encode_to_vec().into();
     }
 
     /// Ends the open timeline if `entry` begins a new term. A term begins with a blank entry, or with the membership

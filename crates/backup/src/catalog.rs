@@ -1,163 +1,354 @@
-//! Lists and downloads the stored automatic backups, so that a running node can verify or restore them.
+//! The catalog: everything that a storage location contains, as far as the names of its objects tell.
+//!
+//! A catalog is plain data, so the planner and the retention policy are pure functions of it. It does not depend on the
+//! order of a listing, on modification times or on object metadata.
+//!
+//! A log archive that cannot be compacted gains an object every second. The catalog therefore merges contiguous segments
+//! into [`Run`]s while it reads them, and the executor lists the segments of one run at a time.
 
-use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::ErrorKind;
-use std::sync::Arc;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::TryStreamExt;
-use store::Node;
-use store::history::Relation;
+use store::history::{Histories, Lineage, Origin, Point, Timeline};
 use store::node::backup::Revision;
-use tokio::sync::Semaphore;
 
-use crate::config::AutoBackup;
-use crate::download::{check_sqlite_header, consume_download, decompress_into_file};
-use crate::error::Error;
-use crate::inventory::{InventoryEntry, InventoryReader, RelatedInventory};
-use crate::local_database::SCRATCH_PREFIX;
-use crate::reports::{BackupListing, DownloadedBackup, ListedBackup, Progress, Stage};
-use crate::storage::Destination;
+use crate::names::{
+    Backup, BackupKind, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, RECORDS_DIR, Record, Segment, format_path,
+    parse_stamped_name,
+};
+use crate::storage::object::Hasher;
 
-/// The backups at the destination of `-auto-backup`.
-pub struct StoredBackups {
-    destination: Arc<Destination>,
-    inventory: InventoryReader,
-    node: Node,
-    /// Allows only one downloaded backup at a time, because each needs disk space for the whole database.
-    download_lock: Arc<Semaphore>,
+/// Maximum number of segments in a run, which limits the memory for listing it.
+const RUN_SEGMENTS_MAX: u64 = 10_000;
+
+/// Number of segments that are added before they are merged into runs.
+const UNMERGED_SEGMENTS_MAX: usize = 8192;
+
+/// The paths of the objects that a restore has found to be damaged.
+pub(crate) type DamagedObjects = BTreeSet<String>;
+
+/// The content of a storage location.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Catalog {
+    /// The configured backup name.
+    pub name: String,
+    /// Describes the location in messages.
+    pub location: String,
+    /// The stored records, by name.
+    pub records: BTreeMap<String, Record>,
+    /// The timelines of the records, of the foreign files and of `database`.
+    pub histories: Histories,
+    /// The latest retirement of each timeline: the index, and the time in microseconds since the Unix epoch.
+    pub retirements: BTreeMap<u64, (u64, i64)>,
+    pub backups: BTreeSet<Backup>,
+    /// The backups whose file is missing or damaged.
+    pub lost: BTreeSet<Backup>,
+    /// The files in `data/` that have no manifest.
+    pub incomplete: Vec<Backup>,
+    /// Sorted by timeline and first index.
+    pub runs: Vec<Run>,
+    pub export: Export,
+    /// The first path that this release cannot parse.
+    pub unknown: Option<String>,
+    /// The database of the running node, unless it has never been written to.
+    pub database: Option<DatabasePosition>,
+    /// When the catalog was read, in microseconds since the Unix epoch.
+    pub now_us: i64,
+    /// The length of `runs` after the last merge.
+    merged_count: usize,
 }
 
-impl StoredBackups {
-    /// Creates a catalog that downloads backups to temporary directories next to the database of `node`.
-    pub(crate) fn new(config: &AutoBackup, node: Node) -> Self {
+/// The file with the configured name.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Export {
+    #[default]
+    Absent,
+    /// The file has this size, and has not been downloaded. It counts as the export of a backup.
+    Unread(u64),
+    /// The file has this [`Backup::hash`].
+    Hashed(u128),
+}
+
+/// Where the database of a running node is.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct DatabasePosition {
+    /// The end of the database's history, or `None` if it has stored nothing.
+    pub head: Option<Point>,
+    pub index: u64,
+    /// The time of the last write.
+    pub clock_us: i64,
+    /// A time at which the database had all committed writes, or 0 if none is known.
+    pub confirmed_us: i64,
+}
+
+impl DatabasePosition {
+    pub fn new(revision: &Revision, confirmed_us: i64) -> Self {
         Self {
-            destination: Arc::clone(&config.destination),
-            inventory: InventoryReader::new(config),
-            node,
-            download_lock: Arc::new(Semaphore::new(1)),
+            head: revision.lineage.head(),
+            index: revision.index,
+            clock_us: revision.clock_us,
+            confirmed_us,
+        }
+    }
+}
+
+/// Contiguous segments of one timeline and one key, among which timestamps do not jump backward.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Run {
+    /// The entries, described like one segment.
+    pub span: Segment,
+    pub stored_bytes: u64,
+    pub is_damaged: bool,
+    segment_count: u64,
+}
+
+/// The objects of a location, except for the log, before they are related to each other.
+#[derive(Default)]
+pub(crate) struct Inventory {
+    catalog: Catalog,
+    /// The sizes of the timestamped files, by timestamp.
+    stamped: BTreeMap<u64, u64>,
+    data: BTreeMap<String, Backup>,
+}
+
+impl Inventory {
+    pub fn new(name: &str, location: String, now_us: i64) -> Self {
+        let catalog = Catalog {
+            name: name.to_owned(),
+            location,
+            now_us,
+            ..Catalog::default()
+        };
+        Self {
+            catalog,
+            ..Self::default()
         }
     }
 
-    /// Describes the location of the backups.
-    pub fn describe(&self) -> String {
-        self.destination.describe()
-    }
-
-    /// Lists the backups of all clusters that use the location.
-    pub async fn list(&self) -> Result<BackupListing, Error> {
-        let inventory = self.inventory.read(|_| true).await?;
-        // Read the revision last, so that it includes the timeline of every backup of this cluster.
-        let revision = self.node.backups().fetch_revision().await?;
-        let inventory = self.inventory.relate(inventory, &revision).await?;
-        let describe = |backup: &InventoryEntry| ListedBackup {
-            name: backup.object.name.clone(),
-            time: backup.object.time(),
-            bytes: backup.object.bytes,
-            is_regular: self.inventory.is_regular(&backup.object.name),
-            cluster_id: backup
-                .stored
-                .and_then(|it| inventory.histories.cluster_of(it.point.timeline)),
-            relation: inventory.relation(backup),
-            is_suspect: inventory.is_suspect(backup),
-        };
-        let backups: Vec<ListedBackup> = inventory.backups.iter().map(describe).collect();
-        let default = match choose_default(&inventory, &backups, &revision) {
-            Ok(backup) => Ok(backup.name.clone()),
-            Err(_) if backups.is_empty() => Err(format!("there is no backup at {}", self.describe())),
-            Err(reason) => Err(format!(
-                "{reason}; name the backup to use, e.g. one of: {}; quorlite backup list shows all backups",
-                list_candidates(&backups)
-            )),
-        };
-        Ok(BackupListing { backups, default })
-    }
-
-    /// Downloads, decrypts and decompresses a backup.
-    pub(crate) async fn download(&self, backup: &ListedBackup, progress: &Progress) -> Result<DownloadedBackup, Error> {
-        let permit = Arc::clone(&self.download_lock).acquire_owned().await;
-        let permit = permit.map_err(|_| Error::Stopped)?;
-        // The size after decompression is unknown, so assume that it is similar to the size of the current database.
-        let database = std::fs::metadata(self.node.status().database);
-        let needed = backup.bytes.max(database.map_or(0, |metadata| metadata.len()));
-        let available = self.node.storage().disk_headroom_bytes();
-        let parent = self.node.storage().database_dir();
-        let what = format!("download {} to {}", backup.name, parent.display());
-        if needed > available {
-            let reason = format!("not enough disk space: about {needed} bytes needed, {available} available");
-            return Err(Error::file(what)(std::io::Error::other(reason)));
-        }
-        let dir = tempfile::Builder::new().prefix(SCRATCH_PREFIX).tempdir_in(&parent);
-        let dir = dir.map_err(Error::file(&what))?;
-        let path = dir.path().join("backup.sqlite");
-        let file = File::create_new(&path).map_err(Error::file(&what))?;
-        let progress = progress.clone();
-        let total_bytes = backup.bytes;
-        let mut bytes = 0;
-        let chunks = self.destination.get(&backup.name).await?.inspect_ok(move |chunk| {
-            bytes += chunk.len() as u64;
-            progress.set(Stage::Downloading { bytes, total_bytes });
-        });
-        let decompress = move |reader| decompress_into_file(reader, file);
-        let (file, _) = consume_download(Box::pin(chunks), &format!("read {}", backup.name), decompress).await?;
-        let mut file = file.map_err(|error| match error.kind() {
-            ErrorKind::InvalidData | ErrorKind::InvalidInput | ErrorKind::UnexpectedEof => {
-                Error::Invalid(format!("could not decompress {}: {error}", backup.name))
+    /// Adds an object of the directory `dir` of the repository, or a file next to the repository if `dir` is empty.
+    pub fn add_object(&mut self, dir: &str, name: &str, bytes: u64) {
+        let catalog = &mut self.catalog;
+        let parsed = match dir {
+            RECORDS_DIR => Record::parse(name).map(|record| catalog.add_record(record)),
+            MANIFESTS_DIR => Backup::parse_manifest_name(name).map(|backup| catalog.add_backup(backup)),
+            DATA_DIR => Backup::parse_data_name(name).map(|backup| {
+                self.data.insert(name.to_owned(), Backup { bytes, ..backup });
+            }),
+            _ => {
+                if name == catalog.name {
+                    catalog.export = Export::Unread(bytes);
+                } else if let Some((stamp, _)) = parse_stamped_name(name).filter(|(_, rest)| *rest == catalog.name) {
+                    self.stamped.insert(stamp, bytes);
+                }
+                return;
             }
-            _ => Error::file(what)(error),
-        })?;
-        check_sqlite_header(&mut file, &backup.name)?;
-        Ok(DownloadedBackup {
-            path,
-            _dir: dir,
-            _permit: permit,
-        })
-    }
-}
-
-/// Returns the backup to restore into the database at `revision` if the user names none, or the reason why there is no
-/// such backup. `backups` describes the entries of `inventory`.
-fn choose_default<'b>(
-    inventory: &RelatedInventory,
-    backups: &'b [ListedBackup],
-    revision: &Revision,
-) -> Result<&'b ListedBackup, &'static str> {
-    if !revision.is_pristine {
-        if inventory.select(Relation::Branch).any(|backup| !backup.is_corrupt()) {
-            return Err("this cluster was cloned or rolled back, and the backups belong to more than one history");
-        }
-        let latest = backups.iter().rfind(|backup| backup.is_trusted_ancestor());
-        return latest.ok_or("there is no backup of this database, except for any that are suspect or corrupt");
-    }
-    // An empty database has no history of its own, so it follows the same rule as `-auto-restore`.
-    let history = match inventory.candidates()[..] {
-        [] => None,
-        [head] => Some(inventory.histories.history(head.point)),
-        _ => return Err("the backups belong to clusters that ran concurrently, were cloned or were rolled back"),
-    };
-    let is_in_history = |entry: &InventoryEntry| match &history {
-        Some(history) => entry.stored.is_some_and(|stored| history.contains(stored.point)),
-        None => true,
-    };
-    let mut pairs = backups.iter().zip(&inventory.backups);
-    let latest = pairs.rfind(|(backup, entry)| backup.is_regular && !backup.is_suspect && is_in_history(entry));
-    latest
-        .map(|(backup, _)| backup)
-        .ok_or("all backups are suspect or corrupt")
-}
-
-/// Names the latest backup of each cluster, and of a clone or a rolled-back history.
-fn list_candidates(backups: &[ListedBackup]) -> String {
-    let mut latest = BTreeMap::new();
-    for backup in backups {
-        let owner = match (backup.relation, backup.cluster_id) {
-            (Relation::Own, _) => "this cluster".to_owned(),
-            (Relation::Branch, _) => "clone or rolled-back history".to_owned(),
-            (_, Some(cluster)) => format!("cluster {cluster:016x}"),
-            (_, None) => "unknown cluster".to_owned(),
         };
-        latest.insert(owner, &backup.name);
+        if parsed.is_none() {
+            catalog.add_unknown(dir, name);
+        }
     }
-    let described = latest.iter().map(|(owner, name)| format!("{name} ({owner})"));
-    described.collect::<Vec<_>>().join(", ")
+
+    /// Matches the files with the manifests. `export_hash` is the hash of the file with the configured name, if known.
+    pub fn into_catalog(mut self, export_hash: Option<u128>, damaged: &DamagedObjects) -> Catalog {
+        let mut catalog = self.catalog;
+        let name = catalog.name.clone();
+        for backup in &catalog.backups {
+            let stored_bytes = match backup.location {
+                Location::Stamped(stamp) => self.stamped.remove(&stamp),
+                _ => self.data.remove(&backup.file_name(&name)).map(|file| file.bytes),
+            };
+            if stored_bytes != Some(backup.bytes) {
+                catalog.lost.insert(*backup);
+            }
+        }
+        for record in catalog.records.values() {
+            if let Record::Claim { stamp, .. } = record {
+                self.stamped.remove(stamp);
+            }
+        }
+        let timeline = find_foreign_timeline(&name);
+        for (stamp, bytes) in self.stamped {
+            catalog.add_backup(Backup {
+                bytes,
+                ..Backup::foreign_stamped(timeline, stamp)
+            });
+        }
+        for file in self.data.into_values() {
+            match file.kind {
+                BackupKind::Foreign => catalog.add_backup(file),
+                _ => catalog.incomplete.push(file),
+            }
+        }
+        if let (Export::Unread(bytes), Some(hash)) = (catalog.export, export_hash) {
+            catalog.export = Export::Hashed(hash);
+            if catalog.find_exported().is_none() {
+                catalog.add_backup(Backup {
+                    bytes,
+                    ..Backup::foreign(Location::Configured, hash)
+                });
+            }
+        }
+        let is_damaged = |backup: &&Backup| {
+            !damaged.is_empty()
+                && (damaged.contains(&backup.file_path(&name)) || damaged.contains(&backup.manifest_path(&name)))
+        };
+        catalog.lost.extend(catalog.backups.iter().filter(is_damaged));
+        catalog
+    }
+}
+
+/// Returns the ID of the history of the foreign timestamped files for the backup name `name`.
+pub(crate) fn find_foreign_timeline(name: &str) -> u64 {
+    Hasher::hash(name.as_bytes()).to_id()
+}
+
+impl Catalog {
+    pub fn add_record(&mut self, record: Record) {
+        self.records.insert(record.name(), record);
+        self.learn_record(record);
+    }
+
+    fn learn_record(&mut self, record: Record) {
+        match record {
+            Record::Timeline(timeline) => self.histories.add_timeline(timeline),
+            Record::Repair(repair) => self.histories.add_repair(repair),
+            Record::Retirement { end, time_us } => {
+                let latest = self.retirements.entry(end.timeline).or_insert((end.index, time_us));
+                *latest = (end.index, time_us).max(*latest);
+            }
+            Record::Claim { .. } => {}
+        }
+    }
+
+    pub fn add_backup(&mut self, backup: Backup) {
+        if backup.kind == BackupKind::Foreign {
+            let id = backup.point.timeline;
+            self.histories.add_timeline(Timeline {
+                id,
+                history: id,
+                origin: Origin::Founding.into(),
+                ..Timeline::default()
+            });
+        }
+        self.backups.insert(backup);
+    }
+
+    /// Adds the running node's database, whose latest records may not be stored yet.
+    pub fn set_database(&mut self, lineage: &Lineage, position: DatabasePosition) {
+        for record in Record::list_for(lineage) {
+            self.learn_record(record);
+        }
+        self.database = Some(position);
+    }
+
+    /// Adds an object of the log. [`Self::merge_runs`] must follow the last call.
+    pub fn add_log_object(&mut self, name: &str, bytes: u64, damaged: &DamagedObjects) {
+        let Some(segment) = Segment::parse(name) else {
+            return self.add_unknown(LOG_DIR, name);
+        };
+        self.runs.push(Run {
+            span: Segment { hash: 0, ..segment },
+            stored_bytes: bytes,
+            is_damaged: !damaged.is_empty() && damaged.contains(&segment.path(&self.name)),
+            segment_count: 1,
+        });
+        if self.runs.len() >= self.merged_count + UNMERGED_SEGMENTS_MAX {
+            self.merge_runs();
+        }
+    }
+
+    fn add_unknown(&mut self, dir: &str, name: &str) {
+        // File managers and network file systems leave hidden files.
+        if !name.starts_with('.') {
+            let path = format_path(&self.name, dir, name);
+            self.unknown = self.unknown.take().into_iter().chain([path]).min();
+        }
+    }
+
+    /// Merges contiguous runs. A run never extends across a backup or a branch, unless a single segment does, so that
+    /// the times and sizes on both sides of those points stay known.
+    pub fn merge_runs(&mut self) {
+        let branches = self.histories.timelines().filter_map(|timeline| timeline.parent);
+        let points = branches.chain(self.backups.iter().map(|backup| backup.point));
+        let boundaries: BTreeSet<u64> = points.map(|point| point.index).collect();
+        let group = |run: &Run| (run.span.timeline, run.span.key, run.is_damaged);
+        let position = |run: &Run| (run.span.first, Reverse((run.span.last, run.span.end_us)));
+        self.runs.sort_by_key(|run| (group(run), position(run)));
+        self.runs.dedup_by(|next, run| {
+            if group(next) != group(run) {
+                return false;
+            }
+            if next.span.last > run.span.last {
+                let continues = next.span.first == run.span.last + 1
+                    && next.span.start_us >= run.span.end_us
+                    && run.segment_count + next.segment_count <= RUN_SEGMENTS_MAX
+                    && boundaries.range(run.span.first..next.span.last).next().is_none();
+                if !continues {
+                    return false;
+                }
+                run.span.last = next.span.last;
+                run.span.end_us = next.span.end_us;
+                run.span.entry_bytes = run.span.entry_bytes.saturating_add(next.span.entry_bytes);
+                run.segment_count += next.segment_count;
+            }
+            run.stored_bytes = run.stored_bytes.saturating_add(next.stored_bytes);
+            true
+        });
+        self.runs.sort_by_key(|run| (run.span.timeline, position(run)));
+        self.merged_count = self.runs.len();
+    }
+
+    /// Returns whether the location contains objects of Quorlite, as opposed to only foreign files.
+    pub fn has_repository(&self) -> bool {
+        let has_manifest = self.backups.iter().any(|backup| backup.kind != BackupKind::Foreign);
+        has_manifest || !self.records.is_empty() || !self.runs.is_empty() || self.unknown.is_some()
+    }
+
+    /// Returns whether `timeline` stands for foreign files.
+    pub fn is_foreign(&self, timeline: u64) -> bool {
+        self.histories.cluster_of(timeline) == Some(0)
+    }
+
+    /// Returns whether `backup` may contain wrong data, because its database was corrupt or had to be repaired later.
+    pub fn is_suspect(&self, backup: &Backup) -> bool {
+        backup.is_suspect || self.histories.is_suspect(backup.point)
+    }
+
+    /// Returns the latest backup of which the file with the configured name is known to be a copy.
+    pub fn find_exported(&self) -> Option<&Backup> {
+        let copies = self.backups.iter().filter(|it| self.export == Export::Hashed(it.hash));
+        copies.max_by_key(|backup| backup.taken_us)
+    }
+
+    /// Returns the backup that users call `name`.
+    pub fn find_backup(&self, name: &str) -> Option<&Backup> {
+        if name == self.name {
+            return self.find_exported();
+        }
+        self.backups.iter().find(|backup| backup.file_name(&self.name) == name)
+    }
+
+    /// Returns the name under which `backup` is shown to users.
+    pub fn format_name(&self, backup: &Backup) -> String {
+        if self.export == Export::Hashed(backup.hash) && self.find_exported() == Some(backup) {
+            self.name.clone()
+        } else {
+            backup.file_name(&self.name)
+        }
+    }
+
+    /// Returns the last stored index of each timeline that has stored a state.
+    pub fn find_stored_ends(&self) -> BTreeMap<u64, u64> {
+        let backups = self.backups.iter().map(|it| (it.point.timeline, it.point.index));
+        let runs = self.runs.iter().map(|run| (run.span.timeline, run.span.last));
+        let restores = self.histories.timelines().filter(|it| it.source.is_some());
+        let mut ends = BTreeMap::new();
+        // The empty database at entry 0 is only the start of a replay. Nobody wants it as the newest state.
+        let states = backups.chain(runs).chain(restores.map(|it| (it.id, it.first_index)));
+        for (timeline, index) in states.filter(|(_, index)| *index > 0) {
+            let end = ends.entry(timeline).or_insert(index);
+            *end = index.max(*end);
+        }
+        ends
+    }
 }

@@ -5,34 +5,42 @@ use std::path::Path;
 
 use futures_util::StreamExt;
 
-use crate::archive::Recovery;
+use crate::auto_restore::plan_restore;
 use crate::config::AnyConfig;
 use crate::error::Error;
+use crate::listing::summarize_plan;
+use crate::storage::object::Hasher;
 
 /// Tests an `-auto-backup` or `-auto-restore` file and returns a one-line summary (`quorlited backup check FILE`). If
 /// backups go to a bucket, the check writes, reads and deletes a small test object.
 pub async fn check(path: &Path) -> Result<String, Error> {
-    match AnyConfig::read(path)? {
-        AnyConfig::Restore(config) if config.is_archive => {
-            let recovery = Recovery::for_auto_restore(&config).await?;
-            recovery.fetch_summary().await
-        }
-        AnyConfig::Restore(config) => {
-            let mut chunks = config.source.get(config.source.name()).await?;
-            let start = chunks.next().await.transpose();
-            let start = start
-                .map_err(Error::bucket(format!("read {}", config.source.describe())))?
-                .unwrap_or_default();
-            let is_backup = service::is_database(&start) || start.starts_with(&[0x1f, 0x8b, 0x08]);
-            if is_backup {
-                Ok(format!("{} exists and is readable", config.source.describe()))
-            } else {
-                Err(Error::Invalid(format!(
-                    "{} is not a backup: expected a SQLite database or a gzip file",
-                    config.source.describe()
-                )))
-            }
-        }
-        AnyConfig::Backup(config) => config.destination.check_access().await,
+    let config = match AnyConfig::read(path)? {
+        AnyConfig::Backup(config) => return config.repository.destination.check_access().await,
+        AnyConfig::Restore(config) => config,
+    };
+    if let Some((reader, plan)) = plan_restore(&config).await? {
+        let plan = summarize_plan(&reader.catalog, &plan);
+        return Ok(format!(
+            "a restore from {} would choose {}",
+            reader.catalog.location, plan.description
+        ));
+    }
+    let destination = &config.repository.destination;
+    let file = destination.describe_object(&config.file);
+    let start = destination
+        .get(&config.file, &Hasher::new())
+        .await?
+        .next()
+        .await
+        .transpose();
+    let start = start
+        .map_err(Error::bucket(format!("read {file}")))?
+        .unwrap_or_default();
+    if service::is_database(&start) || start.starts_with(&[0x1f, 0x8b, 0x08]) {
+        Ok(format!("{file} exists and is readable"))
+    } else {
+        Err(Error::Invalid(format!(
+            "{file} is not a backup: expected a SQLite database or a gzip file"
+        )))
     }
 }

@@ -16,7 +16,9 @@ use common::config_file::{self, ConfigObject, ConfigResult};
 use tracing::warn;
 
 use crate::error::Error;
-use crate::history_selector::HistorySelector;
+use crate::heads::Selector;
+use crate::names::parse_stamped_name;
+use crate::repository::Repository;
 use crate::retention::Retention;
 use crate::storage::Destination;
 use crate::storage::encryption::EncryptionKey;
@@ -59,8 +61,8 @@ pub struct AutoBackup {
     pub(crate) retention: Retention,
     /// The interval between uploads of newly committed entries to the log archive, or `None` if log archiving is
     /// disabled.
-    pub archive_delay: Option<Duration>,
-    pub(crate) destination: Arc<Destination>,
+    pub(crate) archive_delay: Option<Duration>,
+    pub(crate) repository: Arc<Repository>,
 }
 
 /// The parsed `-auto-restore` configuration.
@@ -69,11 +71,11 @@ pub struct AutoRestore {
     /// The operator's timeout for the complete download. Without it, a download only times out if it makes no progress.
     pub(crate) timeout: Option<Duration>,
     pub(crate) continue_on_failure: bool,
-    /// Whether to restore the latest state of the log archive instead of a backup.
-    pub(crate) is_archive: bool,
     /// The history to restore, if the location contains several.
-    pub(crate) selector: HistorySelector,
-    pub(crate) source: Arc<Destination>,
+    pub(crate) selector: Selector,
+    /// The configured name. Unlike the name of the repository, it may begin with a timestamp.
+    pub(crate) file: String,
+    pub(crate) repository: Arc<Repository>,
 }
 
 impl AutoBackup {
@@ -96,25 +98,25 @@ impl AutoBackup {
         };
         let delay = fields.duration("delay")?.unwrap_or(DEFAULT_ARCHIVE_DELAY);
         let archive_delay = fields.flag("continuous")?.then_some(delay);
-        if !is_timestamped && archive_delay.is_none() && retention != Retention::default() {
-            return Err(
-                "`keep_last` and `keep_days` require `\"timestamp\": true`, because otherwise each backup \
-                 overwrites the previous one"
-                    .to_owned(),
-            );
-        }
         if retention.last == Some(0) {
             return Err("`keep_last` must be at least 1".to_owned());
         }
         let destination = parse_destination(&kind, fields, timeout)?;
+        destination.check_writable()?;
+        let is_vacuumed = fields.flag("vacuum")?;
+        if is_vacuumed && archive_delay.is_some() {
+            warn!(
+                "ignoring `vacuum` because `continuous` is set; vacuuming can change the rowids on which the log depends"
+            );
+        }
         Ok(Self {
             interval,
             is_compressed: !fields.flag("no_compress")?,
             is_timestamped,
-            is_vacuumed: fields.flag("vacuum")?,
+            is_vacuumed: is_vacuumed && archive_delay.is_none(),
             retention,
             archive_delay,
-            destination: Arc::new(destination),
+            repository: Arc::new(Repository::new(destination)),
         })
     }
 
@@ -132,21 +134,23 @@ impl AutoRestore {
 
     fn from_fields(fields: &ConfigObject) -> ConfigResult<Self> {
         let kind = parse_storage_type(fields)?;
-        let is_archive = fields.flag("continuous")?;
-        let selector =
-            HistorySelector::parse(&fields.string("cluster")?).map_err(|error| format!("`cluster`: {error}"))?;
-        if kind == "file" && !is_archive {
-            return Err(
-                "`type` must be \"s3\", \"gcs\" or \"azure\" for a restore; to load a local file, use POST /db/load"
-                    .to_owned(),
-            );
+        // The log is always restored. The field is accepted, so that one file can serve both flags.
+        fields.flag("continuous")?;
+        if fields.has_field("cluster") {
+            return Err("`cluster` is not supported; use \"history\": \"ID\"".to_owned());
+        }
+        let selector = Selector::parse(&fields.string("history")?, Selector::Only);
+        let mut source = parse_destination(&kind, fields, DEFAULT_REQUEST_TIMEOUT)?;
+        let file = source.name().to_owned();
+        if let Some((_, name)) = parse_stamped_name(&file) {
+            source.set_name(name.to_owned());
         }
         Ok(Self {
             timeout: fields.duration("timeout")?,
             continue_on_failure: fields.flag("continue_on_failure")?,
-            is_archive,
-            selector,
-            source: Arc::new(parse_destination(&kind, fields, DEFAULT_REQUEST_TIMEOUT)?),
+            selector: selector.map_err(|error| format!("`history`: {error}"))?,
+            file,
+            repository: Arc::new(Repository::new(source)),
         })
     }
 }

@@ -4,7 +4,8 @@
 //! two, so a slow disk slows down the download.
 
 use std::fs::File;
-use std::io::{self, BufReader, Cursor, Read, Seek, Write};
+use std::io::{self, BufReader, Cursor, ErrorKind, Read};
+use std::path::Path;
 
 use bytes::Bytes;
 use flate2::read::MultiGzDecoder;
@@ -23,36 +24,45 @@ const SQLITE_HEADER_PREFIX_BYTES: u64 = 32;
 /// Capacity, in chunks, of the channel between the download and the decompression thread.
 const DOWNLOAD_QUEUE_CHUNKS_MAX: usize = 16;
 
-/// Completes the error message "could not …" when the downloaded backup cannot be read. The backup is in an anonymous
-/// temporary file, so there is no path to report.
-pub(crate) const READ_BACKUP_CONTEXT: &str = "read the downloaded backup";
-
-/// Passes a download to `consume`, which runs on Tokio's blocking pool. Returns the result of `consume` and the number
-/// of bytes received. `what` describes the operation for the error message "could not {what}".
-pub(crate) async fn consume_download<T: Send + 'static>(
-    mut download: Download,
-    what: &str,
-    consume: impl FnOnce(DownloadReader) -> T + Send + 'static,
-) -> Result<(T, usize), Error> {
+/// Writes `download` to a new file at `path`, and decompresses it if it is gzipped. `object` names the download in
+/// errors.
+///
+/// # Errors
+///
+/// Returns [`Error::Damaged`] unless the result is a SQLite file.
+pub(crate) async fn save_database(mut download: Download, object: &str, path: &Path) -> Result<(), Error> {
     let (tx, chunks) = mpsc::channel(DOWNLOAD_QUEUE_CHUNKS_MAX);
     let chunk = Bytes::new();
-    let consumer = tokio::task::spawn_blocking(move || consume(DownloadReader { chunks, chunk }));
-    let mut received = 0;
+    let file = path.to_owned();
+    let writer = tokio::task::spawn_blocking(move || decompress_into_file(DownloadReader { chunks, chunk }, &file));
     while let Some(chunk) = download.next().await {
-        let chunk = chunk.map_err(Error::bucket(what.to_owned()))?;
-        received += chunk.len();
-        if tx.send(chunk).await.is_err() {
-            // `consume` has stopped reading, normally because it failed. Its result is returned below.
+        if tx
+            .send(chunk.map_err(Error::bucket(format!("read {object}")))?)
+            .await
+            .is_err()
+        {
+            // The writer has failed. Its error is returned below.
             break;
         }
     }
     drop(tx);
-    let result = consumer.await.map_err(io::Error::other).map_err(Error::file(what))?;
-    Ok((result, received))
+    let reason = match writer.await.unwrap_or_else(|error| Err(io::Error::other(error))) {
+        Ok(header) if is_database(&header) => return Ok(()),
+        Ok(_) => "is not a SQLite database or a gzip-compressed SQLite database".to_owned(),
+        Err(error) => match error.kind() {
+            ErrorKind::InvalidData | ErrorKind::InvalidInput | ErrorKind::UnexpectedEof => {
+                format!("could not be decompressed: {error}")
+            }
+            _ => return Err(Error::file(format!("write {}", path.display()))(error)),
+        },
+    };
+    let object = object.to_owned();
+    Err(Error::Damaged { object, reason })
 }
 
-/// Writes the received bytes to `file`, and decompresses them if they are gzipped.
-pub(crate) fn decompress_into_file(mut reader: DownloadReader, mut file: File) -> io::Result<File> {
+/// Writes the received bytes to `path`, and returns the start of the file.
+fn decompress_into_file(mut reader: DownloadReader, path: &Path) -> io::Result<Vec<u8>> {
+    let mut file = File::create(path)?;
     let mut start = Vec::new();
     reader.by_ref().take(GZIP_MAGIC.len() as u64).read_to_end(&mut start)?;
     let is_gzipped = start == GZIP_MAGIC;
@@ -62,12 +72,15 @@ pub(crate) fn decompress_into_file(mut reader: DownloadReader, mut file: File) -
     } else {
         io::copy(&mut BufReader::new(input), &mut file)?
     };
-    file.flush()?;
-    Ok(file)
+    let mut header = Vec::new();
+    File::open(path)?
+        .take(SQLITE_HEADER_PREFIX_BYTES)
+        .read_to_end(&mut header)?;
+    Ok(header)
 }
 
 /// Adapts a channel of chunks to a blocking [`Read`].
-pub(crate) struct DownloadReader {
+struct DownloadReader {
     chunks: mpsc::Receiver<Bytes>,
     chunk: Bytes,
 }
@@ -83,21 +96,5 @@ impl Read for DownloadReader {
         let length = buffer.len().min(self.chunk.len());
         buffer[..length].copy_from_slice(&self.chunk.split_to(length));
         Ok(length)
-    }
-}
-
-/// Checks that `file` starts with a SQLite database header. `source` describes the backup's location for the error.
-pub(crate) fn check_sqlite_header(file: &mut File, source: &str) -> Result<(), Error> {
-    let mut header = Vec::new();
-    let read = file
-        .rewind()
-        .and_then(|()| (&*file).take(SQLITE_HEADER_PREFIX_BYTES).read_to_end(&mut header));
-    read.map_err(Error::file(READ_BACKUP_CONTEXT))?;
-    if is_database(&header) {
-        Ok(())
-    } else {
-        Err(Error::Invalid(format!(
-            "{source} is not a SQLite database or a gzip-compressed SQLite database"
-        )))
     }
 }

@@ -6,6 +6,14 @@ use std::path::PathBuf;
 use common::root_cause;
 use serde_json::Value;
 
+/// Parts of the URLs at which `object_store` requests the machine's credentials if it finds no others.
+const METADATA_SERVICES: [&str; 4] = [
+    "169.254.169.254",
+    "/latest/api/token",
+    "/latest/meta-data/",
+    "/computeMetadata/",
+];
+
 /// An error from a backup, a restore or the log archive.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -32,8 +40,8 @@ pub enum Error {
         what: String,
         /// A one-line description of the cause.
         reason: String,
-        /// True if the operation failed because the bucket or object does not exist.
-        is_not_found: bool,
+        /// The HTTP status, or 0 if it is unknown.
+        status: u16,
     },
     /// An object cannot be decrypted with the configured keys, or is unexpectedly unencrypted.
     #[error("could not {what}: {reason}")]
@@ -42,8 +50,17 @@ pub enum Error {
         what: String,
         /// What is wrong, and how to fix it.
         reason: &'static str,
-        /// Whether the object is unencrypted even though a key is configured.
-        is_plaintext: bool,
+    },
+    /// The requested state cannot be restored, or not without a decision.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    /// An object of the repository is missing, or does not have the content that was stored.
+    #[error("{object} {reason}")]
+    Damaged {
+        /// The object's path in the storage location.
+        object: String,
+        /// What is wrong with it, e.g. "is missing".
+        reason: String,
     },
     /// This node could not produce a copy of its database.
     #[error("could not copy the database: {0}")]
@@ -56,14 +73,50 @@ pub enum Error {
     Stopped,
 }
 
+/// The planner's explanation of why it returns no plan.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub struct Refusal {
+    pub(crate) reason: RefusalReason,
+    /// The reason, followed by what can be restored instead.
+    pub(crate) message: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RefusalReason {
+    /// The history has stored nothing.
+    Empty,
+    /// Several histories match.
+    SeveralHeads,
+    /// No history, or no backup, has the requested name.
+    NoMatch,
+    /// An object has an unknown format or no timeline, and may contain the newest state.
+    UnknownObject,
+    /// The target is in a gap, or outside the stored history.
+    Unreachable,
+    /// The time or the index occurs more than once.
+    Ambiguous,
+    MissingKey,
+    Suspect,
+}
+
+impl RefusalReason {
+    pub fn refuse(self, message: impl Into<String>) -> Refusal {
+        Refusal {
+            reason: self,
+            message: message.into(),
+        }
+    }
+}
+
 /// The cause of a failed storage operation. [`Error::bucket`] adds the name of the operation, which turns the cause
 /// into an [`Error`].
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum StorageError {
     /// The bucket returned an error or could not be reached.
-    Bucket { reason: String, is_not_found: bool },
+    Bucket { reason: String, status: u16 },
     /// The object cannot be decrypted with the configured keys, or is unencrypted even though a key is configured.
-    Encryption { reason: &'static str, is_plaintext: bool },
+    Encryption(&'static str),
     /// The data source failed during an upload, e.g. because the database could not be read.
     Copy(String),
 }
@@ -78,16 +131,8 @@ impl Error {
     /// Returns a `map_err` callback that adds the name of the failed bucket operation.
     pub(crate) fn bucket(what: String) -> impl FnOnce(StorageError) -> Self {
         move |error| match error {
-            StorageError::Bucket { reason, is_not_found } => Self::Bucket {
-                what,
-                reason,
-                is_not_found,
-            },
-            StorageError::Encryption { reason, is_plaintext } => Self::Encryption {
-                what,
-                reason,
-                is_plaintext,
-            },
+            StorageError::Bucket { reason, status } => Self::Bucket { what, reason, status },
+            StorageError::Encryption(reason) => Self::Encryption { what, reason },
             StorageError::Copy(why) => Self::Copy(why),
         }
     }
@@ -100,7 +145,7 @@ impl Error {
     /// Returns whether this error means that the object or file does not exist.
     pub(crate) fn is_not_found(&self) -> bool {
         match self {
-            Self::Bucket { is_not_found, .. } => *is_not_found,
+            Self::Bucket { status, .. } => *status == 404,
             Self::File { source, .. } => source.kind() == io::ErrorKind::NotFound,
             _ => false,
         }
@@ -117,8 +162,8 @@ impl From<store::Error> for Error {
 impl From<Error> for service::Error {
     fn from(error: Error) -> Self {
         let kind = match error {
-            Error::Invalid(_) | Error::Encryption { .. } | Error::Bucket { is_not_found: true, .. } => {
-                service::FailureKind::InvalidDatabase
+            Error::Refused(_) | Error::Invalid(_) | Error::Damaged { .. } | Error::Encryption { .. } => {
+                service::FailureKind::Rejected
             }
             _ => service::FailureKind::Failed,
         };
@@ -131,7 +176,7 @@ impl StorageError {
     pub fn from_message(reason: impl Into<String>) -> Self {
         Self::Bucket {
             reason: reason.into(),
-            is_not_found: false,
+            status: 0,
         }
     }
 
@@ -147,7 +192,7 @@ impl StorageError {
                 "" => message,
                 hint => format!("{hint} ({message})"),
             },
-            is_not_found: status == 404,
+            status,
         }
     }
 }
@@ -161,6 +206,11 @@ impl From<object_store::Error> for StorageError {
             _ => 0,
         };
         let full_text = error.to_string();
+        if METADATA_SERVICES.iter().any(|host| full_text.contains(host)) {
+            let reason = "no credentials were found; set them in the `sub` object of the configuration file, in the \
+                 environment, or with an instance role";
+            return Self::from_message(reason.to_owned());
+        }
         let message = [xml_element(&full_text, "Code"), xml_element(&full_text, "Message")];
         let message = message.into_iter().flatten().collect::<Vec<_>>().join(": ");
         let reason = match (status_hint(status), message.as_str()) {
@@ -175,10 +225,7 @@ impl From<object_store::Error> for StorageError {
             (hint, "") => hint.to_owned(),
             (hint, message) => format!("{hint} ({message})"),
         };
-        Self::Bucket {
-            reason,
-            is_not_found: status == 404,
-        }
+        Self::Bucket { reason, status }
     }
 }
 

@@ -1,66 +1,75 @@
-//! Automatic backups, automatic restore, and the log archive for point-in-time recovery.
+//! The backup repository: scheduled backups, the log archive, and every way to restore from them.
 //!
 //! ```text
-//!  config ──► Uploader: backs up this node's database on a schedule ──► Destination: a bucket or a directory
-//!         ├─► Restore: downloads a backup, which the first leader of a new cluster loads through the Raft log
-//!         ├─► Backups: takes, lists, verifies and restores backups on request, for the HTTP API
-//!         └─► archive: uploads the Raft log, from which any past state can be rebuilt
+//!  Scheduler (leader) ──► repository: a bucket or a directory ──► Catalog ──► planner ──► executor ──► a database
+//!                                                                               └──► listing, search, retention
 //! ```
+//!
+//! One function, the planner, sees everything that a storage location contains, and either returns how to rebuild the
+//! requested state or refuses. docs/internals/backups.md explains the design, and lists its invariants.
 //!
 //! A module imports only modules that are on the same line or below it:
 //!
 //! ```text
-//!  operations                     the tasks that an operator starts on a running node
-//!  check, restore, catalog        `quorlited backup check`, `-auto-restore`, and the list of stored backups
-//!  uploader                       scheduled backups
-//!  inventory                      which backups are stored, and whose they are
-//!  archive                        the log archive
-//!  config, history_selector       the configuration files, and the choice of a history to restore
-//!  retention                      which backups have expired
-//!  local_database, download       the data before an upload, and after a download
-//!  storage                        buckets and directories, with their credentials and encryption
-//!  status, reports                the state of the tasks, and their results
-//!  error, blocking, timestamp     errors, time formats, and disk I/O outside of the async runtime
+//!  operations, offline, auto_restore, check   the entry points for the HTTP API and for `quorlited`
+//!  scheduler                                  the task that writes to the repository
+//!  config                                     the configuration files
+//!  search, executor                           read what the planner selects
+//!  repository                                 reads and writes the objects
+//!  listing, retention, planner, heads         pure functions of the catalog
+//!  catalog, names                             what the location contains
+//!  local_database, download                   the data before an upload, and after a download
+//!  storage                                    buckets and directories, with their credentials and encryption
+//!  status, reports                            the state of the tasks, and their results
+//!  error, blocking, timestamp, text_filter    utilities
 //! ```
 //!
 //! Invariants:
 //!
-//! * Only the leader takes backups. A scheduled backup is skipped if the destination already has the current content.
-//! * A database that has never been written to does not replace an existing backup.
-//! * A cluster overwrites or expires only its own ancestors, as defined by [`store::history`].
-//! * Uploads are atomic: a backup appears under its name completely or not at all.
+//! * Uploads are atomic: an object appears under its name completely or not at all.
 //! * Memory use is independent of the database size (invariant D12); see `PARTS_IN_FLIGHT_MAX` in
 //!   `storage::object_bucket`.
-//! * If a key is configured, all uploaded database content is encrypted. Object names, timestamps and log indexes are
-//!   not encrypted.
+//! * If a key is configured, all uploaded database content is encrypted. Object names, which contain timestamps and log
+//!   indexes, are not encrypted.
 //! * Logs and errors never contain keys or the text of a configuration file.
 
-pub mod archive;
+mod auto_restore;
 mod blocking;
 mod catalog;
 mod check;
 mod config;
 mod download;
 mod error;
-mod history_selector;
-mod inventory;
+mod executor;
+mod heads;
+mod listing;
 mod local_database;
+mod names;
+mod offline;
 mod operations;
+mod planner;
 pub mod reports;
-mod restore;
+mod repository;
 mod retention;
+mod scheduler;
+mod search;
 pub mod status;
 mod storage;
+mod text_filter;
 mod timestamp;
-mod uploader;
+
+#[cfg(test)]
+mod tests;
 
 pub use sqlite::transfer::table_restore::TableChange;
 
-pub use crate::catalog::StoredBackups;
+pub use crate::auto_restore::Restore;
 pub use crate::check::check;
 pub use crate::config::{AutoBackup, AutoRestore};
-pub use crate::error::Error;
-pub use crate::operations::{Backups, DrillPlan, DrillReport, TableRestoreReport, TableRestoreRequest};
-pub use crate::restore::Restore;
+pub use crate::error::{Error, Refusal};
+pub use crate::offline::{ArchiveEnd, Offline, OfflineRestore, fetch_archive_end};
+pub use crate::operations::{Backups, TableRestoreReport, TableRestoreRequest};
+pub use crate::repository::Settings;
+pub use crate::scheduler::Scheduler;
 pub use crate::storage::encryption::create_key_file;
-pub use crate::uploader::Uploader;
+pub use crate::timestamp::{format_utc, parse_time};

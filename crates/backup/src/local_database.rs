@@ -1,5 +1,4 @@
-//! This node's database as the source of scheduled backups and base backups: its size, whether it is corrupt, and the
-//! stream that copies it.
+//! This node's database as the source of backups: its size, whether it can be trusted, and the stream that copies it.
 
 use std::path::PathBuf;
 
@@ -7,20 +6,33 @@ use futures_util::{StreamExt, stream};
 use service::{BodyStream, CancelOnDrop, ResponseBody, TruncatedBody};
 use sqlite::QueryCancelToken;
 use store::Node;
+use store::problems::ProblemKind;
+use tempfile::TempDir;
 use tokio::sync::watch;
+
+use crate::error::Error;
 
 /// Name prefix of the temporary directories that are created next to a node's databases. The node deletes any leftover
 /// directories with this prefix at its next startup.
-pub(crate) const SCRATCH_PREFIX: &str = "scratch-";
+const SCRATCH_PREFIX: &str = "scratch-";
+
+/// Creates a temporary directory next to the node's databases.
+pub(crate) fn create_scratch_dir(node: &Node) -> Result<TempDir, Error> {
+    let parent = node.storage().database_dir();
+    let dir = tempfile::Builder::new().prefix(SCRATCH_PREFIX).tempdir_in(&parent);
+    dir.map_err(Error::file(format!("create a directory in {}", parent.display())))
+}
 
 /// Returns the size of the database file, as an estimate of the size of a backup.
 pub(crate) fn database_bytes(node: &Node) -> u64 {
     std::fs::metadata(node.status().database).map_or(0, |metadata| metadata.len())
 }
 
-/// Returns whether the latest verification found corruption in this node's database.
-pub(crate) fn is_database_corrupt(node: &Node) -> bool {
-    node.status().health.corruption.is_some()
+/// Returns false if this node's database is known to be corrupt, or to differ from another replica.
+pub(crate) fn is_database_trusted(node: &Node) -> bool {
+    let problems = node.monitor().problems().list();
+    let has_diverged = problems.iter().any(|it| it.name == ProblemKind::ReplicaDiverged.name());
+    node.status().health.corruption.is_none() && !has_diverged
 }
 
 /// Returns whether automatic backups are enabled for the cluster.
@@ -35,18 +47,21 @@ pub(crate) async fn validate_database_file(node: &Node, path: PathBuf) -> Result
     node.loader().validate_database_file(path, cancel.0.clone()).await
 }
 
-/// Converts `body` to a stream that returns an error as soon as the sender of `stop` is dropped, which aborts the
-/// upload.
-pub(crate) fn abort_on_stop(stop: watch::Receiver<()>, body: ResponseBody) -> BodyStream {
-    let body: BodyStream = match body {
+/// Returns the bytes of `body` as a stream.
+pub(crate) fn into_stream(body: ResponseBody) -> BodyStream {
+    match body {
         ResponseBody::Complete(bytes) => Box::pin(stream::iter([Ok(bytes)])),
         ResponseBody::Stream(chunks) => chunks,
-    };
+    }
+}
+
+/// Makes `body` return an error as soon as the sender of `stop` is dropped, which aborts the upload.
+pub(crate) fn abort_on_stop(stop: watch::Receiver<()>, body: BodyStream) -> BodyStream {
     Box::pin(stream::unfold(Some((body, stop)), |state| async move {
         let (mut body, mut stop) = state?;
         tokio::select! {
             biased;
-            _ = stop.changed() => Some((Err(TruncatedBody("node is shutting down".to_owned())), None)),
+            _ = stop.changed() => Some((Err(TruncatedBody("this node is no longer the leader, or is shutting down".to_owned())), None)),
             chunk = body.next() => chunk.map(|chunk| (chunk, Some((body, stop)))),
         }
     }))

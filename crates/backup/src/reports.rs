@@ -1,25 +1,24 @@
-//! The options, progress reports and results of the tasks in [`crate::Backups`].
+//! The requests, progress reports and results of the tasks in [`crate::Backups`] and [`crate::Offline`]. The results are
+//! serialized as the HTTP API returns them.
 
-use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::SystemTime;
 
 use parking_lot::Mutex;
-use service::{Error, FailureKind};
-use store::history::Relation;
-use store::node::archive::ArchiveReplay;
-use tempfile::TempDir;
-use tokio::sync::OwnedSemaphorePermit;
+use serde::Serialize;
+
+use crate::timestamp::{format_rfc3339, parse_time};
 
 /// What a recovery task is doing.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(tag = "stage", rename_all = "lowercase")]
 pub enum Stage {
     /// Waiting for the leader, the storage service or another task.
     #[default]
     Waiting,
     /// The leader is uploading a backup.
     Uploading {
-        /// Bytes uploaded so far, if this node is the leader.
+        /// Bytes uploaded so far, if known.
+        #[serde(skip_serializing_if = "Option::is_none")]
         bytes: Option<u64>,
     },
     /// Downloading a backup.
@@ -27,6 +26,13 @@ pub enum Stage {
         /// Bytes received so far.
         bytes: u64,
         /// The stored size of the backup.
+        total_bytes: u64,
+    },
+    /// Searching the log archive.
+    Searching {
+        /// Size of the entries that have been searched.
+        bytes: u64,
+        /// Size of the entries in the requested range, at most.
         total_bytes: u64,
     },
     /// Checking the integrity of a backup.
@@ -65,118 +71,209 @@ impl Progress {
     }
 }
 
-/// The stored backups.
-#[derive(Clone, Debug)]
-pub struct BackupListing {
-    /// The backups, oldest first.
-    pub backups: Vec<ListedBackup>,
-    /// The name of the backup to restore if the user names none, or the reason why the user must name one.
-    pub default: Result<String, String>,
-}
-
-/// A stored backup.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ListedBackup {
-    /// The name of the object or file, without its directory.
-    pub name: String,
-    /// When the backup was stored.
-    pub time: SystemTime,
-    /// The stored size, after compression and encryption.
-    pub bytes: u64,
-    /// Whether the backup can be selected as the latest one. False for the backup of a corrupt database, and for a
-    /// copy that preserves an overwritten backup.
-    pub is_regular: bool,
-    /// The ID of the cluster that stored the backup, or `None` if the backup records no history.
-    pub cluster_id: Option<u64>,
-    /// How the backup relates to this node's database.
-    pub relation: Relation,
-    /// Whether the node that stored the backup had to be repaired later, so that the backup may contain wrong data.
-    pub is_suspect: bool,
-}
-
-impl ListedBackup {
-    /// Returns whether this is a regular, trusted backup of an earlier state of this node's database.
-    pub fn is_trusted_ancestor(&self) -> bool {
-        self.is_regular && !self.is_suspect && matches!(self.relation, Relation::Own | Relation::Ancestor)
-    }
-
-    /// Returns whether `other` describes the same stored object.
-    pub fn is_same_object(&self, other: &Self) -> bool {
-        self.name == other.name && self.time == other.time && self.bytes == other.bytes
-    }
-
-    /// Returns the error for a restore whose backup was overwritten after the user selected it.
-    pub fn to_replaced_error(&self) -> Error {
-        let reason = format!(
-            "backup {} was replaced after it was selected; list the backups and select one again",
-            self.name
-        );
-        Error::new(FailureKind::Rejected, reason)
-    }
-}
-
-/// A backup in a temporary SQLite file.
-pub(crate) struct DownloadedBackup {
-    /// The path of the file.
-    pub path: PathBuf,
-    /// The file's directory, which is removed when dropped.
-    pub _dir: TempDir,
-    /// Delays the next download until the directory has been removed.
-    pub _permit: OwnedSemaphorePermit,
-}
-
-/// Which history a point-in-time recovery follows, and what it trusts.
+/// The state to restore, as the user wrote it. Empty fields select the newest state of the default history.
 #[derive(Clone, Debug, Default)]
-pub struct RecoveryOptions {
-    /// The ID of a cluster or a history. If empty, the recovery follows the history of this node's database.
-    pub cluster: String,
-    /// Whether to skip the comparison with the recorded hashes, and to accept a suspect base backup.
+pub struct RestoreRequest {
+    /// The name of a backup.
+    pub name: String,
+    /// A time, `INDEX` or `CLUSTER:INDEX`.
+    pub at: String,
+    /// The ID of a history.
+    pub history: String,
+    /// Whether to accept suspect backups, to skip the recorded hashes, and to replace a database that cannot be stored.
     pub is_forced: bool,
 }
 
-/// How far a replay of the whole log archive got.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ArchiveRehearsal {
-    /// The last entry that was replayed.
+impl RestoreRequest {
+    /// Replaces a relative time with the absolute time that it means now.
+    pub(crate) fn resolve_time(&self) -> Self {
+        let at = parse_time(&self.at).map_or_else(|_| self.at.clone(), format_rfc3339);
+        Self { at, ..self.clone() }
+    }
+}
+
+/// What a restore would do.
+#[derive(Clone, Debug, Serialize)]
+pub struct PlanSummary {
+    /// The ID of the history.
+    pub history: String,
+    /// Whether that is the history of this node's database.
+    pub is_own: bool,
+    /// The target as an absolute time or as `CLUSTER:INDEX`.
+    pub at: String,
+    /// The name of the backup from which the restore starts.
+    pub backup: String,
+    /// Whether the restore replays the log archive.
+    pub replays_log: bool,
+    /// A description for the user.
+    pub description: String,
+}
+
+/// A restored state.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct RestorePoint {
+    /// The last log entry that the state includes, or 0 for a file without a manifest.
     pub index: u64,
-    /// The time of the last write that was replayed.
-    pub time: SystemTime,
+    /// The time of the last write that the state includes, in RFC 3339.
+    pub time: String,
+    /// The state as `CLUSTER:INDEX`.
+    pub at: String,
+}
+
+impl RestorePoint {
+    pub(crate) fn new(cluster: u64, index: u64, time_us: i64) -> Self {
+        let index = if cluster == 0 { 0 } else { index };
+        Self {
+            index,
+            time: format_rfc3339(time_us),
+            at: format!("{cluster:016x}:{index}"),
+        }
+    }
+}
+
+/// The result of a restore of the whole database.
+#[derive(Clone, Debug, Serialize)]
+pub struct RestoreReport {
+    /// The ID of the restored history.
+    pub history: String,
+    /// The restored state.
+    pub restore_point: RestorePoint,
+    /// The name of the backup from which the restore started.
+    pub backup: String,
+    /// The log index of the restore.
+    pub index: u64,
+    /// The name of the backup of the replaced database, if one was stored.
+    pub undo_backup: Option<String>,
+    /// The problems that the restore has bypassed.
+    pub warnings: Vec<String>,
+}
+
+/// The result of a restore drill.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct DrillReport {
+    /// Whether the state was restored, and all objects that were read are intact.
+    pub is_valid: bool,
+    /// Why the drill failed.
+    pub problem: Option<String>,
+    /// The ID of the history.
+    pub history: Option<String>,
+    /// The name of the backup from which the restore started.
+    pub backup: Option<String>,
+    /// The restored state.
+    pub restore_point: Option<RestorePoint>,
     /// Number of the cluster's recorded hashes that the replay matched.
     pub matched_hashes: u64,
+    /// How long the drill took.
+    pub seconds: f64,
 }
 
-/// A database rebuilt as of a past point in time.
-pub(crate) struct RecoveredDatabase {
-    /// The rebuilt database.
-    pub replay: ArchiveReplay,
-    /// The database's directory, which is removed when dropped.
-    pub _dir: TempDir,
+/// Everything that can be restored from a storage location.
+#[derive(Clone, Debug, Serialize)]
+pub struct Listing {
+    /// The storage location.
+    pub destination: String,
+    /// The histories, including the retired ones.
+    pub histories: Vec<ListedHistory>,
+    /// The backups, oldest first.
+    pub backups: Vec<ListedBackup>,
+    /// What a restore without arguments would choose.
+    pub default: Option<PlanSummary>,
+    /// Why a restore without arguments would be refused.
+    pub no_default_reason: Option<String>,
+    /// The listing as lines of text.
+    pub summary: Vec<String>,
 }
 
-/// Selects the log archive entries to list.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct ArchiveFilter<'a> {
-    /// The time of the earliest entry to list. If empty, defaults to one hour before the last entry.
-    pub since: &'a str,
-    /// The time or log index of the last entry to list. If empty, defaults to the latest archived entry.
-    pub at: &'a str,
+/// A history in a [`Listing`].
+#[derive(Clone, Debug, Serialize)]
+pub struct ListedHistory {
+    /// The ID that selects the history.
+    pub id: String,
+    /// `head` or `retired`.
+    pub state: &'static str,
+    /// Whether this is the history of this node's database.
+    pub is_own: bool,
+    /// Whether the history consists of files without a manifest.
+    pub is_foreign: bool,
+    /// The ID of the cluster that wrote the end of the history.
+    pub cluster_id: Option<String>,
+    /// The ID of the history from which this history branched off, or of the cluster that it last continued.
+    pub parent: Option<String>,
+    /// The stored size, including the objects that other histories share.
+    pub bytes: u64,
+    /// The states that can be restored.
+    pub ranges: Vec<ListedRange>,
+    /// The entries between and after the ranges.
+    pub gaps: Vec<ListedGap>,
+}
+
+/// Consecutive states that can be restored. Indexes have the form `INDEX` or `CLUSTER:INDEX`.
+#[derive(Clone, Debug, Serialize)]
+pub struct ListedRange {
+    /// The first index.
+    pub first: String,
+    /// The last index.
+    pub last: String,
+    /// The earliest time, in RFC 3339.
+    pub from: String,
+    /// The latest time.
+    pub until: String,
+}
+
+/// Consecutive states that cannot be restored.
+#[derive(Clone, Debug, Serialize)]
+pub struct ListedGap {
+    /// The first index.
+    pub first: String,
+    /// The last index.
+    pub last: String,
+}
+
+/// A backup in a [`Listing`].
+#[derive(Clone, Debug, Serialize)]
+pub struct ListedBackup {
+    /// The name that selects the backup.
+    pub name: String,
+    /// The ID of a history that contains the backup.
+    pub history: String,
+    /// When the backup was taken, in RFC 3339.
+    pub time: String,
+    /// The last log entry that the backup includes, or 0 for a file without a manifest.
+    pub index: u64,
+    /// The stored size, after compression and encryption.
+    pub bytes: u64,
+    /// `scheduled`, `requested`, `extra`, `undo` or `foreign`.
+    pub kind: &'static str,
+    /// Whether the backup may contain wrong data, because its database was corrupt or had to be repaired later.
+    pub is_suspect: bool,
+    /// Whether the backup's file is missing, or has the wrong size.
+    pub is_missing: bool,
+}
+
+/// Selects the writes to search for.
+#[derive(Clone, Debug, Default)]
+pub struct SearchRequest {
+    /// The time of the earliest write. If empty, defaults to one hour before the last write in the range.
+    pub since: String,
+    /// The time or the index of the last write. If empty, defaults to the latest archived write.
+    pub at: String,
     /// A substring that the statements must contain, ignoring case, identifier quotes, schema names and spacing.
-    pub contains: &'a str,
-    /// The ID of the cluster or history to search. If empty, defaults to the history of this node's database.
-    pub cluster: &'a str,
-    /// Maximum number of entries. If more match, the latest are returned.
+    pub contains: String,
+    /// The ID of the history to search. If empty, defaults to the history of this node's database.
+    pub history: String,
+    /// Maximum number of writes. If more match, the latest are returned.
     pub count_max: usize,
 }
 
-/// A summary of an entry in the log archive.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ArchivedEntrySummary {
+/// A write in the log archive.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct FoundEntry {
     /// The entry's index.
     pub index: u64,
-    /// If the entry precedes a restore, the ID of the history to which `index` refers.
-    pub history: Option<u64>,
-    /// When the entry was proposed, according to the leader's clock.
-    pub time: SystemTime,
+    /// The index in the form that selects the entry: `INDEX`, or `CLUSTER:INDEX`.
+    pub position: String,
+    /// When the entry was proposed according to the leader's clock, in RFC 3339.
+    pub time: String,
     /// The entry's statements without parameters, or a description if it has no statements.
     pub text: String,
     /// Whether the entry or any of its statements returned an error. Other statements may still have taken effect.
@@ -184,16 +281,18 @@ pub struct ArchivedEntrySummary {
 }
 
 /// The result of a search of the log archive.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ArchiveListing {
-    /// The matching entries, oldest first.
-    pub entries: Vec<ArchivedEntrySummary>,
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct SearchReport {
+    /// The matching writes, oldest first.
+    pub entries: Vec<FoundEntry>,
+    /// Whether the search stopped at the maximum number of writes.
+    pub has_more: bool,
     /// The parts of the requested range that could not be searched.
     pub gaps: Vec<SearchGap>,
 }
 
 /// A range of entries whose statements could not be searched.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SearchGap {
     /// Why the entries could not be searched.
     pub kind: SearchGapKind,
@@ -206,9 +305,10 @@ pub struct SearchGap {
 }
 
 /// Why a range of entries could not be searched.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum SearchGapKind {
-    /// The entries precede the oldest base backup, e.g. because they have expired.
+    /// The entries precede the oldest segment, e.g. because they have expired.
     BeforeArchive,
     /// The archive contains earlier and later states, but not these entries.
     Missing,

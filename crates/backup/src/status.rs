@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use metrics::Scrape;
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 
 /// The shared status of automatic backups, which is empty if they are not configured. Clones share the same state.
 #[derive(Clone, Debug, Default)]
@@ -28,8 +30,8 @@ impl BackupStatus {
     }
 }
 
-/// The current state of automatic backups.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The current state of automatic backups. Followers copy it from the leader.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AutoBackupState {
     /// The destination of the backups, as a path or a URL.
     pub destination: String,
@@ -44,9 +46,9 @@ pub struct AutoBackupState {
     pub changed_since: Option<SystemTime>,
     /// Bytes uploaded so far for the backup in progress, or `None` if no upload is in progress.
     pub uploaded_bytes: Option<u64>,
-    /// The error from the last attempt, if it failed.
+    /// The error from the last attempt if it failed, or another problem with the repository, such as a conflict.
     pub error: Option<String>,
-    /// The log archive's status, while this node is the leader and archiving is enabled.
+    /// The log archive's status, if archiving is enabled.
     pub archive: Option<LogArchiveStatus>,
 }
 
@@ -59,21 +61,21 @@ impl AutoBackupState {
 }
 
 /// The status of the leader's log archive.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogArchiveStatus {
-    /// The latest time to which point-in-time recovery can restore the database; `None` until a base backup exists,
-    /// and after a repair until the next base backup is complete.
+    /// The latest time to which point-in-time recovery can restore the database; `None` while the newest state has
+    /// no plan.
     pub restorable_until: Option<SystemTime>,
-    /// The ID of the timeline to which the leader archives, which names its history; `None` before the first write.
-    pub timeline: Option<u64>,
-    /// Index of the last archived entry.
+    /// The ID of the cluster's history; `None` before the first write.
+    pub history: Option<u64>,
+    /// The index through which all entries that change the database are archived.
     pub index: u64,
     /// The error from the last attempt to archive log entries, if that attempt failed.
     pub error: Option<String>,
 }
 
 /// A completed backup.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CompletedBackup {
     /// When the backup completed.
     pub time: SystemTime,
@@ -81,4 +83,41 @@ pub struct CompletedBackup {
     pub duration: Duration,
     /// Index of the last entry included in the backup.
     pub index: u64,
+}
+
+/// Reports the status of automatic backups, and of the log archive.
+pub(crate) fn report_status(status: &AutoBackupState, scrape: &mut Scrape<'_>) {
+    let unix_time = |last: CompletedBackup| last.time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    scrape.gauge(
+        "quorlite_auto_backup_last_time_seconds",
+        "Unix time of the cluster's latest automatic backup, or 0 if none.",
+        status.last.map_or(0.0, |last| unix_time(last).as_secs_f64()),
+    );
+    scrape.gauge(
+        "quorlite_auto_backup_uploaded_bytes",
+        "Bytes uploaded so far for the backup in progress.",
+        status.uploaded_bytes.unwrap_or(0),
+    );
+    scrape.flag(
+        "quorlite_auto_backup_failing",
+        "1 if the last automatic backup attempt failed.",
+        status.error.is_some(),
+    );
+    scrape.flag(
+        "quorlite_auto_backup_overdue",
+        "1 if a change has gone without an automatic backup for two intervals.",
+        status.is_overdue(SystemTime::now()),
+    );
+    let Some(archive) = &status.archive else { return };
+    let age = |until: SystemTime| until.elapsed().unwrap_or_default().as_secs_f64();
+    scrape.gauge(
+        "quorlite_archive_age_seconds",
+        "Age in seconds of the latest recoverable state in the log archive, or infinity if there is none.",
+        archive.restorable_until.map_or(f64::INFINITY, age),
+    );
+    scrape.flag(
+        "quorlite_archive_failing",
+        "1 if the log archive is behind because of an error.",
+        archive.error.is_some(),
+    );
 }

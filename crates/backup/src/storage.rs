@@ -9,7 +9,6 @@
 //! Invariant: if an upload is interrupted, any existing object or file with the same name remains unchanged.
 
 mod client_settings;
-pub(crate) mod clock;
 mod credentials;
 mod directory;
 pub(crate) mod encryption;
@@ -24,18 +23,18 @@ use std::time::Duration;
 use bytes::Bytes;
 use chrono::Utc;
 use common::config_file::{ConfigObject, ConfigResult};
-use futures_util::StreamExt;
+use futures_util::stream::BoxStream;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::path::Path as ObjectPath;
-use service::TruncatedBody;
-use store::node::backup::Revision;
+use service::{BodyStream, TruncatedBody};
+use tokio::sync::OnceCell;
 
 use crate::error::Error;
 use crate::storage::client_settings::PART_BYTES_MIN;
-use crate::storage::clock::ClockSource;
 use crate::storage::directory::Directory;
 use crate::storage::encryption::EncryptionKey;
 use crate::storage::google::GoogleBucket;
-use crate::storage::object::{BackupMetadata, Download, ListedObject, ObjectUpload, StoredBackup, read_to_end};
+use crate::storage::object::{Digest, Download, Hasher, ListedObject, ObjectUpload, Page, read_to_end};
 use crate::storage::object_bucket::ObjectBucket;
 
 #[cfg(test)]
@@ -63,7 +62,9 @@ pub(crate) struct Destination {
     location: String,
     /// The first key encrypts uploads, and any key may decrypt downloads. If empty, encryption is disabled.
     keys: Vec<EncryptionKey>,
-    received_chunk_count: Arc<AtomicU64>,
+    received_bytes: Arc<AtomicU64>,
+    /// Whether the bucket copies objects itself. Not every S3-compatible service does.
+    can_copy: OnceCell<bool>,
 }
 
 /// A storage backend.
@@ -76,7 +77,7 @@ enum Storage {
 
 impl Destination {
     /// Creates a destination from the `sub` object of a configuration file, which holds the settings of the storage
-    /// backend. `kind` is the file's `type` field. If the destination is a directory, checks that it is writable.
+    /// backend. `kind` is the file's `type` field.
     /// `timeout` limits the wait for a bucket's response and for each read of the response body, but not the total
     /// download time.
     pub fn new(kind: &str, sub: &ConfigObject, keys: Vec<EncryptionKey>, timeout: Duration) -> ConfigResult<Self> {
@@ -95,7 +96,8 @@ impl Destination {
             name: name.to_owned(),
             location,
             keys,
-            received_chunk_count: Arc::default(),
+            received_bytes: Arc::default(),
+            can_copy: OnceCell::new(),
         })
     }
 
@@ -112,16 +114,15 @@ impl Destination {
         }
     }
 
-    fn describe_object(&self, name: &str) -> String {
+    pub fn describe_object(&self, name: &str) -> String {
         format!("{}/{}{name}", self.location.trim_end_matches('/'), self.prefix)
     }
 
-    /// Returns whether the objects' modification times come from the bucket's clock or from the clock of the machine
-    /// that wrote them.
-    pub fn clock_source(&self) -> ClockSource {
+    /// If the destination is a directory, creates it if necessary, and checks that it is writable.
+    pub fn check_writable(&self) -> ConfigResult<()> {
         match &self.storage {
-            Storage::Directory(_) => ClockSource::Machine,
-            Storage::Object(_) | Storage::Google(_) => ClockSource::Bucket,
+            Storage::Directory(directory) => directory.check_writable(),
+            Storage::Object(_) | Storage::Google(_) => Ok(()),
         }
     }
 
@@ -130,21 +131,24 @@ impl Destination {
         &self.name
     }
 
+    /// Changes the backup name, and keeps the bucket or directory.
+    pub fn set_name(&mut self, name: String) {
+        self.name = name;
+    }
+
     fn object_path(&self, name: &str) -> String {
         format!("{}{name}", self.prefix)
     }
 
-    /// Returns whether any configured key includes the secret key, which is needed for decryption.
-    pub fn can_decrypt(&self) -> bool {
-        self.keys.iter().any(EncryptionKey::has_secret)
+    /// Returns the ID of the key that encrypts uploads, or 0 if they are not encrypted.
+    pub fn key_id(&self) -> u32 {
+        self.keys.first().map_or(0, EncryptionKey::id)
     }
 
-    /// Returns the [`BackupMetadata::tag`] of a backup of `revision`, which identifies a version of the database
-    /// content. The tag also changes after a repair and when encryption is enabled, so that a suspect or unencrypted
-    /// backup does not count as up to date.
-    pub fn revision_tag(&self, revision: &Revision) -> String {
-        let suffix = if self.keys.is_empty() { "" } else { "-encrypted" };
-        format!("{}-{}{suffix}", revision.id, revision.lineage.last_repair_index())
+    /// Returns the IDs of the configured keys that `is_wanted` accepts. If there are no keys, the only ID is 0.
+    pub fn list_key_ids(&self, is_wanted: fn(&EncryptionKey) -> bool) -> Vec<u32> {
+        let ids = self.keys.iter().filter(|key| is_wanted(key)).map(EncryptionKey::id);
+        ids.chain(self.keys.is_empty().then_some(0)).collect()
     }
 
     /// Lists the objects that have the same prefix or directory as the backup.
@@ -152,7 +156,7 @@ impl Destination {
         let listed = match &self.storage {
             Storage::Object(bucket) => bucket.list(&self.prefix).await,
             Storage::Google(google) => google.list(&self.prefix).await,
-            Storage::Directory(directory) => return directory.list(),
+            Storage::Directory(directory) => return directory.list().await,
         };
         let listed = listed.map_err(Error::bucket(format!(
             "list the objects in the same directory as {}",
@@ -161,96 +165,114 @@ impl Destination {
         Ok(listed.into_iter().map(strip_path_prefix).collect())
     }
 
-    /// Lists up to [`object::LIST_PAGE_SIZE`] objects in `dir` whose names sort after `after`, in name order. `dir` is
-    /// relative to the backup's prefix. Returns an empty list if `dir` does not exist.
-    pub async fn list_page(&self, dir: &str, after: &str) -> Result<Vec<ListedObject>, Error> {
+    /// Lists the objects in `dir` whose names sort after `after`, in name order. `dir` is relative to the backup's
+    /// prefix, and need not exist. Only one page of the listing is in memory at a time.
+    pub fn list_dir(&self, dir: String, after: String) -> BoxStream<'_, Result<ListedObject, Error>> {
+        let pages = stream::try_unfold(Some((dir, after)), move |next| async move {
+            let Some((dir, after)) = next else {
+                return Ok::<_, Error>(None);
+            };
+            let page = self.list_page(&dir, &after).await?;
+            let objects: Vec<_> = page.objects.into_iter().map(strip_path_prefix).collect();
+            let last = objects.last().filter(|_| !page.is_last);
+            let next = last.map(|last| (dir, last.name.clone()));
+            Ok(Some((stream::iter(objects).map(Ok), next)))
+        });
+        pages.try_flatten().boxed()
+    }
+
+    async fn list_page(&self, dir: &str, after: &str) -> Result<Page, Error> {
         let path = self.object_path(dir);
         let listed = match &self.storage {
             Storage::Object(bucket) => bucket.list_page(&path, after).await,
             Storage::Google(google) => google.list_page(&format!("{path}/"), after).await,
-            Storage::Directory(directory) => return directory.list_page(dir, after),
+            Storage::Directory(directory) => return directory.list_page(dir, after).await,
         };
-        let listed = listed.map_err(Error::bucket(format!("list {}", self.describe_object(dir))))?;
-        Ok(listed.into_iter().map(strip_path_prefix).collect())
+        listed.map_err(Error::bucket(format!("list {}", self.describe_object(dir))))
     }
 
-    /// Like [`Self::read_metadata`], but returns `None` if the backup does not exist.
-    pub async fn find_backup(&self, name: &str) -> Result<Option<StoredBackup>, Error> {
-        match self.read_metadata(name).await {
-            Err(error) if error.is_not_found() => Ok(None),
-            found => found.map(Some),
-        }
+    /// Downloads and decrypts the object called `name`. `hasher` receives the stored bytes.
+    pub async fn get(&self, name: &str, hasher: &Hasher) -> Result<Download, Error> {
+        let chunks = hasher.observe(self.download_raw(name).await?);
+        Ok(encryption::decrypt(self.keys.clone(), chunks))
     }
 
-    /// Reads the metadata of the backup called `name`.
-    pub async fn read_metadata(&self, name: &str) -> Result<StoredBackup, Error> {
-        let path = self.object_path(name);
-        let metadata = match &self.storage {
-            Storage::Object(bucket) => bucket.read_metadata(&path).await,
-            Storage::Google(google) => google.read_metadata(&path).await,
-            Storage::Directory(directory) => return directory.read_metadata(name),
-        };
-        metadata.map_err(Error::bucket(format!(
-            "read the metadata of {}",
-            self.describe_object(name)
-        )))
-    }
-
-    /// Downloads and decrypts the object called `name`.
-    pub async fn get(&self, name: &str) -> Result<Download, Error> {
-        let count = Arc::clone(&self.received_chunk_count);
-        let chunks = self.download_raw(name).await?.inspect(move |_| {
-            count.fetch_add(1, Ordering::Relaxed);
-        });
-        Ok(encryption::decrypt(self.keys.clone(), Box::pin(chunks)))
-    }
-
-    /// Returns the number of chunks that all calls to [`Self::get`] have received, as a measure of their progress.
-    pub fn received_chunk_count(&self) -> u64 {
-        self.received_chunk_count.load(Ordering::Relaxed)
+    /// Returns the number of bytes that all downloads have received, as a measure of their progress.
+    pub fn received_bytes(&self) -> u64 {
+        self.received_bytes.load(Ordering::Relaxed)
     }
 
     /// Downloads the object called `name` without decrypting it.
-    async fn download_raw(&self, name: &str) -> Result<Download, Error> {
+    pub async fn download_raw(&self, name: &str) -> Result<Download, Error> {
         let path = self.object_path(name);
+        let to_error = Error::bucket(format!("read {}", self.describe_object(name)));
         let download = match &self.storage {
-            Storage::Object(bucket) => bucket.get(&path).await,
-            Storage::Google(google) => google.get(&path).await,
-            Storage::Directory(directory) => return directory.get(name),
+            Storage::Object(bucket) => bucket.get(&path).await.map_err(to_error),
+            Storage::Google(google) => google.get(&path).await.map_err(to_error),
+            Storage::Directory(directory) => directory.get(name),
         };
-        download.map_err(Error::bucket(format!("read {}", self.describe_object(name))))
+        let count = Arc::clone(&self.received_bytes);
+        Ok(Box::pin(download?.inspect_ok(move |chunk| {
+            count.fetch_add(chunk.len() as u64, Ordering::Relaxed);
+        })))
     }
 
-    /// Copies the object called `name` to `copy_name` without decrypting it. `metadata` is the object's metadata, and
-    /// `bytes` is its approximate size. See [`ObjectUpload::progress`] for `progress`.
+    /// Copies the object called `name`, which has `bytes` bytes, without decrypting it. If the bucket cannot make the
+    /// copy, the object is downloaded and uploaded again, and `wrap` can observe or abort that transfer.
     pub async fn copy(
         &self,
         name: &str,
         copy_name: &str,
-        metadata: BackupMetadata,
         bytes: u64,
-        progress: &(dyn Fn(u64) + Send + Sync),
-    ) -> Result<u64, Error> {
+        wrap: impl FnOnce(BodyStream) -> BodyStream,
+    ) -> Result<(), Error> {
+        if let Storage::Object(bucket) = &self.storage
+            && *self.can_copy.get_or_init(|| self.probe_copy(bucket)).await
+            && bucket.copy(&self.object_path(name), &self.object_path(copy_name)).await == Ok(bytes)
+        {
+            return Ok(());
+        }
         let chunks = self.download_raw(name).await?;
         let what = format!("read {}", self.describe_object(name));
         let to_stream_error = move |failure| TruncatedBody(Error::bucket(what.clone())(failure).to_string());
-        let body = Box::pin(chunks.map(move |chunk| chunk.map_err(&to_stream_error)));
-        let upload = ObjectUpload {
-            metadata: Some(metadata),
-            body,
-            bytes,
-            progress,
-        };
-        self.put_without_encrypting(copy_name, upload).await
+        let body = wrap(Box::pin(chunks.map_err(to_stream_error)));
+        let progress = &|_| {};
+        self.put_raw(copy_name, ObjectUpload { body, bytes, progress })
+            .await
+            .map(drop)
     }
 
-    /// Uploads an object, encrypted if a key is configured, and returns its stored size. An existing object of that
-    /// name is replaced only on success, so an error or cancellation leaves the old object intact.
-    pub async fn put(&self, name: &str, mut upload: ObjectUpload<'_>) -> Result<u64, Error> {
+    /// Tests a copy on a small object, because a service that ignores the request's header stores an empty object.
+    async fn probe_copy(&self, bucket: &ObjectBucket) -> bool {
+        let [original, copy] = ["original", "copy"].map(|name| format!("{}.archive/copy-test-{name}", self.name));
+        let stored = self.put_raw(&original, ObjectUpload::from_bytes("test".into())).await;
+        let copied = bucket
+            .copy(&self.object_path(&original), &self.object_path(&copy))
+            .await;
+        for name in [original, copy] {
+            // The next test reuses a leftover object.
+            self.remove(&name).await.ok();
+        }
+        stored.is_ok_and(|bytes| copied == Ok(bytes))
+    }
+
+    /// Uploads an object, encrypted if a key is configured, and returns its stored size and hash. An existing object of
+    /// that name is replaced only on success, so an error or cancellation leaves the old object intact.
+    pub async fn put(&self, name: &str, mut upload: ObjectUpload<'_>) -> Result<(u64, Digest), Error> {
         if let Some(key) = self.keys.first() {
             upload.body = key.encrypt(upload.body);
         }
-        self.put_without_encrypting(name, upload).await
+        let hasher = Hasher::new();
+        upload.body = hasher.observe(upload.body);
+        Ok((self.put_raw(name, upload).await?, hasher.finish()))
+    }
+
+    /// Records for rqlite's tools that the file `name` in a directory is the latest backup.
+    pub async fn announce(&self, name: &str, index: u64) -> Result<(), Error> {
+        match &self.storage {
+            Storage::Directory(directory) => directory.announce(name, index).await,
+            Storage::Object(_) | Storage::Google(_) => Ok(()),
+        }
     }
 
     /// Returns how long a slow upload may go without a [progress report](ObjectUpload::progress) after it has accepted
@@ -265,7 +287,7 @@ impl Destination {
     }
 
     /// Uploads an object without encrypting it.
-    async fn put_without_encrypting(&self, name: &str, upload: ObjectUpload<'_>) -> Result<u64, Error> {
+    pub async fn put_raw(&self, name: &str, upload: ObjectUpload<'_>) -> Result<u64, Error> {
         let path = self.object_path(name);
         let put = match &self.storage {
             Storage::Object(bucket) => bucket.put(&path, upload).await,
@@ -275,14 +297,16 @@ impl Destination {
         put.map_err(Error::bucket(format!("write {}", self.describe_object(name))))
     }
 
+    /// Deletes an object. A missing object is not an error, because another leader may have deleted it.
     pub async fn remove(&self, name: &str) -> Result<(), Error> {
         let path = self.object_path(name);
+        let to_error = Error::bucket(format!("remove {}", self.describe_object(name)));
         let removed = match &self.storage {
-            Storage::Object(bucket) => bucket.remove(&path).await,
-            Storage::Google(google) => google.remove(&path).await,
-            Storage::Directory(directory) => return directory.remove(name),
+            Storage::Object(bucket) => bucket.remove(&path).await.map_err(to_error),
+            Storage::Google(google) => google.remove(&path).await.map_err(to_error),
+            Storage::Directory(directory) => directory.remove(name),
         };
-        removed.map_err(Error::bucket(format!("remove {}", self.describe_object(name))))
+        removed.or_else(|error| if error.is_not_found() { Ok(()) } else { Err(error) })
     }
 
     /// Checks access to a bucket by writing, reading and deleting a small test object. Returns a one-line summary.
@@ -292,15 +316,15 @@ impl Destination {
     pub async fn check_access(&self) -> Result<String, Error> {
         let location = self.describe();
         if let Storage::Directory(_) = self.storage {
-            // `Directory::new` has already checked that the directory is writable.
+            // Reading the configuration has already checked that the directory is writable.
             return Ok(format!("backups can be written to {location}"));
         }
         let name = format!("{}.check-{}", self.name, Utc::now().timestamp_micros());
         let written = Bytes::from(name.clone());
-        self.put_without_encrypting(&name, ObjectUpload::from_bytes(written.clone()))
-            .await?;
+        self.put_raw(&name, ObjectUpload::from_bytes(written.clone())).await?;
         let read = read_to_end(self.download_raw(&name).await?, &format!("read {location}")).await?;
         self.remove(&name).await?;
+        self.list().await?;
         if read == written {
             Ok(format!("backups can be written to {location}, read and removed"))
         } else {

@@ -1,6 +1,9 @@
 //! Parses and formats the timestamps with which users choose a recovery target.
 
-use chrono::{DateTime, NaiveDate, NaiveDateTime};
+use std::time::{Duration, SystemTime};
+
+use chrono::{DateTime, NaiveDate, NaiveDateTime, Utc};
+use common::duration;
 
 #[cfg(test)]
 mod tests;
@@ -11,6 +14,29 @@ const TIME_FORMATS_WITH_OFFSET: [&str; 2] = ["%Y-%m-%d %H:%M:%S%.f%:z", "%Y-%m-%
 /// Accepted timestamp formats without an offset, which are interpreted as UTC.
 const TIME_FORMATS_WITHOUT_OFFSET: [&str; 3] = ["%Y-%m-%d %H:%M:%S%.f", "%Y-%m-%dT%H:%M:%S%.f", "%Y-%m-%d %H:%M"];
 
+/// The units of a relative time that may be spelled out, with their lengths in seconds.
+const UNITS: [(&[&str], i64); 5] = [
+    (&["s", "sec", "secs", "second", "seconds"], 1),
+    (&["m", "min", "mins", "minute", "minutes"], 60),
+    (&["h", "hour", "hours"], 3600),
+    (&["d", "day", "days"], 24 * 3600),
+    (&["w", "week", "weeks"], 7 * 24 * 3600),
+];
+
+/// Returns the current time in microseconds since the Unix epoch.
+pub(crate) fn now_us() -> i64 {
+    Utc::now().timestamp_micros()
+}
+
+pub(crate) fn to_system_time(time_us: i64) -> SystemTime {
+    SystemTime::UNIX_EPOCH + Duration::from_micros(time_us.max(0).unsigned_abs())
+}
+
+/// Formats microseconds since the Unix epoch in RFC 3339. [`parse_time`] returns exactly the same time for the result.
+pub(crate) fn format_rfc3339(time_us: i64) -> String {
+    format!("{}Z", format_utc(time_us).replace(' ', "T"))
+}
+
 /// Formats microseconds since the Unix epoch as a UTC timestamp that [`parse_time`] accepts.
 pub fn format_utc(time_us: i64) -> String {
     let time = DateTime::from_timestamp_micros(time_us).unwrap_or_default();
@@ -18,12 +44,16 @@ pub fn format_utc(time_us: i64) -> String {
 }
 
 /// Parses a timestamp into microseconds since the Unix epoch. The time zone is UTC unless an offset is given.
+/// A relative time such as `10m ago` refers to this machine's clock.
 ///
 /// # Errors
 ///
 /// Returns a message that shows the expected format.
 pub fn parse_time(text: &str) -> Result<i64, String> {
     let text = text.trim();
+    if let Some(age_us) = text.strip_suffix("ago").and_then(parse_age_us) {
+        return Ok(now_us().saturating_sub(age_us));
+    }
     let zoned = TIME_FORMATS_WITH_OFFSET
         .iter()
         .find_map(|pattern| DateTime::parse_from_str(text, pattern).ok());
@@ -37,8 +67,18 @@ pub fn parse_time(text: &str) -> Result<i64, String> {
     let time = plain.or_else(day).ok_or_else(|| {
         format!(
             "invalid timestamp {text:?}; write it as \"2026-12-01 10:15:00\" for UTC, or append a UTC offset such \
-             as +01:00"
+             as +01:00, or write a relative time such as \"10m ago\""
         )
     })?;
     Ok(time.and_utc().timestamp_micros())
+}
+
+/// Parses e.g. `2h30m`, `3d` or `10 minutes`.
+fn parse_age_us(text: &str) -> Option<i64> {
+    let text = text.trim();
+    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
+    match UNITS.iter().find(|(names, _)| names.contains(&unit.trim())) {
+        Some((_, seconds)) => number.parse::<i64>().ok()?.checked_mul(seconds * 1_000_000),
+        None => duration::parse_ns(text).filter(|ns| *ns >= 0).map(|ns| ns / 1000),
+    }
 }

@@ -407,9 +407,9 @@ paths:
           schema: { type: string }
         - name: at
           in: query
-          description: Return the database as of this timestamp (UTC or with an offset) or log index. Requires log archiving.
+          description: Return the database as of this time or log index. Requires automatic backups.
           schema: { type: string }
-        - $ref: "#/components/parameters/restore_cluster"
+        - $ref: "#/components/parameters/restore_history"
         - $ref: "#/components/parameters/restore_force"
         - $ref: "#/components/parameters/noleader"
         - $ref: "#/components/parameters/redirect"
@@ -429,35 +429,81 @@ paths:
   /quorlite/backups:
     get:
       tags: [backup]
-      summary: List automatic backups
+      summary: List the histories and backups that can be restored
       operationId: listBackups
       parameters:
         - $ref: "#/components/parameters/pretty"
       responses:
         "200":
-          description: The stored backups, oldest first.
+          description: The content of the backup location.
           content:
             application/json:
               schema:
                 type: object
-                required: [destination, backups]
+                required: [destination, histories, backups, default, no_default_reason, summary]
                 properties:
                   destination: { type: string }
-                  default: { type: string, nullable: true, description: The backup that a restore without a name selects. }
-                  no_default_reason: { type: string, nullable: true, description: Why a restore must name the backup. }
-                  backups:
+                  histories:
                     type: array
                     items:
                       type: object
-                      required: [name, time, bytes, is_regular, cluster_id, relation, is_suspect]
+                      required: [id, state, is_own, is_foreign, cluster_id, parent, bytes, ranges, gaps]
+                      properties:
+                        id: { type: string }
+                        state: { type: string, enum: [head, retired] }
+                        is_own: { type: boolean, description: This is the history of the node's database. }
+                        is_foreign: { type: boolean, description: "The history consists of files without a manifest, such as backups of rqlite." }
+                        cluster_id: { type: string, nullable: true, description: The cluster that wrote the end of the history. }
+                        parent: { type: string, nullable: true, description: The history or cluster from which this history descends. }
+                        bytes: { type: integer }
+                        ranges:
+                          type: array
+                          description: The states that can be restored. An index has the form `INDEX` or `CLUSTER:INDEX`.
+                          items:
+                            type: object
+                            required: [first, last, from, until]
+                            properties:
+                              first: { type: string }
+                              last: { type: string }
+                              from: { type: string, format: date-time }
+                              until: { type: string, format: date-time }
+                        gaps:
+                          type: array
+                          items:
+                            type: object
+                            required: [first, last]
+                            properties:
+                              first: { type: string }
+                              last: { type: string }
+                  backups:
+                    type: array
+                    description: The backups, oldest first.
+                    items:
+                      type: object
+                      required: [name, history, time, index, bytes, kind, is_suspect, is_missing]
                       properties:
                         name: { type: string }
+                        history: { type: string }
                         time: { type: string, format: date-time }
+                        index: { type: integer }
                         bytes: { type: integer }
-                        is_regular: { type: boolean, description: False for a backup of a corrupt database and for a preserved copy. }
-                        cluster_id: { type: string, nullable: true, description: The cluster that stored the backup. }
-                        relation: { type: string, enum: [own, ancestor, branch, foreign] }
-                        is_suspect: { type: boolean, description: The node that took the backup had to be repaired later. }
+                        kind: { type: string, enum: [scheduled, requested, extra, undo, foreign] }
+                        is_suspect: { type: boolean, description: The database was corrupt or had to be repaired later. }
+                        is_missing: { type: boolean, description: The backup's file is missing or has the wrong size. }
+                  default:
+                    type: object
+                    nullable: true
+                    description: The preview of a restore without parameters.
+                    required: &restore_plan_required [history, is_own, at, backup, replays_log, description]
+                    properties: &restore_plan_properties
+                      history: { type: string }
+                      is_own: { type: boolean }
+                      at: { type: string, description: The target as an absolute time or as `CLUSTER:INDEX`. }
+                      backup: { type: string, description: The backup from which the restore starts. }
+                      replays_log: { type: boolean }
+                      description: { type: string }
+                  no_default_reason: { type: string, nullable: true, description: Why a restore without parameters would be refused. }
+                  summary: { type: array, items: { type: string }, description: The listing as lines of text. }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -484,15 +530,16 @@ paths:
   /quorlite/backups/verify:
     post:
       tags: [backup]
-      summary: Check that an automatic backup and the log archive can be restored
+      summary: Restore a backup and the log archive in a temporary directory, and check the result
       operationId: verifyBackup
       parameters:
         - $ref: "#/components/parameters/backup_name"
+        - $ref: "#/components/parameters/restore_history"
       responses:
         "200":
           description: >-
-            The result has the `backup`, `is_valid`, the `problem` of an invalid backup, the result for the `archive`, and
-            the duration in `seconds`. See docs/reference/backups.md.
+            The result has `is_valid`, the `problem` of a failed drill, the `history`, the `backup`, the `restore_point`,
+            the number of `matched_hashes`, and the duration in `seconds`. See docs/reference/backups.md.
           content:
             application/x-ndjson:
               schema: { $ref: "#/components/schemas/TaskLines" }
@@ -501,22 +548,69 @@ paths:
         "405": { $ref: "#/components/responses/NotAllowed" }
         "500": { $ref: "#/components/responses/Text" }
         "503": { $ref: "#/components/responses/RetryLater" }
-  /quorlite/restore/backup:
+  /quorlite/backups/retire:
     post:
       tags: [backup]
-      summary: Replace the database with an automatic backup
+      summary: Retire a history, so that a restore no longer has to choose between it and another
+      operationId: retireHistory
+      parameters:
+        - { name: history, in: query, required: true, description: The ID of the history., schema: { type: string } }
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The history is retired.
+          content:
+            application/json:
+              schema: { type: object, required: [history], properties: { history: { type: string } } }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "500": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/RetryLater" }
+  /quorlite/restore/backup:
+    get:
+      tags: [backup]
+      summary: Preview the restore of the database
+      operationId: previewRestore
+      parameters:
+        - $ref: "#/components/parameters/backup_name"
+        - $ref: "#/components/parameters/restore_optional_at"
+        - $ref: "#/components/parameters/restore_history"
+        - $ref: "#/components/parameters/restore_force"
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: What the restore would do. A refusal has status 400.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: *restore_plan_required
+                properties: *restore_plan_properties
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "500": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/RetryLater" }
+    post:
+      tags: [backup]
+      summary: Replace the database with a backup, or with its state at a point in time
       operationId: restoreBackup
       parameters:
         - $ref: "#/components/parameters/backup_name"
-        - name: time
+        - $ref: "#/components/parameters/restore_optional_at"
+        - $ref: "#/components/parameters/restore_history"
+        - $ref: "#/components/parameters/restore_force"
+        - name: expect
           in: query
-          description: The backup's `time`, exactly as listed. The restore fails if the backup has a different time.
+          description: The `at` of a preview. The restore fails if it would now choose another state.
           schema: { type: string }
         - $ref: "#/components/parameters/timeout"
       responses:
         "200":
           description: >-
-            The result has the `backup` and the `index` of the restore.
+            The result has the `history`, the `restore_point`, the `backup`, the `index` of the restore, the name of the
+            `undo_backup` of the replaced database, and `warnings`.
           content:
             application/x-ndjson:
               schema: { $ref: "#/components/schemas/TaskLines" }
@@ -532,8 +626,9 @@ paths:
       operationId: previewTableRestore
       parameters:
         - $ref: "#/components/parameters/restore_tables"
+        - $ref: "#/components/parameters/restore_suffix"
         - $ref: "#/components/parameters/restore_at"
-        - $ref: "#/components/parameters/restore_cluster"
+        - $ref: "#/components/parameters/restore_history"
         - $ref: "#/components/parameters/restore_force"
         - $ref: "#/components/parameters/timeout"
       responses:
@@ -556,8 +651,9 @@ paths:
       operationId: restoreTables
       parameters:
         - $ref: "#/components/parameters/restore_tables"
+        - $ref: "#/components/parameters/restore_suffix"
         - $ref: "#/components/parameters/restore_at"
-        - $ref: "#/components/parameters/restore_cluster"
+        - $ref: "#/components/parameters/restore_history"
         - $ref: "#/components/parameters/restore_force"
         - $ref: "#/components/parameters/timeout"
       responses:
@@ -590,13 +686,20 @@ paths:
           in: query
           description: List only statements that contain this string, ignoring case, identifier quotes, schema names and spacing.
           schema: { type: string }
-        - $ref: "#/components/parameters/restore_cluster"
+        - $ref: "#/components/parameters/restore_history"
+        - name: progress
+          in: query
+          allowEmptyValue: true
+          description: Report the progress as JSON lines, followed by the result. The timeout then does not apply.
+          schema: { type: string }
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/pretty"
       responses:
         "200":
           description: The 500 most recent matching entries, oldest first.
           content:
+            application/x-ndjson:
+              schema: { $ref: "#/components/schemas/TaskLines" }
             application/json:
               schema:
                 type: object
@@ -618,10 +721,10 @@ paths:
                     type: array
                     items:
                       type: object
-                      required: [index, time, text, has_error]
+                      required: [index, position, time, text, has_error]
                       properties:
                         index: { type: integer }
-                        history: { type: string, description: "Present if the entry precedes a restore. Pass it as `cluster` together with the index." }
+                        position: { type: string, description: "The index in the form that selects the entry, `INDEX` or `CLUSTER:INDEX`." }
                         time: { type: string, format: date-time }
                         text: { type: string }
                         has_error: { type: boolean, description: The write or one of its statements returned an error. }
@@ -1103,7 +1206,7 @@ paths:
                       required: [time, kind, level, summary, detail, reported_by]
                       properties:
                         time: { type: string, format: date-time }
-                        kind: { type: string, description: "One of election, membership, transfer, quarantine, problem, backup and startup. Later releases may add kinds." }
+                        kind: { type: string, description: "One of election, membership, transfer, quarantine, problem, backup, restore and startup. Later releases may add kinds." }
                         level: { type: string, enum: [info, warning] }
                         summary: { type: string }
                         detail: { type: string, description: The reason or further information. May be empty. }
@@ -1458,11 +1561,13 @@ components:
     attempt: { name: X-Quorlite-Attempt, in: header, description: Whether an earlier attempt with the same idempotency key may have taken effect., schema: { type: string, enum: [first, resend, resolve] } }
     attempt_number: { name: X-Quorlite-Attempt-Number, in: header, description: The number of earlier attempts with the same idempotency key., schema: { type: integer, minimum: 0, maximum: 4294967295 } }
     key_since: { name: X-Quorlite-Key-Since, in: header, description: A log index that the client received before the first attempt of this write., schema: { type: integer, minimum: 0 } }
-    backup_name: { name: name, in: query, description: The name of the backup. Defaults to the latest backup of this database., schema: { type: string } }
+    backup_name: { name: name, in: query, description: The name of a backup. Defaults to the newest state of the history., schema: { type: string } }
     restore_tables: { name: tables, in: query, required: true, description: A comma-separated list of tables., schema: { type: string } }
-    restore_at: { name: at, in: query, required: true, description: "A timestamp, or the last log index to include.", schema: { type: string } }
-    restore_force: { name: force, in: query, allowEmptyValue: true, description: "Do not compare the recorded hashes, and accept a suspect base backup.", schema: { type: string } }
-    restore_cluster: { name: cluster, in: query, description: The ID of a cluster or history to use instead of the history of this database., schema: { type: string } }
+    restore_suffix: { name: suffix, in: query, description: "Leave the tables alone, and create copies whose names end with this suffix.", schema: { type: string } }
+    restore_at: { name: at, in: query, required: true, description: "A time, such as a timestamp or `10m ago`, or the last log index to include, as `INDEX` or `CLUSTER:INDEX`.", schema: { type: string } }
+    restore_optional_at: { name: at, in: query, description: "A time or a log index, as for a table restore. Cannot be combined with `name`.", schema: { type: string } }
+    restore_force: { name: force, in: query, allowEmptyValue: true, description: "Accept a suspect backup, do not compare the recorded hashes, and replace a database that cannot be stored first.", schema: { type: string } }
+    restore_history: { name: history, in: query, description: The ID of the history to use., schema: { type: string } }
   requestBodies:
     Statements:
       required: true

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use crate::Position;
-use crate::history::{Lineage, TimelineStart};
+use crate::history::{Lineage, RestoreRecord, TimelineStart};
 use crate::request::{IdempotencyKey, RequestKind, Statement, WriteRequest};
 
 /// The command format version that this release writes. A command with a higher version is rejected with an error that
@@ -80,12 +80,14 @@ impl Command {
     }
 
     /// Returns the time at which the command was proposed, in microseconds since the Unix epoch. Returns `None` for
-    /// commands that carry no timestamp, i.e. all except writes, loads and transaction commits.
+    /// commands that carry no timestamp, i.e. all except writes, loads, transaction commits and changes of
+    /// `foreign_keys`.
     pub fn clock_us(&self) -> Option<i64> {
         match &self.action {
             Some(CommandAction::Write(write)) => Some(write.clock_us),
             Some(CommandAction::Load(load)) => Some(load.clock_us),
             Some(CommandAction::Transaction(transaction)) => Some(transaction.clock_us),
+            Some(CommandAction::ChangeSettings(change)) if change.clock_us != 0 => Some(change.clock_us),
             Some(
                 CommandAction::Settings(_)
                 | CommandAction::Chunk(_)
@@ -103,6 +105,7 @@ impl Command {
             Some(CommandAction::Write(write)) => write.clock_us = clock_us,
             Some(CommandAction::Load(load)) => load.clock_us = clock_us,
             Some(CommandAction::Transaction(transaction)) => transaction.clock_us = clock_us,
+            Some(CommandAction::ChangeSettings(change)) if change.clock_us != 0 => change.clock_us = clock_us,
             Some(
                 CommandAction::Settings(_)
                 | CommandAction::Chunk(_)
@@ -323,6 +326,9 @@ pub struct LoadEntry {
     /// Idempotency key, which makes the load safe to retry.
     #[prost(message, optional, tag = "6")]
     pub key: Option<IdempotencyKey>,
+    /// The settings and the ancestry of a file that was restored from a backup repository.
+    #[prost(message, optional, boxed, tag = "7")]
+    pub restore: Option<Box<RestoreRecord>>,
 }
 
 /// The format of a load's data, which determines how the data is imported.
@@ -370,6 +376,10 @@ pub struct SettingsChange {
     /// The identity of a node whose repair to add to [`ClusterSettings::lineage`].
     #[prost(fixed64, optional, tag = "7")]
     pub repaired_node: Option<u64>,
+    /// When a change of `foreign_keys` was proposed, in microseconds since the Unix epoch, and otherwise 0. A restore
+    /// installs that setting, so a restore to a time has to order the change among the writes.
+    #[prost(sint64, tag = "8")]
+    pub clock_us: i64,
 }
 
 /// A set of SQLite extensions. The wrapper lets [`SettingsChange`] distinguish an empty set from an unchanged setting.

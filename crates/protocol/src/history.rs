@@ -1,5 +1,4 @@
-//! The replicated record of what a database descends from. `store::history` explains the model, and is the only module
-//! that draws conclusions from these types.
+//! The replicated record of what a database descends from. `store::history` explains the model.
 
 use prost::Message;
 
@@ -32,12 +31,24 @@ pub struct Timeline {
     /// How the timeline relates to its parent, an [`Origin`].
     #[prost(enumeration = "Origin", tag = "5")]
     pub origin: i32,
-    /// The last state that the timeline shares with its parent. `None` for [`Origin::Founding`].
+    /// The state that the timeline continues. `None` for [`Origin::Founding`].
     #[prost(message, optional, tag = "6")]
     pub parent: Option<Point>,
     /// When the timeline began, in microseconds since the Unix epoch.
     #[prost(sint64, tag = "7")]
     pub started_us: i64,
+    /// The index of the log entry that began the timeline.
+    #[prost(uint64, tag = "8")]
+    pub first_index: u64,
+    /// The ID of the history, which a timeline inherits from its parent.
+    #[prost(fixed64, tag = "9")]
+    pub history: u64,
+    /// If a restore began the timeline, the state that it restored. That state is `parent` or one of its ancestors.
+    #[prost(message, optional, tag = "10")]
+    pub source: Option<Point>,
+    /// For [`Origin::Restore`], the end of the history that the cluster had before.
+    #[prost(message, optional, tag = "11")]
+    pub replaces: Option<Point>,
 }
 
 impl Timeline {
@@ -57,8 +68,10 @@ pub enum Origin {
     Founding = 1,
     /// A recovery from quorum loss continued the parent's log under a new cluster ID.
     Recovery = 2,
-    /// A new cluster was restored from the parent. Its log indexes start over.
+    /// A cluster was restored from another cluster's history. Its log indexes are unrelated to the parent's.
     Restore = 3,
+    /// A cluster was restored to an earlier state of its own history. The restore is an entry in the parent's log.
+    Rewind = 4,
 }
 
 /// Records that a node's database was replaced because it had diverged or was corrupt.
@@ -78,7 +91,7 @@ pub struct Repair {
 /// The latest timelines and repairs of a database. Empty until the cluster first stores a backup.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Lineage {
-    /// The first timeline of the cluster and the latest timelines, oldest first.
+    /// The latest timelines, oldest first.
     #[prost(message, repeated, tag = "1")]
     pub timelines: Vec<Timeline>,
     /// The index of the last entry in the term of the last timeline, or `None` while that term lasts.
@@ -90,16 +103,6 @@ pub struct Lineage {
 }
 
 impl Lineage {
-    /// Encodes the lineage for the metadata of a backup.
-    pub fn to_bytes(&self) -> Vec<u8> {
-        self.encode_to_vec()
-    }
-
-    /// Decodes the output of [`Self::to_bytes`]. Returns `None` if `bytes` is malformed.
-    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        Self::decode(bytes).ok()
-    }
-
     /// Returns the last timeline, unless its term has ended.
     pub fn open_timeline(&self) -> Option<&Timeline> {
         match self.end_index {
@@ -125,11 +128,21 @@ impl Lineage {
 /// A leader's request to begin a timeline.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct TimelineStart {
-    /// The new timeline. Its term is set when the entry is applied, and so are its origin and its parent unless the
-    /// origin is [`Origin::Restore`].
+    /// The new timeline. Its position and its ancestry are set when the entry is applied.
     #[prost(message, required, tag = "1")]
     pub timeline: Timeline,
     /// The ID of the last timeline, or 0 if there is none. The request has no effect if another timeline has begun since.
     #[prost(fixed64, tag = "2")]
     pub follows: u64,
+}
+
+/// What a restore from a backup repository installs in the same log entry as the data.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct RestoreRecord {
+    /// The timeline that the restore begins. The restore provides the origin, the history, the parent and the source.
+    #[prost(message, required, tag = "1")]
+    pub timeline: Timeline,
+    /// Whether the restored database enforces foreign keys, or `None` if the backup does not record that.
+    #[prost(bool, optional, tag = "2")]
+    pub foreign_keys: Option<bool>,
 }

@@ -4,8 +4,8 @@
 //!  startup   print banner ─► bind both ports ─► serve HTTP ("store not open") ─► open store
 //!            ─► respond to probes ─► download backup (new node only) ─► serve inter-node port
 //!            ─► join, bootstrap or resume ─► run
-//!  shutdown  cancel backup ─► drain transactions ─► leave cluster (optional) ─► transfer leadership
-//!            ─► stop accepting HTTP and drain ─► archive remaining entries ─► close inter-node port ─► close store
+//!  shutdown  drain transactions ─► leave cluster (optional) ─► transfer leadership
+//!            ─► stop accepting HTTP and drain ─► cancel backup, archive the rest ─► close inter-node port ─► close store
 //! ```
 //!
 //! `JoinMethod` determines how the node enters a cluster, and `BackupConfigs` starts automatic backups and restores.
@@ -32,9 +32,8 @@ use std::time::Duration;
 
 use anyhow::{Error, Result, anyhow};
 use auth::{AccessControl, AuditLog};
-use backup::archive::Archiver;
 use backup::status::BackupStatus;
-use backup::{AutoBackup, AutoRestore, Backups, Restore, Uploader};
+use backup::{AutoBackup, AutoRestore, Backups, Restore, Scheduler};
 use cluster::diagnosis::{FormationPhase, LeaderWatch};
 use cluster::join::{self, JoinOptions};
 use cluster::registry::{self, Registry};
@@ -101,7 +100,8 @@ struct RunningServer {
     /// The task that accepts HTTP connections.
     http: JoinHandle<()>,
     http_shutdown: ShutdownHandle,
-    backups: RunningBackups,
+    /// The backup scheduler, if automatic backups are enabled.
+    backups: Option<BackgroundTask>,
     /// The CDC delivery task, if CDC is enabled.
     cdc: Option<BackgroundTask>,
 }
@@ -182,7 +182,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
             .inspect_err(|_| crash_guard.expect_exit())
             .map_err(error_with_causes)?;
         let find_cluster = join_method.find_cluster(&node, &client);
-        anyhow::Ok(backup_configs.download_backup(dir, &node, find_cluster).await?)
+        anyhow::Ok(backup_configs.download_backup(&node, find_cluster).await?)
     };
     let restore = tokio::select! {
         prepared = prepare => prepared?,
@@ -202,8 +202,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     };
     let backup_status = backend.backups.status();
     let backups = backup_configs.start(dir, &service, backup_status);
-    let restore_task =
-        restore.map(|restore| tokio::spawn(restore.install(node.clone(), service.clone(), backup_status.clone())));
+    let restore_task = restore.map(|restore| tokio::spawn(restore.install(node.clone(), service.clone())));
     let running = RunningServer {
         backups,
         cdc: cdc.map(|config| start_cdc(config, node.clone(), Arc::clone(&backend.cdc_status))),
@@ -424,11 +423,7 @@ impl RunningServer {
             tokio::time::sleep(shutdown.delay).await;
         }
         let budget = DrainBudget::start(shutdown.drain_timeout);
-        let (is_drained, ()) = tokio::join!(
-            self.service.transactions().drain(budget.transactions_deadline()),
-            self.backups.stop_uploader()
-        );
-        if !is_drained {
+        if !self.service.transactions().drain(budget.transactions_deadline()).await {
             warn!("timed out waiting for open transactions (-drain-timeout)");
         }
         if shutdown.leaves_cluster {
@@ -456,7 +451,12 @@ impl RunningServer {
         }
         // A request that is still running must not queue a write that would be missing from the count below.
         queue.close();
-        self.backups.stop_archiver().await;
+        // The scheduler uploads the remaining entries if this node is still the leader, so the store must still be open.
+        if let Some(backups) = self.backups
+            && backups.stop().await.is_err()
+        {
+            warn!("timed out stopping automatic backups; the next leader will upload the latest writes");
+        }
         if let Some(cdc) = self.cdc {
             // A timeout is harmless here: undelivered changes remain on disk and are delivered later.
             cdc.stop().await.ok();
@@ -860,20 +860,13 @@ impl JoinMethod {
     }
 }
 
-/// Timeout for stopping a background task, such as the backup uploader or the log archiver.
+/// Timeout for stopping a background task, such as the backup scheduler.
 const TASK_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The parsed automatic backup and restore configurations.
 struct BackupConfigs {
     backup: Option<AutoBackup>,
     restore: Option<AutoRestore>,
-}
-
-/// The backup and log archiving tasks, if they are enabled.
-#[derive(Default)]
-struct RunningBackups {
-    uploader: Option<BackgroundTask>,
-    archiver: Option<BackgroundTask>,
 }
 
 /// A task that restarts after a panic, and stops when `stop_sender` is dropped.
@@ -899,7 +892,6 @@ impl BackupConfigs {
     /// node will get its data from that cluster. This lets the node start even while the object store is unreachable.
     async fn download_backup(
         &self,
-        dir: &Path,
         node: &Node,
         existing_cluster: impl Future<Output = Option<String>>,
     ) -> Result<Option<Restore>, backup::Error> {
@@ -910,9 +902,9 @@ impl BackupConfigs {
                     address,
                     "found an existing cluster; joining the cluster instead of downloading the -auto-restore backup"
                 );
-                Some(Restore::deferred(config, dir))
+                Some(Restore::deferred(config))
             }
-            None => Restore::fetch(config, dir, node).await?,
+            None => Restore::fetch(config, node).await?,
         };
         node.writer().set_restoring(restore.is_some());
         Ok(restore)
@@ -924,53 +916,18 @@ impl BackupConfigs {
         self.backup.as_ref().map_or(0, AutoBackup::retained_log_bytes)
     }
 
-    /// Starts the backup and log archiving tasks. `dir` is the data directory.
-    fn start(self, dir: &Path, service: &Service, status: &BackupStatus) -> RunningBackups {
-        let Some(config) = self.backup else {
-            return RunningBackups::default();
-        };
-        let archiver = config.archive_delay.map(|delay| {
-            let config = config.clone();
-            let node = service.node().clone();
-            let status = status.clone();
-            BackgroundTask::start("archive", move |stop| {
-                Archiver::new(&config, delay, node.clone(), status.clone()).run(stop)
-            })
-        });
-        // The cluster does not record when it was formed. The identity file is written when a node first starts, so a
-        // node that joined later can delay the cluster's first backup, but by five minutes at most.
+    /// Starts the backup scheduler. `dir` is the data directory.
+    fn start(self, dir: &Path, service: &Service, status: &BackupStatus) -> Option<BackgroundTask> {
+        let config = self.backup?;
+        // The cluster does not record when it was formed. The identity file is written when a node first starts, so only a
+        // node that joined later, and leads before the first backup, can delay that backup.
         let identity = std::fs::metadata(dir.join(IDENTITY_FILE)).and_then(|file| file.modified());
         let formed_at = identity.unwrap_or_else(|_| std::time::SystemTime::now());
         let service = service.clone();
         let status = status.clone();
-        let uploader = BackgroundTask::start("automatic backups", move |stop| {
-            Uploader::new(config.clone(), service.clone(), status.clone(), formed_at).run(stop)
-        });
-        RunningBackups {
-            uploader: Some(uploader),
-            archiver,
-        }
-    }
-}
-
-impl RunningBackups {
-    /// Cancels any backup in progress and deletes its partial upload.
-    async fn stop_uploader(&mut self) {
-        if let Some(uploader) = self.uploader.take()
-            && uploader.stop().await.is_err()
-        {
-            warn!("timed out canceling a backup; a partial upload may remain in the bucket");
-        }
-    }
-
-    /// Stops the archiver, which first uploads the remaining entries if this node is still the leader. The store must
-    /// still be open.
-    async fn stop_archiver(&mut self) {
-        if let Some(archiver) = self.archiver.take()
-            && archiver.stop().await.is_err()
-        {
-            warn!("timed out uploading the latest writes to the log archive; the next leader will upload them");
-        }
+        Some(BackgroundTask::start("automatic backups", move |stop| {
+            Scheduler::new(config.clone(), service.clone(), status.clone(), formed_at).run(stop)
+        }))
     }
 }
 

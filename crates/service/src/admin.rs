@@ -14,7 +14,8 @@ use crate::backup_requests::AUTO_BACKUPS_OFF_MESSAGE;
 use crate::caller::{Caller, Served, audit};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::message::{
-    ExpediteRequest, OperationMessage, RemoveNodeRequest, StepDownRequest, TakeBackupRequest, VerifyRequest,
+    BackupPurpose, ExpediteRequest, OperationMessage, RemoveNodeRequest, StepDownRequest, TakeBackupRequest,
+    VerifyRequest,
 };
 use crate::operation::{Operation, Policy, Resend};
 use crate::service::Service;
@@ -42,13 +43,13 @@ impl Service {
 
     /// Makes the leader upload an automatic backup now, even if nothing has changed. Returns the backup's log index, or
     /// `None` if the database has never been written to. The caller's timeout limits only the wait for a leader.
-    pub async fn take_backup(&self, caller: &Caller) -> Result<Option<u64>, Error> {
+    pub async fn take_backup(&self, caller: &Caller, request: TakeBackupRequest) -> Result<Option<u64>, Error> {
         self.wait_and_check_leadership(caller).await?;
         let caller = Caller {
             timeout: BACKUP_WAIT_MAX,
             ..caller.clone()
         };
-        let served = self.authorize_and_run(&caller, TakeBackupRequest {}).await?;
+        let served = self.authorize_and_run(&caller, request).await?;
         Ok(Some(served.response).filter(|index| *index > 0))
     }
 
@@ -160,9 +161,14 @@ impl Operation for TakeBackupRequest {
     type Response = u64;
 
     fn policy(&self) -> Policy {
+        // Only a requested backup can replace or expire earlier backups.
+        let permission = match self.purpose() {
+            BackupPurpose::Requested => Permission::Snapshot,
+            BackupPurpose::Undo | BackupPurpose::Repair | BackupPurpose::Refresh => Permission::Backup,
+        };
         Policy {
             is_read: true,
-            ..Policy::new("backup", Permission::Snapshot, Resend::Always)
+            ..Policy::new("backup", permission, Resend::Always)
         }
     }
 
@@ -176,15 +182,15 @@ impl Operation for TakeBackupRequest {
             .reader()
             .confirm_read(ReadRequest::new(ReadLevel::Linearizable, caller.timeout));
         confirmed.await.map_err(Error::from)?;
-        Ok(service.backup_requests().submit().await?)
+        Ok(service.backup_requests().submit(self.clone()).await?)
     }
 
     fn take_message(&mut self) -> OperationMessage {
-        OperationMessage::TakeBackup(*self)
+        OperationMessage::TakeBackup(self.clone())
     }
 
     fn audit_description(&self) -> Option<String> {
-        Some("take an automatic backup".to_owned())
+        (self.purpose() == BackupPurpose::Requested).then(|| "take an automatic backup".to_owned())
     }
 }
 

@@ -215,6 +215,9 @@ impl From<store::Error> for Error {
             E::Sqlite(missing @ sqlite::Error::NoSuchTable { .. }) => {
                 return Self::new(FailureKind::NoSuchTable, missing.to_string());
             }
+            E::Sqlite(exists @ sqlite::Error::CopyExists(_)) => {
+                return Self::new(FailureKind::Rejected, exists.to_string());
+            }
             E::Sqlite(invalid @ sqlite::Error::InvalidDatabase(_)) => {
                 return Self::new(FailureKind::InvalidDatabase, invalid.to_string());
             }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use auth::Credentials;
 use protocol::entry::{self, AbortTransaction, LoadChunk, LoadFormat, SettingsChange};
+use protocol::history::RestoreRecord;
 use protocol::request::{IdempotencyKey, ReadLevel, SessionContext, Statement};
 use store::Node;
 use store::node::load::LoadRequest;
@@ -235,6 +236,12 @@ pub struct FinishLoadRequest {
     /// Maximum execution time of a SQL dump in microseconds, or 0 for no limit.
     #[prost(uint64, tag = "6")]
     pub db_timeout_us: u64,
+    /// The settings and the ancestry of a file that was restored from a backup repository.
+    #[prost(message, optional, boxed, tag = "7")]
+    pub restore: Option<Box<RestoreRecord>>,
+    /// What is being restored, for the event. Empty for a client's upload.
+    #[prost(string, tag = "8")]
+    pub target: String,
 }
 
 /// A request to remove a node from the cluster; see [`OperationMessage::Remove`].
@@ -264,8 +271,29 @@ pub struct StepDownRequest {
 pub struct VerifyRequest {}
 
 /// A request to upload an automatic backup; see [`OperationMessage::TakeBackup`].
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct TakeBackupRequest {}
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct TakeBackupRequest {
+    /// What the leader should do.
+    #[prost(enumeration = "BackupPurpose", tag = "1")]
+    pub purpose: i32,
+    /// For [`BackupPurpose::Repair`], why the drill failed.
+    #[prost(string, tag = "2")]
+    pub reason: String,
+}
+
+/// The reason for a [`TakeBackupRequest`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
+#[repr(i32)]
+pub enum BackupPurpose {
+    /// A user has requested a backup.
+    Requested = 0,
+    /// A restore is about to replace the database.
+    Undo = 1,
+    /// A restore drill has failed. The leader responds at once, and then takes an extra backup.
+    Repair = 2,
+    /// A history was retired. The leader only reads the catalog again.
+    Refresh = 3,
+}
 
 /// The arguments of [`store::node::proposal_queue::ProposalQueue::expedite_writes`]; see
 /// [`OperationMessage::Expedite`].
@@ -287,6 +315,7 @@ impl From<&FinishLoadRequest> for LoadRequest {
             form: load.form(),
             key: load.key.clone(),
             execution_time_max: (load.db_timeout_us > 0).then(|| Duration::from_micros(load.db_timeout_us)),
+            restore: load.restore.clone(),
         }
     }
 }

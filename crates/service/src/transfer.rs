@@ -22,9 +22,11 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use memory::{Reservation, Share};
 use protocol::entry;
+use protocol::history::RestoreRecord;
 use protocol::request::{IdempotencyKey, WriteReply};
 use sqlite::{JournalMode, QueryCancelToken};
 use store::error::error_chain;
+use store::events::{Event, EventKind};
 use store::jobs::{Job, JobKind, JobPhase};
 use store::node::backup::{BackupChunk, BackupKind, BackupSnapshot, Revision};
 use store::node::load;
@@ -66,6 +68,8 @@ const FINISH_TIMEOUT_BASE: Duration = Duration::from_secs(600);
 
 /// Assumed minimum throughput for validating or executing a load. A slower load needs an explicit `timeout`.
 const LOAD_BYTES_PER_SECOND_MIN: u64 = 1_000_000;
+
+const FILE_LOADED_SUMMARY: &str = "a SQLite file replaced the database";
 
 impl Service {
     /// Starts a backup. Returns its body and a log index; the backup includes at least all writes through that index.
@@ -160,14 +164,13 @@ pub async fn stream_local_backup(node: &Node, backup: BackupRequest) -> Result<B
     Ok(stream_backup(node.clone(), backup_kind(&backup), backup.compress, None).await?)
 }
 
-/// Starts a gzip-compressed backup of the local database for use as a base backup in the log archive. Returns the
-/// backup's byte stream together with its revision, which identifies the version of the database's content.
+/// Like [`stream_local_backup`], for a backup to which the log archive can be applied. Ignores the format of `backup`.
 ///
 /// # Errors
 ///
 /// Fails if the database cannot be read, or if a load is in progress.
-pub async fn stream_base_backup(node: &Node) -> Result<BackupStream, Error> {
-    Ok(stream_backup(node.clone(), BackupKind::Archive, true, None).await?)
+pub async fn stream_base_backup(node: &Node, backup: &BackupRequest) -> Result<BackupStream, Error> {
+    Ok(stream_backup(node.clone(), BackupKind::Archive, backup.compress, None).await?)
 }
 
 /// Starts a backup of `origin` for a client. Returns as soon as the first bytes are ready.
@@ -434,6 +437,8 @@ impl Service {
             expected_bytes: 0,
             timings: false,
             db_timeout_us: 0,
+            restore: None,
+            target: String::new(),
         })
     }
 
@@ -494,6 +499,10 @@ pub struct LoadUpload {
     pub timings: bool,
     /// Maximum execution time of a SQL dump in microseconds, or 0 for no limit.
     pub db_timeout_us: u64,
+    /// The settings and the ancestry of a file that was restored from a backup repository.
+    pub restore: Option<Box<RestoreRecord>>,
+    /// What is being restored, for the event. Empty for a client's upload.
+    pub target: String,
 }
 
 impl LoadUpload {
@@ -557,6 +566,8 @@ impl LoadUpload {
             key,
             timings: self.timings,
             db_timeout_us: self.db_timeout_us,
+            restore: self.restore,
+            target: self.target,
         };
         let caller = Caller { timeout, ..self.caller };
         self.service.authorize_and_run(&caller, request).await
@@ -612,11 +623,28 @@ impl Operation for FinishLoadRequest {
     }
 
     async fn run(&mut self, service: &Service, caller: &Caller) -> Result<WriteReply, RouteError> {
-        Ok(service
-            .require_leader()?
-            .loader()
-            .finish_load((&*self).into(), caller.timeout)
-            .await?)
+        let node = service.require_leader()?;
+        let reply = node.loader().finish_load((&*self).into(), caller.timeout).await?;
+        let summary = match self.form() {
+            entry::LoadFormat::Cancel => return Ok(reply),
+            _ if self.restore.is_some() => "a backup was restored",
+            entry::LoadFormat::Sql => "a SQL dump was loaded",
+            entry::LoadFormat::Tables => "tables were restored",
+            entry::LoadFormat::File | entry::LoadFormat::Restore | entry::LoadFormat::Boot => FILE_LOADED_SUMMARY,
+        };
+        // The error is not included, because it may quote data.
+        let event = if reply.error.is_some() || reply.outcomes.iter().any(|outcome| outcome.error().is_some()) {
+            Event::warning(EventKind::Restore, "a load failed")
+        } else {
+            Event::info(EventKind::Restore, summary)
+        };
+        let target = match self.target.as_str() {
+            "" => format!("an upload of {} bytes", self.bytes),
+            target => target.to_owned(),
+        };
+        let detail = format!("by {}: {target}, at log index {}", describe_user(caller), reply.index);
+        node.events().record(event.with_detail(detail));
+        Ok(reply)
     }
 
     fn take_message(&mut self) -> OperationMessage {
@@ -635,6 +663,12 @@ impl Operation for FinishLoadRequest {
     fn audit_description(&self) -> Option<String> {
         (self.form() != entry::LoadFormat::Cancel).then(|| format!("load {} bytes", self.bytes))
     }
+}
+
+/// Describes who sent a request, for an event, e.g. `user alice`.
+pub fn describe_user(caller: &Caller) -> String {
+    let name = caller.identity.name();
+    name.map_or_else(|| "an anonymous user".to_owned(), |name| format!("user {name}"))
 }
 
 /// A file upload started by [`Service::begin_boot`].
@@ -670,9 +704,18 @@ impl BootUpload {
     /// Returns [`FailureKind::InvalidDatabase`] if the file is not a database that this node can use.
     pub async fn finish(self) -> Result<(), Error> {
         self.job.set_progress(JobPhase::Installing, 0, 0);
+        let bytes = self.boot.upload.bytes();
         let booted = self.service.node().loader().boot(self.boot, self.caller.timeout).await;
         let booted = booted.map_err(Error::from);
         audit(self.service.access(), &self.caller, "boot", &booted);
+        if booted.is_ok() {
+            let detail = format!(
+                "by {}: an upload of {bytes} bytes to /boot",
+                describe_user(&self.caller)
+            );
+            let event = Event::info(EventKind::Restore, FILE_LOADED_SUMMARY);
+            self.service.node().events().record(event.with_detail(detail));
+        }
         booted
     }
 }

@@ -133,6 +133,9 @@ pub enum Error {
     /// outside the database, so the copy would be incomplete.
     #[error("cannot copy the database for the log archive while a load is in progress")]
     LoadInProgress,
+    /// A table restore cannot create the copy with this name.
+    #[error("{0} already exists; drop it, or choose another suffix")]
+    CopyExists(String),
     /// The operation was canceled because its client disconnected or the node is shutting down.
     #[error("interrupted")]
     Interrupted,
@@ -174,6 +177,7 @@ impl Error {
             | Self::NoSuchTable { .. }
             | Self::InvalidDatabase(_)
             | Self::LoadInProgress
+            | Self::CopyExists(_)
             | Self::Interrupted => false,
         }
     }
@@ -200,6 +204,7 @@ impl Error {
             | Self::NoSuchTable { .. }
             | Self::InvalidDatabase(_)
             | Self::LoadInProgress
+            | Self::CopyExists(_)
             | Self::Interrupted => false,
         }
     }
@@ -239,6 +244,7 @@ impl Error {
             | Self::NoSuchTable { .. }
             | Self::InvalidDatabase(_)
             | Self::LoadInProgress
+            | Self::CopyExists(_)
             | Self::Interrupted => false,
         }
     }

@@ -44,6 +44,8 @@ pub enum EventKind {
     Problem,
     /// A backup has succeeded or failed.
     Backup,
+    /// A load or a restore has succeeded or failed.
+    Restore,
 }
 
 impl EventKind {
@@ -57,6 +59,7 @@ impl EventKind {
             Self::Quarantine => "quarantine",
             Self::Problem => "problem",
             Self::Backup => "backup",
+            Self::Restore => "restore",
         }
     }
 }

@@ -42,7 +42,7 @@ use crate::health::corruption::KnownCorruption;
 use crate::health::feed_reset::PendingFeedReset;
 use crate::health::origin::{DatabaseOrigin, OriginStatus};
 use crate::health::quarantine::Quarantine;
-use crate::health::report::{Fitness, HealthReport, PeerReports};
+use crate::health::report::{BackupReport, Fitness, HealthReport, PeerReports};
 use crate::health::verification::scan::{HashRequests, ScanResults};
 use crate::health::verification::{ProgressEstimate, VerificationStatus, Verifier};
 use crate::member::NodeId;
@@ -114,6 +114,7 @@ pub(crate) struct ReplicaHealth {
     origin: Mutex<Option<DatabaseOrigin>>,
     /// The fitness that this node reports to its peers.
     pub fitness: Mutex<Fitness>,
+    pub backup_report: Mutex<BackupReport>,
     /// The peers' latest reports. Each round replaces the previous one, including the reports of peers that did not
     /// respond.
     pub peer_reports: watch::Sender<Arc<PeerReports>>,
@@ -202,6 +203,7 @@ impl ReplicaHealth {
             root: origin.as_ref().map(|origin| origin.root.0),
             sqlite_version: self.sqlite_version.clone(),
             release: RELEASE.to_owned(),
+            backup: self.backup_report.lock().clone(),
             ..HealthReport::default()
         }
     }

@@ -3,12 +3,14 @@
 use std::path::Path;
 use std::time::Duration;
 
+use sqlite::LocalExtension;
+
 use crate::config::Config;
 use crate::environment::Environment;
 use crate::error::Error;
+use crate::history::RestoreRecord;
 use crate::node::Node;
 use crate::node::archive::ArchiveReplay;
-use crate::node::archive::timeline::RestoreSource;
 
 /// Placeholder name of a restored node, which is used until the operator starts the node with its real name.
 const RESTORED_NAME: &str = "restored";
@@ -25,32 +27,33 @@ const BOOT_TIMEOUT: Duration = Duration::from_secs(3600);
 
 impl ArchiveReplay {
     /// Creates a single-node cluster with the replayed content in the empty directory `dir`, and returns the content
-    /// hash. The node can then be started with any name and address. `opened_us` is when the restore began to read
-    /// the archive, in microseconds since the Unix epoch.
+    /// hash. The node can then be started with any name and address.
     ///
     /// # Errors
     ///
     /// Returns [`Error::Archive`] if the new node's content does not match the replay.
-    pub async fn create_cluster(self, dir: &Path, environment: Environment, opened_us: i64) -> Result<u64, Error> {
+    pub async fn create_cluster(
+        self,
+        dir: &Path,
+        environment: Environment,
+        restore: RestoreRecord,
+        extensions: Vec<LocalExtension>,
+    ) -> Result<u64, Error> {
         let config = Config {
-            foreign_keys: self.enforces_foreign_keys(),
-            extensions: self.extensions(),
+            extensions,
             ..Config::new(dir.to_owned(), RESTORED_NAME.to_owned(), RESTORED_ADDRESS.to_owned())
         };
         let node = Node::open(config, environment).await?;
-        let source = RestoreSource {
-            point: self.point(),
-            time_us: opened_us,
-        };
-        let result = self.boot_node(&node, source).await;
+        let result = self.boot_node(&node, restore).await;
         node.shutdown().await;
         result
     }
 
-    async fn boot_node(self, node: &Node, source: RestoreSource) -> Result<u64, Error> {
+    async fn boot_node(self, node: &Node, restore: RestoreRecord) -> Result<u64, Error> {
         node.membership().initialize(vec![node.peer().clone()]).await?;
         node.wait_ready(READY_TIMEOUT).await?;
         let mut boot = node.loader().begin_boot()?;
+        boot.restore = Some(Box::new(restore));
         let runner = node.storage().runner();
         let written = runner.run_blocking(move || {
             let hash = self.content_hash()?;
@@ -59,7 +62,6 @@ impl ArchiveReplay {
         });
         let (hash, boot) = written.await??;
         node.loader().boot(boot, BOOT_TIMEOUT).await?;
-        node.archive().record_restore(source).await?;
         let actual = node.integrity().content_hash().await?.hash;
         if actual == hash {
             Ok(hash)

@@ -40,7 +40,10 @@ const LAYERS: &[(&str, &[&str])] = &[
         &["auth", "store", "apply", "sqlite", "protocol", "sql-syntax", "net"],
     ),
     ("cluster", &["service", "store", "protocol", "net"]),
-    ("backup", &["service", "store", "sqlite", "protocol", "sql-syntax"]),
+    (
+        "backup",
+        &["service", "store", "sqlite", "protocol", "sql-syntax", "mutation"],
+    ),
     ("discovery", &["cluster", "net"]),
     (
         "http-api",

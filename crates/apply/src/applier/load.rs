@@ -24,7 +24,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-use protocol::entry::{LoadEntry, LoadFormat, SettingsChange};
+use protocol::entry::{LoadEntry, LoadFormat};
 use protocol::request::WriteReply;
 use sqlite::transfer::load;
 use sqlite::transfer::staging::with_exclusive_access;
@@ -144,14 +144,8 @@ impl Applier {
         // database. `adopt` copies that state to the new file, and the transaction is then rolled back.
         let reply = with_entry_index(WriteReply::default(), entry);
         self.advance_clock(load.clock_us);
-        if load.form() == LoadFormat::Restore {
-            // An earlier leader may have suspended automatic backups because it could not download the backup. Resuming
-            // them in an earlier entry would let an empty database overwrite the backup if the restore is interrupted.
-            let change = SettingsChange {
-                auto_backups: Some(true),
-                ..SettingsChange::default()
-            };
-            self.database.change_settings(entry, &change)?;
+        if let Some(restore) = &load.restore {
+            self.database.record_restore(entry, restore);
         }
         self.database.writer.delete_load(load.load_id)?;
         self.database.store_key(entry, load.key.as_ref(), &reply)?;

@@ -26,8 +26,8 @@ fn backup_config_fields_are_parsed() {
     let config = parse_backup(&text).unwrap();
     assert_eq!(config.interval, Duration::from_secs(600));
     assert!(!config.is_compressed && !config.is_timestamped && !config.is_vacuumed);
-    assert_eq!(config.destination.describe(), "s3://nightly/db/main.sqlite");
-    assert_eq!(config.destination.name(), "main.sqlite");
+    assert_eq!(config.repository.destination.describe(), "s3://nightly/db/main.sqlite");
+    assert_eq!(config.repository.destination.name(), "main.sqlite");
     let text = format!(
         r#"{{"type": "s3", "interval": 1000000000, "timestamp": true, "keep_last": 7, "keep_days": 30, {S3_SUB_FIELD}}}"#
     );
@@ -65,10 +65,6 @@ fn errors_name_the_field_and_omit_secrets() {
             "`vacuum` must be true or false",
         ),
         (
-            r#""type": "s3", "interval": "1m", "keep_last": 3"#,
-            "require `\"timestamp\": true`",
-        ),
-        (
             r#""type": "s3", "interval": "1m", "timestamp": true, "keep_last": 0"#,
             "at least 1",
         ),
@@ -90,7 +86,7 @@ fn errors_name_the_field_and_omit_secrets() {
 }
 
 #[test]
-fn restore_config_has_no_default_deadline_and_rejects_file_type() {
+fn restore_config_has_no_default_deadline_and_writes_nothing() {
     let config = parse_restore(&format!(r#"{{"type": "s3", {S3_SUB_FIELD}}}"#)).unwrap();
     assert_eq!(config.timeout, None);
     assert!(!config.continue_on_failure);
@@ -100,8 +96,15 @@ fn restore_config_has_no_default_deadline_and_rejects_file_type() {
     .unwrap();
     assert_eq!(config.timeout, Some(Duration::from_secs(300)));
     assert!(config.continue_on_failure);
-    let error = parse_restore(r#"{"type": "file", "sub": {}}"#).unwrap_err();
-    assert!(error.contains("/db/load"), "{error}");
+    let error = parse_restore(&format!(r#"{{"type": "s3", "cluster": "1", {S3_SUB_FIELD}}}"#)).unwrap_err();
+    assert!(error.contains("\"history\""), "{error}");
+    // The directory may be read-only.
+    let config =
+        parse_restore(r#"{"type": "file", "sub": {"dir": "/proc/backups", "name": "20261201101500_db"}}"#).unwrap();
+    assert_eq!(
+        (config.file.as_str(), config.repository.destination.name()),
+        ("20261201101500_db", "db")
+    );
 }
 
 #[test]

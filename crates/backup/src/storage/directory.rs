@@ -1,5 +1,6 @@
 //! The storage backend for a local or mounted directory.
 
+use std::collections::BinaryHeap;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::DirBuilderExt;
@@ -9,18 +10,20 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use common::config_file::{ConfigObject, ConfigResult};
 use futures_util::{StreamExt, stream};
-use serde_json::{Value, json};
+use serde_json::json;
 use tempfile::NamedTempFile;
 
 use crate::blocking::run_blocking;
 use crate::error::{Error, StorageError};
-use crate::storage::object::{BackupMetadata, Download, LIST_PAGE_SIZE, ListedObject, ObjectUpload, StoredBackup};
+use crate::storage::object::{Download, ListedObject, ObjectUpload, Page};
 
 /// The file that describes the latest backup, as in rqlite.
 const METADATA_FILE: &str = "METADATA.json";
 
-/// The directory that holds the metadata of each backup, as `NAME.json`.
-const METADATA_DIR: &str = ".metadata";
+/// A listing page has one object for each this many bytes of the memory limit, up to [`PAGE_SIZE_MAX`]. Pages are large,
+/// because each page reads the whole directory.
+const MEMORY_BYTES_PER_LISTED_OBJECT: usize = 1024;
+const PAGE_SIZE_MAX: usize = 100_000;
 
 /// The suffix of temporary files that are still being written.
 const TEMP_SUFFIX: &str = ".unfinished";
@@ -35,8 +38,7 @@ const TEMP_FILE_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 ///
 /// ```text
 ///  DIR/main.sqlite        the backup: written to a temporary file, fsynced and renamed
-///  DIR/METADATA.json      {"id":"INDEX","timestamp":UNIX_MS,"name":"/full/path/of/latest","revision":"…"}
-///  DIR/.metadata/NAME.json   the same for each backup, in place of the object metadata of a bucket
+///  DIR/METADATA.json      {"id":"INDEX","timestamp":UNIX_MS,"name":"/full/path/of/latest"}
 ///  DIR/.….unfinished      temporary files, including files destined for a subdirectory
 /// ```
 #[derive(Debug)]
@@ -45,7 +47,7 @@ pub(super) struct Directory {
 }
 
 impl Directory {
-    /// Creates the configured directory if necessary, and checks that it is writable.
+    /// Does not access the directory, which may be read-only or missing.
     pub fn new(sub: &ConfigObject) -> ConfigResult<Self> {
         let dir = PathBuf::from(sub.required_string("dir")?);
         let name = sub.required_string("name")?;
@@ -59,27 +61,32 @@ impl Directory {
                     .to_owned(),
             );
         }
-        let created = DirBuilder::new().recursive(true).mode(0o755).create(&dir);
-        let probed = created.and_then(|()| create_temp_file(&dir).map(drop));
-        probed.map_err(|error| format!("`dir`: could not write to {}: {error}", dir.display()))?;
         Ok(Self { dir })
     }
 
-    pub fn list(&self) -> Result<Vec<ListedObject>, Error> {
-        list_dir(&self.dir).map_err(Error::file(format!("list {}", self.dir.display())))
+    /// Creates the directory if necessary, and checks that it is writable.
+    pub fn check_writable(&self) -> ConfigResult<()> {
+        let created = DirBuilder::new().recursive(true).mode(0o755).create(&self.dir);
+        let probed = created.and_then(|()| create_temp_file(&self.dir).map(drop));
+        probed.map_err(|error| format!("`dir`: could not write to {}: {error}", self.dir.display()))
     }
 
-    /// See [`super::Destination::list_page`].
-    pub fn list_page(&self, dir: &str, after: &str) -> Result<Vec<ListedObject>, Error> {
+    pub async fn list(&self) -> Result<Vec<ListedObject>, Error> {
+        Ok(self.list_first("", "", usize::MAX).await?.objects)
+    }
+
+    /// See [`super::Destination::list_dir`].
+    pub async fn list_page(&self, dir: &str, after: &str) -> Result<Page, Error> {
+        let count = (memory::limit() / MEMORY_BYTES_PER_LISTED_OBJECT).clamp(1, PAGE_SIZE_MAX);
+        self.list_first(dir, after, count).await
+    }
+
+    async fn list_first(&self, dir: &str, after: &str, count: usize) -> Result<Page, Error> {
         let path = self.dir.join(dir);
-        let mut page = match list_dir(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-            found => found.map_err(Error::file(format!("list {}", path.display())))?,
-        };
-        page.retain(|file| file.name.as_str() > after);
-        page.sort_unstable_by(|one, other| one.name.cmp(&other.name));
-        page.truncate(LIST_PAGE_SIZE);
-        Ok(page)
+        let what = format!("list {}", path.display());
+        let after = after.to_owned();
+        let page = run_blocking(move || list_dir(&path, &after, count, 3)).await;
+        page.map_err(Error::file(what))
     }
 
     /// Streams the file called `name`.
@@ -99,35 +106,11 @@ impl Directory {
         })))
     }
 
-    fn metadata_path(&self, name: &str) -> PathBuf {
-        self.dir.join(METADATA_DIR).join(format!("{name}.json"))
-    }
-
-    /// Reads the metadata of the backup called `name`, which is empty if another program stored the file.
-    pub fn read_metadata(&self, name: &str) -> Result<StoredBackup, Error> {
-        let path = self.dir.join(name);
-        let modified = fs::metadata(&path).and_then(|file| file.modified());
-        let time = modified.map_err(Error::file(format!("read {}", path.display())))?;
-        let path = self.metadata_path(name);
-        let bytes = ignore_not_found(fs::read(&path)).map_err(Error::file(format!("read {}", path.display())))?;
-        let metadata: Value = serde_json::from_slice(&bytes).unwrap_or_default();
-        let field = |name: &str| metadata[name].as_str().unwrap_or_default();
-        let metadata = BackupMetadata {
-            index: field("id").parse().unwrap_or(0),
-            revision: field("revision").to_owned(),
-        };
-        Ok(StoredBackup { metadata, time })
-    }
-
-    /// Writes the object to a temporary file, fsyncs it and renames it to `name`. For a backup, also replaces the
-    /// metadata files.
+    /// Writes the object to a temporary file, fsyncs it and renames it to `name`.
     pub async fn put(&self, name: &str, upload: ObjectUpload<'_>) -> Result<u64, Error> {
         let path = self.dir.join(name);
         let what = || format!("write {}", path.display());
         let dir = path.parent().unwrap_or(&self.dir).to_owned();
-        if upload.metadata.is_some() {
-            remove_abandoned_files(&self.dir);
-        }
         let created = DirBuilder::new().recursive(true).mode(0o755).create(&dir);
         let mut file = created
             .and_then(|()| create_temp_file(&self.dir))
@@ -142,68 +125,72 @@ impl Directory {
                 .map_err(Error::file(what()))?;
             (upload.progress)(sent);
         }
-        let metadata = upload.metadata.map(|backup| {
-            json!({
-                "id": backup.index.to_string(),
-                "timestamp": chrono::Utc::now().timestamp_millis(),
-                "name": path.to_string_lossy(),
-                "revision": backup.revision,
-            })
-        });
         let written = path.clone();
-        let metadata_path = self.metadata_path(name);
-        let finished = run_blocking(move || {
-            let Some(metadata) = metadata else {
-                return persist_durably(file, &dir, &written);
-            };
-            // Remove the old metadata first. A crash then leaves a backup without a history, which is never
-            // overwritten or expired, instead of a backup with the history of its predecessor.
-            let metadata_dir = dir.join(METADATA_DIR);
-            DirBuilder::new().recursive(true).mode(0o755).create(&metadata_dir)?;
-            file.as_file().sync_all()?;
-            ignore_not_found(fs::remove_file(&metadata_path))?;
-            File::open(&metadata_dir)?.sync_all()?;
-            persist_durably(file, &dir, &written)?;
-            for (parent, path) in [(&metadata_dir, metadata_path), (&dir, dir.join(METADATA_FILE))] {
-                let mut file = create_temp_file(&dir)?;
-                file.write_all(metadata.to_string().as_bytes())?;
-                persist_durably(file, parent, &path)?;
-            }
-            Ok(())
-        });
+        let finished = run_blocking(move || persist_durably(file, &dir, &written));
         finished.await.map_err(Error::file(what()))?;
         Ok(sent)
     }
 
+    /// Writes rqlite's description of the latest backup, and removes abandoned temporary files.
+    pub async fn announce(&self, name: &str, index: u64) -> Result<(), Error> {
+        remove_abandoned_files(&self.dir);
+        let metadata = json!({
+            "id": index.to_string(),
+            "timestamp": Utc::now().timestamp_millis(),
+            "name": self.dir.join(name).to_string_lossy(),
+        });
+        let upload = ObjectUpload::from_bytes(metadata.to_string().into());
+        self.put(METADATA_FILE, upload).await.map(drop)
+    }
+
     pub fn remove(&self, name: &str) -> Result<(), Error> {
         let path = self.dir.join(name);
-        let removed = fs::remove_file(&path).and_then(|()| ignore_not_found(fs::remove_file(self.metadata_path(name))));
-        removed.map_err(Error::file(format!("remove {}", path.display())))
+        fs::remove_file(&path).map_err(Error::file(format!("remove {}", path.display())))
     }
 }
 
-fn ignore_not_found<T: Default>(result: io::Result<T>) -> io::Result<T> {
-    match result {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(T::default()),
-        result => result,
-    }
-}
-
-fn list_dir(dir: &Path) -> io::Result<Vec<ListedObject>> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(dir)? {
-        let entry = entry?;
-        // The file may have been deleted since the directory was read.
-        let Ok((modified, bytes)) = entry.metadata().and_then(|file| Ok((file.modified()?, file.len()))) else {
+/// Returns the first `count` files in `dir` whose names sort after `after`. Starts over if a file vanishes, up to
+/// `attempts` times in total.
+fn list_dir(dir: &Path, after: &str, count: usize, attempts: u32) -> io::Result<Page> {
+    let mut page = Page {
+        objects: Vec::new(),
+        is_last: true,
+    };
+    let entries = match fs::read_dir(dir) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(page),
+        entries => entries?,
+    };
+    let mut names = BinaryHeap::<String>::new();
+    for entry in entries {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        if name.as_str() <= after {
             continue;
-        };
-        found.push(ListedObject {
-            modified_us: DateTime::<Utc>::from(modified).timestamp_micros(),
-            name: entry.file_name().to_string_lossy().into_owned(),
-            bytes,
-        });
+        }
+        if names.len() < count {
+            names.push(name);
+            continue;
+        }
+        page.is_last = false;
+        if let Some(mut largest) = names.peek_mut().filter(|largest| name < **largest) {
+            *largest = name;
+        }
     }
-    Ok(found)
+    for name in names.into_sorted_vec() {
+        match fs::metadata(dir.join(&name)) {
+            Ok(file) => page.objects.push(ListedObject {
+                modified_us: DateTime::<Utc>::from(file.modified()?).timestamp_micros(),
+                bytes: file.len(),
+                name,
+            }),
+            // A compaction may have replaced the file with one that this listing has missed.
+            Err(error) if error.kind() == io::ErrorKind::NotFound && attempts > 1 => {
+                return list_dir(dir, after, count, attempts - 1);
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(page)
 }
 
 /// Creates a temporary file that only its owner can access. The file is deleted on drop.

@@ -32,7 +32,7 @@ use service::BodyStream;
 use service::TruncatedBody;
 
 use crate::error::{Error, StorageError};
-use crate::storage::object::Download;
+use crate::storage::object::{Download, Hasher};
 
 #[cfg(test)]
 mod tests;
@@ -43,31 +43,25 @@ const MAGIC: &[u8] = b"age-encryption.org/v1\n";
 /// Maximum length of a header. A header needs about 100 bytes for each recipient.
 const HEADER_BYTES_MAX: usize = 16 * 1024;
 
-const CORRUPT_ERROR: StorageError = decryption_error("decryption failed because the object is corrupt or truncated");
+const CORRUPT_ERROR: StorageError =
+    StorageError::Encryption("decryption failed because the object is corrupt or truncated");
 
-const NO_KEY_ERROR: StorageError = decryption_error(
+const NO_KEY_ERROR: StorageError = StorageError::Encryption(
     "object is encrypted; set `key_file` in the configuration file to the path of the key that encrypted the object",
 );
 
-const NO_SECRET_KEY_ERROR: StorageError = decryption_error(
+const NO_SECRET_KEY_ERROR: StorageError = StorageError::Encryption(
     "object is encrypted, but `key_file` contains only public keys; use a file that contains the secret key \
      (AGE-SECRET-KEY-1…)",
 );
 
-const WRONG_KEY_ERROR: StorageError = decryption_error("object was encrypted with a key that is not in `key_file`");
+const WRONG_KEY_ERROR: StorageError =
+    StorageError::Encryption("object was encrypted with a key that is not in `key_file`");
 
-const NOT_ENCRYPTED_ERROR: StorageError = StorageError::Encryption {
-    reason: "object is not encrypted, so its origin cannot be trusted; remove `key_file` from the configuration file to \
-         read the object anyway",
-    is_plaintext: true,
-};
-
-const fn decryption_error(reason: &'static str) -> StorageError {
-    StorageError::Encryption {
-        reason,
-        is_plaintext: false,
-    }
-}
+const NOT_ENCRYPTED_ERROR: StorageError = StorageError::Encryption(
+    "object is not encrypted, so its origin cannot be trusted; remove `key_file` from the configuration file to read \
+     the object anyway",
+);
 
 /// An X25519 key from a file in the format of `age-keygen`.
 #[derive(Clone)]
@@ -97,6 +91,11 @@ impl EncryptionKey {
         let secret = line.parse::<Identity>().ok();
         let public = secret.as_ref().map(Identity::to_public).or_else(|| line.parse().ok())?;
         Some(Self { public, secret })
+    }
+
+    /// Returns the key's ID, which object names contain. It is never 0, and does not reveal the public key.
+    pub fn id(&self) -> u32 {
+        ((Hasher::hash(self.public.to_string().as_bytes()).to_id() >> 32) as u32).max(1)
     }
 
     /// Returns whether this key can decrypt.

@@ -23,15 +23,10 @@ use crate::storage::client_settings::{
     CONNECT_TIMEOUT, PART_BYTES_MIN, REQUEST_RETRIES_MAX, invalid_config_message, with_default_scheme,
 };
 use crate::storage::credentials::{BucketAccess, GoogleCredentials, load_google_credentials};
-use crate::storage::object::{
-    BackupMetadata, Download, LIST_PAGE_SIZE, ListedObject, ObjectUpload, REVISION_METADATA_KEY, StoredBackup,
-};
+use crate::storage::object::{Download, LIST_PAGE_SIZE, ListedObject, ObjectUpload, Page};
 
 /// The base URL of Google Cloud Storage, which is used unless another endpoint is configured.
 const DEFAULT_ENDPOINT: &str = "https://storage.googleapis.com";
-
-/// The object metadata key that stores a backup's last log index. rqlite uses the same key.
-const INDEX_METADATA_KEY: &str = "rqlite-auto-backup-id";
 
 /// Initial delay before a retry. It doubles after each attempt.
 const INITIAL_RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -89,10 +84,11 @@ impl GoogleBucket {
 
     /// Like [`Self::list`], but returns only names that sort after `after`, and stops once it has found at least
     /// [`LIST_PAGE_SIZE`] objects.
-    pub async fn list_page(&self, prefix: &str, after: &str) -> Result<Vec<ListedObject>, StorageError> {
-        let mut names = self.list_starting_at(prefix, after, LIST_PAGE_SIZE).await?;
-        names.retain(|listed| listed.name.strip_prefix(prefix) != Some(after));
-        Ok(names)
+    pub async fn list_page(&self, prefix: &str, after: &str) -> Result<Page, StorageError> {
+        let mut objects = self.list_starting_at(prefix, after, LIST_PAGE_SIZE).await?;
+        let is_last = objects.len() < LIST_PAGE_SIZE;
+        objects.retain(|listed| listed.name.strip_prefix(prefix) != Some(after));
+        Ok(Page { objects, is_last })
     }
 
     /// Lists the objects under `prefix`, starting at the name `first`. Stops once it has found at least `limit`
@@ -127,23 +123,6 @@ impl GoogleBucket {
         }
     }
 
-    pub async fn read_metadata(&self, path: &str) -> Result<StoredBackup, StorageError> {
-        let response = self.send(Method::GET, &self.object_url(path, "")).await?;
-        let object = parse_json(response).await?;
-        let updated = chrono::DateTime::parse_from_rfc3339(object["updated"].as_str().unwrap_or_default());
-        // Without a time, the next backup is due immediately.
-        let time = updated.map_or(std::time::UNIX_EPOCH, Into::into);
-        let metadata = &object["metadata"];
-        let index = metadata[INDEX_METADATA_KEY]
-            .as_str()
-            .and_then(|index| index.parse().ok());
-        let metadata = BackupMetadata {
-            index: index.unwrap_or(0),
-            revision: metadata[REVISION_METADATA_KEY].as_str().unwrap_or_default().to_owned(),
-        };
-        Ok(StoredBackup { metadata, time })
-    }
-
     pub async fn put(&self, path: &str, upload: ObjectUpload<'_>) -> Result<u64, StorageError> {
         let mut session = None;
         let result = self.put_parts(path, upload, &mut session).await;
@@ -163,14 +142,7 @@ impl GoogleBucket {
         upload: ObjectUpload<'_>,
         session: &mut Option<String>,
     ) -> Result<u64, StorageError> {
-        let backup = upload.metadata.as_ref();
-        let metadata = match backup {
-            Some(backup) => {
-                json!({INDEX_METADATA_KEY: backup.index.to_string(), REVISION_METADATA_KEY: backup.revision})
-            }
-            None => json!({}),
-        };
-        let metadata = json!({"name": path, "metadata": metadata});
+        let metadata = json!({"name": path});
         let part_bytes = usize::try_from(PART_BYTES_MIN).unwrap_or(usize::MAX);
         let mut body = upload.body;
         let mut buffer = Vec::with_capacity(part_bytes);

@@ -10,10 +10,7 @@ use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::buffered::BufWriter;
 use object_store::path::Path as ObjectPath;
-use object_store::{
-    Attribute, Attributes, BackoffConfig, ClientOptions, GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt,
-    RetryConfig,
-};
+use object_store::{BackoffConfig, ClientOptions, ObjectMeta, ObjectStore, ObjectStoreExt, RetryConfig};
 use tokio::io::AsyncWriteExt;
 
 use crate::error::StorageError;
@@ -21,9 +18,7 @@ use crate::storage::client_settings::{
     CONNECT_TIMEOUT, PART_BYTES_MIN, REQUEST_RETRIES_MAX, invalid_config_message, with_default_scheme,
 };
 use crate::storage::credentials::{AwsProfile, BucketAccess, sanitize_header_values};
-use crate::storage::object::{
-    BackupMetadata, Download, LIST_PAGE_SIZE, ListedObject, ObjectUpload, REVISION_METADATA_KEY, StoredBackup,
-};
+use crate::storage::object::{Download, LIST_PAGE_SIZE, ListedObject, ObjectUpload, Page};
 
 /// Maximum number of parts of a multipart upload that are sent concurrently. One additional part is buffered in memory
 /// while it is being filled.
@@ -36,15 +31,6 @@ const PARTS_MAX: u64 = 5_000;
 /// An interrupted download is resumed only if it started less than this long ago.
 const DOWNLOAD_RESUME_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
-/// The object metadata keys for a backup's last log index and its revision, in that order.
-type MetadataKeys = [&'static str; 2];
-
-/// The metadata keys for S3. The index key is the same as in rqlite.
-const S3_METADATA_KEYS: MetadataKeys = ["x-rqlite-auto-backup-id", REVISION_METADATA_KEY];
-
-/// The metadata keys for Azure, which does not allow dashes in key names.
-const AZURE_METADATA_KEYS: MetadataKeys = ["quorlite_index", "quorlite_revision"];
-
 /// An S3 or S3-compatible bucket, or an Azure container, accessed through `object_store`.
 ///
 /// Small backups are uploaded in one request. Larger backups use a multipart upload, whose object becomes visible only
@@ -55,7 +41,6 @@ pub(super) struct ObjectBucket {
     /// A second client for reading a backup whose name begins with `/`. rqlite can create such objects, but
     /// `object_store` paths cannot represent them.
     leading_slash_store: Option<Arc<dyn ObjectStore>>,
-    metadata_keys: MetadataKeys,
 }
 
 impl ObjectBucket {
@@ -84,7 +69,6 @@ impl ObjectBucket {
         let bucket = Self {
             store: BucketAccess::fixed(Arc::new(store.map_err(invalid_config_message)?)),
             leading_slash_store: None,
-            metadata_keys: AZURE_METADATA_KEYS,
         };
         Ok((bucket, format!("azure://{account}/{container}")))
     }
@@ -153,7 +137,6 @@ impl ObjectBucket {
             Self {
                 store,
                 leading_slash_store: rooted,
-                metadata_keys: S3_METADATA_KEYS,
             },
             if is_amazon {
                 format!("s3://{bucket}")
@@ -171,7 +154,7 @@ impl ObjectBucket {
     }
 
     /// Lists one page of the objects under `prefix` whose names sort after `after`, in name order.
-    pub async fn list_page(&self, prefix: &str, after: &str) -> Result<Vec<ListedObject>, StorageError> {
+    pub async fn list_page(&self, prefix: &str, after: &str) -> Result<Page, StorageError> {
         let prefix = ObjectPath::parse(prefix)?;
         let listed = if after.is_empty() {
             self.store.current().list(Some(&prefix))
@@ -181,43 +164,23 @@ impl ObjectBucket {
                 .list_with_offset(Some(&prefix), &ObjectPath::parse(format!("{prefix}/{after}"))?)
         };
         let page = listed.take(LIST_PAGE_SIZE).map_ok(|object| ListedObject::from(&object));
-        Ok(page.try_collect().await?)
+        let objects: Vec<_> = page.try_collect().await?;
+        let is_last = objects.len() < LIST_PAGE_SIZE;
+        Ok(Page { objects, is_last })
     }
 
-    pub async fn read_metadata(&self, path: &str) -> Result<StoredBackup, StorageError> {
-        let options = GetOptions {
-            head: true,
-            ..GetOptions::default()
-        };
-        let object = self
-            .store
-            .current()
-            .get_opts(&ObjectPath::parse(path)?, options)
-            .await?;
-        let attributes = object.attributes;
-        let time = object.meta.last_modified.into();
-        let value = |key: &'static str| attributes.get(&Attribute::Metadata(key.into()));
-        let [index_key, revision] = self.metadata_keys;
-        let index = value(index_key).and_then(|index| index.parse().ok());
-        let metadata = BackupMetadata {
-            index: index.unwrap_or(0),
-            revision: value(revision).map(|revision| revision.to_string()).unwrap_or_default(),
-        };
-        Ok(StoredBackup { metadata, time })
+    /// Makes the service copy an object, and returns the size of the copy.
+    pub async fn copy(&self, from: &str, to: &str) -> Result<u64, StorageError> {
+        let store = self.store.current();
+        let to = ObjectPath::parse(to)?;
+        store.copy(&ObjectPath::parse(from)?, &to).await?;
+        Ok(store.head(&to).await?.size)
     }
 
     pub async fn put(&self, path: &str, upload: ObjectUpload<'_>) -> Result<u64, StorageError> {
-        let [index_key, revision] = self.metadata_keys;
-        let attributes = upload.metadata.into_iter().flat_map(|metadata| {
-            [
-                (Attribute::Metadata(index_key.into()), metadata.index.to_string()),
-                (Attribute::Metadata(revision.into()), metadata.revision),
-            ]
-        });
         let part_bytes = usize::try_from(PART_BYTES_MIN.max(upload.bytes / PARTS_MAX)).unwrap_or(usize::MAX);
         let mut writer = BufWriter::with_capacity(self.store.current(), ObjectPath::parse(path)?, part_bytes)
-            .with_max_concurrency(PARTS_IN_FLIGHT_MAX)
-            .with_attributes(Attributes::from_iter(attributes));
+            .with_max_concurrency(PARTS_IN_FLIGHT_MAX);
         let mut body = upload.body;
         let mut sent = 0;
         while let Some(chunk) = body.next().await {

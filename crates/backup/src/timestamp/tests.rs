@@ -1,6 +1,6 @@
 //! Tests the accepted timestamp formats.
 
-use crate::archive::{format_utc, parse_time};
+use crate::timestamp::{format_rfc3339, format_utc, now_us, parse_time};
 
 #[test]
 fn supported_timestamp_formats_are_parsed_and_others_rejected() {
@@ -17,8 +17,34 @@ fn supported_timestamp_formats_are_parsed_and_others_rejected() {
         assert_eq!(parse_time(text), Ok(noon_us), "{text}");
     }
     assert_eq!(parse_time(&format_utc(noon_us + 5)), Ok(noon_us + 5));
+    assert_eq!(parse_time(&format_rfc3339(noon_us + 5)), Ok(noon_us + 5));
     assert_eq!(parse_time("2026-12-01"), Ok(noon_us - 12 * 3_600_000_000));
-    for text in ["", "yesterday", "12:00", "2026-13-01", "2026-12-01 12:00:00 CET"] {
+    for text in [
+        "",
+        "ago",
+        "10 ago",
+        "-1h ago",
+        "10m",
+        "yesterday",
+        "12:00",
+        "2026-13-01",
+        "2026-12-01 12:00:00 CET",
+    ] {
         assert!(parse_time(text).unwrap_err().contains("write it as"), "{text}");
+    }
+}
+
+#[test]
+fn relative_times_count_back_from_now() {
+    for (text, minutes) in [
+        ("10m ago", 10),
+        ("10 minutes ago", 10),
+        ("2h30m ago", 150),
+        ("1.5h ago", 90),
+        ("3d ago", 4320),
+    ] {
+        let before_us = now_us();
+        let time_us = parse_time(text).unwrap() + minutes * 60_000_000;
+        assert!((before_us..=now_us()).contains(&time_us), "{text}");
     }
 }

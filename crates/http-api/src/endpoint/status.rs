@@ -179,7 +179,7 @@ fn auto_backups_section(backups: &AutoBackupState) -> Value {
     if let Some(archive) = &backups.archive {
         section["archive"] = json!({
             "recoverable_until": archive.restorable_until.map(writer::format_time),
-            "history": archive.timeline.map(|id| format!("{id:016x}")),
+            "history": archive.history.map(|id| format!("{id:016x}")),
             "last_index": archive.index.to_string(),
             "last_error": archive.error,
         });

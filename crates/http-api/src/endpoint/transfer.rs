@@ -3,14 +3,13 @@
 //! | endpoint | purpose |
 //! | --- | --- |
 //! | `GET /db/backup` | Downloads the leader's database, or this node's with `noleader`. `at` selects a point in time. |
-//! | `GET /quorlite/archive` | Lists the entries in the log archive. |
 //! | `POST /db/load` | Loads a SQLite file or SQL dump of any size on every node. |
 //! | `POST /boot` | Replaces the database of a single-node cluster, bypassing the log. |
 
 use std::fmt::Display;
 use std::time::SystemTime;
 
-use backup::reports::{ArchiveFilter, ArchiveListing, ArchivedEntrySummary, RecoveryOptions, SearchGap, SearchGapKind};
+use backup::reports::RestoreRequest;
 use bytes::Bytes;
 use common::sqlite_header;
 use futures_util::{StreamExt as _, stream};
@@ -18,7 +17,6 @@ use hyper::StatusCode;
 use hyper::header::{CONTENT_LENGTH, HeaderMap};
 use protocol::entry::LoadFormat;
 use protocol::request::{IdempotencyKey, WriteReply};
-use serde_json::json;
 use service::message::{BackupFormat, BackupRequest};
 use service::transfer::{self, BackupSource};
 use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, ResponseBody, Service, is_database};
@@ -30,7 +28,6 @@ use crate::endpoint::PathMatch::{Exactly, Prefix};
 use crate::endpoint::RouteHandler::Open;
 use crate::endpoint::{self, ApiRoute, GET, HandlerResult, POST, json_route, plain_route, sql, transaction};
 use crate::failure;
-use crate::json::writer;
 use crate::phase::Backend;
 use crate::request::{ApiRequest, ChunkReader, Params, Utf8Validator, parse_idempotency_key};
 use crate::response::{self, ApiResponse};
@@ -45,13 +42,9 @@ mod tests {
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
     plain_route("/db/backup", Prefix, GET, Permission::Backup, Open(|request, backend| Box::pin(handle_backup(request, backend)))),
-    json_route("/quorlite/archive", Exactly, GET, Permission::Backup, Open(|request, backend| Box::pin(handle_archive(request, backend)))),
     json_route("/db/load", Prefix, POST, Permission::Load, Open(|request, backend| Box::pin(handle_load(request, &backend.service)))),
     plain_route("/boot", Exactly, POST, Permission::Load, Open(|request, backend| Box::pin(handle_boot(request, &backend.service)))),
 ];
-
-/// Maximum number of log archive entries per response.
-const ARCHIVE_ENTRIES_MAX: usize = 500;
 
 const BINARY_CONTENT_TYPE: &str = "application/octet-stream";
 const SQL_CONTENT_TYPE: &str = "application/sql";
@@ -90,11 +83,11 @@ async fn handle_backup(request: &mut ApiRequest, backend: &Backend) -> HandlerRe
     };
     let at = request.params.text("at");
     let started = match &at {
-        Some(at) => {
-            let recovery = parse_recovery_options(&request.params);
+        Some(_) => {
+            let state = parse_restore_request(&request.params);
             let past = backend
                 .backups
-                .point_in_time_backup(&request.caller, options, at, &recovery)
+                .point_in_time_backup(&request.caller, options, &state)
                 .await;
             past.map(|body| (body, 0))
         }
@@ -139,63 +132,13 @@ async fn make_backup_response(mut body: ResponseBody) -> ApiResponse {
     response.with_headers(headers)
 }
 
-/// Lists the entries in the log archive, with their timestamps.
-async fn handle_archive(request: &mut ApiRequest, backend: &Backend) -> HandlerResult {
-    let text = |name| request.params.text(name).unwrap_or_default();
-    let since = text("since");
-    let at = text("at");
-    let contains = text("contains");
-    let cluster = text("cluster");
-    let filter = ArchiveFilter {
-        since: &since,
-        at: &at,
-        contains: &contains,
-        cluster: &cluster,
-        count_max: ARCHIVE_ENTRIES_MAX,
-    };
-    let listed = backend.backups.list_archived_entries(&request.caller, filter);
-    let ArchiveListing { entries, gaps } = match tokio::time::timeout(request.caller.timeout, listed).await {
-        Ok(Ok(listing)) => listing,
-        Ok(Err(error)) if error.kind() == FailureKind::Rejected => {
-            return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, error).into());
-        }
-        Ok(Err(error)) => return Err(failure::operation_error(request, "", &error).into()),
-        Err(_) => {
-            let text = "timed out reading the log archive; narrow the range with the since and at parameters, or increase \
-                 the timeout parameter";
-            return Err(ApiResponse::failure(StatusCode::GATEWAY_TIMEOUT, text).into());
-        }
-    };
-    let entry = |entry: &ArchivedEntrySummary| {
-        let time = writer::format_time(entry.time);
-        let mut json = json!({"index": entry.index, "time": time, "text": entry.text, "has_error": entry.has_error});
-        if let Some(history) = entry.history {
-            json["history"] = format!("{history:016x}").into();
-        }
-        json
-    };
-    let tree = json!({
-        "entries": entries.iter().map(entry).collect::<Vec<_>>(),
-        "has_more": entries.len() == ARCHIVE_ENTRIES_MAX,
-        "gaps": gaps.iter().map(format_gap).collect::<Vec<_>>(),
-    });
-    Ok(ApiResponse::json_value(&tree, request.params.has_flag("pretty")))
-}
-
-fn format_gap(gap: &SearchGap) -> serde_json::Value {
-    let kind = match gap.kind {
-        SearchGapKind::BeforeArchive => "before_archive",
-        SearchGapKind::Missing => "missing",
-        SearchGapKind::NotArchivedYet => "not_archived_yet",
-        SearchGapKind::SqlDump => "sql_dump",
-    };
-    json!({"kind": kind, "first_index": gap.first_index, "last_index": gap.last_index, "message": gap.message})
-}
-
-/// Parses the `cluster` and `force` parameters of a point-in-time recovery.
-pub(super) fn parse_recovery_options(params: &Params) -> RecoveryOptions {
-    RecoveryOptions {
-        cluster: params.text("cluster").unwrap_or_default().into_owned(),
+/// Parses the parameters that select a stored state.
+pub(super) fn parse_restore_request(params: &Params) -> RestoreRequest {
+    let read_text = |name| params.text(name).unwrap_or_default().into_owned();
+    RestoreRequest {
+        name: read_text("name"),
+        at: read_text("at"),
+        history: read_text("history"),
         is_forced: params.has_flag("force"),
     }
 }

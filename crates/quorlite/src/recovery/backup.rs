@@ -1,4 +1,4 @@
-//! `quorlite backup`, which downloads a backup, or takes, lists or verifies automatic backups.
+//! `quorlite backup`, which downloads a backup, or takes, lists, verifies or retires automatic backups.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -6,17 +6,17 @@ use std::process::ExitCode;
 use serde_json::{Value, json};
 
 use crate::client::files::download_to_file;
-use crate::client::{ApiClient, OutgoingRequest};
+use crate::client::{ApiClient, Method, OutgoingRequest, RequestTimeout};
 use crate::recovery::task::{
-    CommonArguments, PointArguments, Report, TaskKind, as_list, as_text, build_path, format_bytes, format_time,
-    run_task,
+    CommonArguments, ConfirmationArguments, PointArguments, Report, StatusLine, TaskKind, as_list, as_text, build_path,
+    format_bytes, format_time, run_task,
 };
 
-/// Download a backup, or take, list or verify automatic backups.
+/// Download a backup, or take, list, verify or retire automatic backups.
 #[derive(clap::Args)]
 #[command(
-    after_help = "Exit status: 0 on success, 1 on failure, 2 for invalid arguments, 3 if list finds no backup or
-verify finds that the backup or the log archive cannot be restored."
+    after_help = "Exit status: 0 on success, 1 on failure, 2 for invalid arguments, 3 if list finds that a restore
+would be refused, or if the drill of verify fails."
 )]
 pub struct BackupArguments {
     #[command(subcommand)]
@@ -29,12 +29,24 @@ enum BackupCommand {
     Download(DownloadArguments),
     /// Upload an automatic backup now, and wait until it is stored.
     Now(CommonArguments),
-    /// List the automatic backups and whose they are, oldest first.
+    /// List the histories in the backup location, what can be restored from each, and what a restore would choose.
     List(CommonArguments),
-    /// Make a node restore a backup and the log archive in a temporary directory, and check the results.
+    /// Make a node restore the newest state in a temporary directory, and check the result.
     Verify {
-        /// Check only this backup, as printed by list (default: the latest backup and the log archive).
+        /// Check only this backup, as printed by list.
         name: Option<String>,
+        /// Check the history with this ID, if the location contains several.
+        #[arg(long, value_name = "ID")]
+        history: Option<String>,
+        #[command(flatten)]
+        common: CommonArguments,
+    },
+    /// Resolve a conflict: make restores ignore a history, and let it expire after a week.
+    Retire {
+        /// The history's ID, as printed by list.
+        id: String,
+        #[command(flatten)]
+        confirmation: ConfirmationArguments,
         #[command(flatten)]
         common: CommonArguments,
     },
@@ -61,9 +73,9 @@ struct DownloadArguments {
     local: bool,
     #[command(flatten)]
     point: PointArguments,
-    /// Use the history of this cluster or history ID, instead of the history of this database.
+    /// Use the history with this ID, instead of the history of this database.
     #[arg(long, value_name = "ID", requires = "point")]
-    cluster: Option<String>,
+    history: Option<String>,
     #[command(flatten)]
     common: CommonArguments,
 }
@@ -74,7 +86,14 @@ pub fn run_backup_command(arguments: &BackupArguments) -> anyhow::Result<ExitCod
         BackupCommand::Download(arguments) => arguments.common.run(|client| download_backup(client, arguments)),
         BackupCommand::Now(common) => common.run(take_backup),
         BackupCommand::List(common) => common.run(list_backups),
-        BackupCommand::Verify { name, common } => common.run(|client| verify_backup(client, name.as_deref())),
+        BackupCommand::Verify { name, history, common } => {
+            common.run(|client| verify_backup(client, name.as_deref(), history.as_deref()))
+        }
+        BackupCommand::Retire {
+            id,
+            confirmation,
+            common,
+        } => common.run(|client| retire_history(client, id, confirmation)),
     }
 }
 
@@ -87,7 +106,7 @@ fn download_backup(client: &ApiClient, arguments: &DownloadArguments) -> anyhow:
         ("compress", arguments.gzip.then_some("")),
         ("noleader", arguments.local.then_some("")),
         ("at", at.as_deref()),
-        ("cluster", arguments.cluster.as_deref()),
+        ("history", arguments.history.as_deref()),
     ];
     // Ctrl-C then removes the partial file.
     client.catch_interrupts();
@@ -111,74 +130,71 @@ fn take_backup(client: &ApiClient) -> anyhow::Result<Report> {
     Ok(Report::new(result, line))
 }
 
-/// Fetches the list of automatic backups.
-pub fn fetch_backups(client: &ApiClient) -> anyhow::Result<Value> {
-    Ok(client.fetch(&OutgoingRequest::get("quorlite/backups"))?.json()?)
+/// Sends a request for which the node reads the catalog, which may include downloading a file to identify it.
+pub fn fetch_from_catalog(client: &ApiClient, method: Method, path: &str) -> anyhow::Result<Value> {
+    let request = OutgoingRequest {
+        method,
+        ..OutgoingRequest::get(path).with_timeout(RequestTimeout::None)
+    };
+    Ok(StatusLine::show_during("reading the list of backups", || {
+        client.fetch(&request)?.json()
+    })?)
 }
 
 fn list_backups(client: &ApiClient) -> anyhow::Result<Report> {
-    let json = fetch_backups(client)?;
-    let format_backup = |backup: &Value| {
-        let size = format_bytes(backup["bytes"].as_u64().unwrap_or(0));
-        format!(
-            "{}  {size:>9}  {:<42}  {}",
-            format_time(&backup["time"]),
-            describe_owner(backup),
-            as_text(&backup["name"])
-        )
-    };
-    let mut lines: Vec<String> = as_list(&json["backups"]).iter().map(format_backup).collect();
-    let needs_attention = lines.is_empty();
-    if needs_attention {
-        lines.push(format!("there is no backup at {}", as_text(&json["destination"])));
-    }
+    let json = fetch_from_catalog(client, Method::GET, "quorlite/backups")?;
     Ok(Report {
+        lines: as_list(&json["summary"])
+            .iter()
+            .map(|line| as_text(line).to_owned())
+            .collect(),
+        needs_attention: json["default"].is_null(),
         json,
-        lines,
-        needs_attention,
     })
 }
 
-/// Describes whose a listed backup is.
-pub fn describe_owner(backup: &Value) -> String {
-    let cluster = as_text(&backup["cluster_id"]);
-    let owner = match as_text(&backup["relation"]) {
-        "own" => "this cluster".to_owned(),
-        "ancestor" => format!("ancestor cluster {cluster}"),
-        "branch" => "clone or rolled-back history".to_owned(),
-        _ if cluster.is_empty() => "unknown cluster".to_owned(),
-        _ => format!("other cluster {cluster}"),
-    };
-    if backup["is_suspect"] == true {
-        format!("{owner}, suspect")
-    } else {
-        owner
-    }
+fn retire_history(client: &ApiClient, id: &str, confirmation: &ConfirmationArguments) -> anyhow::Result<Report> {
+    confirmation.confirm(&format!(
+        "Retire history {id}? Its backups may be deleted after a week."
+    ))?;
+    let path = build_path("quorlite/backups/retire", &[("history", Some(id))]);
+    let json = fetch_from_catalog(client, Method::POST, &path)?;
+    let line = format!("retired history {id}; for at least a week, you can still restore it with --history {id}");
+    Ok(Report::new(json, line))
 }
 
-fn verify_backup(client: &ApiClient, name: Option<&str>) -> anyhow::Result<Report> {
-    let path = build_path("quorlite/backups/verify", &[("name", name)]);
+fn verify_backup(client: &ApiClient, name: Option<&str>, history: Option<&str>) -> anyhow::Result<Report> {
+    let path = build_path("quorlite/backups/verify", &[("name", name), ("history", history)]);
     let json = run_task(client, TaskKind::Maintenance, &path)?;
-    let mut lines = vec![match (json["backup"]["name"].as_str(), json["problem"].as_str()) {
-        (Some(name), None) => format!("ok: {name} can be restored"),
-        (Some(name), Some(problem)) => format!("{name} cannot be restored: {problem}"),
-        (None, _) => "this database has no automatic backup yet".to_owned(),
-    }];
-    let archive = &json["archive"];
-    if let Some(problem) = archive["problem"].as_str() {
-        lines.push(format!("the log archive cannot be restored: {problem}"));
-    } else if archive.is_object() {
-        lines.push(format!(
-            "ok: the log archive can be restored up to entry {} at {}; recorded hashes matched: {}",
-            archive["index"],
-            format_time(&archive["time"]),
-            archive["matched_hashes"]
-        ));
-    }
-    lines.push(format!("took {:.1} s", json["seconds"].as_f64().unwrap_or(0.0)));
+    let outcome = match json["problem"].as_str() {
+        Some(problem) => format!("the restore drill failed: {problem}"),
+        None => format!(
+            "ok: {} can be restored from backup {}; recorded hashes matched: {}",
+            describe_restore_point(&json),
+            as_text(&json["backup"]),
+            json["matched_hashes"]
+        ),
+    };
     Ok(Report {
+        lines: vec![
+            outcome,
+            format!("took {:.1} s", json["seconds"].as_f64().unwrap_or(0.0)),
+        ],
         needs_attention: json["is_valid"] != true,
         json,
-        lines,
     })
+}
+
+/// Describes the state in the result of a restore or a drill.
+pub fn describe_restore_point(result: &Value) -> String {
+    let point = &result["restore_point"];
+    let history = as_text(&result["history"]);
+    if as_text(&point["at"]).starts_with("0000000000000000:") {
+        return format!("a file without a manifest of history {history}");
+    }
+    format!(
+        "entry {} ({}) of history {history}",
+        point["index"],
+        format_time(&point["time"])
+    )
 }

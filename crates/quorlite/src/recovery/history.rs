@@ -5,13 +5,11 @@ use std::process::ExitCode;
 
 use serde_json::Value;
 
-use crate::client::{ApiClient, OutgoingRequest, RequestTimeout};
+use crate::client::ApiClient;
 use crate::recovery::task::{
-    CommonArguments, Report, StatusLine, as_list, as_text, build_path, format_time, print_lines,
+    CommonArguments, Report, TaskKind, as_list, as_text, build_path, format_time, parse_previous_index, print_lines,
+    run_task,
 };
-
-/// The time that the server may spend on a search. A search of several weeks reads a large part of the archive.
-const SEARCH_TIMEOUT: &str = "24h";
 
 /// Search the history of writes, e.g. for an accidental DELETE.
 #[derive(clap::Args)]
@@ -23,16 +21,16 @@ writes are missing from the log archive."
 pub struct HistoryArguments {
     /// List only writes that contain this text, ignoring case, identifier quotes, schema names and spacing.
     text: Vec<String>,
-    /// Start at this time, e.g. "2026-12-01 10:00"; UTC unless it has an offset (default: one hour before the last
+    /// Start at this time, e.g. "2026-12-01 10:00" or "2d ago"; UTC unless it has an offset (default: one hour before the last
     /// write).
     #[arg(long, value_name = "TIME")]
     since: Option<String>,
     /// End at this time or log entry.
     #[arg(long, value_name = "TIME|INDEX")]
     until: Option<String>,
-    /// Search the history of this cluster or history ID, instead of the history of this database.
+    /// Search the history with this ID, instead of the history of this database.
     #[arg(long, value_name = "ID")]
-    cluster: Option<String>,
+    history: Option<String>,
     #[command(flatten)]
     common: CommonArguments,
 }
@@ -48,12 +46,11 @@ fn search_history(client: &ApiClient, arguments: &HistoryArguments) -> anyhow::R
         ("contains", Some(text.as_str())),
         ("since", arguments.since.as_deref()),
         ("at", arguments.until.as_deref()),
-        ("cluster", arguments.cluster.as_deref()),
-        ("timeout", Some(SEARCH_TIMEOUT)),
+        ("history", arguments.history.as_deref()),
+        ("progress", Some("")),
     ];
     let path = build_path("quorlite/archive", &parameters);
-    let request = OutgoingRequest::get(&path).with_timeout(RequestTimeout::None);
-    let json = StatusLine::show_during("searching the log archive", || client.fetch(&request)?.json())?;
+    let json = run_task(client, TaskKind::Preview, &path)?;
     let entries = as_list(&json["entries"]);
     let note = match entries.first() {
         None if arguments.since.is_some() => Some("no write matches".to_owned()),
@@ -61,7 +58,7 @@ fn search_history(client: &ApiClient, arguments: &HistoryArguments) -> anyhow::R
         Some(first) if json["has_more"] == true => Some(format!(
             "only the last {} matches are listed; list earlier matches with --until {}",
             entries.len(),
-            first["index"].as_u64().unwrap_or(1).saturating_sub(1)
+            parse_previous_index(as_text(&first["position"])).unwrap_or_default()
         )),
         Some(_) => None,
     };
@@ -85,12 +82,9 @@ fn format_entry(entry: &Value) -> String {
         ""
     };
     let text = as_text(&entry["text"]).replace(['\n', '\r'], " ");
-    // Log indexes start over after a restore, so an earlier index is meaningful only together with its history.
-    let history = entry["history"].as_str();
-    let history = history.map_or_else(String::new, |id| format!("(with --cluster {id}) "));
     format!(
-        "{}  {}  {history}{mark}{text}",
-        entry["index"],
+        "{}  {}  {mark}{text}",
+        as_text(&entry["position"]),
         format_time(&entry["time"])
     )
 }

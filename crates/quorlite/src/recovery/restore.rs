@@ -1,7 +1,7 @@
 //! `quorlite restore`, which restores a file, an automatic backup, or some tables to a point in time.
 
 use std::fs::File;
-use std::io::{self, BufReader, IsTerminal as _, Read as _, Write as _};
+use std::io::{self, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -13,12 +13,12 @@ use tempfile::NamedTempFile;
 use crate::client::completeness::GZIP_MAGIC;
 use crate::client::files::{check_gzip_has_no_journal, inspect_file};
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit};
-use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
+use crate::client::{ApiClient, ClientError, Method, OutgoingRequest, RequestTimeout, StatusCode, Upload};
 use crate::output::text::format_row_count;
-use crate::recovery::backup::{describe_owner, fetch_backups};
+use crate::recovery::backup::{describe_restore_point, fetch_from_catalog};
 use crate::recovery::task::{
-    CommonArguments, OutcomeUnknown, PointArguments, Report, StatusLine, TaskKind, as_list, as_text, build_path,
-    format_time, print_lines, run_task,
+    CommonArguments, ConfirmationArguments, OutcomeUnknown, PointArguments, Report, StatusLine, TaskKind, as_list,
+    as_text, build_path, format_time, print_lines, run_task,
 };
 
 const AGE_MAGIC: &[u8] = b"age-encryption.org/";
@@ -48,13 +48,8 @@ enum RestoreCommand {
         #[command(flatten)]
         options: ReplaceArguments,
     },
-    /// Replace the database with an automatic backup.
-    Backup {
-        /// The backup's name, as printed by quorlite backup list (default: the latest backup of this database).
-        name: Option<String>,
-        #[command(flatten)]
-        options: ReplaceArguments,
-    },
+    /// Replace the database and its settings with a stored state; by default, with the newest state.
+    Backup(BackupArguments),
     /// Restore tables to a point in time, without changing other tables or running triggers.
     #[command(mut_group("point", |group| group.required(true)))]
     Tables(TablesArguments),
@@ -69,52 +64,48 @@ struct ReplaceArguments {
 }
 
 #[derive(clap::Args)]
+struct BackupArguments {
+    /// Restore the backup with this name, as printed by quorlite backup list.
+    #[arg(conflicts_with = "point", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    name: Option<String>,
+    #[command(flatten)]
+    point: PointArguments,
+    /// Restore the history with this ID, if the location contains several.
+    #[arg(long, value_name = "ID")]
+    history: Option<String>,
+    /// Only show what would be restored.
+    #[arg(long)]
+    dry_run: bool,
+    /// Accept a suspect backup, skip the recorded hashes, and continue if the current state cannot be stored first.
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    options: ReplaceArguments,
+}
+
+#[derive(clap::Args)]
 struct TablesArguments {
-    /// The tables to restore; all later changes to them are lost.
+    /// The tables to restore; without --suffix, all later changes to them are lost.
     #[arg(required = true, value_name = "TABLE", value_parser = parse_table_name)]
     tables: Vec<String>,
     #[command(flatten)]
     point: PointArguments,
+    /// Leave the tables alone, and create copies with this suffix, e.g. _old, without triggers or foreign keys.
+    #[arg(long, value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    suffix: Option<String>,
     /// Only show what would change.
     #[arg(long)]
     dry_run: bool,
-    /// Restore from the history of this cluster or history ID, instead of the history of this database.
+    /// Restore from the history with this ID, instead of the history of this database.
     #[arg(long, value_name = "ID")]
-    cluster: Option<String>,
-    /// Restore without comparing the recorded hashes, and even from a suspect base backup.
+    history: Option<String>,
+    /// Restore without comparing the recorded hashes, and even from a suspect backup.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
     confirmation: ConfirmationArguments,
     #[command(flatten)]
     common: CommonArguments,
-}
-
-#[derive(clap::Args)]
-struct ConfirmationArguments {
-    /// Do not prompt for confirmation.
-    #[arg(short, long)]
-    yes: bool,
-}
-
-impl ConfirmationArguments {
-    fn is_needed(&self) -> bool {
-        !self.yes && io::stdin().is_terminal()
-    }
-
-    /// Prompts with `question` if confirmation is needed, and fails unless the user agrees.
-    fn confirm(&self, question: &str) -> anyhow::Result<()> {
-        if !self.is_needed() {
-            return Ok(());
-        }
-        write!(io::stderr(), "{question} [y/N] ")?;
-        let mut line = String::new();
-        io::stdin().read_line(&mut line)?;
-        match line.trim().to_lowercase().as_str() {
-            "y" | "yes" => Ok(()),
-            _ => bail!("not confirmed; nothing was changed"),
-        }
-    }
 }
 
 /// Rejects a name that would select other tables, because the node splits the list at commas and trims each name.
@@ -132,9 +123,7 @@ fn parse_table_name(name: &str) -> Result<String, &'static str> {
 pub fn run_restore_command(arguments: &RestoreArguments) -> anyhow::Result<ExitCode> {
     match &arguments.command {
         RestoreCommand::File { file, options } => options.common.run(|client| restore_file(client, file, options)),
-        RestoreCommand::Backup { name, options } => options
-            .common
-            .run(|client| restore_backup(client, name.as_deref(), options)),
+        RestoreCommand::Backup(arguments) => arguments.options.common.run(|client| restore_backup(client, arguments)),
         RestoreCommand::Tables(arguments) => arguments.common.run(|client| restore_tables(client, arguments)),
     }
 }
@@ -210,60 +199,75 @@ fn decompress_if_needed(path: &Path) -> anyhow::Result<Option<NamedTempFile>> {
     })
 }
 
-fn restore_backup(client: &ApiClient, name: Option<&str>, options: &ReplaceArguments) -> anyhow::Result<Report> {
-    // Select the backup here, so that a backup that is taken during the prompt is not restored in its place.
-    let listing = fetch_backups(client)?;
-    let Some(name) = name.or(listing["default"].as_str()) else {
-        bail!("{}", as_text(&listing["no_default_reason"]));
+fn restore_backup(client: &ApiClient, arguments: &BackupArguments) -> anyhow::Result<Report> {
+    let build_request = |at: Option<&str>, expected: Option<&str>| {
+        let parameters = [
+            ("name", arguments.name.as_deref()),
+            ("at", at),
+            ("history", arguments.history.as_deref()),
+            ("force", arguments.force.then_some("")),
+            ("expect", expected),
+        ];
+        build_path("quorlite/restore/backup", &parameters)
     };
-    let Some(backup) = as_list(&listing["backups"])
-        .iter()
-        .find(|backup| backup["name"] == name)
-    else {
-        bail!(
-            "there is no backup called {name:?} at {}",
-            as_text(&listing["destination"])
-        );
-    };
-    let description = format!(
-        "{name} from {} ({})",
-        format_time(&backup["time"]),
-        describe_owner(backup)
-    );
-    let question = format!("Replace the entire database at {} with {description}?", client.url());
-    options.confirmation.confirm(&question)?;
+    let at = arguments.point.to_parameter();
+    let mut path = build_request(at.as_deref(), None);
+    let confirmation = &arguments.options.confirmation;
+    if arguments.dry_run || confirmation.is_needed() {
+        let plan = fetch_from_catalog(client, Method::GET, &path)?;
+        let description = as_text(&plan["description"]).to_owned();
+        if arguments.dry_run {
+            return Ok(Report::new(plan, format!("would restore {description}")));
+        }
+        confirmation.confirm(&format!(
+            "Replace the entire database at {} with {description}?",
+            client.url()
+        ))?;
+        // Neither a relative time nor a backup that is taken during the prompt may change what was confirmed.
+        let confirmed = plan["at"].as_str();
+        path = build_request(confirmed.filter(|_| at.is_some()), confirmed);
+    }
     client.catch_interrupts();
-    // The name is not enough, because a new backup may reuse it.
-    let parameters = [("name", Some(name)), ("time", backup["time"].as_str())];
-    let result = run_task(
-        client,
-        TaskKind::Restore,
-        &build_path("quorlite/restore/backup", &parameters),
-    )?;
-    Ok(Report::new(result, format!("restored {description}")))
+    let json = run_task(client, TaskKind::Restore, &path)?;
+    let warnings = as_list(&json["warnings"]).iter();
+    let mut lines: Vec<String> = warnings
+        .map(|warning| format!("warning: {}", as_text(warning)))
+        .collect();
+    lines.push(format!("restored {}", describe_restore_point(&json)));
+    let undo = json["undo_backup"].as_str();
+    lines.extend(undo.map(|name| format!("to undo this restore within a week, run: quorlite restore backup {name}")));
+    Ok(Report {
+        json,
+        lines,
+        needs_attention: false,
+    })
 }
 
 fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Result<Report> {
     let tables = arguments.tables.join(",");
-    let at = arguments.point.to_parameter();
-    let path = build_path(
-        "quorlite/restore/tables",
-        &[
-            ("tables", Some(&tables)),
-            ("at", at.as_deref()),
-            ("cluster", arguments.cluster.as_deref()),
+    let build_request = |at: Option<&str>| {
+        let parameters = [
+            ("tables", Some(tables.as_str())),
+            ("at", at),
+            ("suffix", arguments.suffix.as_deref()),
+            ("history", arguments.history.as_deref()),
             ("force", arguments.force.then_some("")),
-        ],
-    );
+        ];
+        build_path("quorlite/restore/tables", &parameters)
+    };
+    let mut path = build_request(arguments.point.to_parameter().as_deref());
     let mut confirmed = Vec::new();
     if !arguments.dry_run && arguments.confirmation.is_needed() {
-        confirmed = format_plan(&run_task(client, TaskKind::Preview, &path)?);
+        let preview = run_task(client, TaskKind::Preview, &path)?;
+        // A relative time would move on during the prompt.
+        path = build_request(preview["restore_point"]["at"].as_str());
+        confirmed = format_plan(&preview);
         print_lines(io::stderr(), &confirmed)?;
-        let question = format!(
-            "Restore these tables at {}? All later changes to them are lost.",
-            client.url()
-        );
-        arguments.confirmation.confirm(&question)?;
+        let url = client.url();
+        arguments.confirmation.confirm(&match arguments.suffix {
+            Some(_) => format!("Create these tables at {url}?"),
+            None => format!("Restore these tables at {url}? All later changes to them are lost."),
+        })?;
     }
     client.catch_interrupts();
     let kind = if arguments.dry_run {
@@ -278,6 +282,9 @@ fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Re
         lines.clear();
     }
     lines.push(match json["index"].as_u64() {
+        Some(_) if arguments.suffix.is_some() => {
+            "created the copies; drop them when you no longer need them".to_owned()
+        }
         Some(index) => format!("restored; to revert this restore, repeat it with --before {index}"),
         None => "dry run: nothing was changed".to_owned(),
     });

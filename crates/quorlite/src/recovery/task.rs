@@ -36,9 +36,10 @@ pub struct CommonArguments {
 #[group(id = "point", multiple = false)]
 pub struct PointArguments {
     /// Use the state just before this log entry, as listed by quorlite history.
-    #[arg(long, value_name = "INDEX", value_parser = clap::value_parser!(u64).range(1..))]
-    before: Option<u64>,
-    /// Use the state at this time, e.g. "2026-12-01 10:15:00" (UTC unless it has an offset), or after this log entry.
+    #[arg(long, value_name = "INDEX", value_parser = parse_previous_index)]
+    before: Option<String>,
+    /// Use the state at this time, e.g. "2026-12-01 10:15:00" (UTC unless it has an offset) or "10m ago", or after this
+    /// log entry.
     #[arg(long, value_name = "TIME|INDEX", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     at: Option<String>,
 }
@@ -46,7 +47,43 @@ pub struct PointArguments {
 impl PointArguments {
     /// Returns the value of the API's `at` parameter.
     pub fn to_parameter(&self) -> Option<String> {
-        self.before.map(|index| (index - 1).to_string()).or(self.at.clone())
+        self.before.clone().or(self.at.clone())
+    }
+}
+
+/// Returns the position before `INDEX` or `CLUSTER:INDEX`, in the same form.
+pub fn parse_previous_index(position: &str) -> Result<String, &'static str> {
+    let (cluster, index) = position.split_at(position.find(':').map_or(0, |colon| colon + 1));
+    let previous = index.parse::<u64>().ok().and_then(|index| index.checked_sub(1));
+    let previous = previous.ok_or("expected a log index of at least 1, or CLUSTER:INDEX")?;
+    Ok(format!("{cluster}{previous}"))
+}
+
+/// The option that confirms a command in advance.
+#[derive(clap::Args)]
+pub struct ConfirmationArguments {
+    /// Do not prompt for confirmation.
+    #[arg(short, long)]
+    yes: bool,
+}
+
+impl ConfirmationArguments {
+    pub fn is_needed(&self) -> bool {
+        !self.yes && io::stdin().is_terminal()
+    }
+
+    /// Prompts with `question` if confirmation is needed, and fails unless the user agrees.
+    pub fn confirm(&self, question: &str) -> anyhow::Result<()> {
+        if !self.is_needed() {
+            return Ok(());
+        }
+        write!(io::stderr(), "{question} [y/N] ")?;
+        let mut line = String::new();
+        io::stdin().read_line(&mut line)?;
+        match line.trim().to_lowercase().as_str() {
+            "y" | "yes" => Ok(()),
+            _ => bail!("not confirmed; nothing was changed"),
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use http_wire::Request;
@@ -84,6 +85,11 @@ impl Fixture {
     }
 }
 
+fn list_files(dir: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(dir).unwrap();
+    entries.map(|entry| entry.unwrap().path()).collect()
+}
+
 /// Returns the master side and the terminal side of a new pseudoterminal.
 fn open_terminal() -> (File, File) {
     let master = crate::node::open_pseudoterminal();
@@ -109,30 +115,31 @@ fn backups_are_taken_verified_and_restored_through_a_follower() {
     assert!(fixture.run("backup now", 0)["index"].as_u64() > Some(0));
     let stored = std::fs::read(&path).unwrap();
     let backups = fixture.run("backup list", 0)["backups"].take();
-    assert_eq!(backups.as_array().unwrap().len(), 1, "{backups}");
+    let newest = backups.as_array().unwrap().last().unwrap();
     assert_eq!(
-        (&backups[0]["name"], &backups[0]["bytes"]),
+        (&newest["name"], &newest["bytes"]),
         (&json!("main.gz"), &json!(stored.len()))
     );
     assert_eq!(fixture.run("backup verify main.gz", 0)["is_valid"], true);
     fixture.assert_fails("backup verify ../backup.json", "there is no backup called");
 
-    // A requested backup replaces a truncated one, even though the database has not changed.
-    std::fs::write(&path, &stored[..stored.len() / 2]).unwrap();
+    // The exported file is only a copy. A failed drill of the stored backup causes an extra backup.
+    let data = list_files(&fixture.dir.path().join("bucket/main.gz.archive/data"));
+    for file in data {
+        std::fs::write(file, &stored[..stored.len() / 2]).unwrap();
+    }
     assert_eq!(fixture.run("backup verify", 3)["is_valid"], false);
-    fixture.assert_fails("restore backup", "nothing was changed");
-    fixture.assert_fails("restore file bucket/main.gz", "could not decompress");
+    std::fs::write(fixture.dir.path().join("half.gz"), &stored[..stored.len() / 2]).unwrap();
+    fixture.assert_fails("restore file half.gz", "could not decompress");
     fixture.run("backup now", 0);
+    assert_eq!(fixture.run("backup verify", 0)["is_valid"], true);
 
-    // A newer backup of a corrupt database is not the latest backup.
     fixture.run("backup download corrupt.sqlite", 0);
     let mut corrupt = std::fs::read(fixture.dir.path().join("corrupt.sqlite")).unwrap();
     corrupt[4096..].fill(0xff);
-    std::fs::write(fixture.dir.path().join("bucket/main.gz.corrupt-7"), corrupt).unwrap();
-    fixture.run("backup verify main.gz.corrupt-7", 3);
-    fixture.assert_fails("restore backup main.gz.corrupt-7", "nothing was changed");
-    fixture.assert_fails("restore file bucket/main.gz.corrupt-7", "nothing was changed");
-    for restore in ["restore backup", "restore file bucket/main.gz"] {
+    std::fs::write(fixture.dir.path().join("corrupt.sqlite"), corrupt).unwrap();
+    fixture.assert_fails("restore file corrupt.sqlite", "nothing was changed");
+    for restore in ["restore backup main.gz", "restore file bucket/main.gz"] {
         fixture.node().execute("DELETE FROM customers");
         fixture.run(restore, 0);
         assert_eq!(fixture.count_rows(), "1 2", "{restore}");
@@ -146,19 +153,55 @@ fn backups_are_taken_verified_and_restored_through_a_follower() {
 fn verify_replays_the_log_archive() {
     let fixture = Fixture::start(1, &[]);
     fixture.node().execute(SHOP);
+    fixture.run("backup now", 0);
     let index = fixture.delete_customers();
-    let archive = fixture.run("backup verify", 0)["archive"].take();
-    assert!(
-        archive["index"].as_u64() >= Some(index) && archive["matched_hashes"] != 0,
-        "{archive}"
-    );
+    let report = fixture.run("backup verify", 0);
+    assert!(report["restore_point"]["index"].as_u64() >= Some(index), "{report}");
 
-    let list = |dir| std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
-    let mut dirs = list(fixture.dir.path().join("bucket/main.gz.archive"));
-    let segments = dirs.find(|dir| !dir.ends_with("copies") && !dir.ends_with("timelines"));
-    std::fs::write(list(segments.unwrap()).min().unwrap(), "garbage").unwrap();
+    for segment in list_files(&fixture.dir.path().join("bucket/main.gz.archive/log")) {
+        std::fs::write(segment, "garbage").unwrap();
+    }
     let report = fixture.run("backup verify", 3);
-    assert!(report["archive"]["problem"].is_string(), "{report}");
+    assert!(report["problem"].is_string(), "{report}");
+}
+
+#[test]
+fn whole_database_is_restored_to_a_point_and_the_restore_is_undone() {
+    let fixture = Fixture::start(2, &[]);
+    fixture.node().execute(SHOP);
+    let index = fixture.delete_customers();
+    fixture.assert_fails("restore backup", "needs a target");
+    let restore = format!("restore backup --before {index}");
+    assert_eq!(fixture.run(&format!("{restore} --dry-run"), 0)["is_own"], true);
+    assert_eq!(fixture.count_rows(), "0 0");
+    let report = fixture.run(&restore, 0);
+    assert_eq!(fixture.count_rows(), "1 2");
+    fixture.run(
+        &format!("restore backup {}", report["undo_backup"].as_str().unwrap()),
+        0,
+    );
+    assert_eq!(fixture.count_rows(), "0 0");
+
+    let histories = fixture.run("backup list", 0)["histories"].take();
+    assert_eq!(histories.as_array().unwrap().len(), 1, "{histories}");
+    let id = histories[0]["id"].as_str().unwrap();
+    fixture.assert_fails(&format!("backup retire {id}"), "own history");
+}
+
+#[test]
+fn copies_of_tables_bring_back_rows_without_losing_newer_ones() {
+    let fixture = Fixture::start(1, &[]);
+    fixture.node().execute(SHOP);
+    let index = fixture.delete_customers();
+    fixture.node().execute("INSERT INTO customers VALUES(2, 'grace')");
+    let restore = format!("restore tables customers orders --before {index} --suffix _old");
+    fixture.run(&restore, 0);
+    assert_eq!(fixture.count_rows(), "1 0");
+    fixture.assert_fails(&restore, "customers_old");
+    fixture
+        .node()
+        .execute("INSERT INTO customers SELECT * FROM customers_old; INSERT INTO orders SELECT * FROM orders_old");
+    assert_eq!(fixture.count_rows(), "2 2");
 }
 
 #[test]
@@ -211,10 +254,7 @@ fn tables_are_previewed_and_restored_through_a_follower() {
         &format!("restore tables customers typo --before {index}"),
         "no such table: typo",
     );
-    fixture.assert_fails(
-        "restore tables customers --before 1000000",
-        "does not contain the next entry",
-    );
+    fixture.assert_fails("restore tables customers --before 1000000", "in the future");
     fixture.assert_fails("restore tables customers --at yesterday", "invalid timestamp");
     assert_eq!(
         fixture
@@ -240,7 +280,7 @@ fn tables_are_previewed_and_restored_through_a_follower() {
         0,
     );
     assert_eq!(fixture.count_rows(), "0 0");
-    fixture.run("restore tables customers --at 2200-01-01 --dry-run", 0);
+    fixture.assert_fails("restore tables customers --at 2200-01-01 --dry-run", "in the future");
 }
 
 #[test]
@@ -306,7 +346,7 @@ fn restores_prompt_for_confirmation_on_a_terminal() {
             tables.as_str(),
             "orders: insert 2 rows, update 0, delete 0\nRestore these tables",
         ),
-        ("restore backup", "with main.gz from 20"),
+        ("restore backup main.gz", "from backup main.gz"),
         ("restore file bucket/main.gz", "Replace the entire database"),
     ] {
         for (options, keys, code, counts) in [("", "\n", 1, "0 0"), ("", "y\n", 0, "1 2"), (" --yes", "n\n", 0, "1 2")]
@@ -330,7 +370,7 @@ fn backup_that_is_replaced_during_the_prompt_is_not_restored() {
     fixture.node().execute(SHOP);
     fixture.run("backup now", 0);
     let (mut master, terminal) = open_terminal();
-    let mut command = fixture.command("restore backup");
+    let mut command = fixture.command("restore backup main.gz");
     let mut child = command.stdin(terminal).stderr(Stdio::piped()).spawn().unwrap();
     let mut stderr = BufReader::new(child.stderr.take().unwrap());
     // The prompt ends with `[y/N]`.
@@ -360,7 +400,7 @@ fn restores_require_the_backup_and_load_permissions() {
     let index = &fixture.run("backup now", 0)["index"];
     let tables = format!("restore tables orders --at {index}");
     fixture.run(&format!("{tables} --dry-run -u reader:pw"), 0);
-    for line in [tables.as_str(), "restore backup"] {
+    for line in [tables.as_str(), "restore backup main.gz"] {
         fixture.assert_fails(&format!("{line} -u reader:pw"), "unauthorized");
         fixture.assert_fails(&format!("{line} -u loader:pw"), "unauthorized");
         fixture.run(&format!("{line} -u both:pw"), 0);

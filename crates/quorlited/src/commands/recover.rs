@@ -19,7 +19,7 @@ use std::io::{self, BufRead, Write};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 
-use backup::archive::{ArchiveEnd, fetch_archive_end, format_utc};
+use backup::{ArchiveEnd, fetch_archive_end, format_utc};
 use common::config_file::{ConfigObject, ConfigResult};
 use serde_json::{Value, json};
 use store::Position;
@@ -118,7 +118,7 @@ async fn compare_with_archive(config: &Path, survivor: &RecoveryPreview) -> Opti
         Ok(ArchiveEnd { position, time_us }) if position > survivor.last => format!(
             "The log archive has more data than this node. It reaches entry {}, with a last write at {} UTC, and this \
              node ends at entry {own}.\nRecommendation: do not recover this node. Restore the log archive instead:\n  \
-             quorlited restore --from {path} --cluster {cluster:016x} NEW-DIRECTORY",
+             quorlited restore --from {path} --history {cluster:016x} NEW-DIRECTORY",
             position.index,
             format_utc(time_us)
         ),

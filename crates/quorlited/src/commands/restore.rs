@@ -1,30 +1,32 @@
-//! `quorlited restore`: point-in-time recovery from the log archive. With `--list`, prints the archived entries
-//! instead.
+//! `quorlited restore`: restores a backup repository without a running cluster. With `--list`, prints what can be
+//! restored instead.
 //!
 //! For example, `quorlited restore --from backup.json --at "2026-12-01 10:15:00" DIR` creates a single-node cluster in
 //! `DIR` with the database as it was at that time:
 //!
 //! ```text
-//!  log archive ──► DIR/restoring/replay ──► DIR/restoring/node ──► DIR
-//!                  base backup + entries    new cluster
+//!  repository ───► DIR/restoring/replay ──► DIR/restoring/node ──► DIR
+//!                  backup + log entries     new cluster
 //! ```
 //!
 //! Invariant: a node cannot mistake `DIR` for a valid data directory until the restore is complete and verified.
 
+use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use backup::archive::{DEFAULT_LIST_WINDOW_US, ListedEntry, Recovery, format_utc, parse_time};
+use backup::reports::{Progress, RestoreRequest, SearchRequest, Stage};
+use backup::{Offline, parse_time};
 use metrics::Registry;
 use net::{NodeSecrets, TcpTransport};
 use store::config::EXTENSIONS_DIR;
 use store::environment::{self, Environment, HostMachine, Runner, open_log_disk};
 use store::error::error_chain;
-use store::node::archive::RecoveryTarget;
+use store::{BuiltIn, LocalExtension};
 
 use crate::extensions;
 use crate::process::{SecureRandom, WallClock};
@@ -43,37 +45,43 @@ pub(crate) const IDENTITY_FILE: &str = "identity";
 /// Minimum time between progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
+/// Maximum number of writes that `--list` prints. If there are more, it prints the latest.
+const LISTED_WRITES_MAX: usize = 100_000;
+
 /// The arguments of `quorlited restore`.
 #[derive(Debug, clap::Args)]
 #[command(
-    override_usage = "quorlited restore --from <FILE> [--at <TIME> | --index <N>] <DIRECTORY>
+    override_usage = "quorlited restore --from <FILE> [--at <TIME> | --index <N> | --backup <NAME>] <DIRECTORY>
        quorlited restore --from <FILE> --list [--since <TIME>] [--at <TIME> | --index <N>]",
-    after_help = "Requires a log archive, which is enabled by \"continuous\": true in the -auto-backup configuration. Running
-clusters are not affected. Without --at or --index, the latest archived state is restored."
+    after_help = "Only reads the backup storage, so running clusters are not affected. Without --at, --index or --backup, the
+newest state is restored."
 )]
 pub struct RestoreArguments {
     /// The new node's data directory, which must be empty or not exist yet.
-    #[arg(required_unless_present = "list", conflicts_with_all = ["list", "since_us"])]
+    #[arg(required_unless_present = "list", conflicts_with_all = ["list", "since"])]
     directory: Option<PathBuf>,
     /// Path to the -auto-backup configuration file.
     #[arg(long, value_name = "FILE")]
     from: PathBuf,
-    /// Restore to this time, e.g. "2026-12-01 10:15:00"; UTC unless it ends with an offset such as +01:00.
-    #[arg(long = "at", value_name = "TIME", value_parser = parse_time)]
-    at_us: Option<i64>,
-    /// Restore up to and including this log entry.
-    #[arg(long, value_name = "N", conflicts_with = "at_us")]
-    index: Option<u64>,
-    /// List the index, time and statements of archived entries, to help you find the last good entry.
+    /// Restore to this time, e.g. "2026-12-01 10:15:00" or "10m ago"; UTC unless it ends with an offset such as +01:00.
+    #[arg(long, value_name = "TIME", value_parser = check_time)]
+    at: Option<String>,
+    /// Restore up to and including this log entry, given as N or CLUSTER:N.
+    #[arg(long, value_name = "N", conflicts_with = "at", value_parser = check_index)]
+    index: Option<String>,
+    /// Restore the backup with this name.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["at", "index", "list"])]
+    backup: Option<String>,
+    /// List the histories, their backups and the latest writes; with --since, --at or --index, only the writes.
     #[arg(long)]
     list: bool,
-    /// Start the list at this time; defaults to one hour before the end of the list.
-    #[arg(long = "since", value_name = "TIME", value_parser = parse_time)]
-    since_us: Option<i64>,
-    /// Cluster or history to restore, if the archive contains several.
+    /// Start the list of writes at this time; defaults to one hour before the end of the list.
+    #[arg(long, value_name = "TIME", value_parser = check_time)]
+    since: Option<String>,
+    /// The history to restore, if the location contains several.
     #[arg(long, value_name = "ID")]
-    cluster: Option<String>,
-    /// Restore without comparing the recorded hashes, and even from a suspect base backup.
+    history: Option<String>,
+    /// Restore without comparing the recorded hashes, and even from a suspect backup.
     #[arg(long, conflicts_with = "list")]
     force: bool,
     /// Path to a SQLite extension that the cluster uses; can be repeated.
@@ -81,140 +89,179 @@ pub struct RestoreArguments {
     extensions_path: Vec<PathBuf>,
 }
 
+fn check_time(text: &str) -> Result<String, String> {
+    parse_time(text).map(|_| text.to_owned())
+}
+
+fn check_index(text: &str) -> Result<String, &'static str> {
+    let index = text
+        .split_once(':')
+        .filter(|(cluster, _)| cluster.len() == 16)
+        .map_or(text, |(_, index)| index);
+    index
+        .parse::<u64>()
+        .map(|_| text.to_owned())
+        .map_err(|_| "expected a log index, or CLUSTER:INDEX")
+}
+
 /// Runs `quorlited restore`.
 pub async fn run(arguments: RestoreArguments) -> anyhow::Result<()> {
-    let until = match (arguments.at_us, arguments.index) {
-        (Some(time_us), _) => RecoveryTarget::Time(time_us),
-        (None, Some(index)) => RecoveryTarget::Index(index),
-        (None, None) => RecoveryTarget::End,
+    let repository = Offline::open(&arguments.from)?;
+    let request = RestoreRequest {
+        name: arguments.backup.unwrap_or_default(),
+        at: arguments.at.or(arguments.index).unwrap_or_default(),
+        history: arguments.history.unwrap_or_default(),
+        is_forced: arguments.force,
     };
-    let mut recovery = Recovery::open(&arguments.from, arguments.cluster.as_deref()).await?;
-    if arguments.force {
-        recovery.skip_verification();
-    }
-    let result = match arguments.directory {
-        Some(dir) => restore_into_data_dir(&recovery, until, &dir, arguments.extensions_path).await,
-        None => list_archived_entries(&recovery, arguments.since_us, until).await,
+    let progress = Progress::default();
+    let work = async {
+        match arguments.directory {
+            Some(dir) => {
+                restore_into_data_dir(&repository, &request, &dir, &arguments.extensions_path, &progress).await
+            }
+            None => list(&repository, request, arguments.since, &progress).await,
+        }
+    };
+    let result = tokio::select! {
+        result = work => result,
+        never = show_progress(&progress) => match never {},
     };
     // The caller prints only the outermost message, so include the causes in it.
     result.map_err(|error| anyhow::anyhow!("{error:#}"))
 }
 
-/// Prints the index, time and statements of each archived entry from `since_us` (microseconds since the Unix epoch) to
-/// `until`. If `since_us` is `None`, the list covers the hour before `until`.
-async fn list_archived_entries(
-    recovery: &Recovery,
-    since_us: Option<i64>,
-    until: RecoveryTarget,
-) -> anyhow::Result<()> {
-    let end_us = match until.time_us() {
-        Some(time_us) => time_us,
-        None => recovery.fetch_end_time_us(until).await?,
-    };
-    let since_us = since_us.unwrap_or(end_us.saturating_sub(DEFAULT_LIST_WINDOW_US));
-    let mut write_error = None;
-    let mut print_entry = |entry: ListedEntry| {
-        let text = entry.text.replace(['\n', '\r'], " ");
-        let mark = if entry.has_error { "(returned an error) " } else { "" };
-        let history = entry
-            .history
-            .map_or_else(String::new, |id| format!("(with --cluster {id:016x}) "));
-        let written = writeln!(
-            io::stdout(),
-            "{:>12}  {}  {history}{mark}{text}",
-            entry.index,
-            format_utc(entry.time_us)
-        );
-        write_error = write_error.take().or(written.err());
-    };
-    let gaps = recovery.find_gaps(since_us, until, None).await?;
-    recovery.list(since_us, until, &mut print_entry).await?;
-    for gap in gaps {
-        writeln!(io::stderr(), "warning: {}", gap.message)?;
+async fn show_progress(progress: &Progress) -> Infallible {
+    loop {
+        tokio::time::sleep(PROGRESS_INTERVAL).await;
+        let text = match progress.stage() {
+            Stage::Downloading { bytes, total_bytes } => format!("downloaded {bytes} of {total_bytes} bytes"),
+            Stage::Searching { bytes, total_bytes } => format!("searched {bytes} of {total_bytes} bytes"),
+            Stage::Replaying { index } => format!("replayed the log archive up to entry {index}"),
+            Stage::Checking => "checking the restored database".to_owned(),
+            _ => "reading the list of backups".to_owned(),
+        };
+        let end = if io::stderr().is_terminal() { "\x1b[K\r" } else { "\n" };
+        // Keep restoring even if standard error is closed.
+        let _ = write!(io::stderr(), "{text}{end}");
     }
-    // Ignore a broken pipe: a reader such as `head` may exit early.
-    let failed = write_error.filter(|error| error.kind() != io::ErrorKind::BrokenPipe);
-    failed.map_or(Ok(()), |error| Err(error.into()))
 }
 
-/// Restores the database as of `until` into the data directory `dir`, and prints the command that starts the new node.
+/// Prints what can be restored, and the position, time and statements of the writes up to the target of `request`.
+async fn list(
+    repository: &Offline,
+    request: RestoreRequest,
+    since: Option<String>,
+    progress: &Progress,
+) -> anyhow::Result<()> {
+    if since.is_none() && request.at.is_empty() {
+        let listing = repository.list().await?;
+        ensure!(
+            !listing.histories.is_empty(),
+            "{}",
+            listing.no_default_reason.unwrap_or_default()
+        );
+        print_lines(listing.summary)?;
+        if request.history.is_empty() && listing.default.is_none() {
+            return Ok(());
+        }
+    }
+    let search = SearchRequest {
+        since: since.unwrap_or_default(),
+        at: request.at,
+        contains: String::new(),
+        history: request.history,
+        count_max: LISTED_WRITES_MAX,
+    };
+    let found = repository.search(&search, progress).await?;
+    print_lines(found.entries.iter().map(|entry| {
+        let mark = if entry.has_error { "(returned an error) " } else { "" };
+        let text = entry.text.replace(['\n', '\r'], " ");
+        format!("{:>12}  {}  {mark}{text}", entry.position, format_time(&entry.time))
+    }))?;
+    if found.has_more {
+        writeln!(
+            io::stderr(),
+            "warning: only the last {LISTED_WRITES_MAX} writes are listed"
+        )?;
+    }
+    for gap in found.gaps {
+        writeln!(io::stderr(), "warning: {}", gap.message)?;
+    }
+    Ok(())
+}
+
+/// Converts a time in RFC 3339 to the form that the examples of `--at` have.
+fn format_time(time: &str) -> String {
+    time.trim_end_matches('Z').replace('T', " ")
+}
+
+/// Ignores a broken pipe, because a reader such as `head` may exit early.
+fn print_lines(lines: impl IntoIterator<Item = String>) -> io::Result<()> {
+    match lines.into_iter().try_for_each(|line| writeln!(io::stdout(), "{line}")) {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        result => result,
+    }
+}
+
+/// Restores the requested state into the data directory `dir`, and prints the command that starts the new node.
 async fn restore_into_data_dir(
-    recovery: &Recovery,
-    until: RecoveryTarget,
+    repository: &Offline,
+    request: &RestoreRequest,
     dir: &Path,
-    extensions: Vec<PathBuf>,
+    extensions: &[PathBuf],
+    progress: &Progress,
 ) -> anyhow::Result<()> {
     let staging = create_staging_dir(dir)?;
-    let restored = restore_to_staging(recovery, until, &staging, extensions).await;
+    let restored = restore_to_staging(repository, request, &staging, extensions, progress).await;
     if restored.is_err() {
         // Report the original error even if cleanup fails. The next attempt removes any leftovers.
         fs::remove_dir_all(&staging).ok();
     }
-    let restored = restored?;
+    let (mut lines, flags) = restored?;
     move_into_data_dir(&staging, dir)
         .with_context(|| format!("could not move the restored files into {}", dir.display()))?;
-    let mut out = io::stdout().lock();
-    let index = restored.index;
-    let time = format_utc(restored.time_us);
-    writeln!(
-        out,
-        "restored: entry {index} at {time} UTC, content hash {:016x}",
-        restored.hash
-    )?;
-    writeln!(out, "source:    cluster {:016x}", restored.cluster_id)?;
-    let mut flags = if restored.foreign_keys { " -fk" } else { "" }.to_owned();
-    flags.push_str(&restored.extension_flags);
-    writeln!(out, "start it:  quorlited{flags} {}", dir.display())?;
-    writeln!(
-        out,
-        "This is a new single-node cluster. Other nodes must join it with empty data directories."
-    )?;
-    Ok(())
+    lines.push(format!("start it:  quorlited{flags} {}", dir.display()));
+    lines.push("This is a new single-node cluster. Other nodes must join it with empty data directories.".to_owned());
+    Ok(print_lines(lines)?)
 }
 
-/// The state that was restored, and the settings that the new node needs.
-struct RestoreSummary {
-    /// The index of the last log entry that was replayed.
-    index: u64,
-    /// The time of the last replayed log entry, in microseconds since the Unix epoch.
-    time_us: i64,
-    /// The ID of the cluster that wrote that entry.
-    cluster_id: u64,
-    /// The content hash of the restored database.
-    hash: u64,
-    foreign_keys: bool,
-    /// The command-line flags that load the cluster's SQLite extensions, each preceded by a space.
-    extension_flags: String,
-}
-
-/// Replays the log archive up to `until` in `staging/replay`, and creates a single-node cluster from the result in
-/// `staging/node`.
+/// Rebuilds the requested state in `staging/replay`, and creates a single-node cluster from it in `staging/node`. Returns
+/// the lines that describe the result, and the flags that the new node needs, each preceded by a space.
 async fn restore_to_staging(
-    recovery: &Recovery,
-    until: RecoveryTarget,
+    repository: &Offline,
+    request: &RestoreRequest,
     staging: &Path,
-    extension_paths: Vec<PathBuf>,
-) -> anyhow::Result<RestoreSummary> {
-    let replay_dir = staging.join("replay");
+    extension_paths: &[PathBuf],
+    progress: &Progress,
+) -> anyhow::Result<(Vec<String>, String)> {
     let node_dir = staging.join("node");
-    let libraries = extensions::extract_libraries(&extension_paths, &node_dir.join(EXTENSIONS_DIR))?;
-    let mut last_report = None::<Instant>;
-    let mut progress = |index: u64, time_us: i64| {
-        if last_report.is_none_or(|last_report| last_report.elapsed() >= PROGRESS_INTERVAL) {
-            last_report = Some(Instant::now());
-            let end = if io::stderr().is_terminal() { "\r" } else { "\n" };
-            // Keep restoring even if standard error is closed.
-            let _ = write!(
-                io::stderr(),
-                "replayed the log archive up to entry {index} ({} UTC){end}",
-                format_utc(time_us)
-            );
+    let libraries = extensions::extract_libraries(extension_paths, &node_dir.join(EXTENSIONS_DIR))?;
+    let restored = repository
+        .restore(request, &staging.join("replay"), libraries.clone(), progress)
+        .await?;
+    progress.set(Stage::Checking);
+    for warning in &restored.warnings {
+        writeln!(io::stderr(), "warning: {warning}")?;
+    }
+    let enabled = match &restored.settings {
+        Some(settings) => {
+            let built_in = settings.extensions.iter().filter_map(|name| BuiltIn::from_name(name));
+            let libraries = libraries
+                .into_iter()
+                .filter(|it| settings.extensions.contains(&it.descriptor().name));
+            built_in.map(LocalExtension::BuiltIn).chain(libraries).collect()
         }
+        None => libraries,
     };
-    let replay = recovery.build(until, &replay_dir, libraries, &mut progress).await?;
-    let revision = replay.revision();
-    let foreign_keys = replay.enforces_foreign_keys();
-    let flags = extensions::format_extension_flags(&replay.extensions(), &extension_paths);
+    let foreign_keys = if restored.record.foreign_keys == Some(true) {
+        " -fk"
+    } else {
+        ""
+    };
+    let flags = format!(
+        "{foreign_keys}{}",
+        extensions::format_extension_flags(&enabled, extension_paths)
+    );
     let environment = Environment {
         transport: Arc::new(TcpTransport::new(
             PROGRESS_INTERVAL,
@@ -229,17 +276,20 @@ async fn restore_to_staging(
         crash_guard: Arc::default(),
         metrics: Registry::default(),
     };
-    let hash = replay
-        .create_cluster(&node_dir, environment, recovery.opened_us())
+    let hash = restored
+        .replay
+        .create_cluster(&node_dir, environment, restored.record, enabled)
         .await;
-    Ok(RestoreSummary {
-        index: revision.index,
-        time_us: revision.clock_us,
-        cluster_id: revision.cluster_id,
-        hash: hash.map_err(|error| anyhow::anyhow!(error_chain(&error)))?,
-        foreign_keys,
-        extension_flags: flags,
-    })
+    let hash = hash.map_err(|error| anyhow::anyhow!(error_chain(&error)))?;
+    let time = format_time(&restored.point.time);
+    let lines = vec![
+        format!(
+            "restored: entry {} at {time} UTC, content hash {hash:016x}",
+            restored.point.index
+        ),
+        format!("source:    history {}", restored.history),
+    ];
+    Ok((lines, flags))
 }
 
 /// Creates the staging directory inside `dir`, after removing any leftovers from an earlier attempt. Fails if `dir`

@@ -127,15 +127,14 @@ async fn archive_recovers_from_an_accidental_delete() {
     assert!(code == Some(1) && error.contains("empty directory"), "{error}");
 }
 
-/// Writes a row, waits until it is archived, and stops the node. Returns the history ID and the content hash.
-async fn write_and_stop(node: TestServer) -> (String, String) {
+/// Writes a row, waits until it is archived, and stops the node. Returns the content hash.
+async fn write_and_stop(node: TestServer) -> String {
     let statements = r#"["CREATE TABLE IF NOT EXISTS t(v)", "INSERT INTO t VALUES(random())"]"#;
     node.post_text("/db/execute", statements).await;
     wait_until_archived(&node).await;
-    let history = node.get("/status?key=auto_backups.archive.history").await.json();
     let hash = node.get("/quorlite/hash").await.json()["hash"].take();
     node.stop().await;
-    (history.as_str().unwrap().to_owned(), hash.as_str().unwrap().to_owned())
+    hash.as_str().unwrap().to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -161,14 +160,19 @@ async fn old_volume_is_compared_with_the_archive_and_starts_another_history() {
     }
 
     let rolled_back = write_and_stop(start(&old_dir).await).await;
-    for (history, hash) in [newer, rolled_back] {
-        let target = temp_dir.path().join(&history);
-        let restore = ["restore", "--from", config, target.to_str().unwrap()];
-        let (code, _, error) = run_quorlited(&restore);
-        assert!(code == Some(1) && error.contains(&history), "{error}");
-        let (_, output, error) = run_quorlited(&[&restore[..], &["--cluster", &history]].concat());
-        assert!(output.contains(&hash), "{output}{error}");
+    let restore = ["restore", "--from", config];
+    let (code, _, error) = run_quorlited(&[&restore[..], &[temp_dir.path().join("none").to_str().unwrap()]].concat());
+    assert!(code == Some(1) && error.contains("several histories"), "{error}");
+    let mut outputs = String::new();
+    for text in error.split("--history ").skip(1) {
+        let history = &text[..16];
+        let target = temp_dir.path().join(history);
+        let (code, output, error) =
+            run_quorlited(&[&restore[..], &["--history", history, target.to_str().unwrap()]].concat());
+        assert_eq!(code, Some(0), "{error}");
+        outputs.push_str(&output);
     }
+    assert!(outputs.contains(&newer) && outputs.contains(&rolled_back), "{outputs}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -176,18 +180,16 @@ async fn search_follows_a_restored_cluster_into_its_ancestor() {
     let (temp_dir, dir) = temp_data_dir();
     let config = write_archive_config(&temp_dir, "");
     let config = config.to_str().unwrap();
-    let (parent, _) = write_and_stop(TestServer::start(&dir, &["-auto-backup", config]).await).await;
+    write_and_stop(TestServer::start(&dir, &["-auto-backup", config]).await).await;
     let restored = temp_dir.path().join("restored");
     let (code, _, error) = run_quorlited(&["restore", "--from", config, restored.to_str().unwrap()]);
     assert_eq!(code, Some(0), "{error}");
     let node = TestServer::start(&restored, &["-auto-backup", config]).await;
     wait_until_archived(&node).await;
     let found = node.get("/quorlite/archive?contains=random").await.json();
-    let entry = &found["entries"][0];
-    assert_eq!(entry["history"], parent, "{found}");
-    let dump = node
-        .get(&format!("/db/backup?fmt=sql&at={}&cluster={parent}", entry["index"]))
-        .await;
+    let position = found["entries"][0]["position"].as_str().unwrap();
+    assert!(position.contains(':'), "{found}");
+    let dump = node.get(&format!("/db/backup?fmt=sql&at={position}")).await;
     assert!(dump.body.contains("INSERT INTO"), "{dump:?}");
 }
 
@@ -196,6 +198,7 @@ async fn alerts_and_dashboard_use_only_existing_metrics() {
     let (temp_dir, dir) = temp_data_dir();
     let config = write_archive_config(&temp_dir, "");
     let node = TestServer::start(&dir, &["-auto-backup", config.to_str().unwrap()]).await;
+    node.post_text("/db/execute", r#"["CREATE TABLE t(v)"]"#).await;
     // `quorlite_archive_age_seconds` appears only after archiving has started.
     let page = node
         .wait_for("/metrics", |response| {
@@ -255,14 +258,15 @@ async fn wait_for_rows(written: &AtomicUsize, rows: usize) {
     }
 }
 
-/// Waits until one of `nodes` reports that the log archive is less than a second behind, and returns that node. Only
-/// the leader archives.
+/// Waits until one of `nodes` is the leader and reports that the log archive is less than a second behind, and returns
+/// that node.
 async fn wait_for_archiving_leader<'n>(nodes: &[&'n TestServer]) -> &'n TestServer {
     let deadline = Instant::now() + TEST_TIMEOUT;
     let mut ticker = tokio::time::interval(Duration::from_millis(20));
     loop {
         for node in nodes {
-            if fetch_archive_lag_seconds(node).await < 1.0 {
+            let is_leader = node.get("/status?key=store.raft.state").await.json() == "Leader";
+            if is_leader && fetch_archive_lag_seconds(node).await < 1.0 {
                 return node;
             }
         }
@@ -288,11 +292,14 @@ async fn wait_until_archive_lag_covers_now(leader: &TestServer) -> Instant {
     }
 }
 
-/// Asserts that all files under `dir` are encrypted, and returns the number of files.
+/// Asserts that all files with content under `dir` are encrypted, and returns the number of files.
 fn count_encrypted_files(dir: &Path) -> usize {
     let entries = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     let count = |path: PathBuf| {
-        if path.is_dir() {
+        // These objects contain nothing but a version.
+        if path.ends_with("timelines") || path.ends_with("repository.json") {
+            0
+        } else if path.is_dir() {
             count_encrypted_files(&path)
         } else {
             let bytes = std::fs::read(&path).unwrap();

@@ -53,7 +53,7 @@ async fn new_leader_retries_an_interrupted_backup_which_can_then_be_restored() {
         "{output}"
     );
     drop(cluster.nodes.remove(0));
-    assert_eq!(bucket.object_names(), Vec::<String>::new());
+    assert!(bucket.object("main.sqlite").is_none());
     bucket.fail_uploads(None, 0);
     wait_until("no backup was made", || bucket.object("main.sqlite").is_some()).await;
 

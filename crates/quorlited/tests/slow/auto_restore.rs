@@ -43,6 +43,13 @@ impl StoredBackup {
         Self { bucket, content }
     }
 
+    /// Moves the backup to a bucket that contains nothing else, as if rqlite had stored it.
+    async fn into_plain_file(self) -> Self {
+        let bucket = TestBucket::start().await;
+        bucket.put(BACKUP_NAME, self.object());
+        Self { bucket, ..self }
+    }
+
     fn object(&self) -> Object {
         self.bucket.object(BACKUP_NAME).unwrap()
     }
@@ -109,7 +116,6 @@ async fn wait_for_load_to_start(node: &TestServer, dir: &Path, content: &Value) 
 /// Kills a new node in the middle of its restore, and returns its data directory. Repeats the attempt with another
 /// directory if the restore finishes first.
 async fn interrupt_restore(stored: &StoredBackup, files: &ConfigFiles) -> (tempfile::TempDir, PathBuf) {
-    let backup = stored.object();
     for _ in 0..10 {
         let (temp_dir, dir) = temp_data_dir();
         let node = TestServer::spawn(&dir, &Addresses::free(), &files.args());
@@ -118,15 +124,13 @@ async fn interrupt_restore(stored: &StoredBackup, files: &ConfigFiles) -> (tempf
         if has_unfinished_load(&dir) {
             return (temp_dir, dir);
         }
-        // The node may have replaced the backup with its own.
-        stored.bucket.put(BACKUP_NAME, backup.clone());
     }
     panic!("the restore always finished before the node was killed");
 }
 
 #[tokio::test]
 async fn corrupt_backup_is_fatal_and_the_next_start_restores_a_valid_one() {
-    let stored = StoredBackup::new(3_000_000).await;
+    let stored = StoredBackup::new(3_000_000).await.into_plain_file().await;
     let valid = stored.object();
     let mut corrupt = stored.object();
     // Corrupt the backup by overwriting an overflow page's pointer to the next page.
@@ -169,7 +173,7 @@ async fn cluster_that_skipped_its_restore_does_not_overwrite_the_backup() {
     stored.bucket.fail_reads(None);
     node.stop().await;
 
-    // Wait until the uploader has checked for changes several times. If uploads were allowed, the backup would have
+    // Wait until the scheduler has checked for changes several times. If uploads were allowed, the backup would have
     // been overwritten by then.
     let node = TestServer::start(&dir, &files.args()).await;
     node.wait_for("/metrics", |response| {
@@ -178,12 +182,10 @@ async fn cluster_that_skipped_its_restore_does_not_overwrite_the_backup() {
     .await;
     assert!(stored.object() == good);
     let output = node.get("/status?key=auto_backups.last_error").await.body;
-    assert!(output.contains("quorlite settings set auto_backups=on"), "{output}");
-    let metrics = node.get("/metrics").await.body;
-    assert!(metrics.contains("quorlite_auto_backup_failing 1"), "{metrics}");
-
-    let allowed = node.post("/quorlite/settings", r#"{"auto_backups": true}"#).await;
-    assert_eq!(allowed.status, 200, "{}", allowed.body);
+    let (_, history) = output.split_once("quorlite backup retire ").expect(&output);
+    let path = format!("/quorlite/backups/retire?history={}", &history[..16]);
+    let retired = node.post(&path, "").await;
+    assert_eq!(retired.status, 200, "{}", retired.body);
     wait_until("no backup was made", || stored.object() != good).await;
     node.stop().await;
 }

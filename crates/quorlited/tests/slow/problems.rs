@@ -47,6 +47,10 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::BackupFailing, |it| fail_uploads(it, r#""interval": "1s","#, Fault::Hang).boxed_local()),
     (ProblemKind::BackupOverdue, |it| fail_uploads(it, r#""interval": "1s","#, Fault::Status(403)).boxed_local()),
     (ProblemKind::BackupOverdue, |it| block_backup_directory(it).boxed_local()),
+    (ProblemKind::BackupConflict, |it| share_backup_location(it).boxed_local()),
+    (ProblemKind::BackupUnrestorable, |it| damage_backup(it).boxed_local()),
+    (ProblemKind::BackupDestinationsDiffer, |it| omit_backup_flag(it).boxed_local()),
+    (ProblemKind::BackupDeletionFailing, |it| deny_deletions(it).boxed_local()),
     (ProblemKind::ArchiveFailing, |it| fail_uploads(it, r#""interval": "24h", "continuous": true,"#, Fault::Hang).boxed_local()),
     (ProblemKind::RestoreStalled, |it| hang_restore(it).boxed_local()),
     (ProblemKind::WalPinned, |it| pin_wal(it).boxed_local()),
@@ -280,6 +284,75 @@ async fn block_backup_directory(expected: Expected) {
     expected.assert_appears(&node, backup_path.to_str().unwrap()).await;
     std::fs::remove_file(&backup_dir).unwrap();
     std::fs::create_dir_all(&backup_dir).unwrap();
+    expected.assert_disappears(&node).await;
+}
+
+/// Starts a node that backs up to `bucket`, and stores its first backup.
+async fn start_with_backup(bucket: &TestBucket, fields: &str) -> (tempfile::TempDir, TestServer) {
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_backup_config(&temp_dir, bucket, &format!(r#""interval": "24h", {fields}"#));
+    let node = TestServer::start(&dir, &["-auto-backup", config.to_str().unwrap()]).await;
+    node.post_text("/db/execute", CREATE_TABLE).await;
+    node.post("/quorlite/backups", "").await;
+    (temp_dir, node)
+}
+
+async fn share_backup_location(expected: Expected) {
+    let bucket = TestBucket::start().await;
+    let (_other_dir, other) = start_with_backup(&bucket, "").await;
+    let history = other.get("/quorlite/backups").await.json()["histories"][0]["id"].take();
+    let history = history.as_str().unwrap();
+    other.stop().await;
+    let (_temp_dir, node) = start_with_backup(&bucket, "").await;
+    let command = format!("quorlite backup retire {history}");
+    expected.assert_appears(&node, &command).await;
+    node.post(&format!("/quorlite/backups/retire?history={history}"), "")
+        .await;
+    expected.assert_disappears(&node).await;
+}
+
+async fn damage_backup(expected: Expected) {
+    let bucket = TestBucket::start().await;
+    let (_temp_dir, node) = start_with_backup(&bucket, "").await;
+    for name in bucket.object_names().iter().filter(|name| name.contains("/data/")) {
+        let mut object = bucket.object(name).unwrap();
+        object.bytes.fill(0);
+        bucket.put(name, object);
+    }
+    // Without this fault, an extra backup would end the problem at once.
+    bucket.fail_uploads(Some(Fault::Status(403)), 0);
+    node.post("/quorlite/backups/verify", "").await;
+    expected.assert_appears(&node, "drill").await;
+    bucket.fail_uploads(None, 0);
+    expected.assert_disappears(&node).await;
+}
+
+async fn omit_backup_flag(expected: Expected) {
+    let bucket = TestBucket::start().await;
+    let (temp_dir, leader) = start_with_backup(&bucket, "").await;
+    let dir = temp_dir.path().join("voter");
+    let args = ["-node-id", "voter", "-join", &leader.raft];
+    let voter = TestServer::start(&dir, &args).await;
+    expected.assert_appears(&leader, "voter").await;
+    leader.send(Method::DELETE, "/remove", &[], r#"{"id": "voter"}"#).await;
+    expected.assert_disappears(&leader).await;
+    drop(voter);
+}
+
+async fn deny_deletions(expected: Expected) {
+    let bucket = TestBucket::start().await;
+    let (_temp_dir, node) = start_with_backup(&bucket, r#""keep_last": 1,"#).await;
+    let take_backup = async || {
+        node.post_text("/db/execute", r#"["INSERT INTO t VALUES(1)"]"#).await;
+        node.post("/quorlite/backups", "").await;
+    };
+    bucket.deny_deletions(true);
+    for _ in 0..3 {
+        take_backup().await;
+    }
+    expected.assert_appears(&node, "main.sqlite").await;
+    bucket.deny_deletions(false);
+    take_backup().await;
     expected.assert_disappears(&node).await;
 }
 

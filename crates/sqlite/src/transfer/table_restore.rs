@@ -14,6 +14,8 @@
 //! off. It runs no trigger, because DROP TABLE fires none, and the triggers are created after the rows. The resulting
 //! tables are the same no matter what was written to them after the plan was made.
 //!
+//! With a suffix such as `_old`, the script leaves `customers` alone, and creates `customers_old` with its past rows.
+//!
 //! The plan compares the two states on one read connection, to which the past state is attached. It is only a report.
 
 mod copy;
@@ -39,7 +41,7 @@ use crate::identifier::quote_identifier;
 use crate::open::{self, DatabaseOptions};
 use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
-use crate::transfer::table_restore::copy::{TextForm, copy_table};
+use crate::transfer::table_restore::copy::{TextForm, copy_table, copy_table_as};
 use crate::transfer::table_restore::schema::{
     ObjectKind, SELECT_COLUMNS, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, contains_name, find_rowid_name,
     list_objects, query_names, query_rows, quote_string, read_encoding,
@@ -124,11 +126,13 @@ pub struct TableRestore {
     /// The statements before and after the copy of the past tables.
     prologue: Vec<String>,
     epilogue: Vec<String>,
+    /// The suffix of the copies to create, or empty if the tables are replaced.
+    suffix: String,
 }
 
 impl TableRestore {
     /// Compares `current` with the database file at `past`. Blocks while it reads the tables `names` and the tables
-    /// that are related to them by foreign keys.
+    /// that are related to them by foreign keys. If `suffix` is not empty, plans copies with that suffix instead.
     ///
     /// # Errors
     ///
@@ -141,6 +145,7 @@ impl TableRestore {
         limits: SnapshotLimits,
         past: &Path,
         names: &[String],
+        suffix: &str,
     ) -> Result<Self, Error> {
         let cancel = limits.cancel.clone();
         let snapshot = SnapshotGuard::take(current, options, clock, limits)?;
@@ -150,6 +155,15 @@ impl TableRestore {
             let encoding = read_encoding(connection).map_err(convert)?;
             let past = PastDatabase::open(past, encoding, options, current.db_dir(), &cancel)?;
             let mut comparison = Comparison::open(connection, &past.path).map_err(convert)?;
+            if !suffix.is_empty() {
+                return Ok(Self {
+                    plan: comparison.plan_copies(names, suffix)?,
+                    past,
+                    prologue: Vec::new(),
+                    epilogue: Vec::new(),
+                    suffix: suffix.to_owned(),
+                });
+            }
             comparison.select_tables(names)?;
             let (prologue, epilogue) = comparison.build_statements().map_err(convert)?;
             let mut plan = comparison.build_plan().map_err(convert)?;
@@ -165,6 +179,7 @@ impl TableRestore {
                 past,
                 prologue,
                 epilogue,
+                suffix: String::new(),
             })
         })
     }
@@ -187,7 +202,13 @@ impl TableRestore {
         accounting::run_scan("copying the tables", || {
             self.prologue.iter().try_for_each(|sql| sink(sql, &[]))?;
             for table in &self.plan.tables {
-                copy_table(&self.past.connection, &table.name, TextForm::Stored, &mut sink)?;
+                let source = &self.past.connection;
+                match table.name.strip_suffix(&self.suffix) {
+                    Some(original) if !self.suffix.is_empty() => {
+                        copy_table_as(source, original, &table.name, &mut sink)?
+                    }
+                    _ => copy_table(source, &table.name, TextForm::Stored, &mut sink)?,
+                }
             }
             self.epilogue.iter().try_for_each(|sql| sink(sql, &[]))
         })
@@ -332,6 +353,27 @@ impl<'c> Comparison<'c> {
             }
         }
         Ok(())
+    }
+
+    /// Plans a copy of each of the past tables `names`, whatever has become of the table since.
+    fn plan_copies(&mut self, names: &[String], suffix: &str) -> Result<TableRestorePlan, Error> {
+        let existing = std::mem::take(&mut self.current);
+        self.select_tables(names)?;
+        let mut plan = TableRestorePlan::default();
+        for table in &self.restored {
+            let name = format!("{}{suffix}", table.name);
+            if find_table(&existing, &name).is_some() {
+                return Err(Error::CopyExists(name));
+            }
+            let rows = self.count_rows(&table.qualified_name());
+            plan.tables.push(TableChange {
+                rows_inserted: rows.map_err(Error::sqlite("count the past rows"))?,
+                schema_changes: vec![format!("create table {name}")],
+                name,
+                ..TableChange::default()
+            });
+        }
+        Ok(plan)
     }
 
     /// Returns the statements that go before and after the copy of the tables.

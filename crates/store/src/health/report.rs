@@ -77,6 +77,19 @@ pub(crate) struct HealthReport {
     pub release: String,
     #[prost(message, required, tag = "25")]
     pub fitness: Fitness,
+    #[prost(message, required, tag = "40")]
+    pub backup: BackupReport,
+}
+
+/// What a node reports about its automatic backups.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct BackupReport {
+    /// The location of the backups. Empty if the node has no `-auto-backup` flag.
+    #[prost(string, tag = "1")]
+    pub destination: String,
+    /// On the leader, the backup status as JSON. Otherwise empty.
+    #[prost(string, tag = "2")]
+    pub status: String,
 }
 
 impl HealthReport {

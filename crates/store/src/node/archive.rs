@@ -20,7 +20,7 @@ pub mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::Write;
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -36,6 +36,7 @@ use protocol::entry::{CommandAction, LoadFormat, VerifyEntry};
 use raft_log::Log;
 use sql_syntax::StatementKind;
 use sqlite::clock::SKEW_MAX_US;
+use sqlite::transfer::load;
 use sqlite::{HashedRange, JournalMode, LocalExtension, QueryCancelToken};
 
 use crate::config::Config;
@@ -44,7 +45,6 @@ use crate::environment::{Clock, Runner};
 use crate::error::Error;
 use crate::health::ReplicaHealth;
 use crate::health::verification::scan;
-use crate::history::Point;
 use crate::node::backup::{self, BackupSnapshot, BackupSource, Revision};
 use crate::node::components::Components;
 use crate::node::writer::Writer;
@@ -53,9 +53,6 @@ use crate::raft::{RaftNode, codec};
 
 /// The segment format version that this release writes, and the newest that it can read.
 pub const SEGMENT_FORMAT_VERSION: u32 = 1;
-
-/// Maximum length of [`ArchiveSegment::clock_regressions`]. The oldest regressions are dropped first.
-const CLOCK_REGRESSIONS_MAX: usize = 100;
 
 /// No real log gets this long, so a higher index in a base backup is corrupt. The limit keeps indexes from overflowing.
 const INDEX_MAX: u64 = u64::MAX / 2;
@@ -112,13 +109,9 @@ impl Archive {
             Ok(NextSegment::Segment(ArchiveSegment {
                 version: SEGMENT_FORMAT_VERSION,
                 timeline: revision.point().map_or(0, |point| point.timeline),
-                base_index: 0,
-                bytes_since_base: 0,
+                clock_us: is_latest.then_some(revision.clock_us),
                 revision: if is_latest { revision.id } else { String::new() },
                 entries,
-                contiguous_after: 0,
-                clock_regressions: Vec::new(),
-                release: release_versions(),
                 content_hashes: content_hashes
                     .map(|state_hash| VerifiedContent {
                         index: state_hash.index,
@@ -211,31 +204,17 @@ pub struct ArchiveSegment {
     /// The [`Revision::id`] after the last entry. Empty if later entries had already been applied at export time.
     #[prost(string, tag = "3")]
     pub revision: String,
-    /// The log index from which the log archive has no gaps up to the end of this segment. Set by the archiver.
-    #[prost(uint64, tag = "5")]
-    pub contiguous_after: u64,
-    /// The Quorlite and SQLite versions that took the base backup before these entries; see [`release_versions`].
-    /// Replaying the entries with a different release may produce different content.
-    #[prost(string, tag = "6")]
-    pub release: String,
     /// The hashes of recently verified ranges. Verification runs in the background and is slow, so these hashes
     /// usually refer to entries in earlier segments.
     #[prost(message, repeated, tag = "7")]
     pub content_hashes: Vec<VerifiedContent>,
-    /// The points in this segment and earlier ones where write timestamps jump backward. The archiver sets this field
-    /// with [`Self::record_clock_regressions`].
-    #[prost(message, repeated, tag = "8")]
-    pub clock_regressions: Vec<ClockRegression>,
     /// The ID of the timeline that was open when the segment was exported, or 0 if there was none. The entries belong
     /// to that timeline or to its ancestors.
     #[prost(fixed64, tag = "9")]
     pub timeline: u64,
-    /// The log index of the latest complete base backup. Set by the archiver.
-    #[prost(uint64, tag = "10")]
-    pub base_index: u64,
-    /// Total size of the entries that were archived since that base backup, including this segment. Set by the archiver.
-    #[prost(uint64, tag = "11")]
-    pub bytes_since_base: u64,
+    /// The [`Revision::clock_us`] after the last entry. `None` if later entries had already been applied at export time.
+    #[prost(sint64, optional, tag = "12")]
+    pub clock_us: Option<i64>,
 }
 
 impl ArchiveSegment {
@@ -250,6 +229,7 @@ impl ArchiveSegment {
         if self.range().1 > index {
             self.entries.retain(|entry| entry.index <= index);
             self.revision.clear();
+            self.clock_us = None;
         }
     }
 
@@ -281,32 +261,47 @@ impl ArchiveSegment {
         (index(self.entries.first()), index(self.entries.last()))
     }
 
-    /// Sets [`Self::clock_regressions`] to `earlier`, the regressions of previous segments, followed by the regressions
-    /// found in this segment.
+    /// Returns whether the entries are all verifications or barriers, which do not change the database.
+    pub fn is_idle(&self) -> bool {
+        self.entries.iter().all(|archived| {
+            archived.decode_entry().is_ok_and(|entry| {
+                matches!(entry.body, EntryBody::Command(_))
+                    && matches!(entry.action(), None | Some(CommandAction::Verify(_)))
+            })
+        })
+    }
+
+    /// Ends the segment before the first write whose timestamp jumps backward, so that a time occurs at most once in a
+    /// segment. `clock_us` is the time of the last write before the segment.
     ///
-    /// `latest_us` is the highest write timestamp since the last regression, as of the start of the segment. Returns
-    /// the corresponding value at the end of the segment, to pass to the next call.
-    pub fn record_clock_regressions(&mut self, earlier: &[ClockRegression], mut latest_us: i64) -> Result<i64, Error> {
-        self.clock_regressions = earlier.to_vec();
-        for entry in &self.entries {
+    /// Returns the times that the remaining entries span, in microseconds since the Unix epoch. They start at `clock_us`,
+    /// unless the first entry is such a write.
+    pub fn truncate_at_clock_regression(&mut self, clock_us: i64) -> Result<(i64, i64), Error> {
+        let mut start_us = clock_us;
+        let mut end_us = clock_us;
+        let mut last = u64::MAX;
+        for (position, entry) in self.entries.iter().enumerate() {
             let time_us = codec::decode_timestamp(&entry.body).map_err(|source| Error::Io {
                 what: format!("could not read the timestamp of entry {}", entry.index),
                 source,
             })?;
             let Some(time_us) = time_us else { continue };
-            if latest_us.saturating_sub(time_us) > SKEW_MAX_US {
-                self.clock_regressions.push(ClockRegression {
-                    index: entry.index,
-                    before_us: latest_us,
-                    after_us: time_us,
-                });
-                latest_us = time_us;
+            if end_us.saturating_sub(time_us) <= SKEW_MAX_US {
+                end_us = end_us.max(time_us);
+            } else if position == 0 {
+                start_us = time_us;
+                end_us = time_us;
+            } else {
+                last = entry.index - 1;
+                break;
             }
-            latest_us = latest_us.max(time_us);
         }
-        let excess = self.clock_regressions.len().saturating_sub(CLOCK_REGRESSIONS_MAX);
-        self.clock_regressions.drain(..excess);
-        Ok(latest_us)
+        self.truncate_after(last);
+        // The database's clock is exact, because it ignores the entries that had no effect.
+        Ok((
+            start_us,
+            self.clock_us.map_or(end_us, |exact_us| exact_us.max(start_us)),
+        ))
     }
 }
 
@@ -400,6 +395,7 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
         Some(CommandAction::Load(load)) => {
             let text = match load.form() {
                 LoadFormat::Cancel => return EntryDescription::default(),
+                _ if load.restore.is_some() => "(a backup was restored)",
                 LoadFormat::File => "(a SQLite file replaced the database)",
                 LoadFormat::Sql => "(a SQL dump was loaded)",
                 LoadFormat::Tables => "(tables were restored)",
@@ -415,6 +411,9 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
                 .filter_map(|it| Some(it.statement.as_ref()?.sql.as_str()))
                 .collect();
             (transaction.clock_us, sql.join("; "))
+        }
+        Some(CommandAction::ChangeSettings(change)) if change.clock_us != 0 => {
+            (change.clock_us, "(the foreign_keys setting was changed)".to_owned())
         }
         Some(
             CommandAction::Settings(_)
@@ -468,63 +467,13 @@ pub struct VerifiedContent {
     pub hash: u64,
 }
 
-/// A point in the log where write timestamps jump backward, because a leader's clock was wrong either before or after
-/// that point.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct ClockRegression {
-    /// Index of the first write after the jump.
-    #[prost(uint64, tag = "1")]
-    pub index: u64,
-    /// The highest write timestamp between the previous regression and this jump, in microseconds since the Unix epoch.
-    #[prost(sint64, tag = "2")]
-    pub before_us: i64,
-    /// Timestamp of the first write after the jump.
-    #[prost(sint64, tag = "3")]
-    pub after_us: i64,
-}
-
-/// A range of entries in which write timestamps never jump backward, i.e. that contains no [`ClockRegression`].
+/// A range of entries in which write timestamps never jump backward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MonotonicRange {
     /// Index of the first entry.
     pub first: u64,
     /// Index after the last entry.
     pub end: u64,
-}
-
-impl MonotonicRange {
-    /// Returns the ranges whose timestamps span `time_us`, in log order.
-    ///
-    /// If a clock was wrong around that time, several ranges can match, and the log does not show which is correct. For
-    /// example, if the clock jumped from 12:10 back to 12:00, then 12:05 occurs twice. A range whose last timestamp is
-    /// later than the current time, `now_us`, must have been written while a clock was ahead. Such a range is returned
-    /// only if no other range matches.
-    pub fn all_containing(time_us: i64, clock_regressions: &[ClockRegression], now_us: i64) -> Vec<Self> {
-        let mut first = 0;
-        let mut since_us = i64::MIN;
-        let mut plausible = Vec::new();
-        let mut implausible = Vec::new();
-        for regression in clock_regressions {
-            let range = Self {
-                first,
-                end: regression.index,
-            };
-            if (since_us..=regression.before_us).contains(&time_us) {
-                let found = if regression.before_us > now_us {
-                    &mut implausible
-                } else {
-                    &mut plausible
-                };
-                found.push(range);
-            }
-            first = regression.index;
-            since_us = regression.after_us;
-        }
-        if time_us >= since_us {
-            plausible.push(Self { first, end: u64::MAX });
-        }
-        if plausible.is_empty() { implausible } else { plausible }
-    }
 }
 
 /// Returns the Quorlite and SQLite versions of this build.
@@ -542,7 +491,6 @@ pub fn release_versions() -> String {
 pub struct ArchiveReplay {
     databases: Arc<Databases>,
     applier: Applier,
-    config: Config,
     /// The ranges that the replay has hashed, by log index. Each is kept until a segment provides the cluster's hash for
     /// the same index or a later one.
     hashed_ranges: BTreeMap<u64, (VerifyEntry, HashedRange)>,
@@ -552,15 +500,13 @@ pub struct ArchiveReplay {
     last_valid_index: u64,
     /// The index at which the last pass began whose ranges all matched the cluster's.
     last_verified_index: u64,
-    /// The timeline of the base backup or the segment that provided the last entry.
-    timeline: u64,
     /// Number of the cluster's hashes that the replay has matched.
     matched_hashes: u64,
 }
 
 impl ArchiveReplay {
-    /// Starts a replay in the empty directory `dir` from a base backup ([`backup::BackupKind::Archive`]). This call
-    /// blocks.
+    /// Starts a replay in the empty directory `dir` from a base backup ([`backup::BackupKind::Archive`]), whose file is
+    /// moved into `dir`. This call blocks.
     ///
     /// `extensions` must include all of the cluster's extensions that are not built in, or the database cannot be
     /// opened. `runner` determines whether the replay may use threads.
@@ -568,7 +514,7 @@ impl ArchiveReplay {
         dir: &Path,
         extensions: Vec<LocalExtension>,
         runner: Runner,
-        base_backup: &mut dyn Read,
+        base_backup: &Path,
     ) -> Result<Self, Error> {
         let mut config = Config {
             extensions,
@@ -577,8 +523,7 @@ impl ArchiveReplay {
         let databases = Databases::open(&config, runner)?;
         let building = databases.begin_generation()?;
         let path = building.database();
-        let written = File::create(&path).and_then(|mut file| io::copy(base_backup, &mut file));
-        written.map_err(Error::io(format!("could not write {}", path.display())))?;
+        std::fs::rename(base_backup, &path).map_err(Error::io(format!("could not write {}", path.display())))?;
         databases.switch(building)?;
         let applied = ReplicaDatabase::open(&databases.path(), databases.options())?.applied();
         drop(databases);
@@ -586,25 +531,48 @@ impl ArchiveReplay {
         if let Some(settings) = applied.settings {
             config.foreign_keys = settings.foreign_keys;
         }
-        let databases = Arc::new(Databases::open(&config, runner)?);
+        let replay = Self::open(&config, runner)?;
+        if replay.applier.applied().position.is_none_or(|at| at.index > INDEX_MAX) {
+            return Err(Error::Archive("base backup has no valid log position".to_owned()));
+        }
+        Ok(replay)
+    }
+
+    /// Like [`Self::begin`], for any SQLite file. The result can be read like a replayed database, but no entries can be
+    /// applied to it.
+    pub fn import(dir: &Path, extensions: Vec<LocalExtension>, runner: Runner, file: &Path) -> Result<Self, Error> {
+        let config = Config {
+            extensions,
+            ..Config::new(dir.to_owned(), String::new(), String::new())
+        };
+        let databases = Databases::open(&config, runner)?;
+        load::validate(file, databases.options(), || true)?;
+        let empty = ReplicaDatabase::open(&databases.path(), databases.options())?;
+        let building = databases.begin_generation()?;
+        let path = building.database();
+        std::fs::rename(file, &path).map_err(Error::io(format!("could not write {}", path.display())))?;
+        empty.writer().adopt(&path, databases.options())?;
+        drop(empty);
+        databases.switch(building)?;
+        drop(databases);
+        Self::open(&config, runner)
+    }
+
+    fn open(config: &Config, runner: Runner) -> Result<Self, Error> {
+        let databases = Arc::new(Databases::open(config, runner)?);
         let parts = ApplierParts {
             loads: Loads::new(databases.clone()),
             ..ApplierParts::default()
         };
         let applier = Applier::new(ReplicaDatabase::open(&databases.path(), databases.options())?, parts);
-        let base = Revision::from_applied(&applier.applied(), 0);
-        if applier.applied().position.is_none_or(|at| at.index > INDEX_MAX) {
-            return Err(Error::Archive("base backup has no valid log position".to_owned()));
-        }
+        let index = applier.applied().position.map_or(0, |at| at.index);
         Ok(Self {
             databases,
             applier,
-            config,
             hashed_ranges: BTreeMap::new(),
             matched_ranges: BTreeSet::new(),
-            last_valid_index: base.index,
-            last_verified_index: base.index,
-            timeline: base.point().map_or(0, |point| point.timeline),
+            last_valid_index: index,
+            last_verified_index: index,
             matched_hashes: 0,
         })
     }
@@ -642,7 +610,6 @@ impl ArchiveReplay {
                 Some(CommandAction::Verify(verify)) => Some(verify.clone()),
                 _ => None,
             };
-            self.timeline = segment.timeline;
             batch.push(entry);
             bytes += archived.body.len();
             if let Some(verify) = verify {
@@ -727,14 +694,6 @@ impl ArchiveReplay {
         self.applier.applied().position.map_or(0, |at| at.index)
     }
 
-    /// Returns the point that identifies the replayed state in the log archive.
-    pub fn point(&self) -> Point {
-        Point {
-            timeline: self.timeline,
-            index: self.index(),
-        }
-    }
-
     /// Returns how many of the cluster's recorded hashes the replay has compared and matched.
     pub fn matched_hashes(&self) -> u64 {
         self.matched_hashes
@@ -742,18 +701,7 @@ impl ArchiveReplay {
 
     /// Returns the revision of the current content.
     pub fn revision(&self) -> Revision {
-        Revision::from_applied(&self.applier.applied(), self.databases.current().number())
-    }
-
-    /// Returns whether the cluster enforced foreign keys at the current index.
-    pub fn enforces_foreign_keys(&self) -> bool {
-        let settings = self.applier.applied().settings;
-        settings.map_or(self.config.foreign_keys, |settings| settings.foreign_keys)
-    }
-
-    /// Returns the extensions that were enabled at the current index.
-    pub fn extensions(&self) -> Vec<LocalExtension> {
-        self.databases.extensions().loaded()
+        Revision::from_applied(&self.applier.applied())
     }
 
     /// Computes the content hash. Blocks while it reads the entire database.
@@ -806,10 +754,8 @@ impl ArchiveReplay {
 /// The point at which a replay stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecoveryTarget {
-    /// Stop before the first write whose timestamp is later than this time, in microseconds since the Unix epoch.
-    Time(i64),
-    /// Like `Time`, but only timestamps within the given range of entries are considered. This disambiguates a time
-    /// that occurs more than once in the log because a clock jumped backward.
+    /// Stop before the first write in this range whose timestamp is later than this time, in microseconds since the Unix
+    /// epoch, or at the end of the range. Outside the range, the same time may occur again because a clock jumped.
     TimeIn(i64, MonotonicRange),
     /// Stop after the entry at this index, or at the end of the archive if that comes first.
     Index(u64),
@@ -818,21 +764,13 @@ pub enum RecoveryTarget {
 }
 
 impl RecoveryTarget {
-    /// Returns the target time in microseconds since the Unix epoch, if the target is a time.
-    pub fn time_us(self) -> Option<i64> {
-        match self {
-            Self::Time(time_us) | Self::TimeIn(time_us, _) => Some(time_us),
-            Self::Index(_) | Self::End => None,
-        }
-    }
-
     /// Returns whether the recovery target is before `entry`, so that `entry` must not be applied.
     fn is_before_entry(self, entry: &Entry) -> bool {
         match self {
-            Self::Time(target_us) => describe_entry(entry).time_us.is_some_and(|time_us| time_us > target_us),
             Self::TimeIn(target_us, range) => {
                 let index = entry.position.index;
-                index >= range.end || index >= range.first && Self::Time(target_us).is_before_entry(entry)
+                let is_later = || describe_entry(entry).time_us.is_some_and(|time_us| time_us > target_us);
+                index >= range.end || index >= range.first && is_later()
             }
             Self::Index(index) => entry.position.index > index,
             Self::End => false,

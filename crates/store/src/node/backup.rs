@@ -16,7 +16,7 @@ use bytes::Bytes;
 use net::BoxFuture;
 use parking_lot::Mutex;
 use protocol::Position;
-use protocol::entry::ClusterSettings;
+use protocol::entry::{ClusterSettings, ExtensionId};
 use sqlite::{DatabaseStream, Dump, Generation, JournalMode, QueryCancelToken, SnapshotLimits};
 use tokio::time::Instant;
 use tracing::debug;
@@ -27,8 +27,10 @@ use crate::database::spill::SpillFile;
 use crate::error::Error;
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
+pub use crate::health::report::BackupReport;
 use crate::history::{Lineage, Point};
 use crate::jobs::{Job, JobKind, JobPhase};
+use crate::member::ClusterMember;
 use crate::node::components::Components;
 use crate::raft::ClusterMembership;
 
@@ -98,13 +100,31 @@ impl BackupSource {
         open_snapshot(&self.databases, kind, cancel)
     }
 
+    /// Sets what this node reports to its peers about its automatic backups.
+    pub fn publish_report(&self, report: BackupReport) {
+        *self.health.backup_report.lock() = report;
+    }
+
+    /// Returns the latest reports of the peers that responded.
+    pub fn peer_reports(&self) -> Vec<(ClusterMember, BackupReport)> {
+        let round = self.health.peers();
+        let report_of = |member: &ClusterMember| Some((member.clone(), round.get(member.peer.id)?.backup.clone()));
+        round.members.iter().filter_map(report_of).collect()
+    }
+
+    /// Returns whether this node and all peers that responded were started with the extension `name`.
+    pub fn is_extension_available(&self, name: &str) -> bool {
+        let has_extension = |available: &[ExtensionId]| available.iter().any(|extension| extension.name == name);
+        let round = self.health.peers();
+        let mut reports = round.reports.values();
+        has_extension(&self.databases.extensions().available())
+            && reports.all(|report| has_extension(&report.extensions.extensions))
+    }
+
     /// Returns the revision of the local database. Waits for the entries that are already queued for the apply thread.
     pub fn fetch_revision(&self) -> BoxFuture<'_, Result<Revision, Error>> {
         Box::pin(async move {
-            let databases = Arc::clone(&self.databases);
-            let revision = self
-                .executor
-                .run(move |applier| Revision::from_applied(&applier.applied(), databases.current().number()));
+            let revision = self.executor.run(|applier| Revision::from_applied(&applier.applied()));
             revision.await.map_err(|error| Error::Stopped(error.to_string()))
         })
     }
@@ -200,7 +220,7 @@ pub(crate) fn open_snapshot(
         claim.release_wal();
     }
     Ok(BackupSnapshot {
-        revision: Revision::from_state(state, generation.number()),
+        revision: Revision::from_state(state),
         source,
         claim,
         job,
@@ -404,9 +424,6 @@ pub struct Revision {
     /// given log index, the ID is the same on every node and across restarts. It changes with every write or load that
     /// is executed.
     pub id: String,
-    /// The generation number of the local database file. It changes whenever the file is replaced, e.g. by a load or by
-    /// a snapshot from the leader.
-    pub generation: u64,
     /// Whether nothing has ever been written or loaded.
     pub is_pristine: bool,
     /// Timestamp of the latest write or load, in microseconds since the Unix epoch.
@@ -415,15 +432,13 @@ pub struct Revision {
     pub cluster_id: u64,
     /// What the database descends from.
     pub lineage: Lineage,
+    /// Whether the cluster enforces foreign keys.
+    pub foreign_keys: bool,
+    /// The names of the enabled extensions.
+    pub extensions: Vec<String>,
 }
 
 impl Revision {
-    /// Returns whether `self` and `other` identify the same content. Both revisions must come from the same process,
-    /// because generation numbers are local to a node.
-    pub fn has_same_content(&self, other: &Self) -> bool {
-        self.id == other.id && self.generation == other.generation
-    }
-
     /// Returns the point that identifies this state in a storage location, or `None` if no timeline is open.
     pub fn point(&self) -> Option<Point> {
         Some(Point {
@@ -432,7 +447,7 @@ impl Revision {
         })
     }
 
-    pub(crate) fn from_applied(applied: &LastApplied, generation: u64) -> Self {
+    pub(crate) fn from_applied(applied: &LastApplied) -> Self {
         let state = AppliedState {
             applied: applied.position,
             membership: applied.membership.as_deref().unwrap_or_default(),
@@ -440,10 +455,10 @@ impl Revision {
             clock_us: applied.clock_us,
             settings: applied.settings.clone(),
         };
-        Self::new(state, generation)
+        Self::new(state)
     }
 
-    fn from_state(state: &sqlite::ReplicaState, generation: u64) -> Self {
+    fn from_state(state: &sqlite::ReplicaState) -> Self {
         let state = AppliedState {
             applied: state.applied,
             membership: &state.membership,
@@ -451,24 +466,26 @@ impl Revision {
             clock_us: state.clock_us,
             settings: ClusterSettings::decode_stored(&state.settings),
         };
-        Self::new(state, generation)
+        Self::new(state)
     }
 
-    fn new(state: AppliedState<'_>, generation: u64) -> Self {
+    fn new(state: AppliedState<'_>) -> Self {
         let stored = ClusterMembership::decode(state.membership).unwrap_or_default();
         let cluster_id = stored.cluster_id();
+        let settings = state.settings.unwrap_or_default();
         let mut id = String::with_capacity(50);
         // Writing to a string cannot fail.
         let _ = write!(id, "{cluster_id:016x}-{:016x}-{:016x}", state.effect, state.clock_us);
         Self {
             index: state.applied.map_or(0, |at| at.index),
             id,
-            generation,
             // `clock_us` starts at 0, and every write or load advances it.
             is_pristine: state.clock_us == 0,
             clock_us: state.clock_us,
             cluster_id,
-            lineage: state.settings.and_then(|settings| settings.lineage).unwrap_or_default(),
+            lineage: settings.lineage.unwrap_or_default(),
+            foreign_keys: settings.foreign_keys,
+            extensions: settings.extensions.into_iter().map(|it| it.name).collect(),
         }
     }
 }

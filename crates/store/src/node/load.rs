@@ -18,6 +18,7 @@ use apply::{EntryBody, GenerationSwitch, ReplicaDatabase};
 use net::BoxFuture;
 use parking_lot::Mutex;
 use protocol::entry::{Command, CommandAction, LoadChunk, LoadEntry, LoadFormat};
+use protocol::history::RestoreRecord;
 use protocol::request::{IdempotencyKey, WriteReply};
 use raft_log::Log;
 use sqlite::transfer::load::{self, DatabaseUpload};
@@ -195,6 +196,11 @@ impl Loader {
 
     async fn propose_load(&self, mut request: LoadRequest, timeout: Duration) -> Result<WriteReply, Error> {
         self.writer.set_key_limits(request.key.as_mut());
+        if let Some(restore) = &mut request.restore {
+            restore.timeline.id = self.random.next().max(1);
+            restore.timeline.cluster = self.raft_node.membership().cluster_id();
+            restore.timeline.node = self.raft_node.id().0;
+        }
         let load = LoadEntry {
             load_id: request.load_id,
             bytes: request.bytes,
@@ -202,6 +208,7 @@ impl Loader {
             clock_us: self.clock.now_us(),
             seed: self.random.next(),
             key: request.key,
+            restore: request.restore,
         };
         let options = WriteOptions {
             execution_time_max: request.execution_time_max.unwrap_or(Duration::MAX),
@@ -229,6 +236,7 @@ impl Loader {
                     form: LoadFormat::Cancel,
                     key: None,
                     execution_time_max: None,
+                    restore: None,
                 };
                 self.propose_load(discard, timeout).await?;
                 info!(load, "discarded the uploaded data of an abandoned load");
@@ -261,7 +269,11 @@ impl Loader {
         self.writer.check_not_restoring()?;
         let load = self.random.next();
         let upload = DatabaseUpload::new(staging::staging_path(&self.databases.generations_dir(), load))?;
-        Ok(PendingBoot { upload, load_id: load })
+        Ok(PendingBoot {
+            upload,
+            restore: None,
+            load_id: load,
+        })
     }
 
     /// Replaces the database of a single-node cluster with the uploaded file, bypassing the log. The log is then
@@ -289,6 +301,7 @@ impl Loader {
                 form: LoadFormat::Boot,
                 key: None,
                 execution_time_max: None,
+                restore: boot.restore,
             };
             let reply = self.propose_load(request, timeout).await?;
             if let Some(failure) = reply.error {
@@ -330,12 +343,16 @@ pub struct LoadRequest {
     pub key: Option<IdempotencyKey>,
     /// Maximum execution time of a SQL dump, or `None` for no limit.
     pub execution_time_max: Option<Duration>,
+    /// The settings and the ancestry of a file that was restored from a backup repository.
+    pub restore: Option<Box<RestoreRecord>>,
 }
 
 /// A file being uploaded for `/boot`.
 pub struct PendingBoot {
     /// Receives the file's contents.
     pub upload: DatabaseUpload,
+    /// The settings and the ancestry of a file that was restored from a backup repository.
+    pub restore: Option<Box<RestoreRecord>>,
     load_id: u64,
 }
 

@@ -180,6 +180,8 @@ impl Writer {
         timeout: Duration,
     ) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
+            let clock_us = change.foreign_keys.map_or(0, |_| self.shared.clock.now_us());
+            let change = SettingsChange { clock_us, ..change };
             self.propose(Command::new(Some(CommandAction::ChangeSettings(change))), timeout)
                 .await
         })

@@ -137,6 +137,20 @@ problem_kinds! {
         "run `quorlited backup check` with the -auto-backup file on that machine to find the cause; unarchived \
          writes would be lost if all disks failed",
     }
+    BackupConflict("backup_conflict", Critical, 0) {
+        "backup location contains several histories",
+        "find the history to keep with `quorlite backup list`, stop the other cluster or give it its own location, and \
+         run `quorlite backup retire ID`",
+    }
+    BackupUnrestorable("backup_unrestorable", Critical, 0) {
+        "backups cannot be restored",
+        "check `quorlite backup list` and `quorlite backup verify`; the leader replaces lost and damaged backups \
+         automatically if its database is intact",
+    }
+    BackupDestinationsDiffer("backup_destinations_differ", Critical, 20) {
+        "voters have different backup destinations",
+        "start every voter with the same -auto-backup file, because only the leader stores backups",
+    }
     RestoreStalled("restore_stalled", Critical, 20) {
         "automatic restore makes no progress",
         "check the -auto-restore file, the connection to the bucket and the free disk space; writes are rejected \
@@ -177,6 +191,11 @@ problem_kinds! {
     DiskBudgetExceeded("disk_budget_exceeded", Warning, 0) {
         "disk budget is too small for a transfer or backup",
         "free some disk space, raise -disk-budget if it is set, reduce the write rate, or use a faster link",
+    }
+    BackupDeletionFailing("backup_deletion_failing", Warning, 0) {
+        "expired backups cannot be deleted",
+        "allow the backup credentials to delete objects; until then, the storage grows and the log archive is not \
+         compacted",
     }
     LongWrite("long_write", Warning, 10) {
         "a long write is blocking all other writes",

@@ -173,6 +173,14 @@ struct TimestampView {
     load: Option<LoadEntry>,
     #[prost(message, optional, tag = "9")]
     transaction: Option<TransactionTimestamp>,
+    #[prost(message, optional, tag = "8")]
+    settings: Option<SettingsTimestamp>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct SettingsTimestamp {
+    #[prost(sint64, optional, tag = "8")]
+    clock_us: Option<i64>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -188,8 +196,8 @@ struct WriteTimestamp {
 }
 
 /// Returns when an entry was proposed, in microseconds since the Unix epoch. Returns `None` unless the entry is a
-/// write, a transaction commit or the final entry of a load that was not canceled. If the entry is a write, its
-/// statements are neither decoded nor copied.
+/// write, a transaction commit, a change of `foreign_keys`, or the final entry of a load that was not canceled. If the
+/// entry is a write, its statements are neither decoded nor copied.
 pub(crate) fn decode_timestamp(body: &[u8]) -> io::Result<Option<i64>> {
     let Some((&KIND_COMMAND, command)) = body.split_first() else {
         return Ok(None);
@@ -198,7 +206,11 @@ pub(crate) fn decode_timestamp(body: &[u8]) -> io::Result<Option<i64>> {
     let load = view.load.filter(|load| load.form() != LoadFormat::Cancel);
     let write_us = view.write.map(|write| write.clock_us);
     let transaction_us = view.transaction.map(|transaction| transaction.clock_us);
-    Ok(write_us.or(transaction_us).or(load.map(|load| load.clock_us)))
+    let settings_us = view.settings.and_then(|settings| settings.clock_us);
+    Ok(write_us
+        .or(transaction_us)
+        .or(settings_us)
+        .or(load.map(|load| load.clock_us)))
 }
 
 pub(super) fn encode_vote(vote: &Vote) -> Bytes {

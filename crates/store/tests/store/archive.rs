@@ -53,7 +53,9 @@ async fn read_segments_after(node: &Node, mut index: u64) -> Vec<ArchiveSegment>
 
 fn begin_replay(base_backup: &[u8]) -> (tempfile::TempDir, ArchiveReplay) {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let replay = ArchiveReplay::begin(dir.path(), Vec::new(), Runner::Threads, &mut &*base_backup).expect("a copy");
+    let file = dir.path().join("backup.sqlite");
+    std::fs::write(&file, base_backup).expect("a file");
+    let replay = ArchiveReplay::begin(dir.path(), Vec::new(), Runner::Threads, &file).expect("a copy");
     (dir, replay)
 }
 
@@ -106,7 +108,7 @@ async fn replay_of_base_backup_and_segments_matches_cluster() {
     let segments = read_segments_after(&leader, base_index).await;
     assert!(segments.len() > 3, "{}", segments.len());
     let (_dir, mut replay) = begin_replay(&bytes);
-    assert!(replay.enforces_foreign_keys());
+    assert!(replay.revision().foreign_keys);
     for segment in &segments {
         assert_eq!(
             replay.apply(segment, RecoveryTarget::End).expect("it follows"),

@@ -112,6 +112,7 @@ async fn finish_load(node: &Node, load_id: u64, bytes: &[u8], form: LoadFormat) 
         form,
         key: None,
         execution_time_max: None,
+        restore: None,
     };
     node.loader().finish_load(request, TIMEOUT).await.expect("accepted")
 }
@@ -406,6 +407,7 @@ async fn retried_load_returns_its_original_reply() {
             form,
             key: Some(key.clone()),
             execution_time_max: None,
+            restore: None,
         };
         let reply = leader.loader().finish_load(request, TIMEOUT).await.expect("accepted");
         assert_eq!((reply.error, reply.outcomes.len()), (None, 0));
@@ -440,6 +442,7 @@ async fn retry_of_invalid_load_with_same_idempotency_key_is_rejected_again() {
         form: LoadFormat::File,
         key: Some(key),
         execution_time_max: None,
+        restore: None,
     };
     // Quorlite's own client retries by uploading everything again under a new load ID.
     let load_id = leader.writer().generate_random_id();

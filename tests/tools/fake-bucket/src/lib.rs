@@ -105,6 +105,10 @@ struct State {
     pause: Duration,
     /// Number of upcoming responses to truncate halfway.
     truncations: usize,
+    denies_deletions: bool,
+    /// Whether S3 copy requests work. Otherwise they store their empty body, as some services do.
+    can_copy: bool,
+    request_count: usize,
 }
 
 struct Request {
@@ -117,6 +121,8 @@ struct Request {
     /// The `Content-Range` or `Range` header.
     range: String,
     has_checksum: bool,
+    /// The key of the object that an S3 request copies.
+    copy_source: Option<String>,
     body: Vec<u8>,
 }
 
@@ -168,6 +174,21 @@ impl TestBucket {
         let mut state = lock_state(&self.state);
         state.fault = fault;
         state.parts_before_fault = parts_before;
+    }
+
+    /// Sets whether deletions of objects fail with status 403.
+    pub fn deny_deletions(&self, is_denied: bool) {
+        lock_state(&self.state).denies_deletions = is_denied;
+    }
+
+    /// Makes S3 copy requests work.
+    pub fn enable_copies(&self) {
+        lock_state(&self.state).can_copy = true;
+    }
+
+    /// Returns the number of requests so far.
+    pub fn request_count(&self) -> usize {
+        lock_state(&self.state).request_count
     }
 
     /// Simulates S3 Object Lock, which makes the server reject uploads without a checksum.
@@ -318,6 +339,9 @@ fn parse_request(request: http_wire::Request) -> Request {
         metadata: lowercase.filter(|(name, _)| name.contains("-meta-")).collect(),
         host: headers.get("host").unwrap_or_default().to_owned(),
         range: range.unwrap_or_default().to_owned(),
+        copy_source: headers
+            .get("x-amz-copy-source")
+            .and_then(|source| Some(decode_percent_escapes(source).split_once('/')?.1.to_owned())),
         has_checksum: headers.get("x-amz-checksum-sha256").is_some(),
         body,
     }
@@ -349,12 +373,16 @@ impl State {
     }
 
     fn take_fault_for(&mut self, request: &Request) -> Option<Fault> {
+        self.request_count += 1;
+        if request.method == "DELETE" && self.denies_deletions {
+            return Some(Fault::Status(403));
+        }
         if request.method != "PUT" {
             return self.read_fault.map(Fault::Status);
         }
         let fault = self.fault?;
-        if request.query.contains_key("partNumber") && self.parts_before_fault > 0 {
-            self.parts_before_fault -= 1;
+        if self.parts_before_fault > 0 {
+            self.parts_before_fault -= usize::from(request.query.contains_key("partNumber"));
             return None;
         }
         Some(fault)
@@ -377,7 +405,9 @@ impl State {
             ("GET", None) if request.key.is_empty() => self.handle_list(request),
             ("GET" | "HEAD", None) => self.handle_get(&request.key),
             ("PUT", None) => {
-                self.store_object(request.key.clone(), object());
+                let source = request.copy_source.as_ref().filter(|_| self.can_copy);
+                let copied = source.and_then(|key| self.objects.get(key)).cloned();
+                self.store_object(request.key.clone(), copied.unwrap_or_else(object));
                 Response::new(200, "")
             }
             ("DELETE", None) => {
@@ -599,9 +629,7 @@ fn parse_object_resource(json: &[u8]) -> (String, Object) {
             .expect("the object's name and metadata values should be strings")
             .to_owned()
     };
-    let metadata = json["metadata"]
-        .as_object()
-        .expect("the object resource should have a metadata object");
+    let metadata = json["metadata"].as_object().cloned().unwrap_or_default();
     let object = Object {
         bytes: Vec::new(),
         metadata: metadata

@@ -444,7 +444,7 @@ fn sample_operations() -> impl Iterator<Item = OperationMessage> {
         form: 1,
         key: None,
         timings: true,
-        db_timeout_us: 0,
+        ..FinishLoadRequest::default()
     };
     [
         OperationMessage::Execute(sql.clone()),
@@ -538,6 +538,7 @@ fn sample_commands() -> impl Iterator<Item = Command> {
         clock_us: 1,
         seed: 2,
         key: None,
+        restore: None,
     };
     let actions = [
         None,

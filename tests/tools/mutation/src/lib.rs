@@ -104,6 +104,12 @@ pub enum Mutation {
     ReadBeforeCurrent,
     /// The leader takes a backup without confirming that it has every acknowledged write (invariant D8).
     BackupWithoutConfirmation,
+    /// Backup retention ignores what other histories need. The tests of the `backup` crate detect this, not the
+    /// simulator.
+    ExpireSharedBackups,
+    /// Any later timeline counts as the continuation of a history, even if it branched off before that history's end.
+    /// The tests of the `backup` crate detect this, not the simulator.
+    IgnoreBranchPoint,
 }
 
 /// The `--mutate` name of each mutation.

@@ -18,14 +18,12 @@ use sqlite::QueryCancelToken;
 use store::environment::Runner;
 use store::history::{Histories, Point};
 use store::node::archive::{
-    ArchiveReplay, ArchiveSegment, ArchivedEntry, ClockRegression, MonotonicRange, NextSegment, RecoveryTarget,
-    ReplayStop,
+    ArchiveReplay, ArchiveSegment, ArchivedEntry, MonotonicRange, NextSegment, RecoveryTarget, ReplayStop,
 };
 use store::node::backup::BackupKind;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use crate::clock::true_time_us;
 use crate::machine::RunningNode;
 use crate::plan::SimWorkload;
 use crate::rng::SeededRng;
@@ -53,6 +51,8 @@ pub struct Archive {
     /// The highest write timestamp since timestamps last jumped backward (a clock regression), in microseconds since
     /// the Unix epoch.
     latest_us: i64,
+    /// The indexes of the writes at which timestamps jump backward.
+    clock_regressions: Vec<u64>,
     segments: Vec<Upload<ArchiveSegment>>,
     /// Sampled pairs of a log index and a node's content hash at that index.
     samples: Vec<(u64, u64)>,
@@ -248,12 +248,13 @@ impl Archive {
             match following.ok()? {
                 NextSegment::UpToDate => return Some(()),
                 NextSegment::Segment(mut segment) => {
-                    let point = Point {
-                        timeline: self.histories.timeline(segment.timeline)?.id,
-                        index: segment.range().1,
-                    };
-                    let latest_us = segment.record_clock_regressions(self.clock_regressions(), self.latest_us);
-                    self.latest_us = latest_us.ok()?;
+                    let (start_us, end_us) = segment.truncate_at_clock_regression(self.latest_us).ok()?;
+                    let (first, index) = segment.range();
+                    let timeline = self.histories.timeline(segment.timeline)?.id;
+                    let point = Point { timeline, index };
+                    self.clock_regressions
+                        .extend((start_us < self.latest_us).then_some(first));
+                    self.latest_us = end_us;
                     self.segments.push(Upload::new(segment, point, world, leader));
                 }
                 NextSegment::Gap => {
@@ -301,38 +302,18 @@ impl Archive {
         Ok(())
     }
 
-    /// Returns the clock regressions: the log positions at which write timestamps jump backward.
-    fn clock_regressions(&self) -> &[ClockRegression] {
-        self.segments
-            .last()
-            .map_or(&[], |segment| &segment.content.clock_regressions)
-    }
-
     /// Picks a time at which `index` was the last entry, restores the archive to that time, and checks that the content
     /// hash is `hash`. The restore must work even if a leader's clock was wrong before or after that time.
     fn check_restore_to_time(&self, world: &World, index: u64, hash: u64) {
-        let Some(time_us) = self.recovery_time_for_index(index) else {
+        let regressions = self.clock_regressions.iter().copied();
+        let range = MonotonicRange {
+            first: regressions.clone().rfind(|first| *first <= index).unwrap_or(0),
+            end: regressions.clone().find(|end| *end > index).unwrap_or(u64::MAX),
+        };
+        let Some(time_us) = self.recovery_time_for_index(index, range) else {
             return;
         };
-        let now_us = true_time_us(&world.trace);
-        let contains_index = |range: &MonotonicRange| (range.first..range.end).contains(&index);
-        let found = MonotonicRange::all_containing(time_us, self.clock_regressions(), now_us);
-        let Some(range) = found.iter().find(|range| contains_index(range)) else {
-            // `all_containing` omits ranges that appear to lie in the future. A valid range can look that way if the
-            // leader's clock went wrong just after the write and the next leader's clock was behind. Fail only if the
-            // range is still missing when the search ignores the current time.
-            if !MonotonicRange::all_containing(time_us, self.clock_regressions(), i64::MAX)
-                .iter()
-                .any(contains_index)
-            {
-                world.fail(format!(
-                    "the archive has no state for Unix time {time_us} (microseconds), at which entry {index} was \
-                     written"
-                ));
-            }
-            return;
-        };
-        match self.restore(world, RecoveryTarget::TimeIn(time_us, *range)) {
+        match self.restore(world, RecoveryTarget::TimeIn(time_us, range)) {
             Ok((last, restored)) if last >= index && restored == hash => {
                 world.counts.add("point-in-time restores by time")
             }
@@ -346,17 +327,15 @@ impl Archive {
     /// Returns a time at which `index` was the last entry: the highest write timestamp between the preceding clock
     /// regression and `index`. Returns `None` if there is no such write, or if a restore to that time would also
     /// include the next write.
-    fn recovery_time_for_index(&self, index: u64) -> Option<i64> {
-        let regressions = self.clock_regressions();
-        let first = regressions.iter().map(|step| step.index).rfind(|first| *first <= index);
+    fn recovery_time_for_index(&self, index: u64, range: MonotonicRange) -> Option<i64> {
         let proposed = |entry: &ArchivedEntry| Some((entry.index, entry.describe().ok()?.time_us?));
         let entries = self.segments.iter().flat_map(|segment| &segment.content.entries);
         let (before, after): (Vec<_>, Vec<_>) = entries.filter_map(proposed).partition(|(at, _)| *at <= index);
-        let since = before.iter().filter(|(at, _)| Some(*at) >= first);
+        let since = before.iter().filter(|(at, _)| *at >= range.first);
         let time_us = since.map(|(_, time_us)| *time_us).max()?;
         let is_last = after
             .first()
-            .is_none_or(|(next, next_us)| *next_us > time_us || regressions.iter().any(|step| step.index == *next));
+            .is_none_or(|(next, next_us)| *next_us > time_us || *next == range.end);
         is_last.then_some(time_us)
     }
 
@@ -376,12 +355,13 @@ impl Archive {
         let dir = world.scratch.join("archive");
         // Remove the files of the previous restore, if any.
         std::fs::remove_dir_all(&dir).ok();
-        let made = std::fs::create_dir_all(&dir);
+        let file = dir.join("backup.sqlite");
+        let made = std::fs::create_dir_all(&dir).and_then(|()| std::fs::write(&file, &base.content));
         made.map_err(|source| store::Error::Io {
-            what: "create a directory".to_owned(),
+            what: "save a base backup".to_owned(),
             source,
         })?;
-        let mut replay = ArchiveReplay::begin(&dir, Vec::new(), Runner::Inline, &mut base.content.as_slice())?;
+        let mut replay = ArchiveReplay::begin(&dir, Vec::new(), Runner::Inline, &file)?;
         for upload in &self.segments {
             let mut segment = upload.content.clone();
             if !self.is_trusted(world, upload, distrust) {

@@ -10,9 +10,9 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use service::TruncatedBody;
 use service::testing::TEST_TIMEOUT;
 
-use crate::error::Error;
+use crate::error::{Error, StorageError};
 use crate::storage::Destination;
-use crate::storage::object::{BackupMetadata, ListedObject, ObjectUpload};
+use crate::storage::object::{Hasher, ListedObject, ObjectUpload};
 
 fn try_open_destination(kind: &str, sub: &str, timeout: Duration) -> Result<Destination, String> {
     Destination::new(kind, &ConfigObject::parse(sub).unwrap(), Vec::new(), timeout)
@@ -24,10 +24,6 @@ fn open_destination(kind: &str, sub: &str) -> Destination {
 
 fn make_upload(chunks: Vec<Result<Bytes, TruncatedBody>>) -> ObjectUpload<'static> {
     ObjectUpload {
-        metadata: Some(BackupMetadata {
-            index: 42,
-            revision: "r".to_owned(),
-        }),
         body: Box::pin(stream::iter(chunks)),
         bytes: 0,
         progress: &|_| {},
@@ -64,17 +60,19 @@ fn listed_names(listed: Result<Vec<ListedObject>, Error>) -> Vec<String> {
 
 /// Checks paginated listing. Leaves three objects in `db/more/`.
 async fn assert_paginated_listing(server: &TestBucket, bucket: &Destination) {
-    assert_eq!(listed_names(bucket.list_page("more", "").await), [""; 0]);
+    let list_after = |after: &str| {
+        bucket
+            .list_dir("more".to_owned(), after.to_owned())
+            .try_collect::<Vec<_>>()
+    };
+    assert_eq!(listed_names(list_after("").await), [""; 0]);
     for name in ["1.gz", "2.gz", "3.gz"] {
         server.put(&format!("db/more/{name}"), Object::default());
     }
-    assert_eq!(
-        listed_names(bucket.list_page("more", "").await),
-        ["1.gz", "2.gz", "3.gz"]
-    );
-    assert_eq!(listed_names(bucket.list_page("more", "1.gz").await), ["2.gz", "3.gz"]);
-    assert_eq!(listed_names(bucket.list_page("more", "2.").await), ["2.gz", "3.gz"]);
-    assert_eq!(listed_names(bucket.list_page("more", "3.gz").await), [""; 0]);
+    assert_eq!(listed_names(list_after("").await), ["1.gz", "2.gz", "3.gz"]);
+    assert_eq!(listed_names(list_after("1.gz").await), ["2.gz", "3.gz"]);
+    assert_eq!(listed_names(list_after("2.").await), ["2.gz", "3.gz"]);
+    assert_eq!(listed_names(list_after("3.gz").await), [""; 0]);
 }
 
 #[test]
@@ -102,7 +100,7 @@ async fn credentials_are_trimmed_and_invalid_characters_rejected() {
         .replace(r#""here""#, r#""here\n""#);
     let with_newlines = open_destination("s3", &sub_with_newlines);
     with_newlines
-        .put_without_encrypting("main.sqlite", ObjectUpload::from_bytes("bytes".into()))
+        .put_raw("main.sqlite", ObjectUpload::from_bytes("bytes".into()))
         .await
         .unwrap();
     assert_eq!(server.object_names(), ["main.sqlite"]);
@@ -122,7 +120,7 @@ async fn object_lock_requires_the_checksum_option() {
     server.enable_object_lock();
     let sub = server.s3_sub_config("main.sqlite");
     let without = open_destination("s3", &sub)
-        .put_without_encrypting("main.sqlite", ObjectUpload::from_bytes("bytes".into()))
+        .put_raw("main.sqlite", ObjectUpload::from_bytes("bytes".into()))
         .await;
     let error = without.unwrap_err().to_string();
     assert!(error.contains(r#"add "checksum": true"#), "{error}");
@@ -141,7 +139,13 @@ async fn path_with_leading_slash_reads_both_rqlite_and_quorlite_backups() {
     let server = TestBucket::start().await;
     let bucket = open_destination("s3", &server.s3_sub_config("/db/main.sqlite"));
     let read = async || -> Vec<u8> {
-        let chunks: Vec<Bytes> = bucket.get("main.sqlite").await.unwrap().try_collect().await.unwrap();
+        let chunks: Vec<Bytes> = bucket
+            .get("main.sqlite", &Hasher::new())
+            .await
+            .unwrap()
+            .try_collect()
+            .await
+            .unwrap();
         chunks.concat()
     };
     let rqlite_backup = Object {
@@ -151,7 +155,7 @@ async fn path_with_leading_slash_reads_both_rqlite_and_quorlite_backups() {
     server.put("/db/main.sqlite", rqlite_backup);
     assert_eq!(read().await, b"theirs");
     bucket
-        .put_without_encrypting("main.sqlite", ObjectUpload::from_bytes("ours".into()))
+        .put_raw("main.sqlite", ObjectUpload::from_bytes("ours".into()))
         .await
         .unwrap();
     assert!(server.object("db/main.sqlite").is_some(), "{:?}", server.object_names());
@@ -160,19 +164,20 @@ async fn path_with_leading_slash_reads_both_rqlite_and_quorlite_backups() {
 }
 
 #[tokio::test]
-async fn backup_and_metadata_round_trip() {
+async fn backup_round_trip() {
     let server = TestBucket::start().await;
     let bucket = open_destination("s3", &server.s3_sub_config("db/main.sqlite"));
-    assert!(bucket.read_metadata("main.sqlite").await.unwrap_err().is_not_found());
     let chunks = vec![Ok(Bytes::from_static(b"one ")), Ok(Bytes::from_static(b"two"))];
-    assert_eq!(bucket.put("main.sqlite", make_upload(chunks)).await.unwrap(), 7);
+    assert_eq!(bucket.put("main.sqlite", make_upload(chunks)).await.unwrap().0, 7);
     let object = server.object("db/main.sqlite").unwrap();
     assert_eq!(object.bytes, b"one two");
-    let id = ("x-amz-meta-x-rqlite-auto-backup-id".to_owned(), "42".to_owned());
-    assert!(object.metadata.contains(&id), "{:?}", object.metadata);
-    let metadata = bucket.read_metadata("main.sqlite").await.unwrap().metadata;
-    assert_eq!((metadata.index, metadata.revision.as_str()), (42, "r"));
-    let read: Vec<Bytes> = bucket.get("main.sqlite").await.unwrap().try_collect().await.unwrap();
+    let read: Vec<Bytes> = bucket
+        .get("main.sqlite", &Hasher::new())
+        .await
+        .unwrap()
+        .try_collect()
+        .await
+        .unwrap();
     assert_eq!(read.concat(), b"one two");
     assert_paginated_listing(&server, &bucket).await;
     server.put("else", Object::default());
@@ -182,28 +187,28 @@ async fn backup_and_metadata_round_trip() {
 }
 
 #[tokio::test]
-async fn google_backups_of_any_size_round_trip_with_metadata() {
+async fn google_backups_of_any_size_round_trip() {
     let server = TestBucket::start().await;
     let bucket = open_google_destination(&server, TEST_TIMEOUT);
     assert_eq!(bucket.describe(), "gs://nightly/db/main.sqlite");
-    assert!(bucket.read_metadata("main.sqlite").await.unwrap_err().is_not_found());
     let chunk = |number: u8| Ok(Bytes::from(vec![number; 1024 * 1024]));
     // Test a single part, a full last part, and a short last part.
     for (length, started) in [(1, 0), (16, 1), (19, 2)] {
         let chunks: Vec<_> = (0..length).map(chunk).collect();
         let whole: Vec<Bytes> = chunks.iter().map(|chunk| chunk.clone().unwrap()).collect();
         let sent = bucket.put("main.sqlite", make_upload(chunks)).await.unwrap();
-        assert_eq!(sent, u64::from(length) << 20);
+        assert_eq!(sent.0, u64::from(length) << 20);
         assert!(server.object("db/main.sqlite").unwrap().bytes == whole.concat());
         assert_eq!((server.uploads_started(), server.incomplete_uploads()), (started, 0));
-        let read: Vec<Bytes> = bucket.get("main.sqlite").await.unwrap().try_collect().await.unwrap();
+        let read: Vec<Bytes> = bucket
+            .get("main.sqlite", &Hasher::new())
+            .await
+            .unwrap()
+            .try_collect()
+            .await
+            .unwrap();
         assert!(read.concat() == whole.concat());
     }
-    let metadata = server.object("db/main.sqlite").unwrap().metadata;
-    let id = ("rqlite-auto-backup-id".to_owned(), "42".to_owned());
-    assert!(metadata.contains(&id), "{metadata:?}");
-    let backup_metadata = bucket.read_metadata("main.sqlite").await.unwrap().metadata;
-    assert_eq!((backup_metadata.index, backup_metadata.revision.as_str()), (42, "r"));
     assert_paginated_listing(&server, &bucket).await;
     ["1.gz", "2.gz", "3.gz"]
         .iter()
@@ -232,7 +237,7 @@ async fn failed_multipart_upload_leaves_no_parts() {
     let chunk = |number: u8| Ok(Bytes::from(vec![number; 1024 * 1024]));
     let whole: Vec<_> = (0..30).map(chunk).collect();
     assert_eq!(
-        bucket.put("main.sqlite", make_upload(whole.clone())).await.unwrap(),
+        bucket.put("main.sqlite", make_upload(whole.clone())).await.unwrap().0,
         30 << 20
     );
     let before = server.object("main.sqlite");
@@ -276,7 +281,7 @@ async fn large_download_arrives_in_several_chunks() {
     };
     server.put("main.sqlite", object);
     let bucket = open_destination("s3", &server.s3_sub_config("main.sqlite"));
-    let chunks = bucket.get("main.sqlite").await.unwrap();
+    let chunks = bucket.get("main.sqlite", &Hasher::new()).await.unwrap();
     let lengths: Vec<usize> = chunks.map(|chunk| chunk.unwrap().len()).collect().await;
     assert!(lengths.len() > 1 && lengths.iter().sum::<usize>() == 3 << 20);
 }
@@ -305,7 +310,13 @@ async fn slow_download_does_not_time_out_while_bytes_arrive() {
     server.slow_down_responses(timeout.mul_f64(1.5));
     let amazon = try_open_destination("s3", &server.s3_sub_config("db/main.sqlite"), timeout).unwrap();
     let read = async |bucket: Destination| -> Vec<Bytes> {
-        bucket.get("main.sqlite").await.unwrap().try_collect().await.unwrap()
+        bucket
+            .get("main.sqlite", &Hasher::new())
+            .await
+            .unwrap()
+            .try_collect()
+            .await
+            .unwrap()
     };
     let reading = async { tokio::join!(read(amazon), read(open_google_destination(&server, timeout))) };
     let (amazon, google) = tokio::select! {
@@ -335,6 +346,44 @@ async fn google_download_resumes_after_a_disconnect() {
     };
     server.put("db/main.sqlite", object.clone());
     server.truncate_responses(3);
-    let chunks: Vec<_> = bucket.get("main.sqlite").await.unwrap().try_collect().await.unwrap();
+    let chunks: Vec<_> = bucket
+        .get("main.sqlite", &Hasher::new())
+        .await
+        .unwrap()
+        .try_collect()
+        .await
+        .unwrap();
     assert!(chunks.concat() == object.bytes);
+}
+
+#[tokio::test]
+async fn object_is_copied_whether_or_not_the_service_can_copy() {
+    for can_copy in [false, true] {
+        let server = TestBucket::start().await;
+        if can_copy {
+            server.enable_copies();
+        }
+        let bucket = open_destination("s3", &server.s3_sub_config("db/main.sqlite"));
+        bucket
+            .put_raw("original", ObjectUpload::from_bytes("content".into()))
+            .await
+            .unwrap();
+        bucket.copy("original", "main.sqlite", 7, |body| body).await.unwrap();
+        assert_eq!(server.object("db/main.sqlite").unwrap().bytes, b"content");
+        assert_eq!(
+            (server.object_names().len(), bucket.received_bytes()),
+            (2, if can_copy { 0 } else { 7 })
+        );
+    }
+}
+
+#[test]
+fn missing_credentials_are_not_reported_as_a_network_error() {
+    let source = "Error performing PUT http://169.254.169.254/latest/api/token: Network is unreachable".into();
+    let error = StorageError::from(object_store::Error::Generic { store: "S3", source });
+    let message = Error::bucket("list".to_owned())(error).to_string();
+    assert!(
+        message.contains("no credentials were found") && !message.contains("unreachable"),
+        "{message}"
+    );
 }

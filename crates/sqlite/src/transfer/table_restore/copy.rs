@@ -16,6 +16,10 @@ const SELECT_DEFINITIONS: &str =
     "SELECT sql FROM sqlite_schema WHERE tbl_name=?1 COLLATE NOCASE AND sql IS NOT NULL ORDER BY type<>'table', rowid";
 const SELECT_HAS_ROWID: &str = "SELECT name FROM pragma_table_list(?1) WHERE schema='main' AND NOT wr";
 const SELECT_PRIMARY_INDEX: &str = "SELECT name FROM pragma_index_list(?1, 'main') WHERE origin='pk'";
+/// Query for the stored columns and their types. Outside a STRICT table, `ANY` would convert text to numbers.
+const SELECT_COLUMN_TYPES: &str = "SELECT c.name, iif(t.strict AND c.type='ANY', '', c.type) \
+     FROM pragma_table_list(?1) AS t, pragma_table_xinfo(?1, 'main') AS c \
+     WHERE t.schema='main' AND c.hidden=0 ORDER BY c.cid";
 const SELECT_HAS_COUNTERS: &str = "SELECT name FROM sqlite_schema WHERE name='sqlite_sequence'";
 const SELECT_COUNTER: &str = "SELECT quote(seq) FROM sqlite_sequence WHERE name=?1 AND typeof(seq)='integer'";
 
@@ -44,7 +48,7 @@ pub(super) fn copy_table(
         return Ok(());
     };
     sink(create_table, &[])?;
-    copy_rows(source, table, text_form, sink)?;
+    copy_rows(source, table, table, text_form, sink)?;
     if let Some([counter]) = read_counter(connection, table).map_err(to_read_error)? {
         let name = quote_string(table);
         sink(&format!("DELETE FROM sqlite_sequence WHERE name={name}"), &[])?;
@@ -53,17 +57,59 @@ pub(super) fn copy_table(
     indexes_and_triggers.iter().try_for_each(|sql| sink(sql, &[]))
 }
 
+/// Copies the rows of `table` to a new table called `copy`, which has the same stored columns and primary key, and no
+/// other constraints, indexes or triggers. `sink` receives text in the form [`TextForm::Stored`].
+pub(super) fn copy_table_as(
+    source: &CachedConnection,
+    table: &str,
+    copy: &str,
+    sink: StatementSink<'_>,
+) -> Result<(), Error> {
+    sink(
+        &define_copy(source.connection(), table, copy).map_err(to_read_error)?,
+        &[],
+    )?;
+    copy_rows(source, table, copy, TextForm::Stored, sink)
+}
+
+fn define_copy(connection: &Connection, table: &str, copy: &str) -> rusqlite::Result<String> {
+    let define_column = |[name, declared_type]: [String; 2]| {
+        let is_plain = declared_type.chars().all(|c| c.is_ascii_alphabetic());
+        let declared_type = if is_plain {
+            declared_type
+        } else {
+            quote_identifier(&declared_type)
+        };
+        format!("{} {declared_type}", quote_identifier(&name))
+    };
+    let columns = query_rows(connection, SELECT_COLUMN_TYPES, [table])?;
+    let mut definitions: Vec<String> = columns.into_iter().map(define_column).collect();
+    let key = query_names(connection, SELECT_PRIMARY_KEY, [table, "main"])?;
+    if !key.is_empty() {
+        let key: Vec<String> = key.iter().map(|name| quote_identifier(name)).collect();
+        definitions.push(format!("PRIMARY KEY({})", key.join(", ")));
+    }
+    let has_rowid = !query_names(connection, SELECT_HAS_ROWID, [table])?.is_empty();
+    let options = if has_rowid { "" } else { " WITHOUT ROWID" };
+    Ok(format!(
+        "CREATE TABLE {}({}){options}",
+        quote_identifier(copy),
+        definitions.join(", ")
+    ))
+}
+
 fn copy_rows(
     source: &CachedConnection,
     table: &str,
+    destination: &str,
     text_form: TextForm,
     sink: StatementSink<'_>,
 ) -> Result<(), Error> {
     let columns = list_columns(source.connection(), table).map_err(to_read_error)?;
     let columns: Vec<String> = columns.iter().map(|name| quote_identifier(name)).collect();
     let columns = columns.join(",");
-    let table = quote_identifier(table);
-    let select = format!("SELECT {columns} FROM main.{table} NOT INDEXED");
+    let select = format!("SELECT {columns} FROM main.{} NOT INDEXED", quote_identifier(table));
+    let table = quote_identifier(destination);
     let (Some(mut select), _) = source.prepare(&select).map_err(to_read_failure)? else {
         return Ok(());
     };

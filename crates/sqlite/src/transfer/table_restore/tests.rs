@@ -84,6 +84,10 @@ impl Fixture {
 
     /// Returns the plan and the script.
     fn prepare(&self, names: &[&str]) -> Result<(TableRestorePlan, Vec<u8>), Error> {
+        self.prepare_with_suffix(names, "")
+    }
+
+    fn prepare_with_suffix(&self, names: &[&str], suffix: &str) -> Result<(TableRestorePlan, Vec<u8>), Error> {
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
         let limits = SnapshotLimits {
             age_max: Duration::from_secs(60),
@@ -91,7 +95,15 @@ impl Fixture {
         };
         let past = self.past.generations.current().database();
         let current = self.current.generations.current();
-        let restore = TableRestore::prepare(current, &options(), Arc::new(Instant::now), limits, &past, &names)?;
+        let restore = TableRestore::prepare(
+            current,
+            &options(),
+            Arc::new(Instant::now),
+            limits,
+            &past,
+            &names,
+            suffix,
+        )?;
         let mut script = Vec::new();
         restore.write_script(&mut script, &QueryCancelToken::new())?;
         Ok((restore.plan, script))
@@ -460,4 +472,40 @@ fn tables_that_triggers_maintain_are_reported_with_a_remedy() {
     let plan = fixture.restore(&["totals"]).unwrap();
     assert_eq!(plan.warnings, [""; 0]);
     assert!(plan.notes[0].contains("indirect, which trigger nested"), "{plan:?}");
+}
+
+#[test]
+fn copies_have_the_past_rows_and_no_triggers_or_foreign_keys() {
+    let fixture = Fixture::new(
+        "CREATE TABLE p(id INTEGER PRIMARY KEY, name VARCHAR(9) UNIQUE, twice AS (id * 2));
+         CREATE TABLE c(p ANY REFERENCES p ON DELETE CASCADE, v ANY) STRICT;
+         CREATE TABLE w(k INTEGER PRIMARY KEY) WITHOUT ROWID;
+         CREATE TRIGGER t AFTER INSERT ON p BEGIN INSERT INTO c VALUES(new.id, '007'); END;
+         INSERT INTO p VALUES(5, 'a'); INSERT INTO w VALUES('text');",
+        "DELETE FROM p; INSERT INTO p VALUES(6, 'b');",
+    );
+    let (plan, script) = fixture.prepare_with_suffix(&["p", "c", "w"], "_old").unwrap();
+    assert_eq!(
+        (plan.tables[0].name.as_str(), plan.tables[0].rows_inserted),
+        ("p_old", 1)
+    );
+    assert_eq!(fixture.run_script(&script), None);
+    let current = &fixture.current;
+    assert_eq!(
+        current.query("SELECT type FROM sqlite_schema WHERE tbl_name GLOB '*_old'"),
+        "table table table"
+    );
+    assert_eq!(
+        current.query("SELECT count(*) FROM pragma_foreign_key_list('c_old')"),
+        "0"
+    );
+    assert_eq!(
+        current.query("SELECT quote(v) FROM c_old UNION ALL SELECT k FROM w_old"),
+        "'007' text"
+    );
+    let undo = "INSERT INTO p SELECT * FROM p_old WHERE id NOT IN (SELECT id FROM p)";
+    current.connection.execute_batch(undo).unwrap();
+    assert_eq!(current.query("SELECT id || name FROM p ORDER BY id"), "5a 6b");
+    let error = fixture.prepare_with_suffix(&["p"], "_OLD").unwrap_err().to_string();
+    assert!(error.contains("p_OLD already exists"), "{error}");
 }

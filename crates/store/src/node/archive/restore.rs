@@ -15,7 +15,8 @@ pub struct PreparedTableRestore {
 }
 
 impl Archive {
-    /// Compares `tables` in the local database with their state in `past`. This call blocks.
+    /// Compares `tables` in the local database with their state in `past`. If `suffix` is not empty, the restore
+    /// creates copies with that suffix instead. This call blocks.
     ///
     /// # Errors
     ///
@@ -24,6 +25,7 @@ impl Archive {
         &self,
         past: &ArchiveReplay,
         tables: &[String],
+        suffix: &str,
         cancel: &QueryCancelToken,
     ) -> Result<PreparedTableRestore, Error> {
         self.health.check_quarantine()?;
@@ -36,7 +38,15 @@ impl Archive {
             cancel: cancel.clone(),
         };
         let past = past.databases.path();
-        let restore = TableRestore::prepare(&current, databases.options(), databases.clock(), limits, &past, tables)?;
+        let restore = TableRestore::prepare(
+            &current,
+            databases.options(),
+            databases.clock(),
+            limits,
+            &past,
+            tables,
+            suffix,
+        )?;
         Ok(PreparedTableRestore { restore })
     }
 }

@@ -286,6 +286,7 @@ impl LoadData {
             form: self.format,
             key: self.key.clone(),
             execution_time_max: None,
+            restore: None,
         };
         let mut is_certain = true;
         for _ in 0..ATTEMPTS_MAX {

@@ -59,9 +59,9 @@ fn replay_and_compare(
         let entry = recording.entries.get(&index);
         let entry = entry
             .ok_or_else(|| format!("no node applied entry {index}, although the later entry {last} was applied"))?;
-        if let Some(on) = entry.foreign_keys {
+        if let Some((on, clock_us)) = entry.foreign_keys {
             counts.add("settings changes");
-            reference.set_foreign_keys(on);
+            reference.set_foreign_keys(on, clock_us);
         }
         if let Some(write) = &entry.write {
             match reference.run(write) {

@@ -47,8 +47,8 @@ pub struct AppliedEntry {
     pub write: Option<WriteRequest>,
     /// Whether the write returned an error on the leader.
     pub has_error: bool,
-    /// The new foreign key setting, if the entry changes it.
-    pub foreign_keys: Option<bool>,
+    /// The new foreign key setting and the entry's timestamp, if the entry changes that setting.
+    pub foreign_keys: Option<(bool, i64)>,
 }
 
 /// A reply that a client received.
@@ -151,10 +151,10 @@ fn extract_write_request(body: &EntryBody) -> Option<WriteRequest> {
     }
 }
 
-fn foreign_keys_change(body: &EntryBody) -> Option<bool> {
+fn foreign_keys_change(body: &EntryBody) -> Option<(bool, i64)> {
     let EntryBody::Command(command) = body else { return None };
     let Some(CommandAction::ChangeSettings(change)) = &command.action else {
         return None;
     };
-    change.foreign_keys
+    change.foreign_keys.map(|on| (on, change.clock_us))
 }

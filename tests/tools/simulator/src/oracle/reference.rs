@@ -151,7 +151,10 @@ impl ReferenceDatabase {
     }
 
     /// Mirrors a change of the cluster's foreign key setting. The new value applies to all later requests.
-    pub fn set_foreign_keys(&mut self, on: bool) {
+    pub fn set_foreign_keys(&mut self, on: bool, clock_us: i64) {
+        if self.clock_us != 0 {
+            self.clock_us = sqlite::clock::next_timestamp(self.clock_us, clock_us);
+        }
         self.foreign_keys = on;
         self.enforce_foreign_keys(on);
     }

@@ -1,0 +1,202 @@
+//! Finds the histories in a catalog, and selects one. Clocks play no part.
+//!
+//! A *head* is the end of a history that nothing continues and that nobody has retired. In this example, `b` continues
+//! `a` only up to entry 40, so `a` and `b` are both heads, and an unattended restore must not guess:
+//!
+//! ```text
+//!  a: 1–50 ──(after 40)──► b: 41–90
+//! ```
+
+use std::collections::BTreeMap;
+
+use store::history::{History, Point};
+
+use crate::catalog::Catalog;
+use crate::error::{Refusal, RefusalReason};
+
+/// Which history an operation uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Selector {
+    /// The only head.
+    Only,
+    /// The history of the running node's database, or the only head if that database has never been written to.
+    Own,
+    /// The history with this ID, or the history that continues the cluster or the timeline with this ID.
+    Named(u64),
+}
+
+impl Selector {
+    /// Parses a history ID. An empty `text` selects `default`.
+    pub fn parse(text: &str, default: Self) -> Result<Self, String> {
+        if text.is_empty() {
+            return Ok(default);
+        }
+        let invalid =
+            || format!("invalid history ID {text:?}; expected 16 hexadecimal digits, as in the list of backups");
+        parse_id(text).map(Self::Named).ok_or_else(invalid)
+    }
+}
+
+/// Parses the ID of a history or a cluster.
+pub(crate) fn parse_id(text: &str) -> Option<u64> {
+    u64::from_str_radix(text, 16).ok().filter(|_| text.len() == 16)
+}
+
+/// The end of a history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct HistoryEnd {
+    /// The ID that users see.
+    pub id: u64,
+    pub point: Point,
+    /// When the history was retired, in microseconds since the Unix epoch, or `None` for a head.
+    pub retired_us: Option<i64>,
+    /// Whether this is the history of the running node's database.
+    pub is_own: bool,
+}
+
+/// Returns the ends of all stored histories, including the retired ones.
+pub(crate) fn list_ends(catalog: &Catalog) -> Vec<HistoryEnd> {
+    let stored = catalog.find_stored_ends();
+    // The last index of each timeline that another timeline continues.
+    let mut continued = BTreeMap::<u64, u64>::new();
+    for parent in catalog.histories.timelines().filter_map(|timeline| timeline.parent) {
+        let index = continued.entry(parent.timeline).or_default();
+        *index = parent.index.max(*index);
+        #[cfg(test)]
+        if mutation::is_active(mutation::Mutation::IgnoreBranchPoint) {
+            *index = u64::MAX;
+        }
+    }
+    let mut candidates = stored.clone();
+    for timeline in catalog.histories.timelines() {
+        candidates.entry(timeline.id).or_default();
+    }
+    candidates.retain(|timeline, end| continued.get(timeline).is_none_or(|index| index < end));
+    let own = catalog.database.and_then(|database| database.head);
+    let to_end = |timeline| {
+        let index = u64::MAX;
+        let log = catalog.histories.log(Point { timeline, index });
+        let stored_end = |end: &Point| Some(end.index.min(*stored.get(&end.timeline)?));
+        // A history that has stored no state has no end.
+        let index = log.ends().iter().filter_map(stored_end).max()?;
+        let retirement = catalog.retirements.get(&timeline);
+        Some(HistoryEnd {
+            id: catalog.histories.timeline(timeline).map_or(timeline, |it| it.history),
+            point: Point { timeline, index },
+            retired_us: retirement.filter(|(end, _)| index <= *end).map(|(_, time_us)| *time_us),
+            is_own: own.is_some_and(|own| own.timeline == timeline && index <= own.index),
+        })
+    };
+    let mut ends: Vec<HistoryEnd> = candidates.into_keys().filter_map(to_end).collect();
+    make_ids_unique(catalog, &mut ends);
+    ends
+}
+
+/// Renames the histories that have inherited the same ID, except for one that is the only head among them. The new ID is
+/// that of the first timeline that no other history contains completely, so elections do not change it.
+fn make_ids_unique(catalog: &Catalog, ends: &mut [HistoryEnd]) {
+    let inherited = ends.to_vec();
+    for end in ends {
+        let others = inherited.iter().filter(|it| it.id == end.id && it.point != end.point);
+        let others: Vec<&HistoryEnd> = others.collect();
+        if others
+            .iter()
+            .all(|it| it.retired_us.is_some() && end.retired_us.is_none())
+        {
+            continue;
+        }
+        let others: Vec<History> = others.iter().map(|it| catalog.histories.history(it.point)).collect();
+        let history = catalog.histories.history(end.point);
+        let is_unshared = |point: &&Point| !others.iter().any(|other| other.contains(**point));
+        end.id = history.ends().iter().find(is_unshared).unwrap_or(&end.point).timeline;
+    }
+}
+
+/// Returns the history of the running node's database, whether or not it is a head.
+pub(crate) fn find_own(catalog: &Catalog, ends: &[HistoryEnd]) -> Option<HistoryEnd> {
+    let point = catalog.database?.head?;
+    let unlisted = HistoryEnd {
+        id: catalog.histories.timeline(point.timeline)?.history,
+        point,
+        retired_us: None,
+        is_own: true,
+    };
+    Some(ends.iter().find(|end| end.is_own).copied().unwrap_or(unlisted))
+}
+
+/// Returns the history that `selector` means.
+pub(crate) fn select(catalog: &Catalog, ends: &[HistoryEnd], selector: Selector) -> Result<HistoryEnd, Refusal> {
+    match selector {
+        Selector::Own if catalog.database.is_some() => find_own(catalog, ends).ok_or_else(|| {
+            RefusalReason::Empty.refuse(format!("there is no backup of this cluster at {}", catalog.location))
+        }),
+        Selector::Only | Selector::Own => {
+            let heads = Vec::from_iter(ends.iter().copied().filter(|end| end.retired_us.is_none()));
+            match (&heads[..], ends) {
+                ([head], _) => Ok(*head),
+                (_, []) => Err(RefusalReason::Empty.refuse(format!("there is no backup at {}", catalog.location))),
+                ([], _) => Err(refuse_choice(catalog, "only retired histories", ends)),
+                _ => Err(refuse_choice(catalog, "several histories", &heads)),
+            }
+        }
+        Selector::Named(id) => {
+            if let Some(exact) = ends.iter().find(|end| end.id == id) {
+                return Ok(*exact);
+            }
+            let has_id = |point: &Point| {
+                let timeline = catalog.histories.timeline(point.timeline);
+                point.timeline == id || timeline.is_some_and(|it| it.cluster == id || it.history == id)
+            };
+            let found = select_where(catalog, ends, |history| history.ends().iter().any(has_id))?;
+            found.ok_or_else(|| Refusal {
+                reason: RefusalReason::NoMatch,
+                ..refuse_choice(catalog, &format!("no history with the ID {id:016x}"), ends)
+            })
+        }
+    }
+}
+
+/// Returns the one history that `is_match` accepts. Retired histories count only if no head matches.
+pub(crate) fn select_where(
+    catalog: &Catalog,
+    ends: &[HistoryEnd],
+    is_match: impl Fn(&History) -> bool,
+) -> Result<Option<HistoryEnd>, Refusal> {
+    let mut found = ends.to_vec();
+    found.retain(|end| is_match(&catalog.histories.history(end.point)));
+    if found.iter().any(|end| end.retired_us.is_none()) {
+        found.retain(|end| end.retired_us.is_none());
+    }
+    match found[..] {
+        [] | [_] => Ok(found.pop()),
+        _ => Err(refuse_choice(catalog, "several histories that match", &found)),
+    }
+}
+
+fn refuse_choice(catalog: &Catalog, content: &str, ends: &[HistoryEnd]) -> Refusal {
+    let mut message = format!("{} contains {content}", catalog.location);
+    if !ends.is_empty() {
+        let choices = ends
+            .iter()
+            .map(|end| format!("--history {:016x} ({})", end.id, describe(catalog, end)));
+        message = format!("{message}; select one with {}", Vec::from_iter(choices).join(" or "));
+    }
+    RefusalReason::SeveralHeads.refuse(message)
+}
+
+/// Describes a history in a few words, so that a user can tell it from the others.
+pub(crate) fn describe(catalog: &Catalog, end: &HistoryEnd) -> String {
+    let timeline = end.point.timeline;
+    if catalog.is_foreign(timeline) {
+        return "files without a manifest".to_owned();
+    }
+    let Some(cluster) = catalog.histories.cluster_of(timeline) else {
+        return "objects without a timeline record".to_owned();
+    };
+    let owner = if end.is_own {
+        "this cluster".to_owned()
+    } else {
+        format!("cluster {cluster:016x}")
+    };
+    format!("{owner}, up to entry {}", end.point.index)
+}

@@ -1,0 +1,184 @@
+//! Describes a catalog for users: each history with what can be restored from it, and what a restore would choose.
+
+use std::collections::BTreeMap;
+
+use store::history::Origin;
+
+use crate::catalog::Catalog;
+use crate::heads::{self, Selector};
+use crate::names::{Backup, BackupKind};
+use crate::planner::log::Access;
+use crate::planner::target::Target;
+use crate::planner::{self, Plan, Planner};
+use crate::reports::{ListedBackup, ListedGap, ListedHistory, ListedRange, Listing, PlanSummary};
+use crate::timestamp::format_rfc3339;
+
+pub(crate) fn list(catalog: &Catalog, access: &Access) -> Listing {
+    let mut ends = heads::list_ends(catalog);
+    ends.sort_by_key(|end| (end.retired_us.is_some(), !end.is_own, end.id));
+    let mut histories = Vec::new();
+    let mut backups = BTreeMap::new();
+    let mut summary = Vec::new();
+    for end in ends {
+        let planner = Planner::new(catalog, end, access.clone());
+        let history = describe_history(&planner, &mut summary);
+        for backup in planner.logs.iter().flat_map(|log| &log.backups) {
+            let listed = describe_backup(catalog, backup, &history.id);
+            summary.push(format_backup(&listed));
+            backups.entry((backup.taken_us, **backup)).or_insert(listed);
+        }
+        histories.push(history);
+    }
+    let default = planner::plan(catalog, Selector::Only, &Target::Newest, access);
+    let default = default
+        .map(|plan| summarize_plan(catalog, &plan))
+        .map_err(|refusal| refusal.message);
+    summary.push(match &default {
+        Ok(plan) => format!("a restore would choose {}", plan.description),
+        Err(reason) if histories.is_empty() => reason.clone(),
+        Err(reason) => format!("a restore needs a decision: {reason}"),
+    });
+    Listing {
+        destination: catalog.location.clone(),
+        histories,
+        backups: backups.into_values().collect(),
+        no_default_reason: default.as_ref().err().cloned(),
+        default: default.ok(),
+        summary,
+    }
+}
+
+pub(crate) fn summarize_plan(catalog: &Catalog, plan: &Plan) -> PlanSummary {
+    let backup = catalog.format_name(&plan.backup);
+    let replays_log = !plan.legs.is_empty();
+    let log = if replays_log { " and the log archive" } else { "" };
+    PlanSummary {
+        history: format_id(plan.history.id),
+        is_own: plan.history.is_own,
+        at: plan.format_target(),
+        description: format!("{}, from backup {backup}{log}", plan.describe_target()),
+        backup,
+        replays_log,
+    }
+}
+
+pub(crate) fn format_id(id: u64) -> String {
+    format!("{id:016x}")
+}
+
+/// Describes a history, and adds its lines to `summary`.
+fn describe_history(planner: &Planner<'_>, summary: &mut Vec<String>) -> ListedHistory {
+    let catalog = planner.catalog;
+    let end = planner.history;
+    let timeline = catalog.histories.timeline(end.point.timeline);
+    let timelines = planner.logs.iter().flat_map(|log| log.timelines());
+    let new_clusters = timelines.filter(|it| matches!(it.origin(), Origin::Restore | Origin::Recovery));
+    let continued = new_clusters.last().and_then(|it| it.parent);
+    let continued = continued.and_then(|parent| catalog.histories.cluster_of(parent.timeline));
+    let parent = timeline.map(|it| it.history).filter(|id| *id != end.id).or(continued);
+    let log_bytes = |log: &planner::log::Log<'_>| {
+        let backups = log.backups.iter().map(|backup| backup.bytes);
+        backups
+            .chain(log.legs.iter().map(|leg| leg.run.stored_bytes))
+            .fold(0, u64::saturating_add)
+    };
+    let mut history = ListedHistory {
+        id: format_id(end.id),
+        state: if end.retired_us.is_some() { "retired" } else { "head" },
+        is_own: end.is_own,
+        is_foreign: catalog.is_foreign(end.point.timeline),
+        cluster_id: timeline.map(|it| it.cluster).filter(|id| *id != 0).map(format_id),
+        parent: parent.filter(|id| *id != 0).map(format_id),
+        bytes: planner.logs.iter().map(log_bytes).fold(0, u64::saturating_add),
+        ranges: Vec::new(),
+        gaps: Vec::new(),
+    };
+    let kind = if parent == continued {
+        "parent cluster"
+    } else {
+        "parent"
+    };
+    let parent = String::from_iter(history.parent.iter().map(|id| format!(", {kind} {id}")));
+    let owner = heads::describe(catalog, &end);
+    summary.push(format!(
+        "history {}: {}, {owner}{parent}, {}",
+        history.id,
+        history.state,
+        format_bytes(history.bytes)
+    ));
+    add_ranges(planner, &mut history, summary);
+    history
+}
+
+fn add_ranges(planner: &Planner<'_>, history: &mut ListedHistory, summary: &mut Vec<String>) {
+    let ranges = planner.list_ranges();
+    for (number, range) in ranges.iter().enumerate() {
+        let log = &planner.logs[range.log];
+        let format_index = |index| planner.format_index(range.log, index);
+        history.ranges.push(ListedRange {
+            first: format_index(range.first),
+            last: format_index(range.last),
+            from: format_rfc3339(range.from_us),
+            until: format_rfc3339(range.until_us),
+        });
+        // Without a log archive, the ranges would only repeat the backups.
+        let has_log = !log.legs.is_empty() || log.backups.iter().any(|backup| backup.is_replayable);
+        if has_log || !log.backups.iter().any(|backup| backup.point.index == range.first) {
+            summary.push(format!("  restorable: {}", planner.describe_range(range)));
+        }
+        let next = ranges.get(number + 1).filter(|next| next.log == range.log);
+        let stored_end = log.stretches.last().map_or(0, |newest| newest.last);
+        let gap_end = next.map_or(stored_end, |next| next.first - 1);
+        let has_writes = next.is_none_or(|next| next.from_us != range.from_us);
+        if gap_end > range.last && has_writes {
+            let [first, last] = [range.last + 1, gap_end].map(format_index);
+            summary.extend(has_log.then(|| format!("  gap: entries {first} to {last}")));
+            history.gaps.push(ListedGap { first, last });
+        }
+    }
+}
+
+fn describe_backup(catalog: &Catalog, backup: &Backup, history: &str) -> ListedBackup {
+    ListedBackup {
+        name: catalog.format_name(backup),
+        history: history.to_owned(),
+        time: format_rfc3339(backup.taken_us),
+        index: if backup.kind == BackupKind::Foreign {
+            0
+        } else {
+            backup.point.index
+        },
+        bytes: backup.bytes,
+        kind: backup.kind.name(),
+        is_suspect: catalog.is_suspect(backup),
+        is_missing: catalog.lost.contains(backup),
+    }
+}
+
+fn format_backup(backup: &ListedBackup) -> String {
+    let ListedBackup {
+        name,
+        time,
+        index,
+        kind,
+        ..
+    } = backup;
+    let time = match time.split_once('.') {
+        Some((seconds, _)) if !time.starts_with("1970") => format!("{seconds}Z"),
+        _ => "unknown time".to_owned(),
+    };
+    let suspect = if backup.is_suspect { ", suspect" } else { "" };
+    let missing = if backup.is_missing { ", missing" } else { "" };
+    format!(
+        "  backup: {time}  entry {index}  {kind}{suspect}{missing}  {}  {name}",
+        format_bytes(backup.bytes)
+    )
+}
+
+fn format_bytes(bytes: u64) -> String {
+    match bytes {
+        0..1_000_000 => format!("{:.1} kB", bytes as f64 / 1e3),
+        1_000_000..1_000_000_000 => format!("{:.1} MB", bytes as f64 / 1e6),
+        _ => format!("{:.1} GB", bytes as f64 / 1e9),
+    }
+}

@@ -1,0 +1,141 @@
+//! Lists, searches and restores a repository without a running node, for the commands of `quorlited`.
+
+use std::path::Path;
+
+use protocol::Position;
+use store::history::{History, RestoreRecord};
+use store::node::archive::ArchiveReplay;
+use store::{BuiltIn, LocalExtension};
+
+use crate::catalog::DamagedObjects;
+use crate::config::{self, AutoBackup};
+use crate::error::Error;
+use crate::executor::Reader;
+use crate::heads::{self, Selector};
+use crate::listing::format_id;
+use crate::planner::Planner;
+use crate::planner::log::Access;
+use crate::planner::target::Target;
+use crate::reports::{Listing, Progress, RestorePoint, RestoreRequest, SearchReport, SearchRequest};
+use crate::repository::{Repository, Settings};
+use crate::search::search;
+
+/// A repository that is only read.
+pub struct Offline(Repository);
+
+/// A database that was rebuilt without a running node.
+pub struct OfflineRestore {
+    /// The database.
+    pub replay: ArchiveReplay,
+    /// The settings and the ancestry to install with it.
+    pub record: RestoreRecord,
+    /// The settings, unless the backup does not record them.
+    pub settings: Option<Settings>,
+    /// The restored state.
+    pub point: RestorePoint,
+    /// The ID of the restored history.
+    pub history: String,
+    /// The damaged objects that were bypassed.
+    pub warnings: Vec<String>,
+}
+
+impl Offline {
+    /// Reads the location and the keys from an `-auto-backup` or `-auto-restore` file.
+    pub fn open(path: &Path) -> Result<Self, Error> {
+        Ok(Self(Repository::new(config::read_destination(path)?)))
+    }
+
+    /// Lists what can be restored.
+    pub async fn list(&self) -> Result<Listing, Error> {
+        Ok(Reader::open(&self.0, None, Selector::Only).await?.list())
+    }
+
+    /// Searches the log archive.
+    pub async fn search(&self, request: &SearchRequest, progress: &Progress) -> Result<SearchReport, Error> {
+        search(
+            &mut Reader::open(&self.0, None, Selector::Only).await?,
+            request,
+            progress,
+        )
+        .await
+    }
+
+    /// Rebuilds the requested state in the empty directory `dir`. `extensions` are the available SQLite extensions.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Refused`] if that state cannot be restored. The message states what can be restored instead.
+    pub async fn restore(
+        &self,
+        request: &RestoreRequest,
+        dir: &Path,
+        extensions: Vec<LocalExtension>,
+        progress: &Progress,
+    ) -> Result<OfflineRestore, Error> {
+        let mut reader = Reader::open(&self.0, None, Selector::Only).await?;
+        let plan = reader.plan(request, Selector::Only)?;
+        let names = Vec::from_iter(extensions.iter().map(|extension| extension.descriptor().name));
+        let restored = reader
+            .execute(plan, &reader.access(request), dir, extensions, progress)
+            .await?;
+        let details = restored.details.clone();
+        details.check_extensions(|name| names.iter().any(|it| it == name) || BuiltIn::from_name(name).is_some())?;
+        Ok(OfflineRestore {
+            replay: restored.into_replay().await?,
+            record: details.record,
+            settings: details.settings,
+            point: details.point,
+            history: format_id(details.plan.history.id),
+            warnings: details.warnings,
+        })
+    }
+}
+
+/// The last stored entry of a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ArchiveEnd {
+    /// The entry's index, and the term of the leader that stored it.
+    pub position: Position,
+    /// The time of the last stored write, in microseconds since the Unix epoch.
+    pub time_us: i64,
+}
+
+/// Returns how far `cluster` has archived its log to the location in the `-auto-backup` file at `path`. Returns `None` if
+/// the file does not enable archiving.
+///
+/// # Errors
+///
+/// Fails if the repository cannot be read, or does not contain exactly one history that ends with the cluster.
+pub async fn fetch_archive_end(path: &Path, cluster: u64) -> Result<Option<ArchiveEnd>, Error> {
+    let config = AutoBackup::read(path)?;
+    if config.archive_delay.is_none() {
+        return Ok(None);
+    }
+    let catalog = config.repository.read_catalog(&DamagedObjects::new()).await?;
+    let ends = heads::list_ends(&catalog);
+    let has_cluster = |history: &History| {
+        history
+            .ends()
+            .iter()
+            .any(|end| catalog.histories.cluster_of(end.timeline) == Some(cluster))
+    };
+    let end = heads::select_where(&catalog, &ends, has_cluster)?;
+    let end = end.ok_or_else(|| Error::Invalid(format!("{} contains nothing of this cluster", catalog.location)))?;
+    let planner = Planner::new(&catalog, end, Access::default());
+    let last = planner.plan_target(&Target::Newest)?.last;
+    let timeline = catalog
+        .histories
+        .timeline(end.point.timeline)
+        .filter(|it| it.cluster == cluster);
+    let timeline =
+        timeline.ok_or_else(|| Error::Invalid("another cluster has continued this cluster's history".to_owned()))?;
+    let log = planner.latest_log();
+    let owner = log.timeline_at(last.index);
+    Ok(Some(ArchiveEnd {
+        position: Position {
+            term: owner.unwrap_or(timeline).term,
+            index: last.index,
+        },
+        time_us: log.stretches.last().map_or(0, |newest| newest.end_us),
+    }))
+}

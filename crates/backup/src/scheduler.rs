@@ -1,0 +1,204 @@
+//! The scheduler: the one task that writes to the repository, while its node is the leader.
+//!
+//! ```text
+//!  leader ──► Session: the catalog and the timeline of this term
+//!               ├─► LogUploader: uploads and compacts segments, with `continuous`
+//!               └─► BackupTaker: takes scheduled, requested and extra backups, exports, expires, reports conflicts
+//!  follower ──► copies the status from the leader's health report, and never accesses the storage
+//! ```
+//!
+//! The two halves run concurrently, so that a long backup does not delay the log.
+
+mod backups;
+mod counters;
+mod log;
+mod session;
+mod upload;
+
+use std::sync::atomic::AtomicU64;
+use std::time::{Duration, SystemTime};
+
+use common::duration::format_duration;
+use futures_util::FutureExt;
+use service::{FailureKind, Service};
+use store::Node;
+use store::member::{ClusterMember, Leadership};
+use store::node::backup::BackupReport;
+use store::problems::{Finding, ProblemKind, Reporter};
+use tokio::sync::watch;
+use tracing::info;
+
+use crate::config::AutoBackup;
+use crate::scheduler::backups::BackupTaker;
+use crate::scheduler::counters::SchedulerMetrics;
+use crate::scheduler::log::LogUploader;
+use crate::scheduler::session::Session;
+use crate::status::{AutoBackupState, BackupStatus, report_status};
+
+#[cfg(test)]
+mod tests;
+
+/// Maximum time until the scheduler notices a change of its role, or that an extra backup is needed.
+const TICK_MAX: Duration = Duration::from_secs(1);
+
+/// How long a former leader may take to abort its upload, and to delete the uploaded parts.
+const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The task that maintains a node's backup repository.
+pub struct Scheduler {
+    config: AutoBackup,
+    service: Service,
+    status: BackupStatus,
+    formed_at: SystemTime,
+    tick: Duration,
+    uploaded_content: AtomicU64,
+    metrics: SchedulerMetrics,
+    reporter: Reporter,
+}
+
+impl Scheduler {
+    /// Creates a scheduler for the database of `service`. The first backup is due one interval after `formed_at`, the
+    /// time at which the cluster was formed.
+    pub fn new(config: AutoBackup, service: Service, status: BackupStatus, formed_at: SystemTime) -> Self {
+        let node = service.node();
+        // There already is a status only if the previous scheduler panicked and this scheduler replaces it.
+        if status.current_state().is_none() {
+            let status = status.clone();
+            node.metrics().collect(move |scrape| {
+                if let Some(status) = status.current_state() {
+                    report_status(&status, scrape);
+                }
+            });
+        }
+        let destination = &config.repository.destination;
+        status.set_initial_state(AutoBackupState {
+            destination: destination.describe(),
+            status_destination: destination.describe_for_status(),
+            interval: config.interval,
+            ..AutoBackupState::default()
+        });
+        Self {
+            tick: config
+                .archive_delay
+                .unwrap_or(TICK_MAX)
+                .min(config.interval)
+                .min(TICK_MAX),
+            uploaded_content: AtomicU64::new(0),
+            metrics: SchedulerMetrics::register(node.metrics()),
+            reporter: node.monitor().problems().add_reporter(),
+            config,
+            service,
+            status,
+            formed_at,
+        }
+    }
+
+    fn node(&self) -> &Node {
+        self.service.node()
+    }
+
+    /// Runs until the sender of `stop` is dropped. A leader then aborts a backup in progress, and archives the remaining
+    /// entries.
+    pub async fn run(self, mut stop: watch::Receiver<()>) {
+        let destination = self.config.repository.destination.describe();
+        let delay = self.config.archive_delay.map(format_duration);
+        info!(%destination, interval = format_duration(self.config.interval), delay, "automatic backups enabled");
+        loop {
+            // Until a leader is current, its database may be older than the stored backups.
+            let can_lead = self.node().is_ready() && self.node().writer().check_not_restoring().is_ok();
+            match self.node().leader_term(Leadership::Current).filter(|_| can_lead) {
+                Some(term) => self.lead(term, stop.clone()).await,
+                None => self.follow(),
+            }
+            if stop.has_changed().is_err() {
+                return;
+            }
+            tokio::time::timeout(self.tick, stop.changed()).await.ok();
+        }
+    }
+
+    async fn lead(&self, term: u64, mut stop: watch::Receiver<()>) {
+        let (session_sender, session_stop) = watch::channel(());
+        let session = Session::new(&self.config, self.node(), &self.status, &self.metrics, session_stop);
+        let watchdog = BackupTaker::add_watchdog(&session);
+        let backups = BackupTaker::new(&session, &watchdog, self.formed_at, &self.uploaded_content);
+        let log = async {
+            if let Some(delay) = self.config.archive_delay {
+                LogUploader::new(&session).run(delay).await;
+            }
+        };
+        let watch_role = async {
+            while self.node().leader_term(Leadership::Elected) == Some(term) && stop.has_changed().is_ok() {
+                let status = self
+                    .status
+                    .current_state()
+                    .and_then(|state| serde_json::to_string(&state).ok());
+                self.exchange_reports(status.unwrap_or_default());
+                tokio::time::timeout(self.tick, stop.changed()).await.ok();
+            }
+            drop(session_sender);
+            tokio::time::sleep(STEP_DOWN_TIMEOUT).await;
+        };
+        tokio::select! {
+            _ = async { tokio::join!(backups.run(&self.service, self.tick), log) } => {}
+            () = watch_role => {}
+        }
+        self.status.update(|status| {
+            status.uploaded_bytes = None;
+            status.error = None;
+        });
+    }
+
+    fn follow(&self) {
+        let leader = self.node().leader().map(|leader| leader.id);
+        let reports = self.exchange_reports(String::new());
+        let report = reports.into_iter().find(|(member, _)| Some(member.peer.id) == leader);
+        if let Some(leaders) =
+            report.and_then(|(_, report)| serde_json::from_str::<AutoBackupState>(&report.status).ok())
+        {
+            self.status.update(|status| {
+                *status = AutoBackupState {
+                    destination: std::mem::take(&mut status.destination),
+                    status_destination: std::mem::take(&mut status.status_destination),
+                    ..leaders
+                };
+            });
+        }
+        // A new leader serves its requests as soon as its session begins.
+        while !self.node().is_leader(Leadership::Elected)
+            && let Some((_, waiters)) = self.service.backup_requests().receive().now_or_never()
+        {
+            let message = "the leader changed before the backup started; try again";
+            for waiter in waiters {
+                waiter.send(Err(service::Error::new(FailureKind::Failed, message))).ok();
+            }
+        }
+    }
+
+    /// Publishes this node's report, checks the voters' destinations, and returns the peers' reports.
+    fn exchange_reports(&self, status: String) -> Vec<(ClusterMember, BackupReport)> {
+        let own = self.config.repository.destination.describe();
+        let reports = self.node().backups().peer_reports();
+        let voters = reports.iter().filter(|(member, _)| member.voter);
+        let findings = voters
+            .filter(|(_, report)| report.destination != own)
+            .map(|(member, report)| {
+                let other = match report.destination.as_str() {
+                    "" => "was started without -auto-backup".to_owned(),
+                    other => format!("stores its backups at {other}"),
+                };
+                let description = format!(
+                    "{} {other}, but {} uses {own}",
+                    member.peer.name,
+                    self.node().peer().name
+                );
+                Finding::new(ProblemKind::BackupDestinationsDiffer, description).with_node(&member.peer.name)
+            });
+        self.reporter.report(findings);
+        self.node().backups().publish_report(BackupReport {
+            destination: own,
+            status,
+        });
+        reports
+    }
+}

@@ -1,0 +1,509 @@
+//! The half of the scheduler that takes backups, exports them, deletes what has expired, and watches for other histories.
+//!
+//! The schedule is derived from the latest stored backup, and not from a timer that starts with the process. Otherwise a
+//! node that restarts every night would never reach an interval of 24 hours.
+
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, SystemTime};
+
+use service::Service;
+use service::message::{BackupPurpose, TakeBackupRequest};
+use store::events::{Event, EventKind};
+use store::node::backup::Revision;
+use store::problems::{ProblemKind, Watchdog};
+use tokio::time::Instant;
+use tracing::{info, warn};
+
+use crate::catalog::{Catalog, Export};
+use crate::error::{Error, RefusalReason};
+use crate::heads;
+use crate::local_database::{abort_on_stop, auto_backups_enabled, is_database_trusted};
+use crate::names::{Backup, BackupKind, Location, Record, identify_content};
+use crate::planner::Planner;
+use crate::planner::target::Target;
+use crate::retention::Retention;
+use crate::scheduler::session::{DELETION_RETRY_DELAY, Notice, Session, View};
+use crate::scheduler::upload::Uploader;
+use crate::status::CompletedBackup;
+use crate::timestamp::to_system_time;
+
+/// Minimum delay after a failure. A slow attempt is followed by a delay of its own duration, up to the backup interval.
+const RETRY_DELAY_MIN: Duration = Duration::from_secs(5);
+
+/// Minimum time between two checks for other histories while the log is being uploaded.
+const HEAD_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+const DISABLED_MESSAGE: &str =
+    "automatic backups are turned off; turn them on with: quorlite settings set auto_backups=on";
+
+/// The outcome of an export.
+#[derive(PartialEq, Eq)]
+enum Exported {
+    Copied,
+    /// The configured name already has the same bytes.
+    Identical,
+    /// Another cluster's history is a head, and its users may depend on the configured name.
+    Blocked,
+}
+
+pub(super) struct BackupTaker<'s> {
+    session: &'s Session<'s>,
+    uploader: Uploader<'s>,
+    /// When the cluster was formed.
+    formed_at: SystemTime,
+    /// The [`Backup::content`] of this process's last scheduled or requested backup, in any term.
+    uploaded_content: &'s AtomicU64,
+    /// When the next scheduled backup is due, or `None` until the catalog has been read.
+    due: Option<Instant>,
+    retry_at: Instant,
+    head_check_due: Instant,
+    /// When the records last changed, and when to read the catalog again because of that change.
+    recheck: Option<(Instant, Instant)>,
+    deletion_retry_at: Instant,
+    /// The version of the catalog on which `latest`, `lacks_plan` and the notices are based.
+    reviewed_version: u64,
+    /// The cluster's latest scheduled or requested backup, unless it is unusable.
+    latest: Option<Backup>,
+    /// Whether a history without a log archive needs an extra backup.
+    lacks_plan: bool,
+    /// When this leader last found that the database had no changes to back up.
+    unchanged_at: Option<SystemTime>,
+    watchdog: &'s Watchdog,
+}
+
+impl<'s> BackupTaker<'s> {
+    pub fn new(
+        session: &'s Session<'s>,
+        watchdog: &'s Watchdog,
+        formed_at: SystemTime,
+        uploaded_content: &'s AtomicU64,
+    ) -> Self {
+        Self {
+            session,
+            uploader: Uploader::new(session, watchdog),
+            formed_at,
+            uploaded_content,
+            due: None,
+            retry_at: Instant::now(),
+            head_check_due: Instant::now(),
+            recheck: None,
+            deletion_retry_at: Instant::now(),
+            reviewed_version: 0,
+            latest: None,
+            lacks_plan: false,
+            unchanged_at: None,
+            watchdog,
+        }
+    }
+
+    pub fn add_watchdog(session: &Session<'_>) -> Watchdog {
+        let task = format!("the backup to {}", session.repository().destination.describe());
+        session
+            .node
+            .monitor()
+            .problems()
+            .add_watchdog(ProblemKind::BackupFailing, task)
+    }
+
+    /// Serves the requests of `service`, and checks every `tick` whether anything is due, until the session stops.
+    pub async fn run(mut self, service: &Service, tick: Duration) {
+        let mut stop = self.session.stop.clone();
+        let mut wake_at = Instant::now();
+        loop {
+            let request = tokio::select! {
+                biased;
+                _ = stop.changed() => return,
+                request = service.backup_requests().receive() => Some(request),
+                () = tokio::time::sleep_until(wake_at) => None,
+            };
+            let started = Instant::now();
+            self.watchdog.start();
+            let outcome = match &request {
+                Some((request, _)) => self.serve(request).await,
+                None => self.do_due_work().await.map(|()| 0),
+            };
+            if stop.has_changed().is_ok() {
+                self.record_outcome(outcome.as_ref().err(), started);
+            }
+            let outcome = outcome.map_err(|error| service::Error::new(service::FailureKind::Failed, error.to_string()));
+            for waiter in request.into_iter().flat_map(|(_, waiters)| waiters) {
+                // An error means that the client has disconnected.
+                waiter.send(outcome.clone()).ok();
+            }
+            let next_tick = Instant::now() + tick;
+            wake_at = self.due.map_or(next_tick, |due| due.min(next_tick)).max(self.retry_at);
+        }
+    }
+
+    fn record_outcome(&mut self, error: Option<&Error>, started: Instant) {
+        self.session.set_notice(Notice::Failure, error.map(ToString::to_string));
+        let Some(error) = error else {
+            self.retry_at = Instant::now();
+            return self.watchdog.clear();
+        };
+        warn!(%error, "automatic backup failed; retrying later");
+        let event = Event::warning(EventKind::Backup, "automatic backup failed");
+        self.session.node.events().record(event.with_detail(error.to_string()));
+        self.watchdog.record_failure(error);
+        self.retry_at = Instant::now() + started.elapsed().max(RETRY_DELAY_MIN).min(self.session.config.interval);
+    }
+
+    async fn fetch_revision(&self) -> Result<Revision, Error> {
+        // The wait for the writer has its own problem.
+        Ok(self
+            .watchdog
+            .suspend_during(self.session.node.backups().fetch_revision())
+            .await?)
+    }
+
+    /// Serves a request, and returns the index of its backup, or 0 if there is none.
+    async fn serve(&mut self, request: &TakeBackupRequest) -> Result<u64, Error> {
+        match request.purpose() {
+            BackupPurpose::Requested => self.take_regular_backup(BackupKind::Requested).await,
+            BackupPurpose::Undo if self.fetch_revision().await?.is_pristine => Ok(0),
+            BackupPurpose::Undo => Ok(self.uploader.upload(BackupKind::Undo).await?.point.index),
+            BackupPurpose::Repair => {
+                self.session.set_notice(
+                    Notice::FailedDrill,
+                    Some(format!("a restore drill failed: {}", request.reason)),
+                );
+                self.session.invalidate().await;
+                Ok(0)
+            }
+            BackupPurpose::Refresh => {
+                self.session.invalidate().await;
+                self.review().await.map(|_| 0)
+            }
+        }
+    }
+
+    async fn do_due_work(&mut self) -> Result<(), Error> {
+        let extra_reason = self.review().await?;
+        let started = Instant::now();
+        let has_failed_drill = self.session.has_notice(Notice::FailedDrill);
+        // An extra backup comes first, because it is taken even while scheduled backups are turned off.
+        if let Some(reason) = extra_reason.or(has_failed_drill.then_some("a restore drill has failed")) {
+            info!(reason, "taking an extra backup");
+            self.uploader.upload(BackupKind::Extra).await?;
+            self.session.set_notice(Notice::FailedDrill, None);
+            self.remove_expired_objects().await;
+        }
+        if self.session.has_notice(Notice::Retention) && self.deletion_retry_at <= started {
+            self.remove_expired_objects().await;
+        }
+        if self.due.is_some_and(|due| due <= started) {
+            self.take_regular_backup(BackupKind::Scheduled).await?;
+            self.due = Some(started + self.session.config.interval);
+        }
+        Ok(())
+    }
+
+    /// Brings the notices and the status up to date with the catalog. Returns why an extra backup is needed, if it is.
+    async fn review(&mut self) -> Result<Option<&'static str>, Error> {
+        let session = self.session;
+        let revision = self.fetch_revision().await?;
+        self.check_for_other_histories(&revision).await?;
+        let mut view = session.lock(&revision).await?;
+        if view.version != self.reviewed_version {
+            self.review_heads(&mut view, &revision).await?;
+            self.review_own_history(&view.catalog, &revision);
+            self.reviewed_version = view.version;
+        }
+        let now = SystemTime::now();
+        let latest_at = self.latest.map(|latest| to_system_time(latest.taken_us));
+        let start = latest_at.unwrap_or(self.formed_at);
+        // A start in the future comes from a wrong clock, and must not postpone backups.
+        let delay = now
+            .duration_since(start)
+            .map_or(Duration::ZERO, |age| session.config.interval.saturating_sub(age));
+        self.due.get_or_insert(Instant::now() + delay);
+        let is_unchanged =
+            revision.is_pristine || self.latest.is_some_and(|it| it.content == identify_content(&revision));
+        if is_unchanged {
+            self.unchanged_at = Some(now);
+        }
+        session.status.update(|status| {
+            status.changed_since = self.unchanged_at.max(Some(start)).filter(|_| !is_unchanged);
+            // Only the node that took a backup knows its duration.
+            let known = |index| status.last.filter(|last| last.index == index);
+            status.last = self.latest.zip(latest_at).map(|(latest, time)| {
+                let (index, duration) = (latest.point.index, Duration::ZERO);
+                known(index).unwrap_or(CompletedBackup { time, duration, index })
+            });
+        });
+        Ok(view
+            .extra_reason
+            .or(self.lacks_plan.then_some("the newest state has no usable backup")))
+    }
+
+    /// Invalidates the catalog if another cluster has changed the records since the last upload, or if the file with
+    /// the configured name cannot be an export.
+    async fn check_for_other_histories(&mut self, revision: &Revision) -> Result<(), Error> {
+        let repository = self.session.repository();
+        let mut view = self.session.lock(revision).await?;
+        if view.has_uploaded && Instant::now() >= self.head_check_due {
+            view.has_uploaded = false;
+            self.head_check_due = Instant::now() + HEAD_CHECK_INTERVAL;
+            let is_lasting = |record: &&Record| !matches!(record, Record::Claim { .. });
+            let stored = repository.list_records().await?;
+            if !stored
+                .iter()
+                .filter(is_lasting)
+                .eq(view.catalog.records.values().filter(is_lasting))
+            {
+                self.recheck = Some((Instant::now(), Instant::now()));
+            }
+            // Another timeline becomes a head only with its first backup, so read the catalog again at growing intervals.
+            if let Some((changed_at, due)) = self.recheck.as_mut().filter(|(_, due)| *due <= Instant::now()) {
+                *due = Instant::now() + changed_at.elapsed();
+                view.read_at = None;
+            }
+        }
+        let catalog = &view.catalog;
+        if matches!(catalog.export, Export::Unread(bytes) if !catalog.backups.iter().any(|it| it.bytes == bytes)) {
+            drop(view);
+            self.watchdog.suspend_during(repository.hash_export()).await?;
+            self.session.invalidate().await;
+        }
+        Ok(())
+    }
+
+    async fn review_heads(&self, view: &mut View, revision: &Revision) -> Result<(), Error> {
+        let mut ends = heads::list_ends(&view.catalog);
+        let planner = Planner::for_own_history(&view.catalog, self.session.access());
+        let has_stored =
+            planner.is_some_and(|it| it.latest_log().stretches.last().is_some_and(|newest| newest.last > 0));
+        if has_stored && !ends.iter().any(|end| end.is_own && end.retired_us.is_none()) {
+            // An idle cluster leaves no trace, so a clone looks like its successor. A new timeline proves otherwise. A
+            // leader that really has been replaced cannot commit one.
+            warn!("another cluster has continued or retired this cluster's history; making it a head again");
+            self.session.begin_timeline(view, &revision.lineage).await?;
+            ends = heads::list_ends(&view.catalog);
+        }
+        ends.retain(|end| end.retired_us.is_none());
+        let others = ends.iter().filter(|end| !end.is_own);
+        let commands = others.map(|end| {
+            format!(
+                "quorlite backup retire {:016x} ({})",
+                end.id,
+                heads::describe(&view.catalog, end)
+            )
+        });
+        let conflict = (ends.len() > 1).then(|| {
+            format!(
+                "{} contains several histories, so a restore must name one; if another history is no longer needed, run: {}",
+                view.catalog.location,
+                Vec::from_iter(commands).join(", or ")
+            )
+        });
+        self.session.set_notice(Notice::Conflict, conflict);
+        Ok(())
+    }
+
+    fn review_own_history(&mut self, catalog: &Catalog, revision: &Revision) {
+        let access = self.session.access();
+        let mut problem = catalog
+            .unknown
+            .as_ref()
+            .map(|path| format!("{path} has an unknown format, so restores are refused"));
+        if let Some(planner) = Planner::for_own_history(catalog, access.clone()) {
+            let log = planner.latest_log();
+            let is_own = |it: &&Backup| catalog.histories.cluster_of(it.point.timeline) == Some(revision.cluster_id);
+            let latest = log
+                .backups
+                .iter()
+                .copied()
+                .filter(is_own)
+                .rfind(|backup| backup.kind.is_regular());
+            let is_usable = |it: &&Backup| log.is_readable(it, &access) && catalog.is_suspect(it) == access.is_forced;
+            self.latest = latest.filter(is_usable).copied();
+            let newest = planner.plan_target(&Target::Newest);
+            // A foreign file does not record the settings with which it was restored.
+            let lacks_plan = match &newest {
+                Ok(plan) => plan.backup.kind == BackupKind::Foreign,
+                Err(refusal) => refusal.reason != RefusalReason::Empty,
+            };
+            self.lacks_plan = lacks_plan && self.session.config.archive_delay.is_none();
+            if newest.is_ok_and(|plan| catalog.is_suspect(&plan.backup)) {
+                problem = Some("the newest state can be restored only from a suspect backup".to_owned());
+            }
+        }
+        self.session.set_notice(Notice::Unrestorable, problem);
+    }
+
+    /// Takes a scheduled or requested backup. Returns its index, or 0 if the database has never been written to.
+    async fn take_regular_backup(&mut self, kind: BackupKind) -> Result<u64, Error> {
+        let Session { node, metrics, .. } = self.session;
+        metrics.checks.inc();
+        let confirming = node.reader().confirm_backup(node.membership().progress_timeout());
+        self.watchdog.suspend_during(confirming).await.map_err(Error::copy)?;
+        if !auto_backups_enabled(node).await? {
+            return Err(Error::Invalid(DISABLED_MESSAGE.to_owned()));
+        }
+        let revision = self.fetch_revision().await?;
+        if revision.is_pristine {
+            metrics.skipped_unchanged.inc();
+            return Ok(0);
+        }
+        // A requested backup is taken even if nothing has changed, because the last one may be damaged.
+        let content = identify_content(&revision);
+        let is_trusted = is_database_trusted(node);
+        let is_current =
+            |it: &Backup| kind == BackupKind::Scheduled && it.content == content && it.is_suspect != is_trusted;
+        let published = match self.latest.filter(is_current) {
+            Some(latest) => self.publish_unchanged(latest, &revision).await,
+            None => self.upload_and_publish(kind).await,
+        };
+        published.inspect_err(|_| {
+            metrics
+                .uploads_failed
+                .inc_by(u64::from(self.session.stop.has_changed().is_ok()));
+        })
+    }
+
+    async fn upload_and_publish(&mut self, kind: BackupKind) -> Result<u64, Error> {
+        let started = Instant::now();
+        let backup = self.uploader.upload(kind).await?;
+        self.latest = Some(backup);
+        self.session.status.update(|status| {
+            status.last = Some(CompletedBackup {
+                time: SystemTime::now(),
+                duration: started.elapsed(),
+                index: backup.point.index,
+            });
+        });
+        self.session.set_notice(Notice::FailedDrill, None);
+        if !backup.is_suspect && (self.session.config.is_timestamped || self.export(backup).await? != Exported::Blocked)
+        {
+            self.count_upload(&backup).await?;
+        }
+        self.due = Some(started + self.session.config.interval);
+        self.remove_expired_objects().await;
+        self.review().await?;
+        Ok(backup.point.index)
+    }
+
+    /// Counts a skipped backup, unless `latest` still has to be exported, e.g. after a crash or a conflict.
+    async fn publish_unchanged(&mut self, latest: Backup, revision: &Revision) -> Result<u64, Error> {
+        let session = self.session;
+        let view = session.lock(revision).await?;
+        let is_published = session.config.is_timestamped
+            || latest.is_suspect
+            || view.catalog.export == Export::Hashed(latest.hash)
+            || has_other_quorlite_head(&view.catalog);
+        drop(view);
+        if !is_published && self.export(latest).await? == Exported::Copied {
+            self.count_upload(&latest).await?;
+            self.remove_expired_objects().await;
+        } else if self.uploaded_content.load(Relaxed) == latest.content {
+            session.metrics.skipped_unchanged.inc();
+        } else {
+            session.metrics.skipped_already_stored.inc();
+        }
+        Ok(latest.point.index)
+    }
+
+    /// Counts `backup`, which can now be read under its configured name.
+    async fn count_upload(&self, backup: &Backup) -> Result<(), Error> {
+        let destination = &self.session.repository().destination;
+        let name = match backup.location {
+            Location::Stamped(_) => backup.file_name(destination.name()),
+            _ => destination.name().to_owned(),
+        };
+        destination.announce(&name, backup.point.index).await?;
+        self.uploaded_content.store(backup.content, Relaxed);
+        let metrics = self.session.metrics;
+        metrics.last_size_bytes.set(backup.bytes);
+        metrics.sent_bytes.inc_by(backup.bytes);
+        metrics.uploads_ok.inc();
+        Ok(())
+    }
+
+    /// Reads the whole catalog again, and returns it with the revision that it describes.
+    async fn read_fresh_catalog(&self) -> Result<(Catalog, Revision), Error> {
+        self.watchdog
+            .suspend_during(self.session.repository().hash_export())
+            .await?;
+        self.session.invalidate().await;
+        let revision = self.fetch_revision().await?;
+        let catalog = self.session.lock(&revision).await?.catalog.clone();
+        Ok((catalog, revision))
+    }
+
+    /// Copies `backup` to the configured name.
+    async fn export(&self, backup: Backup) -> Result<Exported, Error> {
+        let (catalog, _) = self.read_fresh_catalog().await?;
+        if let Export::Unread(_) = catalog.export {
+            return Err(Error::Invalid(format!(
+                "another program is writing to {}",
+                catalog.location
+            )));
+        }
+        if catalog.export == Export::Hashed(backup.hash) {
+            return Ok(Exported::Identical);
+        }
+        if has_other_quorlite_head(&catalog) {
+            return Ok(Exported::Blocked);
+        }
+        let wrap = |body| abort_on_stop(self.session.stop.clone(), body);
+        let exporting = self
+            .session
+            .repository()
+            .export(&backup, catalog.find_exported().copied(), wrap);
+        // A server-side copy reports no progress. The storage client's timeouts limit each request.
+        self.watchdog.suspend_during(exporting).await?;
+        self.session.invalidate().await;
+        Ok(Exported::Copied)
+    }
+
+    /// Deletes what has expired. A failure is reported as a problem, and is retried.
+    async fn remove_expired_objects(&mut self) {
+        self.deletion_retry_at = Instant::now() + DELETION_RETRY_DELAY;
+        let Session {
+            config, metrics, node, ..
+        } = self.session;
+        let keeps_only_latest =
+            config.retention == Retention::default() && !config.is_timestamped && config.archive_delay.is_none();
+        let retention = if keeps_only_latest {
+            Retention {
+                last: Some(1),
+                days: None,
+            }
+        } else {
+            config.retention
+        };
+        let removal = async {
+            let (catalog, revision) = self.read_fresh_catalog().await?;
+            // The old backups of a corrupt database may be its only intact copies.
+            if !is_database_trusted(node) || !auto_backups_enabled(node).await? {
+                return Ok(());
+            }
+            let lineage = Vec::from_iter(revision.lineage.timelines.iter().map(|timeline| timeline.id));
+            let expired = retention.select_expired(&catalog, config.interval, &lineage);
+            let steps = expired.list_steps(&catalog);
+            let removed = self
+                .watchdog
+                .suspend_during(config.repository.remove_expired(&expired, &steps))
+                .await;
+            if !steps.is_empty() {
+                self.session.invalidate().await;
+            }
+            removed?;
+            metrics.deletions_ok.inc_by(expired.backups.len() as u64);
+            Ok::<(), Error>(())
+        };
+        let error = removal.await.err();
+        if let Some(error) = &error {
+            metrics.deletions_failed.inc();
+            warn!(%error, "could not delete expired backups");
+        }
+        self.session
+            .set_notice(Notice::Retention, error.map(|error| error.to_string()));
+    }
+}
+
+fn has_other_quorlite_head(catalog: &Catalog) -> bool {
+    let mut ends = heads::list_ends(catalog).into_iter();
+    ends.any(|end| !end.is_own && end.retired_us.is_none() && !catalog.is_foreign(end.point.timeline))
+}

@@ -1,0 +1,508 @@
+//! The half of the scheduler that uploads the Raft log, and compacts what it has uploaded.
+//!
+//! A new leader resumes where the stored log of its history ends. If the Raft log no longer has the next entry, the
+//! leader requests an extra backup, and continues after it. Until a log has a backup from which it can be replayed, its
+//! entries are held back, so that the newest stored state stays restorable.
+//!
+//! A new cluster accepts writes without waiting for the storage. Its first backup is therefore the empty database at
+//! entry 0, which is rebuilt from the log, so that even the first write can be found and undone.
+
+use std::time::{Duration, SystemTime};
+
+use futures_util::{StreamExt, stream};
+use store::history::Point;
+use store::member::Leadership;
+use store::node::archive::{ArchiveSegment, NextSegment, VerifiedContent};
+use store::node::backup::Revision;
+use store::problems::{ProblemKind, Watchdog};
+use tokio::time::{Instant, MissedTickBehavior};
+use tracing::{info, warn};
+
+use crate::catalog::DamagedObjects;
+use crate::error::Error;
+use crate::local_database::{create_scratch_dir, database_bytes, is_database_trusted};
+use crate::names::{Backup, BackupKind, Segment, identify_release};
+use crate::planner::Planner;
+use crate::repository::{Settings, compress};
+use crate::scheduler::session::{DELETION_RETRY_DELAY, Notice, Session, View};
+use crate::status::LogArchiveStatus;
+use crate::storage::object::ObjectUpload;
+use crate::timestamp::now_us;
+
+/// Target size of the entries in one log segment, before compression. Compressing a segment takes a few times this much
+/// memory.
+const SEGMENT_TARGET_BYTES: usize = 8 * 1024 * 1024;
+
+/// Entries that change nothing are uploaded only with the next write, or once there are this many.
+const IDLE_ENTRIES_MAX: usize = 1000;
+
+/// Small segments are compacted once the first is this old, or once there are this many.
+const COMPACTION_AGE: Duration = Duration::from_secs(300);
+const COMPACTION_COUNT: usize = 300;
+
+/// An extra backup is due when the entries since the last backup are larger than both the database and this minimum,
+/// which can be replayed within seconds.
+const LOG_BYTES_MIN: u64 = 16 * 1024 * 1024;
+
+/// The end of the stored log.
+#[derive(Clone, Copy)]
+struct Cursor {
+    /// The ID of the timeline with which the log began after a restore. It is 0 once that is no longer known.
+    restore: u64,
+    index: u64,
+    /// The time of the last write at or before `index`.
+    clock_us: i64,
+}
+
+/// What the catalog says about the stored log.
+#[derive(Clone, Copy, Default)]
+struct Assessment {
+    history: u64,
+    /// Whether the entries after the cursor can be restored once they are stored, if necessary with `--force`.
+    has_base: bool,
+    is_restorable: bool,
+}
+
+/// Contiguous segments of this leader that have not been compacted.
+struct SmallSegments {
+    since: Instant,
+    /// Only an upload makes compaction due, so that an idle cluster writes nothing.
+    is_due: bool,
+    segments: Vec<Segment>,
+    /// The revision of the last segment, and the hashes of all of them.
+    revision: String,
+    content_hashes: Vec<VerifiedContent>,
+}
+
+pub(super) struct LogUploader<'s> {
+    session: &'s Session<'s>,
+    cursor: Option<Cursor>,
+    /// The version of the catalog and the applied index after the last tick that left nothing to do.
+    settled: Option<(u64, u64)>,
+    assessment: Assessment,
+    small: Option<SmallSegments>,
+    /// Compacted segments that could not be deleted.
+    undeleted: Vec<Segment>,
+    /// When their deletion was last attempted.
+    deleted_at: Instant,
+    watchdog: Watchdog,
+}
+
+impl<'s> LogUploader<'s> {
+    pub fn new(session: &'s Session<'s>) -> Self {
+        let task = format!(
+            "archiving the log to {}.archive",
+            session.repository().destination.describe()
+        );
+        Self {
+            session,
+            cursor: None,
+            settled: None,
+            assessment: Assessment::default(),
+            small: None,
+            undeleted: Vec::new(),
+            deleted_at: Instant::now(),
+            watchdog: session
+                .node
+                .monitor()
+                .problems()
+                .add_watchdog(ProblemKind::ArchiveFailing, task),
+        }
+    }
+
+    /// Uploads new entries every `delay` until the session stops, and then once more.
+    pub async fn run(mut self, delay: Duration) {
+        let mut stop = self.session.stop.clone();
+        let mut ticks = tokio::time::interval(delay);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let is_last = tokio::select! {
+                biased;
+                _ = stop.changed() => true,
+                _ = ticks.tick() => false,
+            };
+            if !self.session.node.is_leader(Leadership::Elected) {
+                if is_last {
+                    return;
+                }
+                continue;
+            }
+            let error = self.tick().await.err().map(|error| error.to_string());
+            match &error {
+                Some(error) => self.watchdog.record_failure(error),
+                None => self.watchdog.clear(),
+            }
+            if is_last {
+                if let Some(error) = error {
+                    warn!(
+                        error,
+                        "could not archive the latest entries; the next leader will upload them"
+                    );
+                }
+                return;
+            }
+            self.update_status(|status| status.error = error);
+        }
+    }
+
+    fn update_status(&self, change: impl FnOnce(&mut LogArchiveStatus)) {
+        self.session
+            .status
+            .update(|status| change(status.archive.get_or_insert_default()));
+    }
+
+    async fn tick(&mut self) -> Result<(), Error> {
+        let session = self.session;
+        loop {
+            let now = SystemTime::now();
+            // The wait for the writer has its own problem.
+            let revision = self
+                .watchdog
+                .suspend_during(session.node.backups().fetch_revision())
+                .await?;
+            let mut view = session.lock(&revision).await?;
+            if revision.is_pristine {
+                return Ok(());
+            }
+            let mut stored = self
+                .settled
+                .filter(|settled| *settled == (view.version, revision.index))
+                .map(|_| revision.index);
+            if stored.is_none() {
+                let revision = session.ensure_timeline(&mut view, revision).await?;
+                match self.advance(&mut view, &revision).await? {
+                    Step::Continue => continue,
+                    Step::Wait => {}
+                    Step::Reached(index) => stored = Some(index),
+                }
+                self.settled = stored.map(|index| (view.version, index));
+            }
+            drop(view);
+            self.update_status(|status| {
+                status.history = Some(self.assessment.history);
+                status.index = stored.unwrap_or(self.cursor.map_or(0, |cursor| cursor.index));
+                status.restorable_until = match stored {
+                    _ if !self.assessment.is_restorable => None,
+                    Some(_) => Some(now),
+                    None => status.restorable_until,
+                };
+            });
+            if !self.undeleted.is_empty() && self.deleted_at.elapsed() >= DELETION_RETRY_DELAY {
+                self.remove_originals().await;
+            }
+            return self.compact_if_due(0).await;
+        }
+    }
+
+    /// Uploads at most one segment.
+    async fn advance(&mut self, view: &mut View, revision: &Revision) -> Result<Step, Error> {
+        let restore = revision
+            .lineage
+            .timelines
+            .iter()
+            .rfind(|it| !it.continues_log())
+            .map_or(0, |it| it.id);
+        if self.cursor.is_none_or(|cursor| cursor.restore != restore) {
+            self.cursor = self.resume(view, revision, restore).await?;
+            self.small = None;
+        }
+        self.assess(view, revision);
+        let next = match self.cursor {
+            Some(cursor) => {
+                let reading = self
+                    .session
+                    .node
+                    .archive()
+                    .read_segment_after(cursor.index, SEGMENT_TARGET_BYTES);
+                self.watchdog.suspend_during(reading).await?
+            }
+            None => NextSegment::Gap,
+        };
+        let segment = match next {
+            NextSegment::UpToDate => return Ok(Step::Reached(self.cursor.map_or(0, |cursor| cursor.index))),
+            NextSegment::Gap => return Ok(self.skip_gap(view, restore)),
+            NextSegment::Segment(segment) => segment,
+        };
+        let is_latest = segment.clock_us.is_some();
+        // Another timeline has begun, which must be recorded first.
+        if Some(segment.timeline) != revision.point().map(|point| point.timeline) {
+            return Ok(Step::Wait);
+        }
+        if is_latest && segment.entries.len() < IDLE_ENTRIES_MAX && segment.is_idle() {
+            return Ok(Step::Reached(segment.range().1));
+        }
+        // A backlog is uploaded even without a backup, or a long backup of a busy database would end in another gap.
+        if is_latest && !self.assessment.has_base {
+            return Ok(Step::Wait);
+        }
+        let last = segment.range().1;
+        let uploaded = self.upload(view, segment).await?;
+        self.assess(view, revision);
+        Ok(if is_latest && uploaded == last {
+            Step::Reached(last)
+        } else {
+            Step::Continue
+        })
+    }
+
+    /// Finds the end of the stored log. Returns `None` if the log cannot be archived until there is a backup.
+    async fn resume(&self, view: &mut View, revision: &Revision, restore: u64) -> Result<Option<Cursor>, Error> {
+        let stored = Planner::for_own_history(&view.catalog, self.session.access()).and_then(|planner| {
+            let log = planner.latest_log();
+            // A run in which this history branches off does not show the time of the branch, so repeat its entries.
+            let legs = log.legs.iter().map(|leg| match leg.run.span {
+                span if leg.last == span.last => (span.last, span.end_us),
+                span => (leg.start(), span.start_us),
+            });
+            let base = log.backups.iter().rfind(|backup| backup.is_replayable);
+            let restored = log.restores.first().filter(|it| !it.continues_log());
+            let base = base.map(|backup| (backup.point.index, backup.clock_us));
+            legs.max()
+                .or(base)
+                .or(restored.map(|it| (it.first_index, it.started_us)))
+        });
+        let start = match stored {
+            Some(start) => Some(start),
+            None => self.store_initial_backup(view, revision).await?,
+        };
+        info!(index = start.map(|(index, _)| index), "resuming log archiving");
+        Ok(start.map(|(index, clock_us)| Cursor {
+            restore,
+            index,
+            clock_us,
+        }))
+    }
+
+    /// Stores the empty database at entry 0, and returns that index and its time. Returns `None` if the Raft log does not
+    /// reach from there to the first write.
+    async fn store_initial_backup(&self, view: &mut View, revision: &Revision) -> Result<Option<(u64, i64)>, Error> {
+        let node = self.session.node;
+        let scratch = create_scratch_dir(node)?;
+        let database = node.archive().build_initial_backup(scratch.path().to_owned()).await?;
+        let (Some(database), Some(point)) = (database, revision.point()) else {
+            return Ok(None);
+        };
+        let Some(first_write_us) = self.find_first_write_time_us().await? else {
+            return Ok(None);
+        };
+        let repository = self.session.repository();
+        let mut backup = Backup {
+            point: Point { index: 0, ..point },
+            taken_us: now_us(),
+            // No earlier time is part of the history.
+            clock_us: first_write_us - 1,
+            kind: BackupKind::Extra,
+            is_replayable: true,
+            key: repository.destination.key_id(),
+            release: identify_release(),
+            ..Backup::default()
+        };
+        let upload = ObjectUpload::from_bytes(compress(database).await?);
+        let (bytes, digest) = repository
+            .destination
+            .put(&backup.file_path(&view.catalog.name), upload)
+            .await?;
+        backup.bytes = bytes;
+        backup.hash = digest.prefix;
+        repository.put_manifest(&backup, digest, Settings::default()).await?;
+        view.catalog.add_backup(backup);
+        view.version += 1;
+        Ok(Some((0, backup.clock_us)))
+    }
+
+    async fn find_first_write_time_us(&self) -> Result<Option<i64>, Error> {
+        let archive = self.session.node.archive();
+        let mut last = 0;
+        while let NextSegment::Segment(segment) = archive.read_segment_after(last, SEGMENT_TARGET_BYTES).await? {
+            for entry in &segment.entries {
+                if let Some(time_us) = entry.describe()?.time_us {
+                    return Ok(Some(time_us));
+                }
+            }
+            last = segment.range().1;
+        }
+        Ok(None)
+    }
+
+    /// Moves the cursor to the first backup after it, or requests such a backup.
+    fn skip_gap(&mut self, view: &mut View, restore: u64) -> Step {
+        let planner = Planner::for_own_history(&view.catalog, self.session.access());
+        let backups = planner.iter().flat_map(|planner| &planner.latest_log().backups);
+        let stored = backups
+            .filter(|it| it.is_replayable)
+            .map(|it| (it.point.index, it.clock_us));
+        let after = self.cursor.map(|cursor| cursor.index);
+        let next = stored
+            .chain(view.started_backup)
+            .filter(|(index, _)| Some(*index) > after)
+            .min();
+        let Some((index, clock_us)) = next else {
+            view.extra_reason = Some("log entries were discarded or replaced before they were archived");
+            return Step::Wait;
+        };
+        self.cursor = Some(Cursor {
+            restore,
+            index,
+            clock_us,
+        });
+        Step::Continue
+    }
+
+    /// Determines whether the log has a backup, and whether it needs a newer one.
+    fn assess(&mut self, view: &mut View, revision: &Revision) {
+        let access = self.session.access();
+        let Some(planner) = Planner::for_own_history(&view.catalog, access.clone()) else {
+            return;
+        };
+        let log = planner.latest_log();
+        let base = log.find_base_for_archiving(self.cursor.map_or(u64::MAX, |cursor| cursor.index), &access);
+        let is_outgrown = |base: &Backup| {
+            let later = log.legs.iter().filter(|leg| leg.start() >= base.point.index);
+            let bytes = later.map(|leg| leg.run.span.entry_bytes).fold(0, u64::saturating_add);
+            bytes > LOG_BYTES_MIN && bytes > database_bytes(self.session.node)
+        };
+        let reason = match base {
+            None => Some("the log archive has no usable backup"),
+            // A newer backup would be suspect.
+            Some(_) if access.is_forced => None,
+            Some(base) if base.point.index < revision.lineage.last_repair_index() => Some("a node was repaired"),
+            // This release may apply the earlier entries differently.
+            Some(base) if base.release != identify_release() => Some("the release has changed"),
+            Some(base) => is_outgrown(base).then_some("the log has outgrown the database"),
+        };
+        self.assessment = Assessment {
+            history: planner.history.id,
+            has_base: base.is_some(),
+            is_restorable: base.is_some_and(|base| !view.catalog.is_suspect(base)),
+        };
+        view.extra_reason = reason;
+    }
+
+    /// Uploads the entries after the cursor, and returns the last index that was uploaded.
+    async fn upload(&mut self, view: &mut View, mut content: ArchiveSegment) -> Result<u64, Error> {
+        let cursor = self.cursor.ok_or(Error::Stopped)?;
+        let (start_us, end_us) = content.truncate_at_clock_regression(cursor.clock_us)?;
+        if !is_database_trusted(self.session.node) {
+            content.discard_hashes();
+        }
+        let destination = &self.session.repository().destination;
+        let (first, last) = content.range();
+        let mut segment = Segment {
+            timeline: content.timeline,
+            first,
+            last,
+            key: destination.key_id(),
+            entry_bytes: content.entries.iter().map(|entry| entry.body.len() as u64).sum(),
+            start_us,
+            end_us,
+            hash: 0,
+        };
+        self.compact_if_due(segment.entry_bytes).await?;
+        let revision = content.revision.clone();
+        let content_hashes = content.content_hashes.clone();
+        self.watchdog
+            .begin_step(destination.upload_pause_max(segment.entry_bytes));
+        let bytes = self.session.repository().put_segment(&mut segment, content).await?;
+        self.watchdog.record_progress();
+        view.catalog
+            .add_log_object(&segment.name(), bytes, &DamagedObjects::new());
+        view.catalog.merge_runs();
+        view.version += 1;
+        view.has_uploaded = true;
+        self.cursor = Some(Cursor {
+            index: last,
+            clock_us: end_us,
+            ..cursor
+        });
+        self.add_small_segment(segment, revision, content_hashes);
+        Ok(last)
+    }
+
+    fn add_small_segment(&mut self, segment: Segment, revision: String, content_hashes: Vec<VerifiedContent>) {
+        // Other histories may need the segments of an earlier timeline, so those are never rewritten.
+        let continues = |small: &SmallSegments| {
+            small.segments.last().is_some_and(|last| {
+                (last.timeline, last.last + 1, last.end_us) == (segment.timeline, segment.first, segment.start_us)
+            })
+        };
+        let mut small = self.small.take().filter(continues).unwrap_or_else(|| SmallSegments {
+            since: Instant::now(),
+            is_due: false,
+            segments: Vec::new(),
+            revision: String::new(),
+            content_hashes: Vec::new(),
+        });
+        small.segments.push(segment);
+        small.revision = revision;
+        small.content_hashes.extend(content_hashes);
+        small.content_hashes.sort_by_key(|hash| hash.index);
+        small.content_hashes.dedup();
+        small.is_due = small.segments.len() >= COMPACTION_COUNT || small.since.elapsed() >= COMPACTION_AGE;
+        self.small = Some(small);
+    }
+
+    /// Replaces the small segments with one segment, if an upload has made that due, or if `next_bytes` more bytes of
+    /// entries would not fit.
+    async fn compact_if_due(&mut self, next_bytes: u64) -> Result<(), Error> {
+        let count_bytes = |small: &SmallSegments| small.segments.iter().map(|it| it.entry_bytes).sum::<u64>();
+        let is_due =
+            |small: &mut SmallSegments| small.is_due || count_bytes(small) + next_bytes > SEGMENT_TARGET_BYTES as u64;
+        let Some(small) = self.small.take_if(is_due) else {
+            return Ok(());
+        };
+        // While the storage denies deletions, compaction would only add objects.
+        let ([first, .., last], true) = (&small.segments[..], self.remove_originals().await) else {
+            return Ok(());
+        };
+        let mut segment = Segment {
+            first: first.first,
+            start_us: first.start_us,
+            entry_bytes: count_bytes(&small),
+            ..*last
+        };
+        let archive = self.session.node.archive();
+        let NextSegment::Segment(mut content) = archive
+            .read_segment_after(segment.first - 1, 2 * SEGMENT_TARGET_BYTES)
+            .await?
+        else {
+            return Ok(());
+        };
+        content.truncate_after(segment.last);
+        if content.range() != (segment.first, segment.last) {
+            return Ok(());
+        }
+        let content = ArchiveSegment {
+            timeline: segment.timeline,
+            revision: small.revision,
+            content_hashes: small.content_hashes,
+            ..content
+        };
+        self.session.repository().put_segment(&mut segment, content).await?;
+        self.undeleted = small.segments;
+        self.remove_originals().await;
+        Ok(())
+    }
+
+    /// Deletes the segments that have been compacted, and returns whether none are left.
+    async fn remove_originals(&mut self) -> bool {
+        self.deleted_at = Instant::now();
+        let segments = stream::iter(self.undeleted.clone()).map(Ok);
+        let error = self.session.repository().remove_segments(segments).await.err();
+        if error.is_none() {
+            self.undeleted.clear();
+        }
+        self.session
+            .set_notice(Notice::Compaction, error.map(|error| error.to_string()));
+        self.undeleted.is_empty()
+    }
+}
+
+/// The outcome of [`LogUploader::advance`].
+enum Step {
+    /// More entries can be uploaded at once.
+    Continue,
+    /// The next entries have to wait, e.g. for a backup.
+    Wait,
+    /// All applied entries that change the database are stored. Contains the applied index.
+    Reached(u64),
+}

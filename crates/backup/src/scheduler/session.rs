@@ -1,0 +1,201 @@
+//! What the two halves of the scheduler share during one term: the catalog, and the timeline to which they write.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use store::Node;
+use store::history::Lineage;
+use store::node::backup::Revision;
+use store::problems::{Finding, ProblemKind, Reporter};
+use tokio::sync::{self, MutexGuard, watch};
+use tokio::time::Instant;
+
+use crate::catalog::{Catalog, DamagedObjects, DatabasePosition};
+use crate::config::AutoBackup;
+use crate::error::Error;
+use crate::local_database::is_database_trusted;
+use crate::names::Record;
+use crate::planner::log::Access;
+use crate::repository::Repository;
+use crate::scheduler::counters::SchedulerMetrics;
+use crate::status::BackupStatus;
+
+/// How often a leader reads the whole catalog if nothing else makes it do so.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// How long to wait before a failed deletion is tried again.
+pub(super) const DELETION_RETRY_DELAY: Duration = Duration::from_secs(30);
+
+pub(super) struct Session<'s> {
+    pub config: &'s AutoBackup,
+    pub node: &'s Node,
+    pub status: &'s BackupStatus,
+    pub metrics: &'s SchedulerMetrics,
+    /// Closed when this node is no longer the leader, or is shutting down.
+    pub stop: watch::Receiver<()>,
+    view: sync::Mutex<View>,
+    /// The errors and the problems that `last_error` reports, most important first.
+    notices: Mutex<[Option<String>; Notice::COUNT]>,
+    reporter: Reporter,
+}
+
+/// The leader's picture of the repository. The leader adds its own uploads, so it rarely needs to list anything.
+#[derive(Default)]
+pub(super) struct View {
+    pub catalog: Catalog,
+    /// When the catalog was read, or `None` if it has to be read before it is used.
+    pub read_at: Option<Instant>,
+    /// Increases whenever the catalog changes.
+    pub version: u64,
+    /// The newest revision that either half of the scheduler has seen.
+    revision: Option<Revision>,
+    /// Whether this session has stored the marker, which may have been lost.
+    has_marker: bool,
+    /// Whether anything has been uploaded since the last check for other histories.
+    pub has_uploaded: bool,
+    /// Why the log archive needs an extra backup, if it does.
+    pub extra_reason: Option<&'static str>,
+    /// The index and the clock of the last backup that was started. After a gap, the log continues from there.
+    pub started_backup: Option<(u64, i64)>,
+}
+
+/// A cause of `last_error`.
+#[derive(Clone, Copy)]
+pub(super) enum Notice {
+    /// Has its own watchdog.
+    Failure,
+    Conflict,
+    FailedDrill,
+    Unrestorable,
+    Retention,
+    Compaction,
+}
+
+impl Notice {
+    const COUNT: usize = 6;
+
+    /// The problem of each notice, in order.
+    const PROBLEMS: [Option<ProblemKind>; Self::COUNT] = [
+        None,
+        Some(ProblemKind::BackupConflict),
+        Some(ProblemKind::BackupUnrestorable),
+        Some(ProblemKind::BackupUnrestorable),
+        Some(ProblemKind::BackupDeletionFailing),
+        Some(ProblemKind::BackupDeletionFailing),
+    ];
+}
+
+impl<'s> Session<'s> {
+    pub fn new(
+        config: &'s AutoBackup,
+        node: &'s Node,
+        status: &'s BackupStatus,
+        metrics: &'s SchedulerMetrics,
+        stop: watch::Receiver<()>,
+    ) -> Self {
+        Self {
+            config,
+            node,
+            status,
+            metrics,
+            stop,
+            view: sync::Mutex::default(),
+            notices: Mutex::default(),
+            reporter: node.monitor().problems().add_reporter(),
+        }
+    }
+
+    pub fn repository(&self) -> &'s Repository {
+        &self.config.repository
+    }
+
+    /// Returns what the plans of the cluster's own history may use. A corrupt database can only yield suspect backups, so
+    /// those have to do until it is repaired.
+    pub fn access(&self) -> Access {
+        Access {
+            keys: Some(vec![self.repository().destination.key_id()]),
+            is_forced: !is_database_trusted(self.node),
+        }
+    }
+
+    /// Sets or clears a notice, and the problem that belongs to it.
+    pub fn set_notice(&self, notice: Notice, text: Option<String>) {
+        let mut notices = self.notices.lock();
+        notices[notice as usize] = text;
+        let mut findings = Vec::from_iter(
+            notices
+                .iter()
+                .zip(Notice::PROBLEMS)
+                .filter_map(|(text, kind)| kind.zip(text.clone())),
+        );
+        findings.dedup_by_key(|(kind, _)| *kind);
+        self.reporter
+            .report(findings.into_iter().map(|(kind, text)| Finding::new(kind, text)));
+        self.status
+            .update(|status| status.error = notices.iter().flatten().next().cloned());
+    }
+
+    pub fn has_notice(&self, notice: Notice) -> bool {
+        self.notices.lock()[notice as usize].is_some()
+    }
+
+    /// Makes the next call to [`Self::lock`] read the catalog.
+    pub async fn invalidate(&self) {
+        self.view.lock().await.read_at = None;
+    }
+
+    /// Returns the view, in which the database is at `revision` and all of its timelines are stored.
+    pub async fn lock(&self, revision: &Revision) -> Result<MutexGuard<'_, View>, Error> {
+        let mut view = self.view.lock().await;
+        if view.read_at.is_none_or(|read_at| read_at.elapsed() >= REFRESH_INTERVAL) {
+            // The old catalog may be large.
+            view.read_at = None;
+            view.catalog = Catalog::default();
+            view.catalog = self.repository().read_catalog(&DamagedObjects::new()).await?;
+            view.read_at = Some(Instant::now());
+            view.has_uploaded = false;
+            view.version += 1;
+        }
+        self.store_records(&mut view, revision).await?;
+        Ok(view)
+    }
+
+    async fn store_records(&self, view: &mut View, revision: &Revision) -> Result<(), Error> {
+        // The other half may have begun a timeline while the caller was waiting for the view.
+        let newer = view.revision.take().filter(|known| known.index > revision.index);
+        let revision = view.revision.insert(newer.unwrap_or_else(|| revision.clone())).clone();
+        view.catalog
+            .set_database(&revision.lineage, DatabasePosition::new(&revision, 0));
+        for record in Record::list_for(&revision.lineage) {
+            // A repair or a retirement matters only as long as its timeline does.
+            let is_relevant = view.catalog.histories.timeline(record.timeline()).is_some();
+            if !is_relevant || view.catalog.records.contains_key(&record.name()) {
+                continue;
+            }
+            if !view.has_marker {
+                self.repository().put_marker().await?;
+                view.has_marker = true;
+            }
+            self.repository().put_record(&record).await?;
+            view.catalog.add_record(record);
+            view.version += 1;
+        }
+        Ok(())
+    }
+
+    /// Begins a timeline unless this term has one, and returns the revision afterward. `view` must have been locked for
+    /// `revision`, because during an outage, elections would otherwise push unrecorded timelines out of the lineage.
+    pub async fn ensure_timeline(&self, view: &mut View, revision: Revision) -> Result<Revision, Error> {
+        if self.node.archive().leads_timeline(&revision.lineage) {
+            return Ok(revision);
+        }
+        self.begin_timeline(view, &revision.lineage).await
+    }
+
+    pub async fn begin_timeline(&self, view: &mut View, previous: &Lineage) -> Result<Revision, Error> {
+        self.node.archive().begin_timeline(previous).await?;
+        let revision = self.node.backups().fetch_revision().await?;
+        self.store_records(view, &revision).await?;
+        Ok(revision)
+    }
+}

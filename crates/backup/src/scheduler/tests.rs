@@ -1,0 +1,715 @@
+//! Tests the scheduler and the restores together, with real nodes and a test bucket with fault injection.
+
+use std::time::{Duration, SystemTime};
+
+use fake_bucket::{Fault, Object, StoppableTask, TestBucket};
+use protocol::entry::SettingsChange;
+use protocol::request::{RequestKind, Statement};
+use service::testing::{SingleNode, TEST_TIMEOUT, test_options};
+use service::{Caller, ServiceOptions};
+use tempfile::NamedTempFile;
+
+use crate::reports::{Listing, Progress, RestoreReport, RestoreRequest, SearchReport, SearchRequest};
+use crate::scheduler::Scheduler;
+use crate::scheduler::counters::SchedulerMetrics;
+use crate::status::AutoBackupState;
+use crate::timestamp::{format_rfc3339, now_us};
+use crate::{AutoBackup, AutoRestore, Backups, Offline, Restore};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+const CONTINUOUS: &str = r#""interval": "1h", "continuous": true, "delay": "10ms","#;
+const HOURLY: &str = r#""interval": "1h","#;
+const FREQUENT: &str = r#""interval": "20ms","#;
+
+const EXPORT: &str = "db/main.gz";
+
+/// A single-node cluster with its backup configuration.
+struct Fixture {
+    node: SingleNode,
+    bucket: TestBucket,
+    config: NamedTempFile,
+    backups: Backups,
+    task: Option<StoppableTask>,
+}
+
+fn write_config(bucket: &TestBucket, fields: &str, path: &str) -> NamedTempFile {
+    let config = NamedTempFile::new().unwrap();
+    let text = format!(r#"{{"type": "s3", {fields} "sub": {}}}"#, bucket.s3_sub_config(path));
+    std::fs::write(config.path(), text).unwrap();
+    config
+}
+
+fn caller() -> Caller {
+    Caller::internal(TEST_TIMEOUT)
+}
+
+fn at(target: impl ToString) -> RestoreRequest {
+    RestoreRequest {
+        at: target.to_string(),
+        ..RestoreRequest::default()
+    }
+}
+
+impl Fixture {
+    async fn start(fields: &str) -> Self {
+        Self::start_with(TestBucket::start().await, fields).await
+    }
+
+    async fn start_with(bucket: TestBucket, fields: &str) -> Self {
+        let options = ServiceOptions {
+            takes_auto_backups: true,
+            ..test_options()
+        };
+        let node = SingleNode::start(options).await;
+        let mut fixture = Self {
+            backups: Backups::new(None, node.service.clone()),
+            config: write_config(&bucket, fields, EXPORT),
+            node,
+            bucket,
+            task: None,
+        };
+        fixture.restart(fields).await;
+        fixture
+    }
+
+    async fn stop(&mut self) {
+        if let Some(task) = self.task.take() {
+            task.stop().await;
+        }
+    }
+
+    /// Starts a new scheduler, which knows as little as after a restart or an election.
+    async fn restart(&mut self, fields: &str) {
+        self.stop().await;
+        self.config = write_config(&self.bucket, fields, EXPORT);
+        let config = AutoBackup::read(self.config.path()).unwrap();
+        self.backups = Backups::new(Some(&config), self.node.service.clone());
+        let status = self.backups.status().clone();
+        let scheduler = Scheduler::new(config, self.node.service.clone(), status, SystemTime::now());
+        self.task = Some(StoppableTask::start(|stop| scheduler.run(stop)));
+    }
+
+    /// Executes a write, and returns its log index and the content hash afterward.
+    async fn write(&self, sql: &str) -> (u64, u64) {
+        let writer = self.node.node.writer();
+        let write = writer.stamp(vec![Statement::new(sql)], RequestKind::Execute, true);
+        let reply = writer.write(write, TEST_TIMEOUT).await.unwrap();
+        assert!(reply.error.is_none(), "{reply:?}");
+        (reply.index, self.content_hash().await)
+    }
+
+    async fn write_and_archive(&self, sql: &str) -> (u64, u64) {
+        let written = self.write(sql).await;
+        self.wait_until_archived().await;
+        written
+    }
+
+    async fn change_settings(&self, change: SettingsChange) {
+        self.node
+            .node
+            .writer()
+            .change_settings(change, TEST_TIMEOUT)
+            .await
+            .unwrap();
+    }
+
+    async fn content_hash(&self) -> u64 {
+        self.node.node.integrity().content_hash().await.unwrap().hash
+    }
+
+    fn state(&self) -> AutoBackupState {
+        self.backups.status().current_state().unwrap()
+    }
+
+    fn metrics(&self) -> SchedulerMetrics {
+        SchedulerMetrics::register(self.node.node.metrics())
+    }
+
+    async fn wait_until(&self, condition: impl Fn() -> bool) {
+        let mut ticks = tokio::time::interval(POLL_INTERVAL);
+        let waited = tokio::time::timeout(TEST_TIMEOUT, async {
+            while !condition() {
+                ticks.tick().await;
+            }
+        });
+        assert!(
+            waited.await.is_ok(),
+            "{:#?} {:?}",
+            self.bucket.object_names(),
+            self.state()
+        );
+    }
+
+    async fn wait_until_archived(&self) {
+        let now = SystemTime::now();
+        self.wait_until(|| self.state().archive.is_some_and(|it| it.restorable_until > Some(now)))
+            .await;
+    }
+
+    fn has_problem(&self, name: &str) -> bool {
+        self.node
+            .node
+            .monitor()
+            .problems()
+            .list()
+            .iter()
+            .any(|problem| problem.name == name)
+    }
+
+    /// Returns the paths that contain `text`.
+    fn find_objects(&self, text: &str) -> Vec<String> {
+        self.bucket
+            .object_names()
+            .into_iter()
+            .filter(|name| name.contains(text))
+            .collect()
+    }
+
+    fn damage(&self, path: &str) {
+        let mut object = self.bucket.object(path).unwrap();
+        *object.bytes.last_mut().unwrap() ^= 1;
+        self.bucket.put(path, object);
+    }
+
+    async fn back_up(&self) {
+        self.backups.take_backup(&caller(), &Progress::default()).await.unwrap();
+    }
+
+    async fn list(&self) -> Listing {
+        self.backups.list(&caller()).await.unwrap()
+    }
+
+    async fn search(&self, contains: &str, count_max: usize) -> SearchReport {
+        let request = SearchRequest {
+            since: "2000-01-01".to_owned(),
+            contains: contains.to_owned(),
+            count_max,
+            ..SearchRequest::default()
+        };
+        self.backups
+            .search(&caller(), &request, &Progress::default())
+            .await
+            .unwrap()
+    }
+
+    async fn find_drill_problem(&self) -> Option<String> {
+        let request = RestoreRequest::default();
+        self.backups
+            .run_drill(&caller(), &request, &Progress::default())
+            .await
+            .unwrap()
+            .problem
+    }
+
+    async fn restore(&self, request: &RestoreRequest) -> Result<RestoreReport, String> {
+        let restored = self
+            .backups
+            .restore_backup(&caller(), request, "", &Progress::default())
+            .await;
+        restored.map_err(|error| error.to_string())
+    }
+
+    /// Restores without the node, and returns the content hash.
+    async fn restore_offline(&self, request: &RestoreRequest) -> Result<u64, String> {
+        let dir = tempfile::tempdir().unwrap();
+        let repository = Offline::open(self.config.path()).unwrap();
+        let restored = repository
+            .restore(request, dir.path(), Vec::new(), &Progress::default())
+            .await;
+        Ok(restored
+            .map_err(|error| error.to_string())?
+            .replay
+            .content_hash()
+            .unwrap())
+    }
+
+    async fn assert_newest_is_current(&self) {
+        assert_eq!(self.restore_offline(&at("")).await, Ok(self.content_hash().await));
+    }
+
+    async fn assert_refused(&self, request: &RestoreRequest, text: &str) {
+        let error = self.restore_offline(request).await.unwrap_err();
+        assert!(error.contains(text), "{error}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_write_is_found_and_restorable_across_a_restart() {
+    let mut fixture = Fixture::start(CONTINUOUS).await;
+    fixture.stop().await;
+    let empty = fixture.content_hash().await;
+    let mut states = vec![fixture.write("CREATE TABLE t(v DEFAULT (random()))").await];
+    for number in 1..4 {
+        fixture.restart(CONTINUOUS).await;
+        states.push(fixture.write(&format!("INSERT INTO t(rowid) VALUES({number})")).await);
+        // A leader that stops uploads what is left.
+        fixture.stop().await;
+    }
+    assert_eq!(fixture.find_objects("/backups/").len(), 1);
+    let found = fixture.search("", 100).await;
+    assert_eq!(
+        (found.entries.len(), found.has_more, &found.gaps[..]),
+        (4, false, &[][..])
+    );
+    assert_eq!(fixture.restore_offline(&at(states[0].0 - 1)).await, Ok(empty));
+    for ((index, hash), entry) in states.iter().zip(&found.entries) {
+        assert_eq!(fixture.restore_offline(&at(index)).await, Ok(*hash));
+        assert_eq!(fixture.restore_offline(&at(&entry.time)).await, Ok(*hash));
+    }
+    let latest = fixture.search("insert", 2).await;
+    assert_eq!((&latest.entries[..], latest.has_more), (&found.entries[2..], true));
+    fixture.assert_refused(&at("1h ago"), "before the start").await;
+    fixture.assert_refused(&at(1000), "after the last known position").await;
+}
+
+/// Invariant 1.
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_to_a_time_has_the_settings_of_that_time() {
+    let fixture = Fixture::start(CONTINUOUS).await;
+    fixture.write_and_archive("CREATE TABLE t(v)").await;
+    let before = at(format_rfc3339(now_us()));
+    let change = SettingsChange {
+        foreign_keys: Some(true),
+        ..SettingsChange::default()
+    };
+    fixture.change_settings(change).await;
+    let after = at(format_rfc3339(now_us()));
+    fixture.back_up().await;
+    fixture.write_and_archive("INSERT INTO t VALUES(1)").await;
+    for (target, foreign_keys) in [(before, false), (after, true)] {
+        fixture.restore(&target).await.unwrap();
+        let revision = fixture.node.node.backups().fetch_revision().await.unwrap();
+        assert_eq!(revision.foreign_keys, foreign_keys);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn time_is_restorable_after_a_clock_was_ahead_but_not_if_it_occurs_twice() {
+    let fixture = Fixture::start(CONTINUOUS).await;
+    let hour_us = 3_600_000_000;
+    fixture.write_and_archive("CREATE TABLE t(v)").await;
+    fixture.node.set_clock_offset_us(400 * 24 * hour_us);
+    fixture.write("INSERT INTO t VALUES(1)").await;
+    fixture.node.set_clock_offset_us(0);
+    let (_, hash) = fixture.write("INSERT INTO t VALUES(2)").await;
+    fixture.write_and_archive("INSERT INTO t VALUES(3)").await;
+    let target = at(&fixture.search("VALUES(2)", 1).await.entries[0].time);
+    assert_eq!(fixture.restore_offline(&target).await, Ok(hash));
+    fixture.node.set_clock_offset_us(-hour_us);
+    fixture.write("DELETE FROM t").await;
+    fixture.node.set_clock_offset_us(0);
+    fixture.write_and_archive("INSERT INTO t VALUES(4)").await;
+    fixture.assert_refused(&target, "more than once").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failed_uploads_are_reported_and_retried() {
+    let fields = format!(r#"{CONTINUOUS} "timeout": "1s","#);
+    let mut fixture = Fixture::start(&fields).await;
+    fixture.write_and_archive("CREATE TABLE t(v)").await;
+    let read_error = || fixture.state().archive.and_then(|archive| archive.error);
+    for (fault, expected) in [
+        (Fault::Status(403), "access denied"),
+        (Fault::Disconnect, ""),
+        (Fault::Hang, ""),
+    ] {
+        fixture.bucket.fail_uploads(Some(fault), 0);
+        fixture.write("INSERT INTO t VALUES(1)").await;
+        fixture
+            .wait_until(|| read_error().is_some_and(|error| error.contains(expected)))
+            .await;
+        fixture.bucket.fail_uploads(None, 0);
+        fixture.wait_until_archived().await;
+        fixture.wait_until(|| read_error().is_none()).await;
+    }
+    // Read the archive with the default timeout, so that a slow download does not fail the test.
+    fixture.restart(CONTINUOUS).await;
+    fixture.assert_newest_is_current().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn discarded_entries_are_a_gap_that_an_extra_backup_heals() {
+    let mut fixture = Fixture::start(CONTINUOUS).await;
+    let (kept, hash) = fixture.write_and_archive("CREATE TABLE t(v)").await;
+    fixture.stop().await;
+    let (lost, _) = fixture.write("INSERT INTO t VALUES(1)").await;
+    let (last, _) = fixture.write("INSERT INTO t VALUES(2)").await;
+    let node = fixture.node.node.clone();
+    assert!(node.snapshots().take(Some(0)).await.unwrap());
+    fixture.wait_until(|| node.status().purged >= last).await;
+    fixture.restart(CONTINUOUS).await;
+    fixture.wait_until_archived().await;
+    fixture.write_and_archive("INSERT INTO t VALUES(3)").await;
+    fixture.assert_newest_is_current().await;
+    assert_eq!(fixture.restore_offline(&at(kept)).await, Ok(hash));
+    fixture.assert_refused(&at(lost), "in a gap").await;
+    let gaps = fixture.search("", 100).await.gaps;
+    assert!(
+        gaps.len() == 1 && (gaps[0].first_index..=gaps[0].last_index).contains(&lost),
+        "{gaps:?}"
+    );
+    assert_eq!(
+        (fixture.metrics().uploads_ok.get(), fixture.bucket.object(EXPORT)),
+        (0, None)
+    );
+}
+
+/// Invariant 7.
+#[tokio::test(flavor = "multi_thread")]
+async fn failed_drill_is_a_problem_until_an_extra_backup_is_stored() {
+    let fixture = Fixture::start(CONTINUOUS).await;
+    fixture.write_and_archive("CREATE TABLE t(v)").await;
+    fixture.write_and_archive("INSERT INTO t VALUES(1)").await;
+    assert_eq!(fixture.find_drill_problem().await, None);
+    fixture.damage(&fixture.find_objects("/log/")[0]);
+    fixture.bucket.fail_uploads(Some(Fault::Status(403)), 0);
+    assert!(
+        fixture
+            .find_drill_problem()
+            .await
+            .unwrap()
+            .contains("could not be decompressed")
+    );
+    fixture.wait_until(|| fixture.has_problem("backup_unrestorable")).await;
+    fixture.bucket.fail_uploads(None, 0);
+    fixture.wait_until(|| !fixture.has_problem("backup_unrestorable")).await;
+    assert_eq!(fixture.find_drill_problem().await, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damaged_backup_is_bypassed_only_for_the_same_state() {
+    for (fields, has_log) in [(CONTINUOUS, true), (HOURLY, false)] {
+        let fixture = Fixture::start(&format!(r#"{fields} "timestamp": true,"#)).await;
+        for sql in ["CREATE TABLE t(v)", "INSERT INTO t VALUES(1)"] {
+            fixture.write(sql).await;
+            fixture.back_up().await;
+        }
+        if has_log {
+            fixture.wait_until_archived().await;
+        }
+        fixture.damage(&fixture.find_objects("_main.gz")[1]);
+        let expected = has_log.then_some(fixture.content_hash().await);
+        assert_eq!(fixture.restore_offline(&at("")).await.ok(), expected);
+    }
+}
+
+/// Invariant 8.
+#[tokio::test(flavor = "multi_thread")]
+async fn idle_cluster_sends_no_requests() {
+    let fixture = Fixture::start(r#""interval": "20ms", "continuous": true, "delay": "10ms","#).await;
+    let wait_for_skips = async |count| {
+        let skipped = fixture.metrics().skipped_unchanged;
+        let expected = skipped.get() + count;
+        fixture.wait_until(|| skipped.get() >= expected).await;
+    };
+    wait_for_skips(2).await;
+    assert_eq!(fixture.bucket.object_names(), [""; 0]);
+    fixture.write_and_archive("CREATE TABLE t(v)").await;
+    fixture.wait_until(|| fixture.metrics().uploads_ok.get() == 1).await;
+    // The check for other histories that follows the last upload may be this much later.
+    wait_for_skips(300).await;
+    let requests = fixture.bucket.request_count();
+    fixture.node.node.integrity().verify(TEST_TIMEOUT).await.unwrap();
+    wait_for_skips(50).await;
+    assert_eq!(fixture.bucket.request_count(), requests);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn small_segments_are_compacted_unless_deletions_are_denied() {
+    let fixture = Fixture::start(r#""interval": "1h", "continuous": true, "delay": "1ms","#).await;
+    let (first, hash) = fixture.write_and_archive("CREATE TABLE t(v)").await;
+    // Three such writes do not fit in one segment.
+    let large_write = format!("UPDATE t SET v = length('{}')", "x".repeat(3_000_000));
+    for _ in 0..3 {
+        fixture.write_and_archive(&large_write).await;
+    }
+    assert_eq!(fixture.find_objects("/log/").len(), 2);
+    assert_eq!(fixture.restore_offline(&at(first)).await, Ok(hash));
+    fixture.bucket.deny_deletions(true);
+    for _ in 0..4 {
+        fixture.write_and_archive(&large_write).await;
+    }
+    // The four new segments, and one result of a compaction.
+    assert_eq!(fixture.find_objects("/log/").len(), 7);
+    assert!(fixture.has_problem("backup_deletion_failing"));
+    fixture.assert_newest_is_current().await;
+    assert_eq!(fixture.search("UPDATE", 100).await.entries.len(), 7);
+    fixture.bucket.deny_deletions(false);
+    for _ in 0..2 {
+        fixture.write_and_archive(&large_write).await;
+    }
+    fixture.back_up().await;
+    assert!(!fixture.has_problem("backup_deletion_failing"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unchanged_content_is_uploaded_once_across_restarts_and_only_the_latest_backup_is_kept() {
+    let mut fixture = Fixture::start(FREQUENT).await;
+    let metrics = fixture.metrics();
+    fixture.write("CREATE TABLE t(v)").await;
+    fixture.wait_until(|| metrics.uploads_ok.get() == 1).await;
+    let skipped = metrics.skipped_unchanged.get();
+    fixture.wait_until(|| metrics.skipped_unchanged.get() > skipped).await;
+    fixture.restart(FREQUENT).await;
+    fixture.wait_until(|| metrics.skipped_already_stored.get() > 1).await;
+    assert_eq!(metrics.uploads_ok.get(), 1);
+    // A setting is part of the content.
+    let foreign_keys = Some(true);
+    fixture
+        .change_settings(SettingsChange {
+            foreign_keys,
+            ..SettingsChange::default()
+        })
+        .await;
+    fixture.wait_until(|| metrics.uploads_ok.get() == 2).await;
+    fixture.back_up().await;
+    let files = fixture.find_objects("/data/");
+    assert_eq!((files.len(), metrics.uploads_ok.get()), (1, 3));
+    assert_eq!(fixture.bucket.object(EXPORT), fixture.bucket.object(&files[0]));
+    fixture.assert_newest_is_current().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn timestamped_backups_sort_by_creation_and_denied_deletions_are_a_problem() {
+    let fixture = Fixture::start(r#""interval": "1h", "timestamp": true, "keep_last": 2,"#).await;
+    fixture.write("CREATE TABLE t(v)").await;
+    for (is_denied, count) in [(false, 1), (false, 2), (false, 2), (true, 3), (false, 2)] {
+        fixture.bucket.deny_deletions(is_denied);
+        let (_, hash) = fixture.write("INSERT INTO t VALUES(1)").await;
+        fixture.back_up().await;
+        let mut files = fixture.find_objects("_main.gz");
+        assert_eq!(
+            (files.len(), fixture.has_problem("backup_deletion_failing")),
+            (count, is_denied)
+        );
+        let name = files.pop().unwrap().replace("db/", "");
+        assert_eq!(
+            fixture.restore_offline(&RestoreRequest { name, ..at("") }).await,
+            Ok(hash)
+        );
+    }
+}
+
+/// Invariant 6.
+#[tokio::test(flavor = "multi_thread")]
+async fn accidental_cluster_is_a_conflict_until_it_restores_the_other_history() {
+    let mut lost = Fixture::start(CONTINUOUS).await;
+    let foreign_keys = Some(true);
+    lost.change_settings(SettingsChange {
+        foreign_keys,
+        ..SettingsChange::default()
+    })
+    .await;
+    lost.write("CREATE TABLE t(v)").await;
+    lost.back_up().await;
+    let (_, hash) = lost.write_and_archive("INSERT INTO t VALUES(1)").await;
+    let history = lost.list().await.histories[0].id.clone();
+    lost.stop().await;
+    let export = lost.bucket.object(EXPORT);
+
+    let empty = Fixture::start_with(lost.bucket.clone(), CONTINUOUS).await;
+    let (_, accidental) = empty.write_and_archive("CREATE TABLE other(v)").await;
+    empty.back_up().await;
+    assert!(empty.has_problem("backup_conflict") && empty.bucket.object(EXPORT) == export);
+    assert!(
+        empty
+            .state()
+            .error
+            .unwrap()
+            .contains(&format!("quorlite backup retire {history}"))
+    );
+    assert!(empty.restore(&at("")).await.unwrap_err().contains("several histories"));
+    let report = empty.restore(&RestoreRequest { history, ..at("") }).await.unwrap();
+    assert_eq!(empty.content_hash().await, hash);
+    assert!(empty.node.node.status().enforces_foreign_keys);
+    empty.wait_until(|| !empty.has_problem("backup_conflict")).await;
+    empty.write_and_archive("INSERT INTO t VALUES(2)").await;
+    empty.assert_newest_is_current().await;
+    assert!(empty.restore(&at("")).await.unwrap_err().contains("needs a target"));
+
+    let name = report.undo_backup.unwrap();
+    empty.restore(&RestoreRequest { name, ..at("") }).await.unwrap();
+    assert_eq!(empty.content_hash().await, accidental);
+    assert!(!empty.node.node.status().enforces_foreign_keys);
+    empty.wait_until_archived().await;
+    empty.assert_newest_is_current().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_in_place_is_the_newest_state_and_needs_force_if_it_cannot_be_undone() {
+    for fields in [CONTINUOUS, r#""interval": "1h", "timestamp": true,"#] {
+        let fixture = Fixture::start(fields).await;
+        let (_, hash) = fixture.write("CREATE TABLE t(v)").await;
+        let index = fixture
+            .backups
+            .take_backup(&caller(), &Progress::default())
+            .await
+            .unwrap()
+            .unwrap();
+        let (_, later) = fixture.write("INSERT INTO t VALUES(1)").await;
+        fixture.back_up().await;
+        fixture.bucket.fail_uploads(Some(Fault::Status(403)), 0);
+        assert!(fixture.restore(&at(index)).await.unwrap_err().contains("add --force"));
+        assert_eq!(fixture.content_hash().await, later);
+        fixture.bucket.fail_uploads(None, 0);
+        let report = fixture.restore(&at(index)).await.unwrap();
+        assert_eq!(
+            (fixture.content_hash().await, fixture.list().await.histories.len()),
+            (hash, 1)
+        );
+        fixture.assert_newest_is_current().await;
+        let name = report.undo_backup.unwrap();
+        assert_eq!(
+            fixture.restore_offline(&RestoreRequest { name, ..at("") }).await,
+            Ok(later)
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn retired_cluster_that_is_still_running_becomes_a_head_again() {
+    let mut first = Fixture::start(HOURLY).await;
+    let second = Fixture::start_with(first.bucket.clone(), HOURLY).await;
+    for fixture in [&first, &second] {
+        fixture.write("CREATE TABLE t(v)").await;
+        fixture.back_up().await;
+    }
+    let histories = second.list().await.histories;
+    assert!(
+        second.backups.retire(&caller(), &histories[0].id).await.is_err(),
+        "its own history"
+    );
+    second.backups.retire(&caller(), &histories[1].id).await.unwrap();
+    second.wait_until(|| !second.has_problem("backup_conflict")).await;
+    first.restart(HOURLY).await;
+    first.wait_until(|| first.has_problem("backup_conflict")).await;
+    first.assert_refused(&at(""), "several histories").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn foreign_file_with_the_configured_name_is_preserved_and_can_be_restored() {
+    let source = Fixture::start(HOURLY).await;
+    let (_, hash) = source.write("CREATE TABLE theirs(v)").await;
+    source.back_up().await;
+    let bucket = TestBucket::start().await;
+    let foreign: Object = source.bucket.object(EXPORT).unwrap();
+    bucket.put(EXPORT, foreign.clone());
+    let fixture = Fixture::start_with(bucket, HOURLY).await;
+    fixture.write("CREATE TABLE ours(v)").await;
+    fixture.back_up().await;
+    assert_eq!(
+        fixture.bucket.object(&fixture.find_objects("/foreign-")[0]),
+        Some(foreign)
+    );
+    assert!(fixture.has_problem("backup_conflict") && fixture.metrics().uploads_ok.get() == 1);
+    let history = fixture.list().await.histories[1].id.clone();
+    fixture.restore(&RestoreRequest { history, ..at("") }).await.unwrap();
+    assert_eq!(fixture.restore_offline(&at("")).await, Ok(hash));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_key_causes_one_extra_backup_even_without_the_secret_key() {
+    let mut fixture = Fixture::start(CONTINUOUS).await;
+    fixture.write_and_archive("CREATE TABLE t(v)").await;
+    let dir = tempfile::tempdir().unwrap();
+    let [secret, public] = ["secret", "public"].map(|name| dir.path().join(name));
+    std::fs::write(&public, crate::create_key_file(&secret).unwrap()).unwrap();
+    for _ in 0..2 {
+        fixture
+            .restart(&format!(r#"{CONTINUOUS} "key_file": {public:?},"#))
+            .await;
+        fixture.write_and_archive("INSERT INTO t VALUES(1)").await;
+        assert_eq!(fixture.find_objects("/backups/").len(), 2);
+    }
+    fixture.assert_refused(&at(""), "secret key").await;
+    fixture
+        .restart(&format!(r#"{CONTINUOUS} "key_file": {secret:?},"#))
+        .await;
+    fixture.assert_newest_is_current().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_of_a_repaired_node_is_replaced_and_used_only_on_request() {
+    let fixture = Fixture::start(r#""interval": "1h", "timestamp": true,"#).await;
+    let (_, hash) = fixture.write("CREATE TABLE t(v)").await;
+    fixture.back_up().await;
+    let name = fixture.list().await.backups[0].name.clone();
+    let repaired_node = Some(fixture.node.node.peer().id.0);
+    fixture
+        .change_settings(SettingsChange {
+            repaired_node,
+            ..SettingsChange::default()
+        })
+        .await;
+    fixture.wait_until(|| fixture.find_objects("-extra-").len() == 1).await;
+    fixture.assert_newest_is_current().await;
+    let request = RestoreRequest { name, ..at("") };
+    fixture.assert_refused(&request, "suspect").await;
+    assert_eq!(
+        fixture
+            .restore_offline(&RestoreRequest {
+                is_forced: true,
+                ..request
+            })
+            .await,
+        Ok(hash)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn shutdown_aborts_a_backup_in_progress() {
+    let mut fixture = Fixture::start(r#""interval": "1h", "no_compress": true,"#).await;
+    fixture.write("CREATE TABLE t(v)").await;
+    fixture.back_up().await;
+    let stored = fixture.bucket.object_names();
+    fixture.write("INSERT INTO t VALUES(zeroblob(40000000))").await;
+    fixture.bucket.slow_down_responses(Duration::from_millis(10));
+    let backups = fixture.backups.clone();
+    let request = tokio::spawn(async move { backups.take_backup(&caller(), &Progress::default()).await });
+    fixture.wait_until(|| fixture.bucket.uploads_started() > 0).await;
+    fixture.stop().await;
+    assert!(request.await.unwrap().is_err());
+    assert_eq!(
+        (
+            fixture.bucket.object_names(),
+            fixture.bucket.incomplete_uploads_known_to_client()
+        ),
+        (stored, 0)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn auto_restore_takes_the_newest_state_and_refuses_a_name_that_was_left_behind() {
+    let fields = format!(r#"{CONTINUOUS} "timestamp": true,"#);
+    let mut first = Fixture::start(&fields).await;
+    let (_, old) = first.write("CREATE TABLE t(v)").await;
+    first.back_up().await;
+    let (_, newest) = first.write_and_archive("INSERT INTO t VALUES(1)").await;
+    first.stop().await;
+    let named = first.find_objects("_main.gz").remove(0);
+    for (path, expected) in [
+        (EXPORT, Some(newest)),
+        (&named, Some(old)),
+        (&named, None),
+        (EXPORT, Some(old)),
+    ] {
+        let mut fixture = Fixture::start_with(first.bucket.clone(), &fields).await;
+        let config = write_config(&fixture.bucket, r#""continue_on_failure": true,"#, path);
+        let restore = Restore::fetch(&AutoRestore::read(config.path()).unwrap(), &fixture.node.node).await;
+        let Some(expected) = expected else {
+            assert!(restore.unwrap_err().to_string().contains("has already been restored"));
+            continue;
+        };
+        let node = &fixture.node;
+        restore
+            .unwrap()
+            .unwrap()
+            .install(node.node.clone(), node.service.clone())
+            .await
+            .unwrap();
+        assert_eq!(fixture.content_hash().await, expected);
+        fixture.wait_until_archived().await;
+        fixture.stop().await;
+    }
+}

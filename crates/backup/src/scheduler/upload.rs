@@ -1,0 +1,196 @@
+//! Stores one backup of the local database: a claim if its name is timestamped, then its file, and last its manifest.
+
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use common::duration::format_duration;
+use service::FailureKind;
+use service::message::{BackupFormat, BackupRequest};
+use service::transfer::{BackupStream, stream_base_backup, stream_local_backup};
+use store::events::{Event, EventKind};
+use store::problems::Watchdog;
+use tokio::time::Instant;
+use tracing::{info, warn};
+
+use crate::error::Error;
+use crate::local_database::{abort_on_stop, database_bytes, into_stream, is_database_trusted};
+use crate::names::{Backup, BackupKind, Location, identify_content, identify_release};
+use crate::repository::Settings;
+use crate::scheduler::session::Session;
+use crate::storage::object::ObjectUpload;
+use crate::timestamp::now_us;
+
+/// Seconds between progress log messages during a long backup.
+const PROGRESS_LOG_INTERVAL_S: u64 = 30;
+
+/// How long an unfinished `/db/load` import may go without receiving a chunk before it is aborted. An unfinished import
+/// blocks the backups of a log archive.
+const LOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(600);
+
+pub(super) struct Uploader<'s> {
+    session: &'s Session<'s>,
+    watchdog: &'s Watchdog,
+    /// The time and the applied index when the attempts to copy the database began to fail.
+    blocked_since: Option<(Instant, u64)>,
+}
+
+impl<'s> Uploader<'s> {
+    pub fn new(session: &'s Session<'s>, watchdog: &'s Watchdog) -> Self {
+        Self {
+            session,
+            watchdog,
+            blocked_since: None,
+        }
+    }
+
+    /// Stores a backup, and adds it to the session's catalog.
+    pub async fn upload(&mut self, kind: BackupKind) -> Result<Backup, Error> {
+        let session = self.session;
+        let Session { config, node, .. } = session;
+        let revision = node.backups().fetch_revision().await?;
+        let mut view = session.lock(&revision).await?;
+        session.ensure_timeline(&mut view, revision).await?;
+        drop(view);
+        let mut backup = Backup {
+            taken_us: now_us(),
+            kind,
+            // The state before a restore is never replayed, so an unfinished load need not block it.
+            is_replayable: config.archive_delay.is_some() && kind != BackupKind::Undo,
+            is_suspect: !is_database_trusted(node),
+            key: config.repository.destination.key_id(),
+            release: identify_release(),
+            ..Backup::default()
+        };
+        let watchdog = self.watchdog;
+        // Vacuuming a large database takes minutes.
+        let copy = watchdog.suspend_during(self.start_copy(&backup)).await?;
+        let point = copy
+            .revision
+            .point()
+            .filter(|_| node.archive().leads_timeline(&copy.revision.lineage));
+        backup.point = point
+            .ok_or_else(|| Error::Invalid("the leader changed before the backup started; try again".to_owned()))?;
+        backup.clock_us = copy.revision.clock_us;
+        backup.content = identify_content(&copy.revision);
+        let mut view = session.lock(&copy.revision).await?;
+        if backup.is_replayable {
+            view.started_backup = Some((backup.point.index, backup.clock_us));
+        }
+        drop(view);
+        let stored = self.store(backup, copy).await;
+        session.status.update(|status| status.uploaded_bytes = None);
+        let mut view = session.lock(&node.backups().fetch_revision().await?).await;
+        if let Ok(view) = &mut view {
+            view.started_backup = None;
+        }
+        let backup = stored?;
+        let mut view = view?;
+        view.catalog.add_backup(backup);
+        view.version += 1;
+        view.has_uploaded = true;
+        view.extra_reason = view.extra_reason.filter(|_| !backup.is_replayable);
+        Ok(backup)
+    }
+
+    async fn start_copy(&mut self, backup: &Backup) -> Result<BackupStream, Error> {
+        let Session { config, node, .. } = self.session;
+        // VACUUM can fail on a corrupt database, and would discard pages from which data can still be salvaged.
+        let is_vacuumed = config.is_vacuumed && backup.kind.is_regular() && !backup.is_suspect;
+        let format = if is_vacuumed {
+            BackupFormat::Compact
+        } else {
+            BackupFormat::Wal
+        };
+        let mut request = BackupRequest {
+            form: format.into(),
+            tables: Vec::new(),
+            compress: config.is_compressed,
+        };
+        let started = if backup.is_replayable {
+            stream_base_backup(node, &request).await
+        } else {
+            stream_local_backup(node, request.clone()).await
+        };
+        match started {
+            Ok(copy) => {
+                self.blocked_since = None;
+                Ok(copy)
+            }
+            Err(error) if is_vacuumed && error.kind() == FailureKind::DiskFull => {
+                warn!(
+                    why = error.message,
+                    "not enough disk space to vacuum the backup; taking the backup without vacuuming"
+                );
+                request.set_form(BackupFormat::Wal);
+                stream_local_backup(node, request).await.map_err(Error::copy)
+            }
+            Err(error) => {
+                let (since, index) = *self.blocked_since.get_or_insert((Instant::now(), node.applied()));
+                if since.elapsed() > LOAD_IDLE_TIMEOUT {
+                    self.blocked_since = None;
+                    node.loader()
+                        .discard_abandoned_loads(index, node.membership().progress_timeout())
+                        .await?;
+                }
+                Err(Error::copy(error))
+            }
+        }
+    }
+
+    async fn store(&self, mut backup: Backup, copy: BackupStream) -> Result<Backup, Error> {
+        let Session {
+            config, node, status, ..
+        } = self.session;
+        let repository = &config.repository;
+        let destination = &repository.destination;
+        let started = Instant::now();
+        let mut claim = None;
+        if config.is_timestamped && backup.kind.is_regular() && !backup.is_suspect {
+            let (record, stamp) = repository.claim_name(backup.point).await?;
+            claim = Some(record);
+            backup.location = Location::Stamped(stamp);
+        }
+        let name = backup.file_name(destination.name());
+        let log_due = AtomicU64::new(PROGRESS_LOG_INTERVAL_S);
+        let upload = ObjectUpload {
+            body: abort_on_stop(self.session.stop.clone(), into_stream(copy.body)),
+            bytes: database_bytes(node),
+            progress: &|sent| {
+                self.watchdog.begin_step(destination.upload_pause_max(sent));
+                status.update(|status| status.uploaded_bytes = Some(sent));
+                let seconds = started.elapsed().as_secs();
+                if seconds >= log_due.load(Relaxed) {
+                    log_due.store(seconds + PROGRESS_LOG_INTERVAL_S, Relaxed);
+                    info!(name, sent, "backup in progress");
+                }
+            },
+        };
+        let (bytes, digest) = destination.put(&backup.file_path(destination.name()), upload).await?;
+        backup.bytes = bytes;
+        backup.hash = digest.prefix;
+        // The corruption may have been found during the upload.
+        backup.is_suspect |= !is_database_trusted(node);
+        repository
+            .put_manifest(&backup, digest, Settings::of(&copy.revision))
+            .await?;
+        if let Some(claim) = claim {
+            // Retention removes a leftover claim, and reports it if deletions are denied.
+            repository.remove_record(&claim).await.ok();
+        }
+        let index = backup.point.index;
+        let kind = backup.kind.name();
+        info!(
+            name,
+            kind,
+            bytes,
+            index,
+            took = format_duration(started.elapsed()),
+            "backup uploaded"
+        );
+        let detail = format!("{name}, {kind}, {bytes} bytes, at log index {index}");
+        node.events()
+            .record(Event::info(EventKind::Backup, "backup uploaded").with_detail(detail));
+        Ok(backup)
+    }
+}

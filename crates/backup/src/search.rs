@@ -1,0 +1,312 @@
+//! Searches the writes in the log archive, newest first, so that a recent accident is found without reading old segments.
+//!
+//! A search also reports the entries that it could not see. Otherwise, "no write matches" would wrongly suggest that a
+//! write never happened.
+//!
+//! ```text
+//!  1 ……… 100 │ segment 101–230 │ 231 ……… 300 │ segment 301–340 │ 341 ……… 345
+//!  before the archive            missing                         not archived yet
+//! ```
+
+use futures_util::TryStreamExt;
+use store::node::archive::ArchiveSegment;
+
+use crate::error::{Error, RefusalReason};
+use crate::executor::Reader;
+use crate::heads::Selector;
+use crate::planner::log::{Leg, Log};
+use crate::planner::target::Target;
+use crate::planner::{self, Planner};
+use crate::reports::{
+    FoundEntry, Progress, RestoreRequest, SearchGap, SearchGapKind, SearchReport, SearchRequest, Stage,
+};
+use crate::text_filter::TextFilter;
+use crate::timestamp::{format_rfc3339, format_utc, parse_time};
+
+/// Unless the user gives a start time, a search starts this many microseconds before its end.
+const DEFAULT_WINDOW_US: i64 = 3_600_000_000;
+
+/// Maximum number of characters of an entry's statements in a result.
+const TEXT_CHARACTERS_MAX: usize = 1000;
+
+/// A timestamp can be this many microseconds earlier than the start of its segment.
+const JITTER_US: i64 = sqlite::clock::SKEW_MAX_US;
+
+/// The requested part of a history.
+struct Window {
+    since_us: i64,
+    until_us: i64,
+    /// The position of the last log, and the last index in it.
+    end: (usize, u64),
+}
+
+impl Window {
+    fn overlaps(&self, start_us: i64, end_us: i64) -> bool {
+        start_us <= self.until_us.saturating_add(JITTER_US) && end_us >= self.since_us
+    }
+
+    /// Returns the last index to search in the log at `position`.
+    fn last_index(&self, position: usize) -> u64 {
+        if position == self.end.0 { self.end.1 } else { u64::MAX }
+    }
+}
+
+/// Searches the history that `request` selects. A damaged segment is reported as a gap.
+pub(crate) async fn search(
+    reader: &mut Reader<'_>,
+    request: &SearchRequest,
+    progress: &Progress,
+) -> Result<SearchReport, Error> {
+    loop {
+        match search_once(reader, request, progress).await {
+            Err(Error::Damaged { object, .. }) if reader.damaged.insert(object.clone()) => reader.reload().await?,
+            result => return result,
+        }
+    }
+}
+
+async fn search_once(reader: &Reader<'_>, request: &SearchRequest, progress: &Progress) -> Result<SearchReport, Error> {
+    let selector = Selector::parse(&request.history, Selector::Own).map_err(Error::Invalid)?;
+    let target = Target::parse(&request.at).map_err(Error::Invalid)?;
+    let history = planner::select_history(&reader.catalog, selector, &target)?;
+    let planner = Planner::new(&reader.catalog, history, reader.access(&RestoreRequest::default()));
+    let window = find_window(&planner, request, &target)?;
+    let legs = list_legs(&planner, &window)?;
+    let total_bytes = legs
+        .iter()
+        .map(|(_, leg)| leg.run.span.entry_bytes)
+        .fold(0, u64::saturating_add);
+    let mut search = Search {
+        planner: &planner,
+        window: &window,
+        filter: TextFilter::new(&request.contains),
+        found: Vec::new(),
+        sql_dumps: Vec::new(),
+        next: window.end,
+        bytes: 0,
+    };
+    'legs: for (position, leg) in legs {
+        if search.next < (position, leg.run.span.first) {
+            continue;
+        }
+        let mut segments = reader.repository.list_leg(&leg, 0, &reader.damaged).await?;
+        segments.retain(|it| window.overlaps(it.start_us, it.end_us) && (position, it.first) <= search.next);
+        segments.reverse();
+        let mut segments = reader.fetch_segments(segments);
+        while let Some(mut segment) = segments.try_next().await? {
+            segment.truncate_after(leg.last);
+            search.add_segment(position, &segment, request.count_max)?;
+            let bytes = search.bytes.min(total_bytes);
+            progress.set(Stage::Searching { bytes, total_bytes });
+            if search.found.len() > request.count_max {
+                break 'legs;
+            }
+        }
+    }
+    let has_more = search.found.len() > request.count_max;
+    search.found.truncate(request.count_max);
+    search.found.reverse();
+    let logs = 0..=window.end.0;
+    let mut gaps = Vec::from_iter(logs.flat_map(|position| find_gaps(&planner, position, &window)));
+    gaps.extend(describe_sql_dumps(&search.sql_dumps));
+    Ok(SearchReport {
+        entries: search.found,
+        has_more,
+        gaps,
+    })
+}
+
+fn find_window(planner: &Planner<'_>, request: &SearchRequest, target: &Target) -> Result<Window, Error> {
+    let latest = (planner.logs.len() - 1, u64::MAX);
+    let (end, until_us) = match *target {
+        Target::Index { cluster, index } => match planner.find_log(cluster, index) {
+            Ok(position) => ((position, index), i64::MAX),
+            Err(refusal) if refusal.reason == RefusalReason::Ambiguous || cluster.is_some() => {
+                return Err(refusal.into());
+            }
+            Err(_) => ((latest.0, index), i64::MAX),
+        },
+        Target::Time(time_us) => (latest, time_us),
+        Target::Newest | Target::Backup(_) => (latest, i64::MAX),
+    };
+    let since_us = if request.since.is_empty() {
+        let legs = planner.logs[..=end.0].iter().enumerate();
+        let legs = legs.flat_map(|(position, log)| log.legs.iter().map(move |leg| (position, leg)));
+        let last = legs.filter(|(position, leg)| (*position, leg.start()) < end).last();
+        // A run that extends beyond the last index does not show the time of that index, so include all of it.
+        let end_us = last.map_or(0, |(position, leg)| {
+            if (position, leg.last) > end {
+                leg.run.span.start_us
+            } else {
+                leg.end_us()
+            }
+        });
+        end_us.min(until_us).saturating_sub(DEFAULT_WINDOW_US)
+    } else {
+        parse_time(&request.since).map_err(Error::Invalid)?
+    };
+    Ok(Window {
+        since_us,
+        until_us,
+        end,
+    })
+}
+
+/// Returns the legs that overlap `window`, newest first, each with the position of its log.
+fn list_legs(planner: &Planner<'_>, window: &Window) -> Result<Vec<(usize, Leg)>, Error> {
+    let mut legs = Vec::new();
+    let mut lacks_key = false;
+    for (position, log) in planner.logs[..=window.end.0].iter().enumerate() {
+        let is_wanted = |leg: &&Leg| {
+            window.overlaps(leg.run.span.start_us, leg.run.span.end_us) && leg.start() < window.last_index(position)
+        };
+        lacks_key |= log
+            .legs
+            .iter()
+            .filter(is_wanted)
+            .any(|leg| !planner.access.has_key(leg.run.span.key));
+        legs.extend(
+            log.readable_legs(&planner.access)
+                .filter(is_wanted)
+                .map(|leg| (position, *leg)),
+        );
+    }
+    if lacks_key && legs.is_empty() {
+        let message = "the log archive needs another key; `key_file` must contain the secret key (AGE-SECRET-KEY-1…) \
+             that encrypted it, and must not be set if it is not encrypted";
+        return Err(RefusalReason::MissingKey.refuse(message).into());
+    }
+    legs.sort_by_key(|(position, leg)| std::cmp::Reverse((*position, leg.last)));
+    Ok(legs)
+}
+
+struct Search<'s> {
+    planner: &'s Planner<'s>,
+    window: &'s Window,
+    filter: TextFilter,
+    /// Newest first, like `sql_dumps`.
+    found: Vec<FoundEntry>,
+    sql_dumps: Vec<u64>,
+    /// The newest entry that has not been searched: the position of its log, and its index. Segments can overlap.
+    next: (usize, u64),
+    bytes: u64,
+}
+
+impl Search<'_> {
+    /// Searches `segment` backward, and stops once it has found more than `count_max` writes in total.
+    fn add_segment(&mut self, position: usize, segment: &ArchiveSegment, count_max: usize) -> Result<(), Error> {
+        for entry in segment.entries.iter().rev() {
+            if (position, entry.index) > self.next || self.found.len() > count_max {
+                continue;
+            }
+            self.next = (position, entry.index.saturating_sub(1));
+            self.bytes += entry.body.len() as u64;
+            let described = entry.describe()?;
+            let is_in_window = |time_us: &i64| (self.window.since_us..=self.window.until_us).contains(time_us);
+            let Some(time_us) = described
+                .time_us
+                .filter(is_in_window)
+                .filter(|_| !described.is_read_only)
+            else {
+                continue;
+            };
+            if !self.filter.matches(&described.text) {
+                self.sql_dumps.extend(described.is_sql_dump.then_some(entry.index));
+                continue;
+            }
+            self.found.push(FoundEntry {
+                index: entry.index,
+                position: self.planner.format_index(position, entry.index),
+                time: format_rfc3339(time_us),
+                text: described.text.chars().take(TEXT_CHARACTERS_MAX).collect(),
+                has_error: described.has_error,
+            });
+        }
+        Ok(())
+    }
+}
+
+/// Returns the entries of the log at `position` that may be writes within `window`, and that no readable segment has.
+fn find_gaps(planner: &Planner<'_>, position: usize, window: &Window) -> Vec<SearchGap> {
+    let log: &Log<'_> = &planner.logs[position];
+    let restore = log.restores.first().filter(|restore| !restore.continues_log());
+    // The last examined state, and the time of its last write.
+    let mut end = restore.map_or((0, i64::MIN), |restore| (restore.first_index, restore.started_us));
+    let mut gaps = Vec::new();
+    let mut skip_to = |end: &mut (u64, i64), next: (u64, i64), kind| {
+        // Entries that are not writes advance the index but not the time. A search does not list them anyway.
+        if next.0 > end.0 && next.1 != end.1 && end.0 < window.last_index(position) && window.overlaps(end.1, next.1) {
+            gaps.push(describe_gap(planner, position, *end, next, kind));
+        }
+        if next.0 >= end.0 {
+            *end = next;
+        }
+    };
+    if let Some(first) = log.stretches.first().filter(|_| !log.is_foreign()) {
+        skip_to(&mut end, (first.first, first.start_us), SearchGapKind::BeforeArchive);
+    }
+    for leg in log.readable_legs(&planner.access) {
+        skip_to(&mut end, (leg.start(), leg.run.span.start_us), SearchGapKind::Missing);
+        if leg.last > end.0 {
+            end = (leg.last, leg.end_us());
+        }
+    }
+    if let Some(newest) = log.stretches.last().filter(|_| !log.is_foreign()) {
+        skip_to(&mut end, (newest.last, newest.end_us), SearchGapKind::Missing);
+    }
+    if let Some(database) = planner
+        .catalog
+        .database
+        .filter(|_| planner.history.is_own && position == planner.logs.len() - 1)
+    {
+        skip_to(
+            &mut end,
+            (database.index, database.clock_us),
+            SearchGapKind::NotArchivedYet,
+        );
+    }
+    gaps
+}
+
+fn describe_gap(
+    planner: &Planner<'_>,
+    position: usize,
+    before: (u64, i64),
+    last: (u64, i64),
+    kind: SearchGapKind,
+) -> SearchGap {
+    let until = format_utc(last.1);
+    let reason = match kind {
+        SearchGapKind::BeforeArchive => format!("the log archive begins at {until} UTC"),
+        SearchGapKind::NotArchivedYet => {
+            "they are not archived yet; check the archive's status on the leader".to_owned()
+        }
+        _ => format!(
+            "the log archive has a gap between {} and {until} UTC, or its segments are damaged or need another key",
+            format_utc(before.1)
+        ),
+    };
+    let [first_text, last_text] = [before.0 + 1, last.0].map(|index| planner.format_index(position, index));
+    SearchGap {
+        kind,
+        first_index: before.0 + 1,
+        last_index: last.0,
+        message: format!("could not search entries {first_text} to {last_text}, because {reason}"),
+    }
+}
+
+/// Returns the gap for the SQL dumps that were loaded at `indexes`, which are in reverse log order.
+fn describe_sql_dumps(indexes: &[u64]) -> Option<SearchGap> {
+    let first_index = *indexes.last()?;
+    let last_index = *indexes.first()?;
+    let dumps = match indexes.len() {
+        1 => format!("the SQL dump that entry {first_index} loaded"),
+        count => format!("{count} SQL dumps that were loaded from entry {first_index} to entry {last_index}"),
+    };
+    Some(SearchGap {
+        kind: SearchGapKind::SqlDump,
+        first_index,
+        last_index,
+        message: format!("could not search the statements in {dumps}"),
+    })
+}

@@ -1,0 +1,294 @@
+//! Tests each refusal and each retention rule on a small example. The generated histories show only that results are
+//! never wrong, and these examples show that there are results.
+
+use std::time::Duration;
+
+use crate::catalog::{Catalog, DamagedObjects};
+use crate::heads::{self, Selector};
+use crate::listing;
+use crate::names::{BackupKind, Record, Segment};
+use crate::planner::log::Access;
+use crate::planner::target::Target;
+use crate::planner::{self, Plan};
+use crate::retention::Retention;
+use crate::tests::model::{DAY_US, NAME, SECOND_US, World};
+
+const KEEP_WEEK: Retention = Retention {
+    last: None,
+    days: Some(7),
+};
+const KEEP_ONE: Retention = Retention {
+    last: Some(1),
+    days: None,
+};
+
+fn plan(catalog: &Catalog, selector: Selector, target: &Target) -> Result<Plan, String> {
+    planner::plan(catalog, selector, target, &Access::default()).map_err(|refusal| refusal.message)
+}
+
+#[track_caller]
+fn assert_refused(catalog: &Catalog, target: &Target, text: &str) {
+    let message = plan(catalog, Selector::Only, target).unwrap_err();
+    assert!(message.contains(text), "{message}");
+}
+
+fn restore_newest(world: &World) -> u64 {
+    world.replay(&plan(&world.catalog(), Selector::Only, &Target::Newest).unwrap())
+}
+
+fn write_and_archive(world: &mut World, cluster: usize) {
+    world.write(cluster);
+    world.archive(cluster);
+}
+
+/// Writes, takes a backup a day later, and applies `retention`.
+fn pass_a_day(world: &mut World, cluster: usize, retention: Retention) {
+    write_and_archive(world, cluster);
+    world.now_us += DAY_US;
+    world.back_up(cluster, BackupKind::Scheduled, usize::MAX);
+    let catalog = world.catalog_of(cluster);
+    let lineage = Vec::from_iter(
+        world.clusters[cluster]
+            .lineage()
+            .timelines
+            .iter()
+            .map(|timeline| timeline.id),
+    );
+    let expired = retention.select_expired(&catalog, Duration::from_secs(3600), &lineage);
+    for step in expired.list_steps(&catalog) {
+        while !world.perform(&expired, &step) {}
+    }
+}
+
+#[test]
+fn targets_outside_the_stored_history_are_refused_with_alternatives() {
+    let mut world = World::new(1);
+    let mut entries = Vec::new();
+    for _ in 0..3 {
+        write_and_archive(&mut world, 0);
+        entries.push(world.clusters[0].last());
+    }
+    world.now_us += DAY_US;
+    let catalog = world.catalog();
+    let after_us = entries[2].clock_us + SECOND_US;
+    assert_refused(&catalog, &Target::Time(1), "before the start");
+    assert_refused(
+        &catalog,
+        &Target::Time(after_us),
+        "after the last known position; restorable: entries 0 to 5",
+    );
+    assert_refused(&catalog, &Target::Time(world.now_us + DAY_US), "in the future");
+    assert_refused(&catalog, &Target::parse("6").unwrap(), "after the last known position");
+    // A running cluster knows that it has been idle.
+    let idle = plan(&world.catalog_of(0), Selector::Own, &Target::Time(after_us)).unwrap();
+    assert_eq!(world.replay(&idle), entries[2].content);
+
+    world
+        .objects
+        .retain(|path, stored| !path.contains("/log/") || stored[0].id != entries[1].id);
+    let catalog = world.catalog();
+    assert_refused(&catalog, &Target::Newest, "entry 5 is in a gap");
+    assert_refused(&catalog, &Target::Time(entries[0].clock_us + 1), "in a gap");
+    let listing = listing::list(&catalog, &Access::default());
+    assert!(
+        listing.summary.contains(&"  gap: entries 4 to 5".to_owned()),
+        "{listing:#?}"
+    );
+}
+
+#[test]
+fn unknown_formats_and_objects_without_a_timeline_are_refused() {
+    let mut world = World::new(2);
+    write_and_archive(&mut world, 0);
+    world.elect(0);
+    write_and_archive(&mut world, 0);
+    let record = format!(
+        "/timelines/{:016x}",
+        world.clusters[0].lineage().head().unwrap().timeline
+    );
+    let path = world
+        .objects
+        .keys()
+        .find(|path| path.contains(&record))
+        .unwrap()
+        .clone();
+    world.objects.remove(&path);
+    assert_refused(&world.catalog(), &Target::Newest, "without a timeline");
+    world.objects.insert(path.replace("-v1-", "-v2-"), Vec::new());
+    assert_refused(&world.catalog(), &Target::Newest, "unknown format");
+}
+
+#[test]
+fn suspect_backups_and_other_keys_are_used_only_if_allowed() {
+    let mut world = World::new(3);
+    world.store_corrupt_backup(0);
+    let catalog = world.catalog();
+    assert_refused(&catalog, &Target::Newest, "add --force");
+    let plan_with = |keys| {
+        planner::plan(
+            &catalog,
+            Selector::Only,
+            &Target::Newest,
+            &Access { keys, is_forced: true },
+        )
+    };
+    assert!(plan_with(None).unwrap().backup.is_suspect);
+    assert!(
+        plan_with(Some(vec![7]))
+            .unwrap_err()
+            .message
+            .contains("needs another key")
+    );
+}
+
+#[test]
+fn restore_is_the_newest_state_and_makes_indexes_ambiguous() {
+    let mut world = World::new(4);
+    write_and_archive(&mut world, 0);
+    let target = world.clusters[0].last();
+    write_and_archive(&mut world, 0);
+    let id = heads::list_ends(&world.catalog())[0].id;
+    let restore = plan(&world.catalog(), Selector::Only, &target.to_target()).unwrap();
+    world.install(0, &restore, false);
+    world.store_records(0);
+    assert_eq!(restore_newest(&world), target.content);
+    write_and_archive(&mut world, 0);
+    assert_eq!(restore_newest(&world), world.clusters[0].last().content);
+    assert_eq!(heads::list_ends(&world.catalog())[0].id, id);
+    assert_refused(
+        &world.catalog(),
+        &Target::parse("3").unwrap(),
+        &format!("specify {:016x}:3 or", target.cluster),
+    );
+}
+
+#[test]
+fn history_ids_survive_elections_and_a_retired_history_that_grows_is_a_head_again() {
+    let mut world = World::new(5);
+    write_and_archive(&mut world, 0);
+    world.clone_cluster(0);
+    let list_ids = |world: &World| {
+        let mut ids = Vec::from_iter(heads::list_ends(&world.catalog()).iter().map(|end| end.id));
+        ids.sort_unstable();
+        ids
+    };
+    (0..2).for_each(|cluster| write_and_archive(&mut world, cluster));
+    let ids = list_ids(&world);
+    for cluster in 0..2 {
+        world.elect(cluster);
+        write_and_archive(&mut world, cluster);
+    }
+    assert_eq!((ids.len(), &ids), (2, &list_ids(&world)));
+    let clone = heads::list_ends(&world.catalog_of(1))
+        .into_iter()
+        .find(|end| end.is_own)
+        .unwrap();
+    world.retire(&clone);
+    assert_eq!(restore_newest(&world), world.clusters[0].last().content);
+    write_and_archive(&mut world, 1);
+    assert_refused(&world.catalog(), &Target::Newest, "several histories");
+}
+
+#[test]
+fn interrupted_upload_is_no_head_but_a_foreign_file_is() {
+    let mut world = World::new(6);
+    world.is_timestamped = true;
+    world.back_up(0, BackupKind::Scheduled, usize::MAX);
+    let content = world.clusters[0].last().content;
+    world.write(0);
+    world.back_up(0, BackupKind::Scheduled, 2);
+    assert_eq!(restore_newest(&world), content);
+    world.objects.insert(format!("20200101000000_{NAME}"), Vec::new());
+    assert_refused(&world.catalog(), &Target::Newest, "files without a manifest");
+    pass_a_day(&mut world, 0, KEEP_ONE);
+    let files = world.objects.keys().filter(|path| path.ends_with("_db.gz"));
+    assert_eq!(files.count(), 2, "{:#?}", world.objects.keys());
+    assert!(
+        !world
+            .catalog()
+            .records
+            .values()
+            .any(|record| matches!(record, Record::Claim { .. }))
+    );
+}
+
+#[test]
+fn backup_stays_for_keep_days_after_the_next_one_even_after_an_idle_week() {
+    for idle_days in [6, 8, 4000] {
+        let mut world = World::new(7);
+        world.is_continuous = false;
+        pass_a_day(&mut world, 0, KEEP_WEEK);
+        let good = world.clusters[0].last().to_target();
+        world.now_us += idle_days * DAY_US;
+        for day in 0..=7 {
+            pass_a_day(&mut world, 0, KEEP_WEEK);
+            assert_eq!(
+                plan(&world.catalog(), Selector::Only, &good).is_ok(),
+                day < 7,
+                "day {day}"
+            );
+        }
+    }
+}
+
+#[test]
+fn ancestors_and_retired_histories_expire_after_a_week() {
+    let mut world = World::new(8);
+    pass_a_day(&mut world, 0, KEEP_ONE);
+    let ancestor = world.clusters[0].last().to_target();
+    let restore = plan(&world.catalog(), Selector::Only, &Target::Newest).unwrap();
+    world.install(0, &restore, false);
+    world.found();
+    write_and_archive(&mut world, 1);
+    let other = heads::list_ends(&world.catalog_of(1))
+        .into_iter()
+        .find(|end| end.is_own)
+        .unwrap();
+    world.retire(&other);
+    for day in 1..=7 {
+        pass_a_day(&mut world, 0, KEEP_ONE);
+        let catalog = world.catalog();
+        assert_eq!(plan(&catalog, Selector::Only, &ancestor).is_ok(), day < 7, "day {day}");
+        assert_eq!(
+            plan(&catalog, Selector::Named(other.id), &Target::Newest).is_ok(),
+            day < 7,
+            "day {day}"
+        );
+    }
+    assert_eq!(heads::list_ends(&world.catalog()).len(), 1);
+}
+
+/// Invariant 8.
+#[test]
+fn catalog_does_not_grow_with_past_elections() {
+    let mut world = World::new(9);
+    let mut counts = Vec::new();
+    for _ in 0..2 {
+        for _ in 0..20 {
+            world.elect(0);
+            write_and_archive(&mut world, 0);
+        }
+        pass_a_day(&mut world, 0, KEEP_ONE);
+        counts.push(world.objects.len());
+    }
+    assert!(counts[0] == counts[1] && counts[0] <= 10, "{counts:?}");
+    assert_eq!(restore_newest(&world), world.clusters[0].last().content);
+}
+
+/// Invariant 8.
+#[test]
+fn catalog_of_an_uncompacted_log_stays_small() {
+    let mut catalog = Catalog::default();
+    let count = test_size::choose(30_000, 600_000);
+    for index in 1..=count {
+        let segment = Segment {
+            first: index,
+            last: index,
+            ..Segment::default()
+        };
+        catalog.add_log_object(&segment.name(), 1, &DamagedObjects::new());
+        assert!(catalog.runs.len() < 10_000);
+    }
+    catalog.merge_runs();
+    assert_eq!(catalog.runs.len() as u64, count / 10_000);
+}

@@ -1,0 +1,420 @@
+//! Checks invariants 1 to 6 of docs/internals/backups.md on generated histories. Invariants 7 and 8 are about the
+//! scheduler, and are tested there.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::process::Command;
+use std::time::Duration;
+
+use mutation::Mutation;
+
+use crate::catalog::{Catalog, DamagedObjects};
+use crate::heads::{self, HistoryEnd, Selector};
+use crate::names::BackupKind;
+use crate::planner::log::Access;
+use crate::planner::target::Target;
+use crate::planner::{self, Goal, Planner};
+use crate::retention::Retention;
+use crate::tests::model::{DAY_US, Entry, NAME, SECOND_US, World};
+
+/// The environment variable that makes a test run with a planted bug.
+const MUTATION_VARIABLE: &str = "QUORLITE_BACKUP_MUTATION";
+
+/// The planted bugs, each with the test that must detect it.
+const MUTATIONS: [(Mutation, &str); 2] = [
+    (
+        Mutation::IgnoreBranchPoint,
+        "default_restore_contains_every_stored_write_or_is_refused",
+    ),
+    (
+        Mutation::ExpireSharedBackups,
+        "retention_keeps_what_any_head_needs_wherever_it_crashes",
+    ),
+];
+
+/// Prints the seed if a check panics.
+struct SeedGuard(u64);
+
+impl Drop for SeedGuard {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("the check failed for seed {}", self.0);
+        }
+    }
+}
+
+/// Runs `check` on generated locations. `check` returns how many cases it has exercised, so that a generator that no
+/// longer produces them cannot pass.
+fn check_histories(mut check: impl FnMut(World) -> usize) {
+    let requested = std::env::var(MUTATION_VARIABLE).unwrap_or_default();
+    if let Some((mutation, _)) = MUTATIONS
+        .iter()
+        .find(|(mutation, _)| format!("{mutation:?}") == requested)
+    {
+        mutation::activate(*mutation);
+    }
+    let seeds: usize = test_size::choose(200, 10_000);
+    let run = |seed| {
+        let _guard = SeedGuard(seed as u64);
+        check(World::generate(seed as u64))
+    };
+    let cases: usize = (0..seeds).map(run).sum();
+    assert!(cases >= seeds / 4, "only {cases} cases");
+}
+
+/// Returns the newest state, each index and a time after each write, with the content that they restore, if any.
+fn restore_all(world: &World, catalog: &Catalog, end: HistoryEnd, entries: &[Entry]) -> Vec<(Target, Option<u64>)> {
+    let planner = Planner::new(catalog, end, Access::default());
+    let writes = entries.iter().filter(|entry| entry.is_write);
+    let times = writes.flat_map(|entry| [entry.clock_us, entry.clock_us + SECOND_US].map(Target::Time));
+    let targets = [Target::Newest]
+        .into_iter()
+        .chain(entries.iter().map(|entry| entry.to_target()))
+        .chain(times);
+    let restore = |target| {
+        let content = planner.plan_target(&target).ok().map(|plan| world.replay(&plan));
+        (target, content)
+    };
+    targets.map(restore).collect()
+}
+
+/// Returns whether the database had `content` while its leader's clock showed `time_us`.
+fn was_current(entries: &[Entry], content: u64, time_us: i64) -> bool {
+    let writes = Vec::from_iter(entries.iter().filter(|entry| entry.is_write || entry.index == 0));
+    writes.iter().enumerate().any(|(number, write)| {
+        let next_us = writes
+            .get(number + 1)
+            .map(|next| next.clock_us)
+            .filter(|next_us| *next_us >= write.clock_us);
+        write.content == content && (write.clock_us..next_us.unwrap_or(i64::MAX)).contains(&time_us)
+    })
+}
+
+/// Invariant 1.
+#[test]
+fn restore_gives_exactly_the_target_or_is_refused() {
+    check_histories(|world| {
+        let catalog = world.catalog();
+        let mut cases = 0;
+        for end in heads::list_ends(&catalog) {
+            let entries = world.list_entries(end.point);
+            for (target, content) in restore_all(&world, &catalog, end, &entries) {
+                let Some(content) = content else { continue };
+                let is_right = match target {
+                    Target::Time(time_us) => was_current(&entries, content, time_us),
+                    Target::Newest => continue,
+                    _ => entries
+                        .iter()
+                        .any(|entry| entry.to_target() == target && entry.content == content),
+                };
+                assert!(is_right, "{target:?} gave {content} in {entries:#?}");
+                cases += 1;
+            }
+        }
+        cases
+    });
+}
+
+/// Invariant 1, for a restore without arguments.
+#[test]
+fn default_restore_contains_every_stored_write_or_is_refused() {
+    check_histories(|world| {
+        let catalog = world.catalog();
+        let Ok(plan) = planner::plan(&catalog, Selector::Only, &Target::Newest, &Access::default()) else {
+            return 0;
+        };
+        let Goal::State(state) = plan.goal else {
+            panic!("{plan:?}")
+        };
+        let entries = world.list_entries(state);
+        assert_eq!(world.replay(&plan), entries.last().unwrap().content);
+        let retired = heads::list_ends(&catalog)
+            .into_iter()
+            .filter(|end| end.retired_us.is_some());
+        let known = retired.flat_map(|end| world.list_entries(end.point)).chain(entries);
+        let known = BTreeSet::from_iter(known.map(|entry| entry.id));
+        let files = catalog
+            .backups
+            .iter()
+            .map(|backup| &world.objects[&backup.file_path(NAME)]);
+        let segments = world
+            .objects
+            .iter()
+            .filter(|(path, _)| path.contains("/log/"))
+            .map(|(_, entries)| entries);
+        for entry in files.chain(segments).flatten().filter(|entry| entry.index > 0) {
+            assert!(known.contains(&entry.id), "the restore lacks {entry:?}");
+        }
+        1
+    });
+}
+
+/// Invariant 2.
+#[test]
+fn damaged_or_removed_object_never_changes_a_result() {
+    check_histories(|mut world| {
+        let catalog = world.catalog();
+        let ends = heads::list_ends(&catalog);
+        if ends.is_empty() {
+            return 0;
+        }
+        let end = ends[world.random.below(ends.len())];
+        let entries = world.list_entries(end.point);
+        let restore_default = |catalog: &Catalog| {
+            let plan = planner::plan(catalog, Selector::Only, &Target::Newest, &Access::default());
+            plan.ok().map(|plan| world.replay(&plan))
+        };
+        let default = restore_default(&catalog);
+        let before = restore_all(&world, &catalog, end, &entries);
+        let mut random = world.random.clone();
+        for _ in 0..4 {
+            let path = world.objects.keys().nth(random.below(world.objects.len())).unwrap();
+            let is_removed = random.below(2) == 0;
+            let damaged = DamagedObjects::from_iter((!is_removed).then(|| path.clone()));
+            let after = world.build_catalog(
+                world.objects.keys().filter(|other| !is_removed || *other != path),
+                &damaged,
+            );
+            // The loss of the newest objects of a head looks like an earlier end.
+            let find_newest = |catalog: &Catalog, end: HistoryEnd| {
+                let planner = Planner::new(catalog, end, Access::default());
+                planner.latest_log().stretches.last().map(|newest| newest.last)
+            };
+            let was_newest = is_removed
+                && ends.iter().any(|end| {
+                    let is_gone = !heads::list_ends(&after)
+                        .iter()
+                        .any(|other| other.point.timeline == end.point.timeline);
+                    let is_own_record = path.contains(&format!("/timelines/{:016x}", end.point.timeline));
+                    (is_gone && is_own_record) || find_newest(&after, *end) < find_newest(&catalog, *end)
+                });
+            let new_default = restore_default(&after);
+            assert!(
+                was_newest || new_default.is_none() || new_default == default,
+                "{path} changed the default"
+            );
+            for ((target, old), (_, new)) in before.iter().zip(restore_all(&world, &after, end, &entries)) {
+                let is_right = match (target, old, new) {
+                    (_, _, None) => true,
+                    (Target::Newest, ..) => was_newest || new == *old,
+                    // The time was ambiguous, and one of its meanings has vanished.
+                    (Target::Time(time_us), None, Some(new)) => was_current(&entries, new, *time_us),
+                    _ => new == *old,
+                };
+                assert!(is_right, "{path} changed {target:?} from {old:?} to {new:?}");
+            }
+        }
+        1
+    });
+}
+
+/// Invariant 2.
+#[test]
+fn another_head_turns_the_default_restore_into_a_refusal() {
+    check_histories(|mut world| {
+        if !heads::list_ends(&world.catalog())
+            .iter()
+            .any(|end| end.retired_us.is_none())
+        {
+            return 0;
+        }
+        world.found();
+        world.back_up(world.clusters.len() - 1, BackupKind::Scheduled, usize::MAX);
+        let refusal = planner::plan(&world.catalog(), Selector::Only, &Target::Newest, &Access::default()).unwrap_err();
+        assert!(refusal.message.contains("several histories"), "{refusal}");
+        1
+    });
+}
+
+/// Invariant 3. A catalog has no modification times or metadata on which a plan could depend.
+#[test]
+fn plans_do_not_depend_on_the_order_of_the_listing() {
+    check_histories(|mut world| {
+        let mut random = world.random.clone();
+        let mut paths = Vec::from_iter(world.objects.keys().cloned());
+        paths.sort_by_cached_key(|_| random.next());
+        world.random = random;
+        let shuffled = world.build_catalog(paths.iter(), &DamagedObjects::new());
+        let describe = |catalog: &Catalog| {
+            let plans = heads::list_ends(catalog).into_iter().map(|end| {
+                let planner = Planner::new(catalog, end, Access::default());
+                (end, planner.plan_target(&Target::Newest), planner.list_ranges())
+            });
+            Vec::from_iter(plans)
+        };
+        assert_eq!(describe(&shuffled), describe(&world.catalog()));
+        1
+    });
+}
+
+/// Invariant 4.
+#[test]
+fn target_is_listed_exactly_if_it_has_a_plan() {
+    check_histories(|world| {
+        let catalog = world.catalog();
+        let ends = heads::list_ends(&catalog);
+        for end in &ends {
+            assert_eq!(heads::select(&catalog, &ends, Selector::Named(end.id)), Ok(*end));
+            let planner = Planner::new(&catalog, *end, Access::default());
+            let ranges = planner.list_ranges();
+            for entry in world.list_entries(end.point) {
+                let is_listed = ranges
+                    .iter()
+                    .any(|it| it.log == entry.log && (it.first..=it.last).contains(&entry.index));
+                let printed = Target::parse(&planner.format_index(entry.log, entry.index)).unwrap();
+                assert_eq!(
+                    planner.plan_target(&entry.to_target()).is_ok(),
+                    is_listed,
+                    "{entry:?} {ranges:?}"
+                );
+                assert!(!is_listed || planner.plan_target(&printed) == planner.plan_target(&entry.to_target()));
+            }
+        }
+        ends.len()
+    });
+}
+
+/// Returns each head, by its last timeline, with the result of each target.
+fn restore_heads(world: &World) -> BTreeMap<u64, Vec<(Target, Option<u64>)>> {
+    let catalog = world.catalog();
+    let ends = heads::list_ends(&catalog)
+        .into_iter()
+        .filter(|end| end.retired_us.is_none());
+    let restore = |end: HistoryEnd| {
+        (
+            end.point.timeline,
+            restore_all(world, &catalog, end, &world.list_entries(end.point)),
+        )
+    };
+    ends.map(restore).collect()
+}
+
+/// Invariant 5.
+#[test]
+fn compaction_preserves_every_target_wherever_it_crashes() {
+    check_histories(|mut world| {
+        for _ in 0..3 {
+            world.write(0);
+            world.archive(0);
+        }
+        let before = restore_heads(&world);
+        let objects = world.objects.len();
+        let steps = world.random.below(4);
+        world.compact(0, steps);
+        for (head, results) in restore_heads(&world) {
+            for ((target, old), (_, new)) in before[&head].iter().zip(results) {
+                // A segment in which another history branches off no longer shows when that happened.
+                let may_be_refused =
+                    matches!(target, Target::Time(_)) && world.clusters[0].lineage().head().unwrap().timeline != head;
+                assert!(
+                    old.is_none() || new == *old || new.is_none() && may_be_refused,
+                    "{target:?}: {old:?} became {new:?}"
+                );
+            }
+        }
+        usize::from(world.objects.len() != objects)
+    });
+}
+
+/// Invariants 5 and 6.
+#[test]
+fn retention_keeps_what_any_head_needs_wherever_it_crashes() {
+    check_histories(|mut world| {
+        let cluster = world.random.below(world.clusters.len());
+        for _ in 0..=world.random.below(5) {
+            world.now_us += DAY_US * world.random.below(4) as i64;
+            world.write(cluster);
+            world.back_up(cluster, BackupKind::Scheduled, usize::MAX);
+        }
+        let days = 1 + world.random.below(3) as u64;
+        let retention = match world.random.below(2) {
+            0 => Retention {
+                last: Some(days),
+                days: None,
+            },
+            _ => Retention {
+                last: None,
+                days: Some(days),
+            },
+        };
+        let catalog = world.catalog_of(cluster);
+        let lineage = world.clusters[cluster].lineage();
+        let own = lineage.head().unwrap();
+        let oldest_retained = find_oldest_retained_entry(&world, &catalog, retention);
+        let entries = world.list_entries(own);
+        let is_retained = |target: &Target| {
+            let mut retained = entries
+                .iter()
+                .filter(|entry| (entry.log, entry.index) >= oldest_retained);
+            *target == Target::Newest || retained.any(|entry| entry.to_target() == *target)
+        };
+        let before = restore_heads(&world);
+        let lineage = Vec::from_iter(lineage.timelines.iter().map(|timeline| timeline.id));
+        let expired = retention.select_expired(&catalog, Duration::from_secs(3600), &lineage);
+        let steps = expired.list_steps(&catalog);
+        for (number, step) in steps.iter().enumerate() {
+            let mut is_complete = false;
+            while !is_complete {
+                is_complete = world.perform(&expired, step);
+                let heads = heads::list_ends(&world.catalog())
+                    .into_iter()
+                    .filter(|end| end.retired_us.is_none());
+                assert!(
+                    heads.map(|end| end.point.timeline).eq(before.keys().copied()),
+                    "{step:?} changed the heads"
+                );
+            }
+            // Deletions only remove options, so the last state and one earlier state stand for all of them.
+            if number + 1 < steps.len() && number != steps.len() / 2 {
+                continue;
+            }
+            for (head, results) in restore_heads(&world) {
+                for ((target, old), (_, new)) in before[&head].iter().zip(results) {
+                    let is_needed = old.is_some() && (head != own.timeline || is_retained(target));
+                    assert!(
+                        !is_needed || new == *old,
+                        "{step:?} changed {target:?} of {head:x} to {new:?}"
+                    );
+                }
+            }
+        }
+        usize::from(!expired.backups.is_empty())
+    });
+}
+
+/// Returns the log and the index from which on `retention` promises to keep the states of the cluster's own history.
+fn find_oldest_retained_entry(world: &World, catalog: &Catalog, retention: Retention) -> (usize, u64) {
+    let planner = Planner::for_own_history(catalog, Access::default()).unwrap();
+    let entries = world.list_entries(planner.history.point);
+    if let Some(days) = retention.days {
+        // With wrong clocks, only the true time could tell which states are recent.
+        let since_us = if world.has_wrong_clock {
+            i64::MAX
+        } else {
+            world.now_us - days as i64 * DAY_US
+        };
+        let current = entries.iter().rfind(|entry| entry.clock_us <= since_us);
+        return current.map_or((0, 0), |entry| (entry.log, entry.index));
+    }
+    let logs = planner.logs.iter().enumerate();
+    let backups = logs.flat_map(|(position, log)| log.backups.iter().map(move |backup| (position, *backup)));
+    let regular = Vec::from_iter(backups.filter(|(_, backup)| backup.kind.is_regular() && !backup.is_suspect));
+    let oldest = regular.iter().rev().nth(retention.last.unwrap() as usize - 1);
+    oldest.map_or((0, 0), |(position, backup)| (*position, backup.point.index))
+}
+
+/// A mutation affects its whole process, so each runs in a new one.
+#[test]
+fn planted_bugs_in_head_selection_and_retention_are_caught() {
+    for (mutation, test) in MUTATIONS {
+        let output = Command::new(std::env::current_exe().unwrap())
+            .args(["--exact", &format!("tests::invariants::{test}")])
+            .env(MUTATION_VARIABLE, format!("{mutation:?}"))
+            .output()
+            .unwrap();
+        let text = String::from_utf8_lossy(&output.stdout);
+        assert!(
+            !output.status.success() && text.contains("the check failed for seed"),
+            "{mutation:?}: {text}"
+        );
+    }
+}
