@@ -109,6 +109,12 @@ pub enum Mutation {
     /// A node does not check that the leader's history contains its own entries, so a snapshot can replace the last
     /// copy of a write (invariant D1).
     NoSnapshotCheck,
+    /// Backup retention ignores what other histories need. The tests of the `backup` crate detect this, not the
+    /// simulator.
+    ExpireSharedBackups,
+    /// Any later timeline counts as the continuation of a history, even if it branched off before that history's end.
+    /// The tests of the `backup` crate detect this, not the simulator.
+    IgnoreBranchPoint,
 }
 
 /// The `--mutate` name of each mutation.
