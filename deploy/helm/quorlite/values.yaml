@@ -50,7 +50,8 @@ tls:
 #   {type: s3, interval: 10m, sub: {bucket: nightly, path: db/main.sqlite.gz, region: eu-north-1,
 #    access_key_id: $KEY, secret_access_key: $SECRET}}
 backup: {}
-# Initial data for a new cluster, in the format of the -auto-restore file. You can leave it set: nodes that have data ignore it.
+# The location from which a new cluster restores the newest state, in the format of the -auto-restore file. You can leave it
+# set: nodes that have data ignore it.
 restore: {}
 # The name of a Secret whose key backup.key holds the output of `quorlited backup key`. Sets key_file in `backup` and
 # `restore`, which encrypts the backups.

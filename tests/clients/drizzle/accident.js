@@ -1,4 +1,4 @@
-// The application in docs/operations/point-in-time-recovery.md, whose test runs this script.
+// The application in docs/operations/backup-and-restore.md, whose test runs this script.
 //
 // `accident.js cause` fills the tables, deletes all customers by mistake, and then makes an unrelated write.
 // `accident.js check` verifies that the commands in the guide have undone the accident, and nothing else.
