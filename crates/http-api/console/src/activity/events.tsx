@@ -1,4 +1,4 @@
-// The Events page: recent elections, membership changes, transfers, quarantines, problems and backups.
+// The Events page: recent elections, membership changes, transfers, quarantines, problems, backups and restores.
 
 import { useState } from "preact/hooks";
 import { hasPermission } from "../cluster/state";

@@ -11,26 +11,44 @@ const PATH = "/quorlite/backups";
 
 interface Backup {
   name: string;
+  history: string;
   time: string;
   bytes: number;
-  cluster_id: string | null;
-  relation: "own" | "ancestor" | "branch" | "foreign";
-  /** The node that took the backup had to be repaired later. */
+  kind: "scheduled" | "requested" | "extra" | "undo" | "foreign";
+  /** The database was corrupt or had diverged, or its node had to be repaired later. */
   is_suspect: boolean;
+  /** The manifest exists, but the file does not. */
+  is_missing: boolean;
+}
+
+interface History {
+  id: string;
+  state: "head" | "retired";
+  is_own: boolean;
+  /** Consists of files that Quorlite did not store, such as rqlite's backups. */
+  is_foreign: boolean;
+  bytes: number;
+  /** The restorable states. */
+  ranges: { first: string; last: string; from: string; until: string }[];
+  gaps: { first: string; last: string }[];
 }
 
 interface Listing {
   destination: string;
+  histories: History[];
   /** Oldest first. */
   backups: Backup[];
+  /** What a restore of the newest state would choose. */
+  default: { description: string } | null;
+  no_default_reason: string | null;
 }
 
 /** The result of `/quorlite/backups/verify`. */
 interface Verification {
-  backup: Backup | null;
   is_valid: boolean;
   problem: string | null;
-  archive: { problem: string } | { index: number; time: string } | null;
+  backup: string | null;
+  restore_point: { index: number; time: string } | null;
 }
 
 /** The state of the most recent backup or verification. */
@@ -39,18 +57,29 @@ interface TaskState {
   text: string;
 }
 
-function describeOwner({ relation, cluster_id }: Backup): string {
-  if (relation === "own") return "this cluster";
-  if (relation === "ancestor") return `ancestor cluster ${cluster_id}`;
-  if (relation === "branch") return "clone or rolled-back history";
-  return cluster_id ? `other cluster ${cluster_id}` : "unknown cluster";
+const formatIsoTime = (time: string): string => formatTimestamp(Date.parse(time));
+
+function describeVerification({ is_valid, problem, backup, restore_point }: Verification): string {
+  if (!is_valid) return `The restore drill failed: ${problem}.`;
+  const state = restore_point ? `Entry ${formatCount(restore_point.index)} at ${formatIsoTime(restore_point.time)}` : "The database";
+  return `${state} can be restored from backup ${backup}.`;
 }
 
-function describeVerification({ backup, problem, archive }: Verification): string {
-  const backupText = !backup ? "This database has no automatic backup yet." : problem ? `${backup.name} cannot be restored: ${problem}.` : `${backup.name} can be restored.`;
-  if (!archive) return backupText;
-  if ("problem" in archive) return `${backupText} The log archive cannot be restored: ${archive.problem}.`;
-  return `${backupText} The log archive can be restored up to entry ${formatCount(archive.index)} at ${formatTimestamp(Date.parse(archive.time))}.`;
+function HistorySummary({ history }: { history: History }) {
+  const { id, state, is_own, is_foreign, bytes, ranges, gaps } = history;
+  const labels = [is_own && "this cluster", is_foreign && "files without a manifest", state === "retired" && "retired", formatBytes(bytes)];
+  const times = ranges.map(({ from, until }) => (from === until ? formatIsoTime(from) : `${formatIsoTime(from)} to ${formatIsoTime(until)}`));
+  return (
+    <p>
+      History <code>{id}</code> ({labels.filter(Boolean).join(", ")}){times.length > 0 && ` can be restored: ${times.join(", ")}`}.
+      {gaps.map(({ first, last }) => (
+        <span class="warning">
+          {" "}
+          Entries {first} to {last} cannot be restored.
+        </span>
+      ))}
+    </p>
+  );
 }
 
 function BackupTable({ backups, isBusy, verify }: { backups: Backup[]; isBusy: boolean; verify: (name: string) => void }) {
@@ -61,7 +90,8 @@ function BackupTable({ backups, isBusy, verify }: { backups: Backup[]; isBusy: b
           <tr>
             <th>Time</th>
             <th>Name</th>
-            <th>Taken by</th>
+            <th>History</th>
+            <th>Kind</th>
             <th class="num">Size</th>
             <td />
           </tr>
@@ -70,13 +100,17 @@ function BackupTable({ backups, isBusy, verify }: { backups: Backup[]; isBusy: b
           {backups.toReversed().map((backup) => (
             <tr key={backup.name}>
               <td>
-                <time>{formatTimestamp(Date.parse(backup.time))}</time>
+                <time>{formatIsoTime(backup.time)}</time>
               </td>
               <td>
                 <code>{backup.name}</code>
               </td>
               <td>
-                {describeOwner(backup)}
+                <code>{backup.history}</code>
+              </td>
+              <td>
+                {backup.kind}
+                {backup.is_missing && <span class="warning">, missing</span>}
                 {backup.is_suspect && <span class="warning">, suspect</span>}
               </td>
               <td class="num">{formatBytes(backup.bytes)}</td>
@@ -124,7 +158,7 @@ export function AutomaticBackups() {
   const confirmBackup = () => {
     confirmation.value = {
       title: "Back up the database now?",
-      lines: ["The leader uploads a backup, even if nothing has changed.", "Like a scheduled backup, it can replace or expire earlier backups."],
+      lines: ["The leader uploads a backup, even if nothing has changed.", "Like a scheduled backup, it can expire earlier backups."],
       request: { method: "POST", path: PATH },
       confirmLabel: "Back up",
       kind: "main",
@@ -135,7 +169,7 @@ export function AutomaticBackups() {
   };
   const verify = async (name?: string) => {
     const { signal } = (verification.current = new AbortController());
-    showProgress(`Verifying ${name ?? "the latest backup"}…`);
+    showProgress(`Verifying ${name ?? "the newest state"}…`);
     try {
       const result = await runTask<Verification>(`${PATH}/verify${name ? `?${new URLSearchParams({ name })}` : ""}`, { method: "POST", signal }, showProgress);
       setTask({ status: result.is_valid ? "succeeded" : "failed", text: describeVerification(result) });
@@ -170,6 +204,9 @@ export function AutomaticBackups() {
           {listing.backups.length > 0 ? pluralize(listing.backups.length, "backup") : "There is no backup"} at {listing.destination}.
         </p>
       )}
+      {listing?.histories.map((history) => <HistorySummary key={history.id} history={history} />)}
+      {listing?.default && <p class="soft">A restore would choose {listing.default.description}.</p>}
+      {listing?.no_default_reason && listing.histories.length > 0 && <p class="warning">A restore needs a decision: {listing.no_default_reason}</p>}
       {!hasPermission("snapshot") && <p class="soft">Taking a backup requires the snapshot permission.</p>}
       {!hasPermission("backup") && <p class="soft">Listing and verifying backups requires the backup permission.</p>}
       <div role="status">{task && task.status !== "failed" && <p class={isBusy ? "soft" : ""}>{task.text}</p>}</div>

@@ -2,7 +2,7 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { apiUrl } from "../api/request";
-import { isLeader, hasPermission, members, metrics, offlineSince, status } from "../cluster/state";
+import { hasPermission, members, metrics, offlineSince, status } from "../cluster/state";
 import { parseDurationSeconds } from "../cluster/health";
 import { readSchema, schema } from "../data/schema";
 import { formatBytes, formatDestination, formatTime, formatCount, pluralize, formatDuration } from "../format";
@@ -21,7 +21,7 @@ interface AutoBackups {
   last_error?: string;
   /** Whether a change has gone without a backup for two intervals. */
   overdue?: boolean;
-  /** Present on the leader if log archiving is enabled. */
+  /** Present if log archiving is enabled. */
   archive?: { recoverable_until: string | null; last_error: string | null };
 }
 
@@ -42,14 +42,14 @@ function summarizeBackups(auto: AutoBackups | undefined): BackupSummary {
   const schedule = `The leader uploads a backup to ${destination} every ${formatDuration(parseDurationSeconds(interval))}.`;
   const { archive } = auto;
   if (archive?.last_error) return { level: "warn", title: `The log archive is behind${archive.recoverable_until ? `: it ends at ${formatTime(Date.parse(archive.recoverable_until))}` : ""}.`, text: `${archive.last_error}. ${schedule}` };
-  if (archive?.recoverable_until) {
+  if (archive?.recoverable_until && !auto.last_error) {
     const lagSeconds = (Date.now() - Date.parse(archive.recoverable_until)) / 1000;
     return { level: "", title: "Point-in-time recovery is available.", text: `You can restore to any time up to ${formatDuration(lagSeconds)} ago. The leader archives every write to ${destination}.` };
   }
   const uploadedAt = Date.parse(auto.last_upload_time ?? "");
-  if (auto.last_error) return { level: "warn", title: `The last backup failed${uploadedAt > 0 ? `; the last successful backup was at ${formatTime(uploadedAt)}` : ""}.`, text: `${auto.last_error}. ${schedule}` };
+  if (auto.last_error) return { level: "warn", title: `Backups need attention${uploadedAt > 0 ? `; the last successful backup was at ${formatTime(uploadedAt)}` : ""}.`, text: `${auto.last_error}. ${schedule}` };
   // Before the first upload, the server reports a time in year 1.
-  if (!(uploadedAt > 0)) return { level: isLeader.value ? "warn" : "", title: isLeader.value ? "No backup has been taken yet." : "Backups are taken by the leader.", text: schedule };
+  if (!(uploadedAt > 0)) return { level: "warn", title: "No backup has been taken yet.", text: schedule };
   const age = (Date.now() - uploadedAt) / 1000;
   const newEntries = (status.value?.store.raft?.applied_index ?? 0) - Number(auto.last_index ?? 0);
   const written = newEntries > 0 ? `${pluralize(newEntries, "log entry has", "log entries have")} been written since the last backup.` : "Nothing has been written since the last backup.";

@@ -1,7 +1,7 @@
 // Point-in-time recovery: search the log archive, download an earlier state of the database, or restore tables.
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { apiUrl, fetchJson } from "../api/request";
+import { apiUrl } from "../api/request";
 import { hasPermission } from "../cluster/state";
 import { readSchema, schema } from "../data/schema";
 import { formatCount, formatTimestamp, pluralize } from "../format";
@@ -10,13 +10,12 @@ import { confirmation } from "../ui/dialog";
 import { runTask, TaskError } from "./task";
 
 interface Entry {
-  index: number;
+  /** The log index. It has the form `CLUSTER:INDEX` if the index alone would be ambiguous, e.g. after a restore. */
+  position: string;
   time: string;
   text: string;
   /** The write or one of its statements returned an error. */
   has_error: boolean;
-  /** Present if the entry precedes a restore, so that its index refers to another log. */
-  history?: string;
 }
 
 interface Listing {
@@ -27,7 +26,7 @@ interface Listing {
   gaps: { message: string }[];
 }
 
-/** An earlier state of the database. `at` is either the index of the last entry to include or a timestamp. */
+/** An earlier state of the database. `at` is either the position of the last entry to include or a timestamp. */
 interface RestorePoint {
   at: string;
   description: string;
@@ -45,6 +44,8 @@ interface TableChange {
 
 /** The result of `/quorlite/restore/tables`. */
 interface RestorePlan {
+  /** `at` identifies the previewed state, even if the restore point was a time. */
+  restore_point: { at: string };
   tables: TableChange[];
   foreign_key_violations: { table: string; parent: string; rows: number }[];
   child_tables: TableChange[];
@@ -54,10 +55,10 @@ interface RestorePlan {
 
 const OUTCOME_UNKNOWN = "The restore either took effect completely or not at all. Check the data before you repeat it.";
 
-const beforeEntry = ({ index, time }: Entry): RestorePoint => ({ at: String(index - 1), description: `before entry ${formatCount(index)}`, time: Date.parse(time) });
+const beforeEntry = ({ position, time }: Entry): RestorePoint => ({ at: position.replace(/\d+$/, (index) => String(Number(index) - 1)), description: `before entry ${position}`, time: Date.parse(time) });
 const atTime = (time: number): RestorePoint => ({ at: new Date(time).toISOString(), description: `at ${formatTimestamp(time)}`, time });
 
-const restorePath = ({ at }: RestorePoint, tables: string): string => `/quorlite/restore/tables?${new URLSearchParams({ tables, at })}`;
+const restorePath = (at: string, tables: string): string => `/quorlite/restore/tables?${new URLSearchParams({ tables, at })}`;
 
 /** Formats a time for a `datetime-local` input, in the browser's time zone. */
 const toLocalInput = (time: number): string => new Date(time - new Date(time).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
@@ -143,7 +144,7 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
   const [state, setState] = useState<PanelState>({});
   const preview = useRef<AbortController | null>(null);
   const previewsNextChange = useRef(false);
-  const path = restorePath(restorePoint, tables);
+  const path = restorePath(restorePoint.at, tables);
   // A preview is valid only for the tables and the restore point for which it was requested.
   useLayoutEffect(() => {
     setState({});
@@ -167,16 +168,17 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
   };
   const confirmRestore = (plan: RestorePlan) => {
     const names = plan.tables.map((table) => table.name).join(", ");
+    const previewedPath = restorePath(plan.restore_point.at, tables);
     confirmation.value = {
       title: `Restore ${names}?`,
       lines: [`This restores the state ${restorePoint.description}. All later changes to ${names} are lost.`, "The restore is atomic. It runs no cascade and no trigger, so other tables are not affected."],
-      request: { method: "POST", path },
+      request: { method: "POST", path: previewedPath },
       confirmLabel: "Restore",
       kind: "danger",
       permission: "load",
       run: async () => {
         try {
-          setState({ plan: await runRestore("POST", path, (progress) => setState({ plan, progress })), isRestored: true });
+          setState({ plan: await runRestore("POST", previewedPath, (progress) => setState({ plan, progress })), isRestored: true });
         } catch (error) {
           setState({ plan });
           throw error;
@@ -224,30 +226,35 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
   );
 }
 
+type SearchState = { status: "idle" } | { status: "running"; progress: string } | { status: "failed"; error: string } | { status: "done"; listing: Listing };
+
 export function PointInTimeRecovery() {
-  const [listing, setListing] = useState<Listing | null>(null);
-  const [error, setError] = useState("");
+  const [state, setState] = useState<SearchState>({ status: "idle" });
   const [contains, setContains] = useState("");
   const [until, setUntil] = useState("");
   const [restorePoint, setRestorePoint] = useState<RestorePoint | null>(null);
+  const currentSearch = useRef<AbortController | null>(null);
+  useEffect(() => () => currentSearch.current?.abort(), []);
   const search = async () => {
+    currentSearch.current?.abort();
+    const { signal } = (currentSearch.current = new AbortController());
+    const update = (next: SearchState) => signal.aborted || setState(next);
     const parameters = new URLSearchParams({ contains });
     if (until) parameters.set("at", new Date(until).toISOString());
+    update({ status: "running", progress: "Searching…" });
     try {
-      const found = await fetchJson<Listing>(`/quorlite/archive?${parameters}`);
-      // This page selects an entry by its index in the current log.
-      setListing({ ...found, entries: found.entries.filter((entry) => !entry.history) });
-      setError("");
-    } catch (cause) {
-      setListing(null);
-      setError((cause as Error).message);
+      // With `progress`, the search has no timeout, as in `quorlite history`.
+      const listing = await runTask<Listing>(`/quorlite/archive?${parameters}&progress`, { signal }, (progress) => update({ status: "running", progress }));
+      update({ status: "done", listing });
+    } catch (error) {
+      update({ status: "failed", error: (error as Error).message });
     }
   };
-  useEffect(() => void search(), []);
   const selectPoint = (point: RestorePoint) => {
     setRestorePoint(point);
     setUntil(toLocalInput(point.time));
   };
+  const listing = state.status === "done" ? state.listing : null;
   const entries = listing?.entries ?? [];
   return (
     <section class="archive">
@@ -269,13 +276,16 @@ export function PointInTimeRecovery() {
           Use this time
         </button>
       </form>
-      {error && (
+      {state.status === "failed" && (
         <p class="error" role="alert">
-          {error}
+          {state.error}
         </p>
       )}
-      {!listing && !error && <p class="soft delayed">Loading…</p>}
-      {listing && entries.length === 0 && <p class="soft">No matching statements in that hour.</p>}
+      <div role="status">
+        {state.status === "idle" && <p class="soft">Enter part of a statement and click Find, or choose a time.</p>}
+        {state.status === "running" && <p class="soft">{state.progress}</p>}
+        {listing && entries.length === 0 && <p class="soft">No matching statements in that hour.</p>}
+      </div>
       {listing?.gaps.map(({ message }) => (
         <p class="warn">Warning: {message}</p>
       ))}

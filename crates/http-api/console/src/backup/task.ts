@@ -1,11 +1,11 @@
-// Runs a backup or restore task, whose response is a stream of progress reports followed by the result or the error.
+// Runs a backup, restore or search task, whose response is a stream of progress reports followed by the result or the error.
 
 import { NetworkError, readLines, type RequestOptions, sendRequest } from "../api/request";
 import { formatBytes, formatCount } from "../format";
 
 /** A line of the response. */
 interface TaskLine<T> {
-  progress?: { stage: string; bytes?: number; index?: number };
+  progress?: { stage: string; bytes?: number; total_bytes?: number; index?: number };
   result?: T;
   error?: string;
   code?: string;
@@ -29,8 +29,9 @@ export async function runTask<T>(path: string, request: RequestOptions, onProgre
     for await (const line of readLines(await sendRequest(path, request))) {
       last = JSON.parse(line) as TaskLine<T>;
       if (!last.progress) continue;
-      const { stage, bytes, index } = last.progress;
-      onProgress(`Progress: ${stage}${bytes ? `, ${formatBytes(bytes)}` : index ? `, entry ${formatCount(index)}` : ""}…`);
+      const { stage, bytes, total_bytes, index } = last.progress;
+      const total = total_bytes ? ` of ${formatBytes(total_bytes)}` : "";
+      onProgress(`Progress: ${stage}${bytes ? `, ${formatBytes(bytes)}${total}` : index ? `, entry ${formatCount(index)}` : ""}…`);
     }
   } catch (error) {
     // A lost connection is reported below. Reading the body fails with a TypeError, and a partial line with a SyntaxError.

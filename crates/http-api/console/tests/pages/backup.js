@@ -1,6 +1,6 @@
 // Tests for the Backup page: download, restore and point-in-time recovery.
 import assert from "node:assert/strict";
-import { readFile, writeFile } from "node:fs/promises";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 
 export const backup = {
   "backup can be downloaded and restored on all nodes": async ({ nodes, leader, execute, open }) => {
@@ -57,28 +57,55 @@ export const backup = {
     await page.getByRole("button", { name: "Back up now…" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Back up", exact: true }).click();
     await page.getByText("Stored a backup of the database at entry").waitFor();
-    await page.getByRole("row").filter({ hasText: "main.sqlite" }).getByText("this cluster").waitFor();
+    await page.getByRole("row").filter({ hasText: "main.sqlite" }).getByText("requested").waitFor();
+    await page.getByText(/\(this cluster, .*\) can be restored/).waitFor();
+    await page.getByText("A restore would choose entry").waitFor();
     await page.getByRole("button", { name: "Verify latest" }).click();
-    await page.getByText("main.sqlite can be restored. The log archive can be restored up to entry").waitFor();
+    await page.getByText("can be restored from backup").waitFor();
 
-    const intact = await readFile(destination);
-    await writeFile(destination, intact.subarray(0, intact.length / 2));
+    // The file under the configured name is only an export. A drill reads the backups in the repository.
+    const directory = `${destination}.archive/data`;
+    const intact = await Promise.all((await readdir(directory)).map(async (name) => [`${directory}/${name}`, await readFile(`${directory}/${name}`)]));
+    for (const [path, content] of intact) await writeFile(path, content.subarray(0, content.length / 2));
     try {
       await page.getByRole("button", { name: "Verify main.sqlite" }).click();
-      await page.getByRole("alert").getByText("main.sqlite cannot be restored").waitFor();
+      await page.getByRole("alert").getByText("The restore drill failed").waitFor();
     } finally {
-      await writeFile(destination, intact);
+      for (const [path, content] of intact) await writeFile(path, content);
     }
+    // The leader ends the problem with a new backup. The later tests need a healthy cluster.
+    await page.getByRole("heading", { name: "Point-in-time recovery is available." }).waitFor();
+    page.check();
+  },
+
+  "backup page searches only on request, and replaces the old list with the progress": async ({ nodes, leader, execute, open }) => {
+    const url = nodes[await leader()];
+    await execute(url, "CREATE TABLE IF NOT EXISTS searched(a)", "INSERT INTO searched VALUES(1)");
+    const page = await open(url);
+    const searches = [];
+    page.on("request", (request) => request.url().includes("/quorlite/archive") && searches.push(request.url()));
+    await page.getByRole("link", { name: "Backup", exact: true }).click();
+    await page.getByText("A restore would choose entry").waitFor();
+    assert.deepEqual(searches, []);
+    await page.getByRole("button", { name: "Find" }).click();
+    const list = page.getByRole("list", { name: "Log entries, newest first" });
+    await list.getByText("INSERT INTO searched").waitFor();
+
+    // The next search reports its progress, and never ends.
+    await page.evaluate(() => {
+      const line = new TextEncoder().encode(`${JSON.stringify({ progress: { stage: "searching", bytes: 1000, total_bytes: 4000 } })}\n`);
+      const realFetch = window.fetch;
+      window.fetch = async (resource, options) => (resource.includes("/quorlite/archive") ? new Response(new ReadableStream({ start: (stream) => stream.enqueue(line) })) : realFetch(resource, options));
+    });
+    await page.getByRole("button", { name: "Find" }).click();
+    await page.getByText(/Progress: searching, 1.* of 4/).waitFor();
+    assert.equal(await list.count(), 0);
     page.check();
   },
 
   "backup page finds an accidental DELETE and restores only the selected tables": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
-    // The log archive starts from a base backup, and an empty database is not backed up. Entries before the base backup are
-    // not listed, so wait for it.
     await execute(url, "CREATE TABLE IF NOT EXISTS unrelated(a)");
-    let archive;
-    while (!archive?.recoverable_until) archive = await (await fetch(`${url}/status?key=auto_backups.archive`)).json();
     await execute(url, "DROP TABLE IF EXISTS lost", "CREATE TABLE lost(id INTEGER PRIMARY KEY, day DATE)", "INSERT INTO lost VALUES(7, '2026-03-01')");
     await execute(url, "DROP TABLE IF EXISTS part", "CREATE TABLE part(lost REFERENCES lost)", "INSERT INTO part VALUES(7)");
     await assert.rejects(execute(url, "DELETE FROM lost_and_found"), /no such table/);
@@ -90,12 +117,9 @@ export const backup = {
     await page.getByRole("heading", { name: "Point-in-time recovery is available." }).waitFor();
     await page.getByLabel("Statements containing").fill("delete from LOST");
     const entry = page.getByRole("listitem").filter({ has: page.getByText("DELETE FROM lost", { exact: true }) });
-    // Wait for the initial, unfiltered list, so that the search is what removes the other entries.
-    const other = page.getByText("DELETE FROM part");
-    await other.waitFor();
     await page.getByRole("button", { name: "Find" }).click();
-    await other.waitFor({ state: "detached" });
     await page.getByText("Returned an error DELETE FROM lost_and_found").waitFor();
+    assert.equal(await page.getByText("DELETE FROM part").count(), 0);
     assert.doesNotMatch(await entry.textContent(), /Returned an error/);
     await entry.getByRole("button", { name: "Before this…" }).click();
     const [tables, preview] = [page.getByLabel("Tables", { exact: true }), page.getByRole("button", { name: "Preview" })];
