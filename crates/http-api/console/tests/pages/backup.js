@@ -53,7 +53,7 @@ export const backup = {
     const { destination } = await (await fetch(`${url}/quorlite/backups`)).json();
     const page = await open(url);
     await page.getByRole("link", { name: "Backup", exact: true }).click();
-    await page.getByText(`The leader uploads a backup to ${destination} every`).waitFor();
+    await page.getByText(`The leader archives every write to ${destination}.`).waitFor();
     await page.getByRole("button", { name: "Back up now…" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Back up", exact: true }).click();
     await page.getByText("Stored a backup of the database at entry").waitFor();
