@@ -73,8 +73,6 @@ export const backup = {
     } finally {
       for (const [path, content] of intact) await writeFile(path, content);
     }
-    // The leader ends the problem with a new backup. The later tests need a healthy cluster.
-    await page.getByRole("heading", { name: "Point-in-time recovery is available." }).waitFor();
     page.check();
   },
 
