@@ -507,6 +507,8 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::ProposeWithoutExecuting
         | Mutation::QuarantineOnStatementCorruption
         | Mutation::BackupWithoutConfirmation
-        | Mutation::KeepRolledBackChanges => None,
+        | Mutation::KeepRolledBackChanges
+        | Mutation::ExpireSharedBackups
+        | Mutation::IgnoreBranchPoint => None,
     }
 }
