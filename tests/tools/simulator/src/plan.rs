@@ -544,6 +544,8 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::BackupWithoutConfirmation
         | Mutation::NoFloorCheck
         | Mutation::NoSnapshotCheck
-        | Mutation::KeepRolledBackChanges => None,
+        | Mutation::KeepRolledBackChanges
+        | Mutation::ExpireSharedBackups
+        | Mutation::IgnoreBranchPoint => None,
     }
 }
