@@ -318,7 +318,10 @@ pub fn interleave_frames<'a>(headers: &'a [[u8; HEADER_BYTES]], payloads: &'a [B
         .collect()
 }
 
-/// Splits a byte stream into frames without copying them.
+/// Splits a byte stream into frames.
+///
+/// A frame never shares its memory with another frame, because a value that is decoded from it, such as a BLOB in a
+/// cached log entry, keeps that memory allocated. A small frame is copied, and a large frame takes over the buffer.
 #[derive(Debug)]
 pub struct FrameDecoder {
     bytes_max: usize,
@@ -375,13 +378,26 @@ impl FrameDecoder {
         if self.buffer.len() < HEADER_BYTES + length {
             return Ok(None);
         }
-        let header = self.buffer.split_to(HEADER_BYTES);
-        let payload = self.buffer.split_to(length).freeze();
+        let mut header = [0; HEADER_BYTES];
+        self.buffer.copy_to_slice(&mut header);
+        let payload = self.take_payload(length);
         let expected = u32::from_le_bytes([header[4], header[5], header[6], header[7]]);
         if compute_checksum([header[0], header[1], header[2], header[3]], &payload) != expected {
             return Err(ConnectionError::Checksum(length));
         }
         Ok(Some(payload))
+    }
+
+    fn take_payload(&mut self, length: usize) -> Bytes {
+        if length < READ_BUFFER_BYTES {
+            let payload = Bytes::copy_from_slice(&self.buffer[..length]);
+            self.buffer.advance(length);
+            return payload;
+        }
+        let rest = BytesMut::from(&self.buffer[length..]);
+        let mut payload = std::mem::replace(&mut self.buffer, rest);
+        payload.truncate(length);
+        payload.freeze()
     }
 
     /// Returns whether [`Self::next_frame`] has skipped a receipt since the last call.

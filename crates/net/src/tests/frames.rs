@@ -180,3 +180,12 @@ fn frozen_format_of_hellos_and_frames() {
     encodings.push(("a receipt".to_owned(), frame::encode_receipt().to_vec()));
     fixtures::check_encodings("frames", encodings);
 }
+
+#[test]
+fn frames_do_not_share_their_memory() {
+    let payloads = [16, 70_000, 16, 16].map(|bytes| vec![7; bytes]);
+    let (frames, end) = decode_frames(&encode_frames(&payloads), &[usize::MAX]);
+    assert!(end.is_ok());
+    assert_eq!(frames, payloads);
+    assert!(frames.iter().all(Bytes::is_unique));
+}
