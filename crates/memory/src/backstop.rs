@@ -1,7 +1,8 @@
 //! The *backstop*, a background thread that protects against memory use that reservations do not track.
 //!
 //! The thread monitors the actual memory use of the process. When the use gets close to the limit, the process is
-//! *under pressure*: the memory pool rejects new work and cancels the largest requests.
+//! *under pressure*: the memory pool rejects new work and cancels the largest requests. The thread also returns
+//! free memory to the kernel periodically.
 
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
@@ -31,6 +32,10 @@ const POLL_INTERVAL_MS_MAX: usize = 1000;
 
 /// How often free memory is returned to the kernel while memory use is high but not growing.
 const RELEASE_INTERVAL: Duration = Duration::from_millis(250);
+
+/// How often free memory is returned to the kernel while memory use is low, so that a burst does not leave the process
+/// large.
+const LOW_USE_RELEASE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Minimum interval between warnings about memory pressure.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -78,11 +83,14 @@ fn watch_memory() {
                 );
             }
         }
-        // Returning free memory to the kernel takes milliseconds. Repeat it only if memory use has grown by 1% of the
-        // limit since the last time, or if `RELEASE_INTERVAL` has passed.
-        if used >= release_bytes
-            && (used > last_release.1 + limit() / 100 || last_release.0.elapsed() >= RELEASE_INTERVAL)
-        {
+        // Returning free memory to the kernel takes milliseconds, so it is frequent only near the limit.
+        let (released_at, used_after_release) = last_release;
+        let is_due = if used >= release_bytes {
+            used > used_after_release + limit() / 100 || released_at.elapsed() >= RELEASE_INTERVAL
+        } else {
+            released_at.elapsed() >= LOW_USE_RELEASE_INTERVAL
+        };
+        if is_due {
             release_free_memory();
             last_release = (Instant::now(), ProcessMemory::read().anonymous);
         }

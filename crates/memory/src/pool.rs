@@ -40,7 +40,8 @@ pub enum Share {
     Transactions,
     /// The statements and results of live queries.
     Subscriptions,
-    /// Recent log entries, and the page caches, parsed schemas and prepared statements of SQLite connections.
+    /// Recent log entries, the log's index, and the page caches, parsed schemas and prepared statements of SQLite
+    /// connections.
     Caches,
 }
 
