@@ -38,6 +38,11 @@ pub trait LogDisk: Send + Sync + 'static {
     fn describe(&self, name: &str) -> String {
         name.to_owned()
     }
+
+    /// Returns the free space of a simulated disk in bytes, or `None` if the file system's free space applies.
+    fn simulated_free_bytes(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// An open log file. One thread writes to it while others concurrently read data that was written earlier.

@@ -357,12 +357,12 @@ impl Flusher {
         while state.segments.front().is_some_and(|front| front.generation() < oldest) {
             obsolete.extend(state.segments.pop_front());
         }
+        if !obsolete.is_empty() {
+            self.shared.segment_pool.retire(obsolete);
+        }
         drop(state);
         for done in batch.items.iter_mut().filter_map(|item| item.done.take()) {
             done(Ok(()));
-        }
-        if !obsolete.is_empty() {
-            self.shared.segment_pool.retire(obsolete);
         }
         // Free the write buffer if an oversized record made it grow, so that the extra memory does not stay allocated.
         if self.buffer.capacity() as u64 > 2 * BATCH_BYTES_MAX {

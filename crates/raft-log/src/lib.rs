@@ -43,9 +43,9 @@ pub use crate::codec::{LogRecord, RECORD_BYTES_MAX, VOTE_BYTES_MAX};
 pub use crate::disk::{FsDisk, LogDisk, LogFile};
 pub use crate::error::Error;
 pub use crate::flusher::{FlushStep, Flusher};
-pub use crate::log::{Log, LogStatus, open};
+pub use crate::log::{FullSegment, Log, LogStatus, LogUsage, open};
 pub use crate::options::{LogOptions, WorkNotifier};
-pub use crate::state::CompletionCallback;
+pub use crate::state::{CompletionCallback, INDEX_BYTES_PER_RECORD};
 
 #[cfg(test)]
 mod tests;

@@ -19,7 +19,7 @@ use crate::error::Error;
 use crate::flusher::Flusher;
 use crate::options::LogOptions;
 use crate::recovery;
-use crate::segment::{self, SegmentPool};
+use crate::segment::{self, LogSegment, SegmentPool};
 use crate::state::{CompletionCallback, LogOperation, LogState, ReadPlan, RecordLocation, SegmentRun, SharedLog};
 
 /// Records separated by at most this many bytes are fetched with a single read.
@@ -61,6 +61,26 @@ pub struct LogStatus {
     pub written_bytes: u64,
     /// The error that stopped the log, if any.
     pub failure: Option<Error>,
+}
+
+/// The disk space and the memory that a log could release.
+#[derive(Debug, Clone, Default)]
+pub struct LogUsage {
+    /// The segments that are no longer being written, oldest first.
+    pub full_segments: Vec<FullSegment>,
+    /// Total size of the files that contain no records and that [`Log::delete_spare_segments`] would delete.
+    pub spare_bytes: u64,
+    /// The memory that the locations of the records use.
+    pub index_bytes: usize,
+}
+
+/// A segment that is no longer being written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FullSegment {
+    /// A purge through this index releases the segment.
+    pub last_index: u64,
+    /// The size of the file.
+    pub bytes: u64,
 }
 
 /// Closes the log when the last handle is dropped.
@@ -217,6 +237,28 @@ impl Log {
                 .clone()
                 .filter(|stop_reason| matches!(stop_reason, Error::Failed { .. })),
         }
+    }
+
+    /// Returns what the log could release. Does not block.
+    pub fn usage(&self) -> LogUsage {
+        // The flusher holds this lock while it moves a segment to the pool, so each segment is counted once.
+        let state = self.shared.lock_state();
+        let full_segments = state.segments.iter().take(state.segments.len().saturating_sub(1));
+        let describe = |segment: &Arc<LogSegment>| FullSegment {
+            last_index: state.flushed.last_index_through(segment.generation()).unwrap_or(0),
+            bytes: segment.header.bytes,
+        };
+        LogUsage {
+            full_segments: full_segments.map(describe).collect(),
+            spare_bytes: self.shared.segment_pool.spare_bytes(),
+            index_bytes: state.flushed.memory_bytes(),
+        }
+    }
+
+    /// Deletes the purged segments that are currently kept for reuse. Does not block; see [`LogUsage::spare_bytes`].
+    pub fn delete_spare_segments(&self) {
+        self.shared.segment_pool.request_spare_deletion();
+        self.shared.wake_flusher();
     }
 
     /// Closes the log for all handles. Later operations are rejected, and the flusher drains the queue and exits. Does

@@ -321,11 +321,18 @@ struct PoolState {
     create_error: Option<Error>,
     /// Set if an fsync or rename has failed. The log must then stop.
     fatal_error: Option<Error>,
-    /// Total size of the spare segments in bytes.
+    /// Total size of the spare segments, and of the retired segments that the allocator is processing, in bytes.
     spare_bytes: u64,
+    should_delete_spares: bool,
     /// Whether the allocator is running on its own thread.
     has_thread: bool,
     closed: bool,
+}
+
+impl PoolState {
+    fn retired_bytes(&self) -> u64 {
+        self.retired.iter().map(|segment| segment.header.bytes).sum()
+    }
 }
 
 /// A spare file that is no longer part of the log and is waiting to be reused.
@@ -425,8 +432,19 @@ impl SegmentPool {
     /// Returns the total size of the ready, retired and spare segments.
     pub fn bytes(&self) -> u64 {
         let state = self.state.lock();
-        let segments = state.ready.iter().chain(&state.retired);
-        segments.map(|segment| segment.header.bytes).sum::<u64>() + state.spare_bytes
+        state.ready.as_ref().map_or(0, |ready| ready.header.bytes) + state.retired_bytes() + state.spare_bytes
+    }
+
+    /// Returns the total size of the retired and spare segments.
+    pub fn spare_bytes(&self) -> u64 {
+        let state = self.state.lock();
+        state.retired_bytes() + state.spare_bytes
+    }
+
+    /// Makes the allocator delete the segments that are now retired or spare.
+    pub fn request_spare_deletion(&self) {
+        self.state.lock().should_delete_spares = true;
+        self.changed.notify_all();
     }
 
     pub fn set_has_thread(&self, has_thread: bool) {
@@ -482,6 +500,7 @@ impl SegmentAllocator {
                     && state.fatal_error.is_none()
                     && state.requested_bytes.is_none()
                     && state.retired.is_empty()
+                    && !state.should_delete_spares
             };
             let mut state = self.segment_pool.state.lock();
             self.segment_pool.changed.wait_while(&mut state, idle);
@@ -493,21 +512,30 @@ impl SegmentAllocator {
 
     /// Creates the requested segment, and recycles or deletes the retired segments. Blocks on the disk.
     pub fn process_requests(&mut self) {
-        let (retired, requested_bytes) = {
+        let (retired, requested_bytes, should_delete_spares) = {
             let mut state = self.segment_pool.state.lock();
             if state.fatal_error.is_some() {
                 return;
             }
-            (std::mem::take(&mut state.retired), state.requested_bytes)
+            state.spare_bytes += state.retired_bytes();
+            let should_delete_spares = std::mem::take(&mut state.should_delete_spares);
+            (
+                std::mem::take(&mut state.retired),
+                state.requested_bytes,
+                should_delete_spares,
+            )
         };
         // Create the requested segment before recycling retired segments, because the flusher may be waiting for the
         // new segment.
         let allocation = requested_bytes.map(|bytes| self.allocate(bytes));
-        let recycled = if retired.is_empty() {
+        let mut recycled = if retired.is_empty() {
             Ok(())
         } else {
             self.recycle(retired)
         };
+        if should_delete_spares {
+            recycled = recycled.and_then(|()| self.delete_spares());
+        }
         let mut state = self.segment_pool.state.lock();
         state.spare_bytes = self.spare_segments.iter().map(|recycled| recycled.bytes).sum();
         state.fatal_error = recycled.err();
@@ -624,6 +652,17 @@ impl SegmentAllocator {
             "fsync the directory of",
             self.describe_file(SegmentName::Log(self.generation)),
         ))
+    }
+
+    /// Deletes all spare segments. The deletions need not be durable, because a spare file is not part of the log.
+    fn delete_spares(&mut self) -> Result<(), Error> {
+        for spare in std::mem::take(&mut self.spare_segments) {
+            let name = SegmentName::Spare(spare.generation);
+            self.disk
+                .delete(&name.to_string())
+                .map_err(Error::io("delete", self.describe_file(name)))?;
+        }
+        Ok(())
     }
 
     fn describe_file(&self, name: SegmentName) -> String {

@@ -452,13 +452,39 @@ fn out_of_order_error(expected: String, found: Position) -> Error {
 /// Invariants:
 /// * The locations are contiguous and end at `log_metadata.last`. They are in the order in which the records were
 ///   written, so the first location identifies the oldest segment that is still needed.
-/// * There is one 24-byte location for each durable record that has not been purged.
+/// * Each durable record that has not been purged uses [`INDEX_BYTES_PER_RECORD`] bytes. No run is empty.
 #[derive(Debug, Default)]
 pub(crate) struct LogIndex {
     pub log_metadata: LogMetadata,
-    /// The log index of the record that `locations[0]` describes. Meaningless if `locations` is empty.
+    runs: VecDeque<IndexRun>,
+}
+
+/// The memory that the log's index uses for each record.
+pub const INDEX_BYTES_PER_RECORD: usize = size_of::<(u32, u32)>();
+
+/// Maximum number of records in an [`IndexRun`], which limits the unused capacity of the index.
+const RUN_RECORDS_MAX: usize = 4096;
+
+/// The locations of consecutive records that have the same term and are in the same segment.
+#[derive(Debug)]
+struct IndexRun {
     first_index: u64,
-    locations: VecDeque<RecordLocation>,
+    term: u64,
+    segment: u64,
+    /// The [`RecordLocation::offset`] and [`RecordLocation::length`] of each record.
+    records: Vec<(u32, u32)>,
+}
+
+impl IndexRun {
+    fn next_index(&self) -> u64 {
+        self.first_index + self.records.len() as u64
+    }
+
+    /// Returns the number of records before `index`.
+    fn count_before(&self, index: u64) -> usize {
+        let count = usize::try_from(index.saturating_sub(self.first_index)).unwrap_or(usize::MAX);
+        count.min(self.records.len())
+    }
 }
 
 /// The location of a durable record.
@@ -485,8 +511,7 @@ impl LogIndex {
     pub fn with_metadata(log_metadata: LogMetadata) -> LogIndex {
         LogIndex {
             log_metadata,
-            first_index: 0,
-            locations: VecDeque::new(),
+            runs: VecDeque::new(),
         }
     }
 
@@ -520,18 +545,39 @@ impl LogIndex {
 
     /// Returns the location of the record at `index`.
     pub fn location(&self, index: u64) -> Option<RecordLocation> {
-        let nth = index.checked_sub(self.first_index)?;
-        self.locations.get(usize::try_from(nth).ok()?).copied()
+        let run = self
+            .runs
+            .get(self.runs.partition_point(|run| run.next_index() <= index))?;
+        let nth = usize::try_from(index.checked_sub(run.first_index)?).ok()?;
+        let &(offset, length) = run.records.get(nth)?;
+        Some(RecordLocation {
+            term: run.term,
+            segment: run.segment,
+            offset,
+            length,
+        })
     }
 
     /// Returns the index of the first record.
     pub fn first_index(&self) -> Option<u64> {
-        (!self.locations.is_empty()).then_some(self.first_index)
+        self.runs.front().map(|run| run.first_index)
     }
 
     /// Returns the generation of the oldest segment that contains a record that is still part of the log.
     pub fn oldest_segment(&self) -> Option<u64> {
-        self.locations.front().map(|location| location.segment)
+        self.runs.front().map(|run| run.segment)
+    }
+
+    /// Returns the index of the last record that is stored in `segment` or in an older segment.
+    pub fn last_index_through(&self, segment: u64) -> Option<u64> {
+        let count = self.runs.partition_point(|run| run.segment <= segment);
+        Some(self.runs.get(count.checked_sub(1)?)?.next_index() - 1)
+    }
+
+    /// Returns the memory that the index uses, in bytes.
+    pub fn memory_bytes(&self) -> usize {
+        let records: usize = self.runs.iter().map(|run| run.records.capacity()).sum();
+        records * INDEX_BYTES_PER_RECORD + self.runs.capacity() * size_of::<IndexRun>()
     }
 
     /// Returns the inclusive range of indexes that should exist according to the metadata, but have no location.
@@ -547,48 +593,50 @@ impl LogIndex {
     }
 
     fn push(&mut self, position: Position, length: usize, location: FrameLocation) {
-        if self.locations.is_empty() {
-            self.first_index = position.index;
+        let next_index = self.runs.back().map_or(position.index, IndexRun::next_index);
+        assert_eq!(next_index, position.index, "log records must be contiguous");
+        let record = (location.offset, u32::try_from(length).unwrap_or(u32::MAX));
+        let can_extend = |run: &IndexRun| {
+            run.term == position.term && run.segment == location.segment && run.records.len() < RUN_RECORDS_MAX
+        };
+        match self.runs.back_mut() {
+            Some(run) if can_extend(run) => run.records.push(record),
+            previous => {
+                if let Some(run) = previous {
+                    run.records.shrink_to_fit();
+                }
+                self.runs.push_back(IndexRun {
+                    first_index: position.index,
+                    term: position.term,
+                    segment: location.segment,
+                    records: vec![record],
+                });
+            }
         }
-        assert_eq!(
-            self.first_index + self.locations.len() as u64,
-            position.index,
-            "log records must be contiguous"
-        );
-        let length = u32::try_from(length).unwrap_or(u32::MAX);
-        self.locations.push_back(RecordLocation {
-            term: position.term,
-            segment: location.segment,
-            offset: location.offset,
-            length,
-        });
         self.log_metadata.last = Some(position);
     }
 
     fn truncate(&mut self, last: Option<Position>) {
-        let keep = last.map_or(0, |last| (last.index + 1).saturating_sub(self.first_index));
-        self.locations.truncate(usize::try_from(keep).unwrap_or(usize::MAX));
+        let end = last.map_or(0, |last| last.index + 1);
+        self.runs.retain(|run| run.first_index < end);
+        if let Some(run) = self.runs.back_mut() {
+            let count = run.count_before(end);
+            run.records.truncate(count);
+        }
         self.log_metadata.last = last;
     }
 
     fn purge(&mut self, through: Position, empties: bool) {
-        let purged_count = if empties {
-            u64::MAX
-        } else {
-            (through.index + 1).saturating_sub(self.first_index)
-        };
-        let purged_count = usize::try_from(purged_count)
-            .unwrap_or(usize::MAX)
-            .min(self.locations.len());
-        self.locations.drain(..purged_count);
-        self.first_index += purged_count as u64;
+        let start = through.index + 1;
+        self.runs.retain(|run| !empties && run.next_index() > start);
+        if let Some(run) = self.runs.front_mut() {
+            let count = run.count_before(start);
+            run.records.drain(..count);
+            run.first_index += count as u64;
+        }
         self.log_metadata.purged = Some(through);
         if empties {
             self.log_metadata.last = Some(through);
-        }
-        // Release the memory left over from a burst of writes.
-        if self.locations.capacity() > 4096 && self.locations.len() < self.locations.capacity() / 4 {
-            self.locations.shrink_to(self.locations.len() * 2);
         }
     }
 }

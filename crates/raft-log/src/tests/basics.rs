@@ -459,3 +459,38 @@ fn full_disk_stops_the_log_only_when_a_new_segment_is_needed() {
     let rig = rig.crash(7).expect("opens");
     assert_eq!(rig.read_indexes().len(), completions.succeeded().len() + 1);
 }
+
+#[test]
+fn usage_lists_the_segments_that_a_purge_releases() {
+    let mut rig = TestLog::new();
+    rig.append_and_flush(1, 100, 1000);
+    let before = rig.log.usage().full_segments;
+    rig.log.purge(at(1, before[2].last_index - 1), ignore_result());
+    rig.flush_all();
+    assert_eq!(rig.log.usage().full_segments, before[2..]);
+    rig.log.purge(at(1, before[2].last_index), ignore_result());
+    rig.flush_all();
+    assert_eq!(rig.log.usage().full_segments, before[3..]);
+
+    let disk_bytes = |rig: &TestLog| rig.disk.files().iter().map(|(_, bytes)| *bytes as u64).sum::<u64>();
+    let bytes_before = disk_bytes(&rig);
+    assert_eq!(rig.log.usage().spare_bytes, 2 * SEGMENT_BYTES);
+    rig.log.delete_spare_segments();
+    rig.flush_all();
+    assert_eq!(rig.log.usage().spare_bytes, 0);
+    assert_eq!(disk_bytes(&rig), bytes_before - 2 * SEGMENT_BYTES);
+    let indexes = rig.crash(1).unwrap().read_indexes();
+    assert_eq!(indexes, Vec::from_iter(before[2].last_index + 1..=100));
+}
+
+#[test]
+fn index_memory_follows_the_number_of_records() {
+    let mut rig = TestLog::new();
+    let records = (1..=10_000).map(|index| make_record(1, index, 8)).collect();
+    rig.log.append(records, ignore_result()).unwrap();
+    rig.flush_all();
+    assert!((80_000..90_000).contains(&rig.log.usage().index_bytes));
+    rig.log.purge(at(1, 9_900), ignore_result());
+    rig.flush_all();
+    assert!(rig.log.usage().index_bytes < 15_000);
+}
