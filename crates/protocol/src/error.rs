@@ -20,6 +20,10 @@ pub const SQLITE_NOMEM: i32 = 7;
 pub const SQLITE_READONLY: i32 = 8;
 /// The statement was canceled, or ran out of time.
 pub const SQLITE_INTERRUPT: i32 = 9;
+/// The disk is full.
+pub const SQLITE_FULL: i32 = 13;
+/// A value, a request or a transaction exceeds a size limit.
+pub const SQLITE_TOOBIG: i32 = 18;
 /// A commit was rejected, because it would drop a TEMP table that the session may still need.
 pub const SQLITE_MISUSE: i32 = 21;
 /// The values do not match the statement's parameters.

@@ -9,7 +9,7 @@ use std::mem::ManuallyDrop;
 
 use memory::{Exhausted, Reservation, Share};
 
-use crate::disk::{self, LocalFailure};
+use crate::disk::{self, FailureCause, LocalFailure};
 use crate::error::Error;
 
 #[cfg(test)]
@@ -275,7 +275,7 @@ fn record_limit_exceeded(what: &str, bytes_max: i64) {
         operation: disk::MEMORY_LIMIT_OPERATION,
         path: None,
         message: format!("the {what} needs more than {megabytes} MB of memory, which is the limit for a {what}"),
-        is_resource_exhausted: true,
+        cause: FailureCause::ResourceExhausted,
     });
 }
 
@@ -314,7 +314,7 @@ pub(crate) fn record_result_denial(denial: Exhausted) {
             "the rows that the write returns need more memory than this node has left for results ({} MB in total)",
             Share::Results.limit() >> 20
         ),
-        is_resource_exhausted: true,
+        cause: FailureCause::ResourceExhausted,
     });
 }
 
@@ -335,8 +335,12 @@ pub(crate) fn was_denied_memory() -> bool {
 
 /// Returns the error message if the current read was denied memory, and clears the recorded error.
 pub(crate) fn take_memory_error() -> Option<String> {
-    let denial = ACCOUNT.with(|account| account.denial.take());
-    denial.map(|denial| denial.to_string())
+    take_memory_denial().map(|denial| denial.to_string())
+}
+
+/// Like [`take_memory_error`], but returns the denial itself.
+pub(crate) fn take_memory_denial() -> Option<memory::Exhausted> {
+    ACCOUNT.with(|account| account.denial.take())
 }
 
 /// Returns [`Error::Busy`] if the current read was denied memory, and `error` otherwise. Use this when a connection

@@ -7,7 +7,7 @@ mod incremental_sync;
 mod space;
 mod temporary;
 
-pub use self::failure::LocalFailure;
+pub use self::failure::{FailureCause, LocalFailure};
 pub(crate) use self::failure::{
     MEMORY_LIMIT_OPERATION, check_failure, clear_failure, record_failure, take_exhaustion, take_exhaustion_error_or,
 };

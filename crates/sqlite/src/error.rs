@@ -33,6 +33,8 @@ pub enum Error {
         what: String,
         /// Describes the exhausted resource.
         message: String,
+        /// Whether that resource is disk space.
+        is_disk_full: bool,
     },
     /// The entry being applied, or a scan of the whole database, exceeds this node's memory limit.
     #[error("{0}")]
@@ -204,6 +206,12 @@ impl Error {
         }
     }
 
+    /// Returns whether the node has run out of disk space.
+    pub fn is_disk_full(&self) -> bool {
+        matches!(self, Self::ResourceExhausted { is_disk_full: true, .. })
+            || matches!(self, Self::Io { source, .. } if is_disk_full(source))
+    }
+
     /// Converts a retryable error into a node failure. Use this for a partially completed operation that cannot be
     /// retried.
     #[must_use]
@@ -295,10 +303,9 @@ pub(crate) fn is_caused_by_sql(code: i32) -> bool {
 
 /// Returns whether `error` means that disk space, memory or file descriptors ran out.
 pub(crate) fn is_resource_exhausted(error: &io::Error) -> bool {
-    const EXHAUSTION_CODES: [i32; 5] = [libc::ENOSPC, libc::EDQUOT, libc::ENOMEM, libc::EMFILE, libc::ENFILE];
-    let has_exhaustion_code = error
-        .raw_os_error()
-        .is_some_and(|code| EXHAUSTION_CODES.contains(&code));
-    // An injected disk-full error has no `errno`, so check the error kind as well.
-    has_exhaustion_code || error.kind() == ErrorKind::StorageFull
+    is_disk_full(error) || matches!(error.raw_os_error(), Some(libc::ENOMEM | libc::EMFILE | libc::ENFILE))
+}
+
+pub(crate) fn is_disk_full(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
 }

@@ -682,8 +682,8 @@ impl Fork {
     /// abort or an exceeded limit.
     fn classify_outcome<T>(&self, outcome: Result<T, Error>) -> Result<T, ForkError> {
         self.check_snapshot()?;
-        if let Some(message) = accounting::take_memory_error() {
-            return Err(ForkError::LimitExceeded(message));
+        if let Some(denial) = accounting::take_memory_denial() {
+            return Err(ForkError::OutOfMemory(denial));
         }
         let take_flag =
             |connection: &ForkConnection| connection.context.has_seen_corruption.swap(false, Ordering::Relaxed);
@@ -780,9 +780,9 @@ pub enum ForkError {
         "the transaction was based on writes that had not been replicated when the leader or the membership changed"
     )]
     Discarded,
-    /// The transaction exceeded a limit.
-    #[error("{0}")]
-    LimitExceeded(String),
+    /// The transaction was denied memory.
+    #[error(transparent)]
+    OutOfMemory(memory::Exhausted),
     /// An earlier statement ended the transaction.
     #[error("an earlier statement rolled back the transaction")]
     Ended,

@@ -96,7 +96,7 @@ impl TestDatabase {
             let mut fork = self.forks.open(&ForkOptions::default()).unwrap();
             with_fault(fault, || match fork.run(statement, RequestKind::Request, 0, 0) {
                 Ok(output) => Some(format!("{:?}", output.result.kind)),
-                Err(ForkError::LimitExceeded(_)) => None,
+                Err(ForkError::OutOfMemory(_)) => None,
                 Err(error) => panic!("{}: {error}", statement.sql),
             })
         });

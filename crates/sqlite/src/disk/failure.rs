@@ -4,13 +4,13 @@
 //! each failure in a thread-local slot, which works because SQLite performs its I/O on the calling thread. The caller
 //! clears the slot with [`clear_failure`], runs a statement, and then calls [`check_failure`], regardless of what
 //! SQLite returned (invariant D4). Running out of disk space, memory or file descriptors is reported separately
-//! ([`LocalFailure::is_resource_exhausted`]), because the node can wait and retry.
+//! ([`FailureCause`]), because the node can wait and retry.
 
 use std::cell::RefCell;
-use std::fmt;
 use std::path::PathBuf;
+use std::{fmt, io};
 
-use crate::error::Error;
+use crate::error::{self, Error};
 
 /// A disk or memory failure recorded by Quorlite's VFS or allocator.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,9 +21,41 @@ pub struct LocalFailure {
     pub path: Option<PathBuf>,
     /// A description of the failure, usually the error message from the operating system.
     pub message: String,
-    /// Whether the failure is temporary: the node ran out of disk space, memory or file descriptors, or was not
-    /// permitted to create a temporary file.
-    pub is_resource_exhausted: bool,
+    /// Whether the operation can be retried, and after what.
+    pub cause: FailureCause,
+}
+
+/// The cause of a [`LocalFailure`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FailureCause {
+    /// The node ran out of disk space.
+    DiskFull,
+    /// The node ran out of memory or file descriptors, or was not permitted to create a temporary file.
+    ResourceExhausted,
+    /// A retry would not help, e.g. because the disk is broken.
+    Permanent,
+}
+
+impl FailureCause {
+    pub(crate) fn from_io_error(error: &io::Error) -> Self {
+        if error::is_disk_full(error) {
+            Self::DiskFull
+        } else if error::is_resource_exhausted(error) {
+            Self::ResourceExhausted
+        } else {
+            Self::Permanent
+        }
+    }
+
+    pub(crate) fn from_error(error: &Error) -> Self {
+        if error.is_disk_full() {
+            Self::DiskFull
+        } else if error.is_retryable() {
+            Self::ResourceExhausted
+        } else {
+            Self::Permanent
+        }
+    }
 }
 
 impl fmt::Display for LocalFailure {
@@ -40,16 +72,24 @@ impl fmt::Display for LocalFailure {
 pub(crate) const MEMORY_LIMIT_OPERATION: &str = "allocate memory";
 
 impl LocalFailure {
+    fn is_resource_exhausted(&self) -> bool {
+        self.cause != FailureCause::Permanent
+    }
+
     /// Converts this failure into an [`Error`]. `what` is the verb phrase that completes "could not ...".
     fn into_error(self, what: &str) -> Error {
         let what = what.to_owned();
         let message = self.to_string();
-        if !self.is_resource_exhausted {
+        if !self.is_resource_exhausted() {
             Error::NodeFailure { what, message }
         } else if self.operation == MEMORY_LIMIT_OPERATION {
             Error::OutOfMemory(self.message)
         } else {
-            Error::ResourceExhausted { what, message }
+            Error::ResourceExhausted {
+                what,
+                message,
+                is_disk_full: self.cause == FailureCause::DiskFull,
+            }
         }
     }
 }
@@ -63,7 +103,7 @@ thread_local! {
 /// failure is kept, except that a permanent failure replaces resource exhaustion.
 pub(crate) fn record_failure(failure: LocalFailure) {
     RECORDED_FAILURE.with_borrow_mut(|recorded| {
-        let should_replace = |before: &LocalFailure| before.is_resource_exhausted && !failure.is_resource_exhausted;
+        let should_replace = |before: &LocalFailure| before.is_resource_exhausted() && !failure.is_resource_exhausted();
         if recorded.as_ref().is_none_or(should_replace) {
             *recorded = Some(failure);
         }
@@ -72,7 +112,7 @@ pub(crate) fn record_failure(failure: LocalFailure) {
 
 /// Takes this thread's recorded failure if it is resource exhaustion. Any other failure stays recorded.
 pub(crate) fn take_exhaustion() -> Option<LocalFailure> {
-    RECORDED_FAILURE.with_borrow_mut(|recorded| recorded.take_if(|failure| failure.is_resource_exhausted))
+    RECORDED_FAILURE.with_borrow_mut(|recorded| recorded.take_if(|failure| failure.is_resource_exhausted()))
 }
 
 /// Takes the resource exhaustion recorded on this thread and returns it as an [`Error`] for the operation `what`.

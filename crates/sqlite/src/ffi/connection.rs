@@ -21,7 +21,7 @@ use std::{ptr, slice};
 use rusqlite::{Connection, DEFAULT_NAME, LoadExtensionGuard, ffi};
 
 use crate::accounting;
-use crate::disk::{self, LocalFailure};
+use crate::disk::{self, FailureCause, LocalFailure};
 use crate::error::{self, Error};
 use crate::ffi::file;
 use crate::ffi::head::Head;
@@ -362,7 +362,7 @@ fn record_allocation(memory: *mut c_void, bytes: usize) {
             operation: "allocate",
             path: None,
             message: format!("out of memory ({bytes} bytes)"),
-            is_resource_exhausted: true,
+            cause: FailureCause::ResourceExhausted,
         });
     }
 }

@@ -29,8 +29,7 @@ use std::{io, ptr, slice};
 
 use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods};
 
-use crate::disk::{self, FaultAction, FileFaults, LocalFailure};
-use crate::error;
+use crate::disk::{self, FailureCause, FaultAction, FileFaults, LocalFailure};
 use crate::ffi::head::{Head, LockRange};
 use crate::read_ahead;
 use crate::wal::index::{IndexRegion, WalState};
@@ -270,7 +269,11 @@ impl FileState {
             operation,
             path: Some(self.path.as_deref().unwrap_or(self.dir).to_owned()),
             message: format!("{error} (code {code})"),
-            is_resource_exhausted: !needs_no_space && error::is_resource_exhausted(&error),
+            cause: if needs_no_space {
+                FailureCause::Permanent
+            } else {
+                FailureCause::from_io_error(&error)
+            },
         });
         code
     }
@@ -386,7 +389,7 @@ unsafe extern "C" fn write(
                     operation: "write",
                     path: state.path.clone(),
                     message: format!("unexpected write of {length} bytes at offset {offset}: {reason}"),
-                    is_resource_exhausted: false,
+                    cause: FailureCause::Permanent,
                 });
                 return ffi::SQLITE_IOERR_WRITE;
             }
@@ -458,7 +461,7 @@ unsafe extern "C" fn sync(file: *mut sqlite3_file, flags: c_int) -> c_int {
                 operation: "sync",
                 path: Some(path.to_owned()),
                 message: "an earlier fsync of this file failed".to_owned(),
-                is_resource_exhausted: false,
+                cause: FailureCause::Permanent,
             });
             return ffi::SQLITE_IOERR_FSYNC;
         }
@@ -467,7 +470,7 @@ unsafe extern "C" fn sync(file: *mut sqlite3_file, flags: c_int) -> c_int {
                 operation: "sync",
                 path: state.path.clone(),
                 message: error.to_string(),
-                is_resource_exhausted: false,
+                cause: FailureCause::Permanent,
             });
             return ffi::SQLITE_IOERR_DIR_FSYNC;
         }
@@ -546,16 +549,18 @@ unsafe fn raise_floor_before_checkpoint(file: *mut sqlite3_file) {
             return;
         };
         let raised = match read_checkpoint_floor(file) {
-            Some(floor) => wal::raise_floor(database, floor).map_err(|error| (error.is_retryable(), error.to_string())),
-            None => Err((false, "the WAL index is not mapped".to_owned())),
+            Some(floor) => {
+                wal::raise_floor(database, floor).map_err(|error| (FailureCause::from_error(&error), error.to_string()))
+            }
+            None => Err((FailureCause::Permanent, "the WAL index is not mapped".to_owned())),
         };
         state.is_write_blocked.set(raised.is_err());
-        if let Err((is_resource_exhausted, message)) = raised {
+        if let Err((cause, message)) = raised {
             disk::record_failure(LocalFailure {
                 operation: "record the WAL checkpoint position for",
                 path: state.path.clone(),
                 message,
-                is_resource_exhausted,
+                cause,
             });
         }
     }

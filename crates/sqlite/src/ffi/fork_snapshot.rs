@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 use protocol::rows::CellRef;
 
-use crate::disk::{self, LocalFailure};
+use crate::disk::{self, FailureCause, LocalFailure};
 use crate::ffi::head::PendingPages;
 use crate::ffi::statement::{CachedConnection, ControlStatement};
 use crate::interrupt::Interrupt;
@@ -76,7 +76,7 @@ impl ForkSnapshot {
                     operation: "read a snapshot page",
                     path: None,
                     message,
-                    is_resource_exhausted: false,
+                    cause: FailureCause::Permanent,
                 });
                 return Err(PageUnavailable);
             }

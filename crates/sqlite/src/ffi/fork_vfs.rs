@@ -26,8 +26,8 @@ use parking_lot::Mutex;
 use rusqlite::Connection;
 use rusqlite::ffi::{self, sqlite3_file, sqlite3_int64, sqlite3_io_methods, sqlite3_vfs};
 
-use crate::disk::{self, LocalFailure, TemporaryFile};
-use crate::error::{self, Error};
+use crate::disk::{self, FailureCause, LocalFailure, TemporaryFile};
+use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::fork_snapshot::ForkSnapshot;
 use crate::ffi::vfs::{self, VfsClock};
@@ -507,7 +507,7 @@ impl PrivateWal {
             operation,
             path: Some(self.dir.to_owned()),
             message: error.to_string(),
-            is_resource_exhausted: error::is_resource_exhausted(error),
+            cause: FailureCause::from_io_error(error),
         });
         code
     }

@@ -28,8 +28,8 @@ use std::{io, ptr};
 use parking_lot::Mutex;
 use rusqlite::ffi;
 
-use crate::disk::{self, FaultAction, LocalFailure};
-use crate::error::{self, Error};
+use crate::disk::{self, FailureCause, FaultAction, LocalFailure};
+use crate::error::Error;
 use crate::ffi::connection;
 use crate::ffi::file::{self, TemporaryName};
 
@@ -330,7 +330,10 @@ fn record_open_failure(path: Option<PathBuf>, dir: &VfsDirectory, action: FaultA
         } else {
             "create a temporary file in"
         },
-        is_resource_exhausted: error::is_resource_exhausted(&error) || path.is_none() && !is_io_error,
+        cause: match FailureCause::from_io_error(&error) {
+            FailureCause::Permanent if path.is_none() && !is_io_error => FailureCause::ResourceExhausted,
+            cause => cause,
+        },
         path: Some(path.unwrap_or_else(|| dir.path.clone())),
         message: error.to_string(),
     });
@@ -386,7 +389,7 @@ fn record_delete_failure(path: Option<PathBuf>, message: String) {
         operation: "delete",
         path,
         message,
-        is_resource_exhausted: false,
+        cause: FailureCause::Permanent,
     });
 }
 

@@ -140,6 +140,7 @@ impl DatabaseReceiver {
         Err(Error::ResourceExhausted {
             what: "receive a database".to_owned(),
             message: format!("the disk of the receiving node has no room for {bytes} more bytes"),
+            is_disk_full: true,
         })
     }
 
