@@ -883,7 +883,7 @@ impl ChunkReassembler {
             Some(_) => Err(ReceiveError::Truncated(
                 "unexpected response type from leader".to_owned(),
             )),
-            None => Err(ReceiveError::Truncated("lost connection to leader".to_owned())),
+            None => Err(ReceiveError::Truncated(TruncatedBody::leader_lost().0)),
         }
     }
 }

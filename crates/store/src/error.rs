@@ -42,10 +42,13 @@ pub enum Error {
         /// Minimum free disk space for accepting writes, in bytes.
         watermark: u64,
     },
-    /// This node has paused applying log entries, e.g. until disk space is available. The request was definitely not
+    /// This node has paused applying log entries, e.g. until memory is available. The request was definitely not
     /// appended.
     #[error("{0}")]
     ApplyPaused(String),
+    /// Like [`Self::ApplyPaused`], if the cause is a full disk.
+    #[error("{0}")]
+    ApplyOutOfDiskSpace(String),
     /// This node's database is corrupt or has diverged from the majority. The node serves no requests until it has
     /// resynced.
     #[error("this node is in quarantine and serves no requests until it has resynced: {0}")]
@@ -104,10 +107,13 @@ pub enum Error {
     /// The write exceeded the leader's memory limit for one write, and was discarded.
     #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more memory")]
     WriteExceedsMemoryLimit(String),
-    /// The leader's machine ran out of memory or disk space, possibly only temporarily, so the leader discarded the
+    /// The leader's machine ran out of memory or file descriptors, possibly only temporarily, so the leader discarded the
     /// write.
-    #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more memory or disk space")]
+    #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more memory")]
     WriteOutOfResources(String),
+    /// The leader ran out of disk space while it executed the write, and discarded the write.
+    #[error("{0}; the write had no effect; split it into smaller writes, or give the nodes more disk space")]
+    WriteOutOfDiskSpace(String),
     /// The leader discarded the write after an error that other replicas might not reproduce, e.g. because SQLite
     /// reported corruption, and that could not be recorded as the result of one statement.
     #[error("{0}; the write had no effect")]
@@ -128,8 +134,16 @@ pub enum Error {
     /// The transaction was aborted for the given reason.
     #[error("transaction aborted: {0}")]
     TransactionAborted(String),
-    /// The transaction was aborted for the given reason, because this node lost leadership. It is likely to succeed if it
-    /// runs again on the new leader.
+    /// The transaction was aborted because it exceeded a limit, so it would fail again if it were repeated unchanged.
+    #[error("transaction aborted: {reason}")]
+    TransactionExceedsLimit {
+        /// The kind of limit.
+        limit: TransactionLimit,
+        /// The message that names the limit.
+        reason: String,
+    },
+    /// The transaction was aborted for the given reason, because this node lost leadership or entered quarantine. It is
+    /// likely to succeed if it runs again on another node.
     #[error("transaction aborted: {0}")]
     TransactionLost(String),
     /// The transaction timed out waiting for the write lock, and is rolled back. This includes an ordinary write whose
@@ -195,9 +209,15 @@ impl Error {
                 | Self::WriteCanceled
                 | Self::WriteExceedsMemoryLimit(_)
                 | Self::WriteOutOfResources(_)
+                | Self::WriteOutOfDiskSpace(_)
                 | Self::WriteFailed(_)
                 | Self::WriteCrashes
         )
+    }
+
+    /// Returns whether a write was rejected or discarded for lack of disk space.
+    pub fn is_disk_full(&self) -> bool {
+        matches!(self, Self::DiskFull { .. } | Self::WriteOutOfDiskSpace(_))
     }
 
     /// Returns what is known about the outcome of a write that failed with this error.
@@ -210,6 +230,7 @@ impl Error {
             | Self::Restoring
             | Self::DiskFull { .. }
             | Self::ApplyPaused(_)
+            | Self::ApplyOutOfDiskSpace(_)
             | Self::NotOpen
             | Self::Quarantined(_)
             | Self::LeaderUnverified(_)
@@ -232,10 +253,12 @@ impl Error {
             | Self::WriteCanceled
             | Self::WriteExceedsMemoryLimit(_)
             | Self::WriteOutOfResources(_)
+            | Self::WriteOutOfDiskSpace(_)
             | Self::WriteFailed(_)
             | Self::WriteCrashes
             | Self::TransactionConflict
             | Self::TransactionAborted(_)
+            | Self::TransactionExceedsLimit { .. }
             | Self::TransactionLost(_)
             | Self::TransactionBusy
             | Self::DataDirLocked(_)
@@ -245,6 +268,17 @@ impl Error {
             | Self::InvalidDataDir { .. } => WriteOutcome::Rejected,
         }
     }
+}
+
+/// A limit that can end a transaction; see [`Error::TransactionExceedsLimit`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TransactionLimit {
+    /// The free disk space.
+    DiskSpace,
+    /// The memory that one write or transaction may use.
+    Memory,
+    /// The size of the transaction's statements.
+    Size,
 }
 
 /// What is known about the outcome of a failed write (invariant D9).

@@ -24,6 +24,7 @@ mod disk_space;
 pub mod extensions;
 pub mod integrity;
 pub mod load;
+mod log_space;
 pub mod membership;
 mod open;
 pub mod proposal_queue;
@@ -58,6 +59,7 @@ use crate::node::changes::ChangeCapture;
 use crate::node::components::Components;
 use crate::node::integrity::Integrity;
 use crate::node::load::{LoadChecks, Loader};
+use crate::node::log_space::LogSpace;
 use crate::node::membership::Membership;
 use crate::node::open::OpenedNode;
 use crate::node::proposal_queue::ProposalQueue;
@@ -144,12 +146,13 @@ impl Node {
             closing: opened.closing,
         });
         components.consensus.elections.elect_if_only_voter().await;
-        start_proposer(components);
+        start_proposer(components, inner.storage.log_space.clone());
         let handles = TaskHandles {
             writer: inner.writer.clone(),
             membership: inner.membership.clone(),
             readiness: inner.monitor.readiness.clone(),
             change_capture: inner.change_capture.clone(),
+            log_space: inner.storage.log_space.clone(),
             pending_extensions,
         };
         tasks::start(components, handles).await;
@@ -294,6 +297,12 @@ impl Node {
         !*self.inner.closing.borrow() && self.inner.consensus.node.expects_leader()
     }
 
+    /// Returns whether this node has stepped down because it cannot reach a quorum, and has seen no leader since. A
+    /// client that can try another node should do so instead of waiting here.
+    pub fn has_lost_quorum(&self) -> bool {
+        self.inner.consensus.node.has_lost_quorum()
+    }
+
     /// Returns whether this node is the leader and has reached `state`. This is cheap enough to run for every request.
     pub fn is_leader(&self, state: Leadership) -> bool {
         self.inner.consensus.node.is_leader(state)
@@ -363,7 +372,7 @@ impl Node {
 }
 
 /// Starts the task that executes and proposes the commands in the proposal queue.
-fn start_proposer(components: &Components) {
+fn start_proposer(components: &Components, log_space: Arc<LogSpace>) {
     let proposer = Arc::new(Proposer {
         proposal_queue: components.proposal_queue.clone(),
         admission: components.admission.clone(),
@@ -373,6 +382,7 @@ fn start_proposer(components: &Components) {
         executor: components.executor.clone(),
         databases: components.databases.clone(),
         disk_space: components.disk_space.clone(),
+        log_space,
         state: components.state.clone(),
         health: components.health.clone(),
         config: components.config.clone(),

@@ -42,6 +42,10 @@ pub(crate) struct NodeState {
     pub stopped: watch::Sender<Option<StopCause>>,
     /// The position of the last snapshot taken or installed.
     pub last_snapshot: watch::Sender<Position>,
+    /// The index through which the log archive is known to have stored the log, or 0.
+    pub archived_index: AtomicU64,
+    /// Asks the log archive to upload now, because the node needs the space of the entries.
+    pub archive_upload: Notify,
     /// Monitors clock skew between nodes. The applier notifies the monitor when write timestamps go backward.
     pub clocks: Arc<ClockMonitor>,
     pub events: EventLog,
@@ -56,6 +60,8 @@ impl NodeState {
             apply_wait: ApplyWait::default(),
             stopped: watch::Sender::new(None),
             last_snapshot: watch::Sender::new(Position::default()),
+            archived_index: AtomicU64::new(0),
+            archive_upload: Notify::new(),
             clocks: Arc::new(ClockMonitor::new(clock.clone())),
             events: EventLog::new(clock),
         }
@@ -124,6 +130,7 @@ pub(crate) struct ApplyWait {
 /// The entry that could not be applied and is waiting to be retried.
 struct PausedEntry {
     reason: String,
+    is_disk_full: bool,
     /// The entry's index if the entry is blocked, which means that it crashed the process or needs more memory than
     /// this node has. A resync may be the only way for the node to get past such an entry.
     blocked_index: Option<u64>,
@@ -171,6 +178,11 @@ impl ApplyWait {
         self.paused.lock().as_ref().map(|paused| paused.reason.clone())
     }
 
+    /// Returns whether this node has paused applying entries because its disk is full.
+    pub(crate) fn is_disk_full(&self) -> bool {
+        self.paused.lock().as_ref().is_some_and(|paused| paused.is_disk_full)
+    }
+
     /// Returns the index of the blocked entry, if an entry has crashed the process or needs more memory than this node
     /// has.
     pub(crate) fn blocked_index(&self) -> Option<u64> {
@@ -200,6 +212,7 @@ impl ApplyWait {
     pub(crate) fn record_pause(&self, error: &sqlite::Error, index: u64) {
         let paused = PausedEntry {
             reason: describe_pause(error, index),
+            is_disk_full: error.is_disk_full(),
             blocked_index: matches!(
                 error,
                 sqlite::Error::EntryBlocked { .. } | sqlite::Error::OutOfMemory(_)

@@ -9,12 +9,12 @@ use futures_util::StreamExt;
 use net::{BoxFuture, Channel, Dial, NodeSecrets, TcpTransport};
 use service::RouteError;
 use service::activity::{ActivityRequest, NodeActivity};
-use service::message::{ForwardedRequest, StepDownRequest};
+use service::message::{ForwardedRequest, OperationMessage, StepDownRequest};
 use service::peers::Payload;
 use service::peers::{NodeDescription, PeerError, Peers};
 use service::queue::QueueResult;
 use service::testing::start_service;
-use service::{Caller, CallerIdentity, Error, FailureKind, OUTCOME_UNKNOWN, ResponseBody, Service};
+use service::{Caller, CallerIdentity, Error, FailureKind, OUTCOME_UNKNOWN, ResponseBody, Service, TruncatedBody};
 use store::member::Peer;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
@@ -77,6 +77,8 @@ async fn write_with_lost_response_is_applied_once() {
 struct RejectingPeers {
     client: PeerClient,
     had_request: AtomicBool,
+    /// Whether the first request is lost too, and abort entries get through.
+    forwards_aborts_only: bool,
 }
 
 impl RejectingPeers {
@@ -85,6 +87,7 @@ impl RejectingPeers {
         let peers = Self {
             client: node.client.clone(),
             had_request: AtomicBool::new(false),
+            forwards_aborts_only: false,
         };
         start_service(node.node.clone(), Arc::new(peers), 77)
     }
@@ -99,10 +102,15 @@ impl Peers for RejectingPeers {
         deadline: Instant,
     ) -> BoxFuture<'a, Result<Result<Payload, RouteError>, PeerError>> {
         Box::pin(async move {
+            if self.forwards_aborts_only && matches!(forwarded.operation, Some(OperationMessage::Resolve(_))) {
+                return Peers::forward(&self.client, leader, forwarded, retries, deadline).await;
+            }
             if self.had_request.swap(true, Ordering::Relaxed) {
                 return Ok(Err(Error::new(FailureKind::Rejected, "not any more").into()));
             }
-            drop(Peers::forward(&self.client, leader, forwarded, retries, deadline).await?);
+            if !self.forwards_aborts_only {
+                drop(Peers::forward(&self.client, leader, forwarded, retries, deadline).await?);
+            }
             Err(PeerError::NoResponse {
                 address: leader.address.clone(),
                 cause: io::ErrorKind::BrokenPipe.into(),
@@ -153,6 +161,35 @@ async fn outcome_stays_unknown_when_retry_is_rejected() {
     let is_unknown = matches!(&done, QueueResult::Failed { code, .. } if code == OUTCOME_UNKNOWN);
     assert!(is_unknown, "{done:?}");
     assert_eq!(followers[0].query_integer(COUNT_ROWS).await, 2);
+}
+
+#[tokio::test]
+async fn write_that_had_no_effect_reports_why_its_retry_was_rejected() {
+    let (leader, followers) = start_cluster(1).await;
+    leader.execute(CREATE_TABLE).await.unwrap();
+    let peers = RejectingPeers {
+        client: followers[0].client.clone(),
+        had_request: AtomicBool::new(false),
+        forwards_aborts_only: true,
+    };
+    let service = start_service(followers[0].node.clone(), Arc::new(peers), 77);
+    let written = with_timeout(service.execute(&Caller::internal(TEST_TIMEOUT), make_sql_request(INSERT_ROW))).await;
+    assert_eq!(written.unwrap_err(), Error::new(FailureKind::Rejected, "not any more"));
+    assert_eq!(followers[0].query_integer(COUNT_ROWS).await, 0);
+}
+
+#[tokio::test]
+async fn result_reports_the_loss_of_its_leader() {
+    let (leader, followers) = start_cluster(1).await;
+    let ResponseBody::Stream(mut chunks) = followers[0].query(LARGE_QUERY).await else {
+        panic!("a large result should be streamed")
+    };
+    leader.stop().await;
+    let mut last = None;
+    while let Some(chunk) = with_timeout(chunks.next()).await {
+        last = chunk.err();
+    }
+    assert_eq!(last, Some(TruncatedBody::leader_lost()));
 }
 
 #[tokio::test]

@@ -310,6 +310,7 @@ impl DiskClaim {
             message: "the writes since the copy began exceed the node's disk budget; free some disk space, raise \
                       -disk-budget if it is set, or try again when there are fewer writes"
                 .to_owned(),
+            is_disk_full: false,
         }
     }
 }

@@ -60,6 +60,9 @@ pub(crate) struct HealthReport {
     /// knows.
     #[prost(uint64, tag = "11")]
     pub delivered: u64,
+    /// The index through which the log archive has stored the log, as far as the node knows.
+    #[prost(uint64, tag = "50")]
+    pub archived: u64,
     /// True if the node requests that the cluster enable change capture.
     #[prost(bool, tag = "12")]
     pub wants_changes: bool,

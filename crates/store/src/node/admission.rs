@@ -46,10 +46,11 @@ impl Admission {
     /// # Errors
     ///
     /// If this node has paused, returns [`Error::TransferInProgress`] if it is about to transfer leadership to another
-    /// voter, and [`Error::ApplyPaused`] otherwise.
+    /// voter, and [`Error::ApplyOutOfDiskSpace`] or [`Error::ApplyPaused`] otherwise.
     pub(super) fn check_not_paused(&self) -> Result<(), Error> {
         match self.state.apply_wait.reason() {
             Some(_) if self.should_step_down() => Err(Error::TransferInProgress),
+            Some(reason) if self.state.apply_wait.is_disk_full() => Err(Error::ApplyOutOfDiskSpace(reason)),
             Some(reason) => Err(Error::ApplyPaused(reason)),
             None => Ok(()),
         }

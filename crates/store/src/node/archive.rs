@@ -24,6 +24,7 @@ use std::io::{self, Read, Write};
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use apply::staging::Loads;
 use apply::state_hash::HashKind;
@@ -87,9 +88,23 @@ impl Archive {
         }
     }
 
+    /// Records that the archive has stored everything through `index`, so that the node may purge those entries.
+    pub fn record_stored(&self, index: u64) {
+        self.raft_node.state.archived_index.fetch_max(index, Ordering::Relaxed);
+    }
+
+    /// Waits until the node is short of disk space, and needs the archive to upload without its usual delay.
+    pub async fn wait_for_upload_request(&self) {
+        self.raft_node.state.archive_upload.notified().await;
+    }
+
     /// Returns the next archive segment: about `bytes_max` bytes of the applied entries after `index`. Does not block
     /// writes or apply.
+    ///
+    /// The archive must have stored everything through `index`. A node that is short of disk space or memory purges those
+    /// entries first.
     pub fn read_segment_after(&self, index: u64, bytes_max: usize) -> BoxFuture<'_, Result<NextSegment, Error>> {
+        self.record_stored(index);
         Box::pin(async move {
             let revision = self.backups.fetch_revision().await?;
             if revision.index <= index {

@@ -5,7 +5,11 @@
 //! while they are safe, so that an operator can delete data.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+
+use net::BoxFuture;
+use raft_log::LogDisk;
 
 use crate::config::Config;
 use crate::error::Error;
@@ -13,9 +17,37 @@ use crate::error::Error;
 /// Disk space that SQLite may use for a write without checking the free space, with a margin for other files.
 const SMALL_WRITE_BYTES_MAX: u64 = 8 * 1024 * 1024;
 
+/// A log segment takes at most this fraction of a small volume, because the log keeps several segments at all times.
+const SEGMENTS_PER_VOLUME_MIN: u64 = 32;
+const SMALL_SEGMENT_BYTES_MIN: u64 = 1024 * 1024;
+
+/// Returns the size of new log segments: the configured size, or a smaller power of two on a small volume.
+pub(super) fn choose_log_segment_bytes(config: &Config) -> u64 {
+    let volume_bytes = rustix::fs::statvfs(&config.dir).map_or(0, |stat| stat.f_blocks.saturating_mul(stat.f_frsize));
+    // Some file systems report no size.
+    if volume_bytes == 0 {
+        return config.log.segment_bytes;
+    }
+    let bytes_max = (volume_bytes / SEGMENTS_PER_VOLUME_MIN).max(SMALL_SEGMENT_BYTES_MIN);
+    config.log.segment_bytes.min(1 << bytes_max.ilog2())
+}
+
+/// Disk space that the node can release for a write that would otherwise fail.
+pub(crate) trait ReclaimableSpace: Send + Sync {
+    /// Returns whether [`Self::make_room`] may release disk space. Does not block.
+    fn can_make_room(&self) -> bool;
+
+    /// Returns the free space above the watermark, including the space that can be released without any loss.
+    fn headroom_after_compaction(&self) -> u64;
+
+    /// Releases as much space as possible, and waits until the file system has it.
+    fn make_room(&self) -> BoxFuture<'_, ()>;
+}
+
 /// Free space as last measured.
 pub(crate) struct DiskSpace {
     dir: PathBuf,
+    log_disk: Arc<dyn LogDisk>,
     watermark: u64,
     /// The log may need a new segment for any write, and the node stops if that fails.
     log_segment_bytes: u64,
@@ -23,15 +55,20 @@ pub(crate) struct DiskSpace {
 }
 
 impl DiskSpace {
-    pub(crate) fn new(config: &Config) -> Self {
+    pub(crate) fn new(config: &Config, log_disk: Arc<dyn LogDisk>) -> Self {
         let disk_space = Self {
             dir: config.dir.clone(),
+            log_disk,
             watermark: config.disk_watermark,
             log_segment_bytes: config.log.segment_bytes,
             free: AtomicU64::new(u64::MAX),
         };
         disk_space.update();
         disk_space
+    }
+
+    pub(crate) fn free_bytes(&self) -> u64 {
+        self.free.load(Ordering::Relaxed)
     }
 
     /// Returns whether free space is below the watermark.
@@ -61,7 +98,9 @@ impl DiskSpace {
 
     /// Measures the free space.
     pub(crate) fn update(&self) {
-        if let Ok(stat) = rustix::fs::statvfs(&self.dir) {
+        if let Some(free) = self.log_disk.simulated_free_bytes() {
+            self.free.store(free, Ordering::Relaxed);
+        } else if let Ok(stat) = rustix::fs::statvfs(&self.dir) {
             let free = stat.f_bavail.saturating_mul(stat.f_frsize);
             self.free.store(free, Ordering::Relaxed);
         }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::database::Databases;
 use crate::environment::Random;
 use crate::error::Error;
-use crate::member::{AddMemberOutcome, ClusterMember, Peer, RemovalPolicy};
+use crate::member::{AddMemberOutcome, ClusterMember, Leadership, Peer, RemovalPolicy};
 use crate::node::components::Components;
 use crate::node::extensions;
 use crate::node::write_lock::WriteLock;
@@ -21,6 +21,9 @@ use crate::raft::membership_changes::MembershipChanges;
 use crate::raft::successor::TransferReason;
 use crate::raft::transfer::LeadershipTransfers;
 use crate::recovery::identity::NodeIdentity;
+
+/// How long a leadership transfer waits for the holder of the write lock, unless this node is shutting down.
+const HOLDER_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Reports and changes the cluster's members and its leader.
 #[derive(Clone)]
@@ -33,6 +36,7 @@ pub struct Membership {
     write_lock: Arc<WriteLock>,
     random: Arc<dyn Random>,
     progress_timeout: Duration,
+    report_interval: Duration,
     former_member: Option<Peer>,
     former_cluster_ids: Vec<u64>,
     is_leaving: Arc<AtomicBool>,
@@ -49,6 +53,7 @@ impl Membership {
             write_lock: components.write_lock.clone(),
             random: components.environment.random.clone(),
             progress_timeout: components.config.progress_timeout(),
+            report_interval: components.config.compare_interval,
             former_member: identity.former.map(Peer::from),
             former_cluster_ids: identity.former_clusters,
             is_leaving: Arc::default(),
@@ -146,6 +151,21 @@ impl Membership {
         self.raft_node.links.latency(peer.id.0)
     }
 
+    /// Returns whether `peer` has left this node's periodic requests unanswered for so long that it has probably failed.
+    pub fn is_silent(&self, peer: &Peer) -> bool {
+        let Some(link) = self.raft_node.links.find(peer.id.0) else {
+            return false;
+        };
+        let timeouts = &self.raft_node.timeouts;
+        let latency = link.status.latency();
+        let mut silence_max = timeouts.silence(latency);
+        // Only the leader sends heartbeats. The other nodes request health reports.
+        if !self.raft_node.is_leader(Leadership::Elected) {
+            silence_max = silence_max.max(self.report_interval + timeouts.lease(latency));
+        }
+        link.status.time_since_response() > silence_max
+    }
+
     /// Returns [`Config::progress_timeout`](crate::config::Config::progress_timeout).
     pub fn progress_timeout(&self) -> Duration {
         self.progress_timeout
@@ -187,6 +207,29 @@ impl Membership {
         )
     }
 
+    /// Like [`Self::hand_over_leadership`], but first waits until `holder_deadline` for the transaction that holds the
+    /// write lock, and grants the lock to no other. Gives up at `deadline`.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::transfer_leadership`]. Without a successor, this fails before it delays any transaction.
+    pub fn hand_over_after_write_lock(
+        &self,
+        holder_deadline: Instant,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            self.transfers
+                .wait_for_successor(None, TransferReason::Shutdown, deadline)
+                .await?;
+            let transfer = async {
+                let remaining = deadline.saturating_duration_since(Instant::now());
+                self.hand_over_leadership(remaining).await
+            };
+            self.write_lock.pause_during(holder_deadline, transfer).await
+        })
+    }
+
     /// Returns whether [`Self::announce_shutdown`] has been called.
     pub(super) fn is_leaving(&self) -> bool {
         self.is_leaving.load(Ordering::Relaxed)
@@ -206,6 +249,8 @@ impl Membership {
             .await?;
         let remaining = timeout.saturating_sub(started_at.elapsed());
         let transfer = self.transfers.transfer_leadership(target, reason, remaining);
-        self.write_lock.pause_during(transfer).await
+        self.write_lock
+            .pause_during(Instant::now() + HOLDER_WAIT_MAX, transfer)
+            .await
     }
 }

@@ -36,7 +36,7 @@ use crate::last_copy::LastCopyFile;
 use crate::member::Peer;
 use crate::node::admission::Admission;
 use crate::node::components::Components;
-use crate::node::disk_space::DiskSpace;
+use crate::node::disk_space::{DiskSpace, choose_log_segment_bytes};
 use crate::node::load;
 use crate::node::proposal_queue::ProposalQueue;
 use crate::node::storage::Resources;
@@ -64,8 +64,9 @@ pub(super) struct OpenedNode {
 }
 
 /// Opens the data directory, replays the tail of the log and starts Raft.
-pub(super) async fn open_node(config: Config, environment: Environment) -> Result<OpenedNode, Error> {
+pub(super) async fn open_node(mut config: Config, environment: Environment) -> Result<OpenedNode, Error> {
     let lock = identity::lock_data_dir(&config.dir)?;
+    config.log.segment_bytes = choose_log_segment_bytes(&config);
     let identity = open_identity(&config, &environment)?;
     let databases = Arc::new(Databases::open(&config, environment.runner)?);
     let health = Arc::new(ReplicaHealth::open(&config, &databases.current())?);
@@ -121,7 +122,7 @@ pub(super) async fn open_node(config: Config, environment: Environment) -> Resul
     let closing = watch::Sender::new(false);
     let components = Components {
         admission: Admission::new(consensus.node.clone(), state.clone(), health.clone()),
-        disk_space: Arc::new(DiskSpace::new(&config)),
+        disk_space: Arc::new(DiskSpace::new(&config, environment.disk.clone())),
         problems: ProblemList::new(&config.name, state.clone()),
         proposal_queue: Arc::new(ProposalQueue::new()),
         write_lock: WriteLock::new(config.transactions),

@@ -27,6 +27,10 @@ const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// can catch up. `Config::retained_log_bytes` can raise this limit.
 const TRAILING_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
+/// A snapshot is due once this much of the log cannot be purged without one. A node whose disk is too full to apply
+/// entries cannot take a snapshot either, so the snapshot must already exist when the node needs the space.
+const UNCOVERED_BYTES_MAX: u64 = 8 * 1024 * 1024;
+
 /// Takes Raft snapshots on request.
 #[derive(Clone)]
 pub struct Snapshots {
@@ -50,27 +54,31 @@ impl Snapshots {
     pub(super) fn is_due(&self) -> bool {
         let last = self.state.last_snapshot.borrow().index;
         let entries = self.state.applied.borrow().saturating_sub(last);
-        let bytes_max = (2 * TRAILING_BYTES_MAX).saturating_add(self.config.retained_log_bytes);
-        // Large entries make the log big long before the entry threshold is reached, so snapshot earlier.
-        let is_log_large = self.log.status().disk_bytes > bytes_max;
-        let entries_min = if is_log_large {
-            self.config.snapshot_entries / 32
-        } else {
-            self.config.snapshot_entries
-        };
-        entries >= entries_min
+        let uncovered = self
+            .log
+            .usage()
+            .full_segments
+            .into_iter()
+            .filter(|segment| segment.last_index > last);
+        let uncovered_bytes: u64 = uncovered.map(|segment| segment.bytes).sum();
+        entries >= self.config.snapshot_entries || entries > 0 && uncovered_bytes >= UNCOVERED_BYTES_MAX
     }
 
     /// Takes a snapshot: makes the applied entries durable in SQLite, and purges them from the log except for the last
     /// `trailing` entries (by default, the configured number). Entries that a running database transfer needs are kept.
-    /// Returns `false` if nothing was applied since the last snapshot.
+    /// Returns `false` if nothing was applied since the last snapshot. An explicit `trailing` takes effect even then.
     pub async fn take(&self, trailing: Option<u64>) -> Result<bool, Error> {
         let applied = *self.state.applied.borrow();
-        if applied == 0 || self.state.last_snapshot.borrow().index >= applied {
+        let has_new_entries = self.state.last_snapshot.borrow().index < applied;
+        let index = if has_new_entries {
+            let index = self.ensure_snapshot(applied).await?;
+            debug!(index, "took snapshot");
+            index
+        } else if trailing.is_some() {
+            self.compaction.snapshot_index()
+        } else {
             return Ok(false);
-        }
-        let index = self.ensure_snapshot(applied).await?;
-        debug!(index, "took snapshot");
+        };
         let retained_entries = trailing.unwrap_or_else(|| trailing_entry_count(&self.config, &self.log.status()));
         let outgoing = &self.compaction.outgoing;
         if trailing.is_some() {
@@ -78,7 +86,16 @@ impl Snapshots {
         }
         outgoing.request_purge(index.saturating_sub(retained_entries));
         self.purge_log().await?;
-        Ok(true)
+        Ok(has_new_entries)
+    }
+
+    /// Purges the log through `index`, or as far as the latest snapshot allows. Entries that a running database transfer
+    /// needs are kept. Returns the index through which the purge was requested.
+    pub(super) async fn purge_covered(&self, index: u64) -> Result<u64, Error> {
+        let through = index.min(self.compaction.snapshot_index());
+        self.compaction.outgoing.request_purge(through);
+        self.purge_log().await?;
+        Ok(through)
     }
 
     /// Purges the log as far as has been requested, except for the entries that the receivers of transfers need.
@@ -96,7 +113,7 @@ impl Snapshots {
     }
 
     /// Ensures that a snapshot exists at index `applied` or later, and returns the snapshot's index.
-    async fn ensure_snapshot(&self, applied: u64) -> Result<u64, Error> {
+    pub(super) async fn ensure_snapshot(&self, applied: u64) -> Result<u64, Error> {
         match tokio::time::timeout(SNAPSHOT_TIMEOUT, self.request_snapshot(applied)).await {
             Ok(result) => result,
             Err(_) => Err(Error::Stopped(format!(

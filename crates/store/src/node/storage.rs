@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
+use net::BoxFuture;
 use parking_lot::Mutex;
 use raft_log::Log;
 use tracing::warn;
@@ -13,10 +14,12 @@ use crate::database::Databases;
 use crate::database::budget::DiskBudgetStatus;
 use crate::database::spill::SpillFile;
 use crate::environment::Runner;
+use crate::error::Error;
 use crate::executor::Executor;
 use crate::node::backup::BackupSource;
 use crate::node::components::Components;
-use crate::node::disk_space::DiskSpace;
+use crate::node::disk_space::ReclaimableSpace;
+use crate::node::log_space::LogSpace;
 use crate::node::snapshots::Snapshots;
 use crate::recovery::identity::DirectoryLock;
 
@@ -30,11 +33,11 @@ pub(super) struct Resources {
 /// The log, the databases and the other files of a node.
 pub struct Storage {
     pub(super) snapshots: Snapshots,
+    pub(super) log_space: Arc<LogSpace>,
     pub(super) backups: BackupSource,
     pub(crate) executor: Executor,
     log: Log,
     pub(crate) databases: Arc<Databases>,
-    disk_space: Arc<DiskSpace>,
     runner: Runner,
     flush_thread: Mutex<Option<JoinHandle<()>>>,
     lock: Mutex<Option<DirectoryLock>>,
@@ -44,11 +47,11 @@ impl Storage {
     pub(super) fn new(components: &Components, resources: Resources) -> Self {
         Self {
             snapshots: Snapshots::new(components),
+            log_space: Arc::new(LogSpace::new(components)),
             backups: BackupSource::new(components),
             executor: components.executor.clone(),
             log: components.log.clone(),
             databases: components.databases.clone(),
-            disk_space: components.disk_space.clone(),
             runner: components.environment.runner,
             flush_thread: Mutex::new(resources.flush_thread),
             lock: Mutex::new(Some(resources.lock)),
@@ -56,9 +59,19 @@ impl Storage {
     }
 
     /// Returns how much free disk space remains above the watermark, in bytes. The watermark is the minimum free space
-    /// that is required to accept writes.
+    /// that is required to accept writes. This includes the space that the log releases as the disk fills up.
     pub fn disk_headroom_bytes(&self) -> u64 {
-        self.disk_space.headroom_bytes()
+        self.log_space.headroom_after_compaction()
+    }
+
+    /// Releases as much of the log's disk space as possible, and waits for that. Keeps the entries that the database, a
+    /// running database transfer or the log archive needs.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Stopped`] if this node has stopped.
+    pub fn compact_log(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(self.log_space.release_disk_space())
     }
 
     /// Measures the disk space that transfers, backups and slow reads are using, and may use. Blocks if the file system

@@ -21,6 +21,7 @@ use tokio::sync::watch;
 use crate::events::{Event, EventKind};
 use crate::node::changes::ChangeCapture;
 use crate::node::components::Components;
+use crate::node::log_space::LogSpace;
 use crate::node::membership::Membership;
 use crate::node::readiness::Readiness;
 use crate::node::tasks::change_capture::CaptureMonitor;
@@ -62,6 +63,7 @@ pub(super) struct TaskHandles {
     pub membership: Membership,
     pub readiness: Readiness,
     pub change_capture: ChangeCapture,
+    pub log_space: Arc<LogSpace>,
     /// Receives the reason why a change of the enabled extensions is pending, if one is.
     pub pending_extensions: watch::Sender<Option<String>>,
 }
@@ -74,7 +76,13 @@ pub(super) async fn start(components: &Components, handles: TaskHandles) {
 
     let writer = handles.writer;
     let spawner = Spawner::new(components);
-    let maintenance = Maintenance::new(components, writer.clone(), handles.membership, handles.readiness);
+    let maintenance = Maintenance::new(
+        components,
+        writer.clone(),
+        handles.membership,
+        handles.readiness,
+        handles.log_space,
+    );
     spawner.spawn("maintenance", maintenance);
     spawner.spawn(
         "scheduled-statements",

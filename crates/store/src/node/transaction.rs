@@ -26,7 +26,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use memory::{Reservation, Share};
+use memory::{Exhausted, Reservation, Share};
 use net::BoxFuture;
 use prost::Message;
 use protocol::entry::{self, AbortTransaction, Command, CommandAction, TransactionStatement};
@@ -44,7 +44,7 @@ use tokio::time::Instant;
 use crate::config::TransactionLimits;
 use crate::database::Databases;
 use crate::environment::{Clock, Random, Runner};
-use crate::error::{Error, WriteOutcome};
+use crate::error::{Error, TransactionLimit, WriteOutcome};
 use crate::health::ReplicaHealth;
 use crate::member::Leadership;
 use crate::node::active_write::ActiveWrite;
@@ -158,6 +158,44 @@ struct TransactionState {
     has_rolled_back: bool,
     /// If the fork was opened without confirming leadership with a quorum, the term in which this node was the leader.
     unconfirmed_term: Option<u64>,
+}
+
+/// Why a transaction cannot continue.
+struct AbortCause {
+    /// The limit that the transaction would exceed again if it were repeated.
+    limit: Option<TransactionLimit>,
+    reason: String,
+}
+
+impl From<ForkError> for AbortCause {
+    fn from(error: ForkError) -> Self {
+        let limit = match &error {
+            ForkError::Node(failure) if failure.is_disk_full() => Some(TransactionLimit::DiskSpace),
+            ForkError::Node(sqlite::Error::OutOfMemory(_)) => Some(TransactionLimit::Memory),
+            ForkError::OutOfMemory(denied) => return (*denied).into(),
+            ForkError::Node(_) | ForkError::Aborted | ForkError::Discarded | ForkError::Ended => None,
+        };
+        let reason = error.to_string();
+        Self { limit, reason }
+    }
+}
+
+impl From<Exhausted> for AbortCause {
+    fn from(denied: Exhausted) -> Self {
+        Self {
+            limit: denied.is_too_large.then_some(TransactionLimit::Memory),
+            reason: denied.to_string(),
+        }
+    }
+}
+
+impl From<AbortCause> for Error {
+    fn from(AbortCause { limit, reason }: AbortCause) -> Self {
+        match limit {
+            Some(limit) => Self::TransactionExceedsLimit { limit, reason },
+            None => Self::TransactionAborted(reason),
+        }
+    }
 }
 
 /// Cancels a fork's running statement if the request's future is dropped.
@@ -321,11 +359,14 @@ pub fn replay_time_max(entry: &entry::TransactionCommit) -> Duration {
 /// Converts the result of a COMMIT or abort entry to its outcome.
 fn to_commit_outcome(reply: Result<WriteReply, Error>) -> Result<CommitOutcome, Error> {
     let reply = reply.map_err(|error| {
-        if error.is_discarded_write() {
-            Error::TransactionAborted(error.to_string())
-        } else {
-            error
-        }
+        let limit = match error {
+            Error::WriteOutOfDiskSpace(_) => Some(TransactionLimit::DiskSpace),
+            Error::WriteExceedsMemoryLimit(_) => Some(TransactionLimit::Memory),
+            _ if error.is_discarded_write() => None,
+            _ => return error,
+        };
+        let reason = error.to_string();
+        AbortCause { limit, reason }.into()
     })?;
     CommitOutcome::from_reply(&reply)
 }
@@ -380,9 +421,9 @@ impl InteractiveTransaction {
     ///
     /// # Errors
     ///
-    /// [`Error::TransactionAborted`], [`Error::TransactionLost`], [`Error::TransactionConflict`] and
-    /// [`Error::TransactionBusy`] end the transaction. The first call can also return any error of a linearizable read.
-    /// Such an error does not end the transaction, so the call can be retried.
+    /// [`Error::TransactionAborted`], [`Error::TransactionExceedsLimit`], [`Error::TransactionLost`],
+    /// [`Error::TransactionConflict`] and [`Error::TransactionBusy`] end the transaction. The first call can also return
+    /// any error of a linearizable read. Such an error does not end the transaction, so the call can be retried.
     pub fn run(
         &mut self,
         statements: Vec<Statement>,
@@ -390,7 +431,11 @@ impl InteractiveTransaction {
         timeout: Duration,
     ) -> BoxFuture<'_, Result<Vec<StatementResult>, Error>> {
         Box::pin(async move {
-            self.transactions.health.check_quarantine()?;
+            if let Err(quarantined) = self.transactions.health.check_quarantine() {
+                // A retry of this request would return to this node, whereas a new transaction can run on another.
+                self.lock_guard = None;
+                return Err(self.end_as_lost(&quarantined.to_string()));
+            }
             let deadline = Instant::now() + timeout;
             let mut _running = self.begin_request();
             // The write lock may have been revoked between BEGIN and the first statement. The transaction has not read
@@ -486,10 +531,7 @@ impl InteractiveTransaction {
         let mut statements: Vec<_> = statements.into_iter().map(stamp).collect();
         let started_at = Instant::now();
         let (mut state, mut results) = match state.run_inline(&mut statements) {
-            Some(result) => (
-                state,
-                vec![result.map_err(|reason| self.end_after_fork_error(&reason))?],
-            ),
+            Some(result) => (state, vec![result.map_err(|cause| self.end_after_fork_error(cause))?]),
             None => {
                 let fork = state.fork.handle();
                 let work = move || state.run_all(statements).map(|results| (state, results));
@@ -589,6 +631,10 @@ impl InteractiveTransaction {
                 self.end_with_reason(LOCK_TIMEOUT_REASON);
                 return Err(Error::TransactionBusy);
             }
+            // A former leader's lock excludes no writer, and would only delay the transactions that wait behind this one.
+            if !self.transactions.raft_node.is_leader(Leadership::Elected) {
+                self.lock_guard = None;
+            }
         }
         Ok(())
     }
@@ -673,7 +719,8 @@ impl InteractiveTransaction {
         }
         self.acquire_write_lock(deadline).await?;
         match self.begin_request() {
-            None if !state.fork.is_closed() => Ok((state, results)),
+            // A transaction on a former leader has no lock, but an outdated fork would certainly conflict at COMMIT.
+            None if !state.fork.is_closed() && !self.transactions.limits.uses_write_lock => Ok((state, results)),
             _running => self.rebase(state, results, sent_count, deadline).await,
         }
     }
@@ -719,7 +766,7 @@ impl InteractiveTransaction {
         &mut self,
         fork: ForkHandle,
         time_max: Duration,
-        work: impl FnOnce() -> Result<T, String> + Send + 'static,
+        work: impl FnOnce() -> Result<T, AbortCause> + Send + 'static,
     ) -> Result<T, Error> {
         let mut cancel = CancelOnDrop(Some(fork));
         let running = self.transactions.runner.run_low_priority(work);
@@ -727,20 +774,20 @@ impl InteractiveTransaction {
             return Err(self.end_with_reason(&Error::WriteTimeout.to_string()));
         };
         cancel.0 = None;
-        executed?.map_err(|reason| self.end_after_fork_error(&reason))
+        executed?.map_err(|cause| self.end_after_fork_error(cause))
     }
 
     /// Ends the transaction after its fork could not run a statement.
-    fn end_after_fork_error(&mut self, reason: &str) -> Error {
+    fn end_after_fork_error(&mut self, cause: AbortCause) -> Error {
         // The unpublished entries that a fork includes are discarded when this node loses leadership.
         if self.head_fork.as_ref().is_some_and(ForkHandle::is_discarded) {
-            self.end_as_lost(reason)
-        } else {
-            self.end_with_reason(reason)
+            return self.end_as_lost(&cause.reason);
         }
+        self.phase = Phase::Ended(cause.reason.clone());
+        cause.into()
     }
 
-    /// Ends the transaction because this node has lost leadership, and returns an error with the reason.
+    /// Ends the transaction because this node can no longer serve it, and returns an error with the reason.
     fn end_as_lost(&mut self, reason: &str) -> Error {
         self.phase = Phase::Ended(reason.to_owned());
         Error::TransactionLost(reason.to_owned())
@@ -836,7 +883,11 @@ impl InteractiveTransaction {
         let unconfirmed_term = state.unconfirmed_term;
         fault!(NoFinalConfirmation, let unconfirmed_term = None);
         drop(state);
-        self.lock_guard = None;
+        // A leadership transfer that is waiting for the lock would make the confirmation fail.
+        let _lock_guard = self
+            .lock_guard
+            .take()
+            .filter(|_| self.transactions.write_lock.is_paused());
         self.end_with_reason(ALREADY_ENDED_REASON);
         if unconfirmed_term.is_none() {
             return Ok(());
@@ -881,7 +932,10 @@ impl InteractiveTransaction {
 
 impl TransactionState {
     /// Runs a single short statement on this thread. Returns `None` if [`Self::run_all`] must run `statements` instead.
-    fn run_inline(&mut self, statements: &mut Vec<TransactionStatement>) -> Option<Result<StatementResult, String>> {
+    fn run_inline(
+        &mut self,
+        statements: &mut Vec<TransactionStatement>,
+    ) -> Option<Result<StatementResult, AbortCause>> {
         let [only] = &statements[..] else { return None };
         let executed = self
             .fork
@@ -890,13 +944,11 @@ impl TransactionState {
     }
 
     /// Runs statements in the fork. On error, returns the reason for aborting the transaction.
-    fn run_all(&mut self, statements: Vec<TransactionStatement>) -> Result<Vec<StatementResult>, String> {
+    fn run_all(&mut self, statements: Vec<TransactionStatement>) -> Result<Vec<StatementResult>, AbortCause> {
         let mut memory = Reservation::new(Share::Results);
         let results = statements.into_iter().map(|statement| {
             let result = self.run_statement(statement)?;
-            memory
-                .try_grow(unreserved_result_bytes(&result))
-                .map_err(|denied| denied.to_string())?;
+            memory.try_grow(unreserved_result_bytes(&result))?;
             Ok(result)
         });
         results.collect()
@@ -908,7 +960,7 @@ impl TransactionState {
         &mut self,
         statements: Vec<TransactionStatement>,
         sent_count: usize,
-    ) -> Result<Option<Vec<StatementResult>>, String> {
+    ) -> Result<Option<Vec<StatementResult>>, AbortCause> {
         let mut results = Vec::new();
         let mut memory = Reservation::new(Share::Results);
         for (position, statement) in statements.into_iter().enumerate() {
@@ -916,9 +968,7 @@ impl TransactionState {
             let result = self.run_statement(statement)?;
             let is_equal = self.entry.statements.last().is_some_and(|last| last.digest == digest);
             if position >= sent_count {
-                memory
-                    .try_grow(unreserved_result_bytes(&result))
-                    .map_err(|denied| denied.to_string())?;
+                memory.try_grow(unreserved_result_bytes(&result))?;
                 results.push(result);
             } else if !is_equal || self.has_rolled_back {
                 return Ok(None);
@@ -927,7 +977,7 @@ impl TransactionState {
         Ok(Some(results))
     }
 
-    fn run_statement(&mut self, mut statement: TransactionStatement) -> Result<StatementResult, String> {
+    fn run_statement(&mut self, mut statement: TransactionStatement) -> Result<StatementResult, AbortCause> {
         if self.has_rolled_back {
             let message = format!("transaction aborted: {ROLLED_BACK_REASON}");
             return Ok(StatementResult::new(OutcomeKind::Error(SqlError::new(message))));
@@ -945,8 +995,8 @@ impl TransactionState {
         &mut self,
         mut statement: TransactionStatement,
         executed: Result<ForkStatementResult, ForkError>,
-    ) -> Result<StatementResult, String> {
-        let output = executed.map_err(|error| error.to_string())?;
+    ) -> Result<StatementResult, AbortCause> {
+        let output = executed?;
         self.has_rolled_back = output.ended_transaction;
         if self.is_read_only {
             return Ok(output.result);
@@ -955,9 +1005,12 @@ impl TransactionState {
         statement.can_skip = output.can_skip;
         let bytes = statement.encoded_len() + statement.statement.as_ref().map_or(0, Statement::overhead_bytes);
         if self.memory.bytes() + bytes > COMMAND_BYTES_MAX {
-            return Err(TOO_LARGE_REASON.to_owned());
+            return Err(AbortCause {
+                limit: Some(TransactionLimit::Size),
+                reason: TOO_LARGE_REASON.to_owned(),
+            });
         }
-        self.memory.try_grow(bytes).map_err(|denied| denied.to_string())?;
+        self.memory.try_grow(bytes)?;
         self.entry.requires_unchanged_base |= output.requires_unchanged;
         self.entry.statements.push(statement);
         self.has_written |= output.has_written;

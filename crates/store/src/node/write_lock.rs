@@ -32,7 +32,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::{self, OwnedMutexGuard, OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock};
+use tokio::sync::{self, OwnedMutexGuard, OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::config::TransactionLimits;
@@ -46,9 +46,6 @@ mod tests;
 /// because each abandoned BEGIN in the queue delays the later transactions by this long. Such a transaction has no
 /// snapshot yet, so it can reacquire the lock without a conflict.
 const UNUSED_LOCK_TIMEOUT: Duration = Duration::from_millis(250);
-
-/// How long a planned leadership transfer waits for the holder of the lock.
-const HOLDER_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The lock is granted again if a leadership transfer takes longer than this, e.g. because the successor is lagging.
 const TRANSFER_PAUSE_MAX: Duration = Duration::from_secs(3);
@@ -72,8 +69,8 @@ pub(crate) struct WriteLock {
     /// than one transaction.
     queue: Arc<sync::Mutex<()>>,
     gate: Arc<RwLock<()>>,
-    /// Locked while the lock is being granted, and while it is paused.
-    granting: sync::Mutex<()>,
+    /// The number of [`LockPause`]s. The lock is granted only while there is none.
+    pauses: watch::Sender<u32>,
     state: Mutex<State>,
 }
 
@@ -120,6 +117,9 @@ pub(crate) struct RunningRequest {
     grant_id: u64,
 }
 
+/// Keeps the lock from being granted until dropped.
+struct LockPause<'l>(&'l WriteLock);
+
 /// Allows an ordinary write to be proposed.
 pub(crate) type WritePermit = OwnedRwLockReadGuard<()>;
 
@@ -143,7 +143,7 @@ impl WriteLock {
             limits,
             queue: Arc::default(),
             gate: Arc::default(),
-            granting: sync::Mutex::default(),
+            pauses: watch::Sender::new(0),
             state: Mutex::default(),
         })
     }
@@ -180,8 +180,7 @@ impl WriteLock {
         let queue_position = self
             .wait_revoking_expired(self.queue.clone().lock_owned(), deadline)
             .await?;
-        let _granting = timeout_at(deadline, self.granting.lock()).await.ok()?;
-        let closed_gate = timeout_at(deadline, self.gate.clone().write_owned()).await.ok()?;
+        let closed_gate = timeout_at(deadline, self.close_gate()).await.ok()?;
         let mut state = self.state.lock();
         let now = Instant::now();
         state.grants += 1;
@@ -201,11 +200,29 @@ impl WriteLock {
         })
     }
 
-    /// Waits briefly for the holder, and then runs a leadership `transfer`. Grants the lock to no other transaction in
-    /// the meantime.
-    pub(crate) async fn pause_during<T>(&self, transfer: impl Future<Output = T>) -> T {
-        let deadline = Instant::now() + HOLDER_WAIT_MAX;
-        let paused = timeout_at(deadline, self.granting.lock()).await;
+    /// Closes the gate once all permits have been released and the lock is not paused.
+    async fn close_gate(&self) -> OwnedRwLockWriteGuard<()> {
+        let mut pauses = self.pauses.subscribe();
+        loop {
+            let is_paused = *pauses.borrow_and_update() > 0;
+            tokio::select! {
+                biased;
+                _ = pauses.changed() => {}
+                closed_gate = self.gate.clone().write_owned(), if !is_paused => return closed_gate,
+            }
+        }
+    }
+
+    /// Returns whether a leadership transfer is waiting for the holder, or is running.
+    pub(crate) fn is_paused(&self) -> bool {
+        *self.pauses.borrow() > 0
+    }
+
+    /// Waits until the holder has finished or expired, but not beyond `deadline`, and then runs a leadership `transfer`.
+    /// Grants the lock to no other transaction in the meantime.
+    pub(crate) async fn pause_during<T>(&self, deadline: Instant, transfer: impl Future<Output = T>) -> T {
+        self.pauses.send_modify(|count| *count += 1);
+        let paused = LockPause(self);
         // The gate opens when the holder has finished.
         drop(self.acquire_permit(deadline).await);
         let mut transfer = pin!(transfer);
@@ -285,6 +302,12 @@ impl WriteLockGuard {
             lock: self.lock.clone(),
             grant_id: self.grant_id,
         }
+    }
+}
+
+impl Drop for LockPause<'_> {
+    fn drop(&mut self) {
+        self.0.pauses.send_modify(|count| *count -= 1);
     }
 }
 

@@ -178,6 +178,11 @@ problem_kinds! {
         "disk budget is too small for a transfer or backup",
         "free some disk space, raise -disk-budget if it is set, reduce the write rate, or use a faster link",
     }
+    UnarchivedLogDiscarded("unarchived_log_discarded", Warning, 0) {
+        "log entries were discarded before they were archived",
+        "repair the log archive, and give the node more disk space or memory; the archive may have a gap before its \
+         next base backup",
+    }
     LongWrite("long_write", Warning, 10) {
         "a long write is blocking all other writes",
         "wait for the write, or find it in /quorlite/queries on the leader and cancel it; the leader's log shows \

@@ -74,9 +74,10 @@ impl LeaderContact {
         self.state.lock().last_led_at = Some(Instant::now());
     }
 
-    /// Records when the contact of this node, as the leader of `term`, with a quorum expires.
+    /// Records when the contact of this node, as the leader of `term`, with a quorum expires. `None` means that no
+    /// quorum has responded.
     pub(super) fn set_quorum_until(&self, term: u64, until: Option<Instant>) {
-        self.state.lock().quorum_until = until.map(|until| (term, until));
+        self.state.lock().quorum_until = Some((term, until.unwrap_or_else(Instant::now)));
     }
 
     /// Records that a request has just arrived from `leader`, with its `term` and commit index.

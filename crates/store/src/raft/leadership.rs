@@ -149,6 +149,18 @@ impl RaftNode {
         last_active.is_some_and(|at| at.elapsed() < wait) || self.is_election_running()
     }
 
+    /// Returns whether this node was the last leader that it knows of, and has lost its contact with a quorum. The other
+    /// voters have then probably elected a leader that this node cannot reach.
+    ///
+    /// Keepalives maintain that contact, so slow disks and slow links do not end it.
+    pub(crate) fn has_lost_quorum(&self) -> bool {
+        let contact = self.last_leader_contact();
+        let has_expired = |(term, until)| term > contact.term && until <= Instant::now();
+        contact.quorum_until.is_some_and(has_expired)
+            && !self.is_leader(Leadership::Elected)
+            && !self.is_election_running()
+    }
+
     /// Records the current time as the last time that this node was the leader and in contact with a quorum, if that is
     /// the case now. Called periodically.
     pub(crate) fn record_leadership(&self) {

@@ -104,7 +104,12 @@ impl RaftPeerClient {
         let Some(first) = input.next().await else {
             return Ok(stream::empty().boxed());
         };
-        let duplex = self.link.take_append_stream().await?;
+        let matched = first.prev_log_id.map_or(0, |at| at.index);
+        let duplex = tokio::select! {
+            biased;
+            duplex = self.link.take_append_stream() => duplex?,
+            error = self.sender.outgoing.wait_until_not_retained(matched) => return Err(error),
+        };
         let follower = self.follower_progress(&first);
         let requests = stream::iter([first]).chain(input);
         let filtered = stream::unfold(
@@ -114,7 +119,8 @@ impl RaftPeerClient {
                 Some((request, (requests, filter)))
             },
         );
-        let pipeline = AppendPipeline::start(follower, filtered.boxed(), duplex);
+        let mut pipeline = AppendPipeline::start(follower, filtered.boxed(), duplex);
+        pipeline.matched = matched;
         let results = stream::unfold(pipeline, |mut pipeline| async move {
             let Some(result) = pipeline.next().await else {
                 pipeline.release_stream();
@@ -245,6 +251,8 @@ pub(crate) struct AppendPipeline {
     duplex: Duplex,
     window: Arc<SendWindow>,
     send_task: AbortOnDrop<io::Result<()>>,
+    /// The index of the last entry that the follower is known or assumed to have.
+    matched: u64,
     is_input_done: bool,
     failed: bool,
 }
@@ -271,6 +279,7 @@ impl AppendPipeline {
             duplex,
             window,
             send_task,
+            matched: 0,
             is_input_done: false,
             failed: false,
         }
@@ -286,6 +295,7 @@ impl AppendPipeline {
             Ok(Some(response)) => messages::to_append_result(response).and_then(|result| {
                 if let Ok(matched) = &result {
                     self.follower.link.record_acknowledgment(self.follower.term);
+                    self.matched = matched.map_or(0, |at| at.index);
                     self.follower.record_match(matched.as_ref())?;
                 }
                 Ok(result)
@@ -327,6 +337,7 @@ impl AppendPipeline {
                 () = self.duplex.delivery.wait_for_progress() => {
                     self.follower.link.record_delivery(self.follower.term, self.window.oldest_entries());
                 }
+                error = self.follower.outgoing.wait_until_not_retained(self.matched) => return Err(error),
                 () = tokio::time::sleep(timeout) => if outstanding {
                     let text = format!("append request made no progress for {timeout:?}");
                     return Err(io::Error::new(io::ErrorKind::TimedOut, text));

@@ -10,6 +10,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use apply::changes::ChangeLog;
 use bytes::Bytes;
@@ -177,6 +178,7 @@ impl PeerServer {
             extensions: ExtensionSet { extensions },
             blocked_index: state.apply_wait.blocked_index(),
             delivered: self.changes.delivered(),
+            archived: state.archived_index.load(Ordering::Relaxed),
             wants_changes: self.changes.is_capture_requested(),
             entry_memory_max: self.databases.options().limits.entry_memory_max,
             apply_time_max_ms: state.applier.apply_time_max_ms(),

@@ -184,8 +184,11 @@ async fn two_voters_recover_if_the_old_leader_has_the_only_complete_log() {
     sleep(20 * SECOND).await;
     assert!(!leader.is_leader(Leadership::Elected));
     partition(&cluster, &[]);
-    let index = write.await.unwrap().expect("committed in the next term").index;
-    cluster.assert_converged(index).await;
+    assert!(matches!(write.await.unwrap(), Err(Error::LeadershipLost)));
+    // The entry is committed in the next term.
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &["CREATE TABLE u(a)"]).await;
+    cluster.assert_converged(leader.applied()).await;
     assert_eq!(read_ids(&follower).await, [1]);
 }
 

@@ -40,6 +40,8 @@ pub struct Conditions {
     pub slow_appliers: BTreeMap<String, Instant>,
     /// The nodes that accept connections but cannot open or keep their own, as with a wrong egress policy.
     pub unable_to_dial: BTreeSet<String>,
+    /// The nodes with a small volume, and how many bytes their logs can fill.
+    pub log_capacities: BTreeMap<String, u64>,
     /// How far the wall clock of each node is ahead.
     pub clock_offsets: BTreeMap<String, Duration>,
 }

@@ -126,7 +126,7 @@ async fn write_too_large_for_the_leader_disk_is_discarded() {
     let leader = cluster.leader().await;
     let before = execute_ok(&leader, &["CREATE TABLE t(v)"]).await.index;
     let rejected = execute(&leader, &[LARGE_INSERT]).await;
-    assert!(matches!(rejected, Err(Error::WriteOutOfResources(_))), "{rejected:?}");
+    assert!(matches!(rejected, Err(Error::WriteOutOfDiskSpace(_))), "{rejected:?}");
     assert_eq!(
         execute_ok(&leader, &["INSERT INTO t VALUES(1)"]).await.index,
         before + 1

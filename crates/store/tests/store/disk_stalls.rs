@@ -32,6 +32,8 @@ impl Stall {
 pub struct StallingDisk {
     pub disk: FsDisk,
     pub stall: Arc<Stall>,
+    /// Returns the size of the disk in bytes, if it is limited.
+    pub capacity: Box<dyn Fn() -> Option<u64> + Send + Sync>,
 }
 
 struct StallingFile {
@@ -49,6 +51,12 @@ impl StallingDisk {
 }
 
 impl LogDisk for StallingDisk {
+    fn simulated_free_bytes(&self) -> Option<u64> {
+        let capacity = (self.capacity)()?;
+        let size = |name: String| self.disk.open(&name).and_then(|file| file.size()).unwrap_or(0);
+        Some(capacity.saturating_sub(self.disk.list().ok()?.into_iter().map(size).sum()))
+    }
+
     fn list(&self) -> io::Result<Vec<String>> {
         self.disk.list()
     }

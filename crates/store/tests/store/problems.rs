@@ -58,7 +58,9 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
 ];
 
 /// The kinds that have no scenario here or in the server's table.
-const KINDS_WITHOUT_SCENARIO: [ProblemKind; 3] = [
+const KINDS_WITHOUT_SCENARIO: [ProblemKind; 4] = [
+    // `log_space.rs` causes this problem.
+    ProblemKind::UnarchivedLogDiscarded,
     // `transfers.rs` causes this problem.
     ProblemKind::DiskBudgetExceeded,
     // These problems need a file system that hangs, and a bug.

@@ -198,11 +198,13 @@ pub async fn open_with_runner(runner: Runner, config: Config, network: &Arc<Test
         name: config.name.clone(),
         runner,
     });
+    let (conditions, name) = (network.conditions.clone(), config.name.clone());
     let environment = Environment {
         transport: host.clone(),
         disk: Arc::new(StallingDisk {
             disk: raft_log::FsDisk::new(config.dir.join("log")).expect("a log directory"),
             stall: network.stall.clone(),
+            capacity: Box::new(move || conditions.lock().log_capacities.get(&name).copied()),
         }),
         clock: host,
         random: Arc::new(CounterRandom(AtomicU64::new(next_seed()))),

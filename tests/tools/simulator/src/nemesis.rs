@@ -583,8 +583,15 @@ impl Nemesis {
             return;
         };
         self.record_fault("snapshot", machine);
-        let trailing = Some(self.rng.below(10));
-        let made = tokio::time::timeout(OPERATION_TIMEOUT, running.node.snapshots().take(trailing)).await;
+        let trailing = self.rng.below(10);
+        let compaction = async {
+            match trailing {
+                // As on a full disk, purge whole segments and delete their files.
+                7.. => running.node.storage().compact_log().await,
+                _ => running.node.snapshots().take(Some(trailing)).await.map(drop),
+            }
+        };
+        let made = tokio::time::timeout(OPERATION_TIMEOUT, compaction).await;
         match self.rng.below(6) {
             // Lose power right after the log was purged, to check that SQLite's data was made durable before the purge
             // (invariant D6).

@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use crate::environment::crash_guard::RequestFingerprint;
 use crate::environment::{Environment, Runner};
 use crate::error::{Error, error_chain};
-use crate::node::disk_space::DiskSpace;
+use crate::node::disk_space::{DiskSpace, ReclaimableSpace};
 use crate::node::proposal_queue::{Phase, ProposalQueue, RunningRequest, Ticket};
 use crate::raft::proposal::command_size;
 use crate::raft::state_machine::BATCH_ENTRIES_MAX;
@@ -55,6 +55,8 @@ pub(super) struct Batch {
     pub is_full: bool,
     /// Whether no request was executed, because the log must be applied first.
     pub is_postponed: bool,
+    /// Whether no request was executed, because the log must first release disk space.
+    pub needs_disk_space: bool,
     /// Number of items that precede the open transaction.
     committed_count: usize,
 }
@@ -66,6 +68,7 @@ pub(super) struct BatchBuilder {
     /// The last entry in the log, which the batch will follow.
     pub base: Position,
     pub disk_space: Arc<DiskSpace>,
+    pub log_space: Arc<dyn ReclaimableSpace>,
 }
 
 /// Why the open transaction must be rolled back.
@@ -111,6 +114,10 @@ impl BatchBuilder {
             let Some(abort) = filled? else { return Ok(()) };
             let count = batch.items.len();
             let aborted = batch.items.split_off(batch.committed_count);
+            let can_get_space = matches!(&abort, BatchAbort::Failed(error) if self.can_get_disk_space(error))
+                && !aborted
+                    .last()
+                    .is_some_and(|item| self.is_oversized_vacuum(applier, &item.command));
             let mut state = self.queue.state.lock();
             state.requeue(aborted.iter().map(|item| item.ticket));
             // Fail a request only if it was alone in its batch. Otherwise the earlier requests may have used up the
@@ -119,7 +126,8 @@ impl BatchBuilder {
             if let (BatchAbort::Failed(error), [only], 1) = (abort, &aborted[..], count) {
                 // The error may depend on data that can still be lost. If so, the request runs again later.
                 needs_empty_pipeline = applier.has_pending_commits();
-                if !needs_empty_pipeline {
+                batch.needs_disk_space = can_get_space;
+                if !needs_empty_pipeline && !batch.needs_disk_space {
                     applier.publish_statistics();
                     state.complete(only.ticket, Err(error));
                 }
@@ -127,12 +135,24 @@ impl BatchBuilder {
             drop(state);
             applier.discard_statistics();
             applier.undo_transaction()?;
-            if needs_empty_pipeline {
+            if needs_empty_pipeline || batch.needs_disk_space {
                 batch.allows_pipelining = false;
                 return Ok(());
             }
             count_max = count.saturating_sub(1);
         }
+    }
+
+    /// Returns whether `error` reports a lack of disk space that a compaction of the log may end, or has just ended.
+    fn can_get_disk_space(&self, error: &Error) -> bool {
+        if !error.is_disk_full() {
+            return false;
+        }
+        if self.log_space.can_make_room() {
+            return true;
+        }
+        self.disk_space.update();
+        matches!(error, Error::DiskFull { .. }) && !self.disk_space.is_full()
     }
 
     /// Executes and commits requests until `batch` has `count_max` items. Stops at the first request that aborts its
@@ -311,16 +331,23 @@ impl BatchBuilder {
         })
     }
 
+    /// Returns whether `command` is a VACUUM that would not fit even if the log were compacted.
+    fn is_oversized_vacuum(&self, applier: &Applier, command: &Command) -> bool {
+        Batching::for_command(command) == Batching::Unexecuted
+            && matches!(command.action, Some(CommandAction::Write(_)))
+            && estimate_vacuum_bytes(applier).is_ok_and(|needed| needed > self.log_space.headroom_after_compaction())
+    }
+
     /// Checks that the free disk space is at least twice the size of the database. VACUUM builds a temporary copy of
     /// the database, and then writes that copy to the WAL. Unlike other writes, it cannot be executed before it is
     /// proposed, so a full disk would be detected too late.
     fn check_space_for_vacuum(&self, applier: &Applier) -> Result<(), Error> {
-        let needed = 2 * applier.database().writer().used_bytes()?;
+        let needed = estimate_vacuum_bytes(applier)?;
         let available = self.disk_space.headroom_bytes();
         if needed <= available {
             return Ok(());
         }
-        Err(Error::WriteOutOfResources(format!(
+        Err(Error::WriteOutOfDiskSpace(format!(
             "VACUUM needs {needed} bytes of free disk space, but only {available} are available"
         )))
     }
@@ -359,6 +386,10 @@ fn commit(applier: &mut Applier, batch: &mut Batch) -> Result<(), sqlite::Error>
     Ok(())
 }
 
+fn estimate_vacuum_bytes(applier: &Applier) -> Result<u64, sqlite::Error> {
+    Ok(2 * applier.database().writer().used_bytes()?)
+}
+
 /// Turns an error that concerns only the running request into that request's result, and returns any other error as a
 /// failure of this node.
 fn abort_unless_fatal(error: Error) -> Result<Option<BatchAbort>, sqlite::Error> {
@@ -376,6 +407,7 @@ fn abort_unless_fatal(error: Error) -> Result<Option<BatchAbort>, sqlite::Error>
             Error::ApplyPaused(format!("{missing}; restart this node with the required extensions"))
         }
         Error::Sqlite(limit @ sqlite::Error::OutOfMemory(_)) => Error::WriteExceedsMemoryLimit(limit.to_string()),
+        Error::Sqlite(full) if full.is_disk_full() => Error::WriteOutOfDiskSpace(error_chain(&full)),
         Error::Sqlite(exhausted) if exhausted.is_retryable() => Error::WriteOutOfResources(error_chain(&exhausted)),
         Error::Sqlite(fatal) => return Err(fatal),
         error => error,

@@ -15,6 +15,7 @@
 //! | waiting | This node cannot propose, e.g. after a leader change. | The waiting requests fail. | waiting |
 //! | waiting | The log has been applied, or ends with the previous batch or the blank entry. | | executing |
 //! | executing | The first request times out or is canceled. | Undo the transaction. The request fails. | waiting |
+//! | executing | The first request needs the log's disk space. | Undo the transaction. Compact the log. | waiting |
 //! | executing | A later request is slow or fails. | Undo the transaction. Its requests run again. | executing |
 //! | executing | The log has moved past the base. | Undo the transaction. Its requests run again. | waiting |
 //! | executing | The next request needs an empty pipeline. | The next base must have been applied. | waiting |
@@ -47,8 +48,9 @@ use crate::environment::Environment;
 use crate::error::{Error, error_chain};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
+use crate::member::Leadership;
 use crate::node::admission::Admission;
-use crate::node::disk_space::DiskSpace;
+use crate::node::disk_space::{DiskSpace, ReclaimableSpace};
 use crate::node::proposal_queue::batch::{Batch, BatchBuilder, BatchItem};
 use crate::node::proposal_queue::{ProposalQueue, Ticket};
 use crate::node::write_lock::WriteLock;
@@ -58,6 +60,9 @@ use crate::state::NodeState;
 
 /// How often the task checks timeouts and leadership while a batch is in progress.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+
+/// How often a proposed batch checks whether this node can still learn its results.
+const ISOLATION_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Delay before a batch is proposed again if the leader has no lease. That is the case until a quorum of the current
 /// voters has responded to it.
@@ -91,6 +96,7 @@ pub(crate) struct Proposer {
     pub executor: Executor,
     pub databases: Arc<Databases>,
     pub disk_space: Arc<DiskSpace>,
+    pub log_space: Arc<dyn ReclaimableSpace>,
     pub state: Arc<NodeState>,
     pub health: Arc<ReplicaHealth>,
     pub config: Arc<Config>,
@@ -132,7 +138,9 @@ impl Proposer {
     async fn run_batch(self: &Arc<Self>, base: Position, pipeline_end: Option<PipelineEnd>) -> Option<PipelineEnd> {
         let batch = self.execute_batch(base).await;
         let Some(last) = batch.items.last() else {
-            if batch.is_postponed && pipeline_end.is_none() {
+            if batch.needs_disk_space {
+                self.log_space.make_room().await;
+            } else if batch.is_postponed && pipeline_end.is_none() {
                 // If the log has been applied, `wait_for_base` returns immediately, and retrying would be a busy loop.
                 sleep(CHECK_INTERVAL).await;
             } else {
@@ -269,6 +277,7 @@ impl Proposer {
             environment: self.environment.clone(),
             base,
             disk_space: self.disk_space.clone(),
+            log_space: self.log_space.clone(),
         };
         let mut built = pin!(self.executor.run(move |applier| builder.build(applier)));
         let built = loop {
@@ -286,6 +295,10 @@ impl Proposer {
         };
         match built {
             Ok(Ok(batch)) => return batch,
+            Ok(Err(error)) if error.is_disk_full() => {
+                let reject = || Error::ApplyOutOfDiskSpace(error_chain(&error));
+                queue.state.lock().reject_unexecuted(reject);
+            }
             Ok(Err(error)) if error.is_retryable() => {
                 let reject = || Error::ApplyPaused(error_chain(&error));
                 queue.state.lock().reject_unexecuted(reject);
@@ -335,6 +348,14 @@ impl Proposer {
             && self.raft_node.storage.last_position() == Some(base)
     }
 
+    /// Returns whether this node cannot find out whether the entry that it has appended at `index` is committed.
+    fn is_result_unreachable(&self, index: u64) -> bool {
+        let raft_node = &self.raft_node;
+        !raft_node.is_leader(Leadership::Elected)
+            && raft_node.storage.committed() < Some(index)
+            && (raft_node.has_lost_quorum() || !raft_node.expects_leader())
+    }
+
     fn requeue_request(&self, ticket: Ticket) {
         self.proposal_queue.state.lock().requeue([ticket].into_iter());
         self.proposal_queue.submitted.notify_one();
@@ -368,8 +389,9 @@ impl Proposer {
     }
 }
 
-/// Responds to the requests of a batch as Raft reports their results. A leader that is disconnected from its quorum may
-/// wait indefinitely, so this task does not keep the proposer alive.
+/// Responds to the requests of a batch as Raft reports their results. Raft reports nothing on a former leader that is
+/// disconnected from the cluster, so the requests then end with an unknown outcome, and their clients can resend them to
+/// another node.
 async fn deliver_results(
     proposer: Weak<Proposer>,
     requests: Vec<(Ticket, Position)>,
@@ -379,10 +401,20 @@ async fn deliver_results(
         AckBeforeMajority,
         acknowledge_if_slow(&proposer, &requests, &mut results).await
     );
-    for (ticket, executed_at) in requests {
-        let result = results.next().await;
+    let mut pending = &requests[..];
+    while let [(ticket, executed_at), rest @ ..] = pending {
+        let result = timeout(ISOLATION_CHECK_INTERVAL, results.next()).await;
         let Some(proposer) = proposer.upgrade() else { return };
-        proposer.deliver_result(ticket, executed_at, result);
+        if let Ok(result) = result {
+            proposer.deliver_result(*ticket, *executed_at, result);
+            pending = rest;
+        } else if proposer.is_result_unreachable(executed_at.index) {
+            let mut state = proposer.proposal_queue.state.lock();
+            for (ticket, _) in pending {
+                state.complete(*ticket, Err(Error::LeadershipLost));
+            }
+            return;
+        }
     }
 }
 

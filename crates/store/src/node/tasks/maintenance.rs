@@ -24,6 +24,7 @@ use crate::health::ReplicaHealth;
 use crate::member::Peer;
 use crate::node::checkpoints::Checkpoints;
 use crate::node::components::Components;
+use crate::node::log_space::LogSpace;
 use crate::node::membership::Membership;
 use crate::node::readiness::Readiness;
 use crate::node::snapshots::Snapshots;
@@ -87,6 +88,7 @@ pub(super) struct Maintenance {
 #[derive(Default)]
 struct TaskSlots {
     purge: TaskSlot,
+    log_space: TaskSlot,
     transfer: TaskSlot,
     change_expiry: TaskSlot,
     snapshot: TaskSlot,
@@ -114,7 +116,13 @@ impl Task for Maintenance {
 }
 
 impl Maintenance {
-    pub(super) fn new(components: &Components, writer: Writer, membership: Membership, readiness: Readiness) -> Self {
+    pub(super) fn new(
+        components: &Components,
+        writer: Writer,
+        membership: Membership,
+        readiness: Readiness,
+        log_space: Arc<LogSpace>,
+    ) -> Self {
         let now = Instant::now();
         Self {
             peer: components.peer.clone(),
@@ -125,7 +133,7 @@ impl Maintenance {
             reap_timeouts: components.config.reap_timeouts,
             problem_checks: ProblemChecks::new(components, readiness),
             disk_worker: DiskWorker::new(components.environment.runner, &components.problems),
-            disk_cleanup: Arc::new(DiskCleanup::new(components)),
+            disk_cleanup: Arc::new(DiskCleanup::new(components, log_space.clone())),
             leader_monitor: LeaderMonitor::new(components),
             downtimes: Downtimes::new(now),
             progress: ProgressMonitor::new(components),
@@ -135,6 +143,7 @@ impl Maintenance {
                 health: components.health.clone(),
                 checkpoints: Checkpoints::new(components),
                 snapshots: Snapshots::new(components),
+                log_space,
             },
             change_expiry: ChangeExpiry::new(components),
             snapshot_checked_at: now,
@@ -187,6 +196,7 @@ impl Maintenance {
                 .spawn_if_idle(self.change_expiry.clone().delete_expired());
         }
         slots.purge.spawn_if_idle(self.compaction.clone().continue_purge());
+        slots.log_space.spawn_if_idle(self.compaction.clone().limit_log_size());
         let compaction = self.compaction.clone();
         slots
             .snapshot
@@ -240,6 +250,7 @@ struct Compaction {
     health: Arc<ReplicaHealth>,
     checkpoints: Checkpoints,
     snapshots: Snapshots,
+    log_space: Arc<LogSpace>,
 }
 
 impl Compaction {
@@ -250,6 +261,12 @@ impl Compaction {
         {
             // Raft has stopped, which `tasks::stop_on_raft_exit` reports.
             debug!(%error, "could not purge the log");
+        }
+    }
+
+    async fn limit_log_size(self) {
+        if let Err(error) = self.log_space.review().await {
+            warn!(%error, "could not compact the log");
         }
     }
 

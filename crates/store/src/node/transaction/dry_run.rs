@@ -8,7 +8,7 @@ use sqlite::ForkError;
 use tokio::time::Instant;
 
 use crate::error::Error;
-use crate::node::transaction::{TransactionMode, Transactions};
+use crate::node::transaction::{AbortCause, TransactionMode, Transactions};
 
 const SNAPSHOT_RELEASED_REASON: &str = "the dry run was interrupted because concurrent writes filled the WAL, or because the node is replacing its \
      database or stopping; try again when there are fewer writes";
@@ -19,7 +19,8 @@ impl Transactions {
     ///
     /// # Errors
     ///
-    /// Returns the errors of a linearizable read, or [`Error::TransactionAborted`] if the execution did not finish.
+    /// Returns the errors of a linearizable read, and [`Error::TransactionAborted`] or
+    /// [`Error::TransactionExceedsLimit`] if the execution did not finish.
     pub async fn dry_run(
         self: &Arc<Self>,
         request: WriteRequest,
@@ -31,8 +32,11 @@ impl Transactions {
         let fork = transaction.open_fork(counters, Instant::now() + timeout).await?.fork;
         let executed = transaction.run_in_fork(fork.handle(), execution_time_max, move || {
             fork.dry_run(&request).map_err(|error| match error {
-                ForkError::Aborted => SNAPSHOT_RELEASED_REASON.to_owned(),
-                error => error.to_string(),
+                ForkError::Aborted => AbortCause {
+                    limit: None,
+                    reason: SNAPSHOT_RELEASED_REASON.to_owned(),
+                },
+                error => error.into(),
             })
         });
         executed.await

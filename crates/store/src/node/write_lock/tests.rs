@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{HOLDER_WAIT_MAX, TRANSFER_PAUSE_MAX, WriteLock};
+use super::{TRANSFER_PAUSE_MAX, WriteLock};
 use crate::config::TransactionLimits;
 
 fn deadline_in(seconds: u64) -> Instant {
@@ -150,7 +150,7 @@ async fn transfer_waits_for_the_holder_but_not_for_the_transactions_behind_it() 
         tokio::time::sleep(Duration::from_secs(1)).await;
         drop((running, guard));
     };
-    let (granted_after, transfer_after, ()) = tokio::join!(waiter, lock.pause_during(transfer), commit);
+    let (granted_after, transfer_after, ()) = tokio::join!(waiter, lock.pause_during(deadline_in(2), transfer), commit);
     assert_eq!(transfer_after, Duration::from_secs(1));
     assert_eq!(granted_after, Duration::from_secs(2));
 }
@@ -162,10 +162,20 @@ async fn neither_a_slow_holder_nor_a_slow_transfer_extends_the_pause() {
     let _running = guard.begin_request(Duration::ZERO);
     let started = Instant::now();
     let transfer = async {
-        assert_eq!(started.elapsed(), HOLDER_WAIT_MAX);
+        assert_eq!(started.elapsed(), Duration::from_secs(2));
         drop(guard);
         lock.acquire(deadline_in(60)).await
     };
-    assert!(lock.pause_during(transfer).await.is_some());
-    assert_eq!(started.elapsed(), HOLDER_WAIT_MAX + TRANSFER_PAUSE_MAX);
+    assert!(lock.pause_during(deadline_in(2), transfer).await.is_some());
+    assert_eq!(started.elapsed(), Duration::from_secs(2) + TRANSFER_PAUSE_MAX);
+}
+
+#[tokio::test(start_paused = true)]
+async fn transfer_does_not_wait_for_a_transaction_that_is_behind_a_slow_write() {
+    let lock = WriteLock::new(TransactionLimits::default());
+    let _slow_write = lock.try_acquire_permit().unwrap();
+    let started = Instant::now();
+    let pause = lock.pause_during(deadline_in(30), async { started.elapsed() });
+    let (_, waited) = tokio::join!(biased; lock.acquire(deadline_in(10)), pause);
+    assert_eq!(waited, Duration::ZERO);
 }

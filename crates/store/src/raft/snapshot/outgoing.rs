@@ -24,7 +24,6 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use metrics::{Counter, Registry};
@@ -73,7 +72,7 @@ pub(crate) struct OutgoingTransfers {
     choosing: tokio::sync::Mutex<()>,
     state: Mutex<TransferState>,
     /// See [`Self::retain_from`]. Not part of `state`, because every acknowledgment of a follower reads it.
-    retain_from: AtomicU64,
+    retain_from: watch::Sender<u64>,
     pub(super) sent_bytes: Counter,
     /// Counts the transfers that replace a log entry; see [`crate::raft::large_entries`].
     pub(crate) withheld_entries: Counter,
@@ -124,7 +123,7 @@ impl OutgoingTransfers {
         Self {
             choosing: tokio::sync::Mutex::default(),
             state: Mutex::default(),
-            retain_from: AtomicU64::new(0),
+            retain_from: watch::Sender::new(0),
             sent_bytes: registry.counter(
                 "quorlite_transfer_sent_bytes_total",
                 "Total number of database bytes sent to other nodes, before compression.",
@@ -139,12 +138,23 @@ impl OutgoingTransfers {
     /// Returns the lowest index from which a follower may still catch up from the log. A follower that is further
     /// behind receives a snapshot. Zero means that the log is retained for all followers.
     pub(crate) fn retain_from(&self) -> u64 {
-        self.retain_from.load(Ordering::Relaxed)
+        *self.retain_from.borrow()
     }
 
     /// Stops retaining the log for followers that have not reached `index`.
     pub(crate) fn set_retain_from(&self, index: u64) {
-        self.retain_from.store(index, Ordering::Relaxed);
+        self.retain_from
+            .send_if_modified(|old| std::mem::replace(old, index) != index);
+    }
+
+    /// Waits until the log is no longer retained for a follower whose last entry is `index`, and returns the error that
+    /// ends its stream. A follower that does not respond would otherwise postpone the purge until the stream times out.
+    pub(crate) async fn wait_until_not_retained(&self, index: u64) -> io::Error {
+        // The channel cannot close, because `self` has the sender.
+        self.retain_from.subscribe().wait_for(|from| index < *from).await.ok();
+        io::Error::other(format!(
+            "follower is at entry {index}, too far behind to catch up from the log"
+        ))
     }
 
     /// Returns the position of the oldest copy from which a follower can continue with the log.

@@ -98,6 +98,16 @@ async fn stream_fails_when_the_follower_is_behind_the_retained_log() {
     assert!(pipeline.next().await.is_none());
 }
 
+#[tokio::test(start_paused = true)]
+async fn silent_follower_does_not_postpone_a_purge() {
+    let (to_peer, _peer) = mpsc::channel(64);
+    let (_responses, from_peer) = mpsc::channel(64);
+    let mut pipeline = start_pipeline(100, &make_append_request(50, 10), stream::pending(), to_peer, from_peer);
+    let started = tokio::time::Instant::now();
+    assert!(pipeline.next().await.expect("a result").is_err());
+    assert!(started.elapsed().is_zero());
+}
+
 /// Receives frames until the sender stalls. Returns the number of frames and their total size.
 async fn drain_frames(rx: &mut mpsc::Receiver<Bytes>) -> (usize, usize) {
     let mut frames = 0;

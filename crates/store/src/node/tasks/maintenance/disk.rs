@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 use crate::database::Databases;
 use crate::environment::Runner;
 use crate::node::components::Components;
-use crate::node::disk_space::DiskSpace;
+use crate::node::disk_space::{DiskSpace, ReclaimableSpace};
 use crate::node::tasks::retention::Retention;
 use crate::problems::{Finding, ProblemKind, ProblemList, Reporter, Watchdog};
 
@@ -21,7 +21,7 @@ use crate::problems::{Finding, ProblemKind, ProblemList, Reporter, Watchdog};
 const WAIT_TIME_MAX: Duration = Duration::from_millis(100);
 
 /// When free disk space is less than this many bytes above the watermark, the oldest segments of the change log (the
-/// captured row changes) are deleted so that writes can continue.
+/// captured row changes) are deleted so that writes can continue. The Raft log gives up its space first.
 const CHANGES_HEADROOM_BYTES: u64 = 64 * 1024 * 1024;
 
 /// Runs one piece of blocking work at a time, and reports work that hangs.
@@ -66,15 +66,17 @@ impl DiskWorker {
 /// Measures the free disk space, and releases the space that is no longer needed.
 pub(super) struct DiskCleanup {
     disk_space: Arc<DiskSpace>,
+    log_space: Arc<dyn ReclaimableSpace>,
     databases: Arc<Databases>,
     changes: ChangeLog,
     retention: Retention,
 }
 
 impl DiskCleanup {
-    pub(super) fn new(components: &Components) -> Self {
+    pub(super) fn new(components: &Components, log_space: Arc<dyn ReclaimableSpace>) -> Self {
         Self {
             disk_space: components.disk_space.clone(),
+            log_space,
             databases: components.databases.clone(),
             changes: components.changes.clone(),
             retention: Retention::new(components),
@@ -85,7 +87,7 @@ impl DiskCleanup {
         // Check the free disk space on every iteration. At 100 MB/s, free space can fall below the watermark and run
         // out within a second.
         self.disk_space.update();
-        if self.disk_space.headroom_bytes() < CHANGES_HEADROOM_BYTES && self.changes.delete_oldest_segment() {
+        if self.log_space.headroom_after_compaction() < CHANGES_HEADROOM_BYTES && self.changes.delete_oldest_segment() {
             self.disk_space.update();
         }
         self.retention.review();

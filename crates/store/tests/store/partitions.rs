@@ -1,0 +1,48 @@
+//! Tests what happens to the writes of a leader that is cut off from its quorum, in virtual time.
+
+use std::time::Duration;
+
+use store::Error;
+use tokio::time::{Instant, sleep};
+
+use crate::availability::{partition, set_latencies};
+use crate::support::{Cluster, execute, execute_ok};
+
+#[tokio::test(start_paused = true)]
+async fn isolated_leader_ends_its_appended_writes_when_it_steps_down() {
+    let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
+    assert!(!leader.has_lost_quorum());
+    partition(&cluster, &[&leader]);
+    let started = Instant::now();
+    let write = || execute(&leader, &["INSERT INTO t VALUES(1)"]);
+    for result in <[_; 3]>::from(tokio::join!(write(), write(), write())) {
+        assert!(matches!(result, Err(Error::LeadershipLost)), "{result:?}");
+    }
+    assert!(
+        started.elapsed() < Duration::from_millis(1800),
+        "{:?}",
+        started.elapsed()
+    );
+    assert!(leader.has_lost_quorum());
+
+    let new_leader = cluster.leader().await;
+    sleep(Duration::from_secs(1)).await;
+    assert!(new_leader.membership().is_silent(leader.peer()));
+    partition(&cluster, &[]);
+    let index = execute_ok(&new_leader, &["INSERT INTO t VALUES(2)"]).await.index;
+    cluster.assert_converged(index).await;
+    assert!(!leader.has_lost_quorum());
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_disks_and_links_do_not_end_a_write() {
+    let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
+    set_latencies(&cluster, 300, 2500);
+    for _ in 0..3 {
+        execute(&leader, &["INSERT INTO t VALUES(1)"]).await.expect("committed");
+    }
+}
