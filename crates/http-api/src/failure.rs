@@ -8,7 +8,8 @@
 use std::borrow::Cow;
 
 use hyper::StatusCode;
-use service::{AccessDenied, Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
+use protocol::error::SQLITE_FULL;
+use service::{AccessDenied, Error, FailureKind, NOT_APPENDED, NonLeaderPolicy, OUTCOME_UNKNOWN};
 
 use crate::json::results::ResponseTail;
 use crate::request::ApiRequest;
@@ -50,11 +51,13 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
             let code = match error.kind() {
                 FailureKind::TransactionConflict => "transaction_conflict",
                 FailureKind::TransactionCommitted => "transaction_committed",
+                // Clients run an aborted transaction again, which would not help here.
+                _ if error.is_transaction_over_limit() => WRITE_DISCARDED_CODE,
                 _ => "transaction_aborted",
             };
             return ApiResponse {
                 status: StatusCode::CONFLICT,
-                ..request_failed(style, &error.message, Some(code))
+                ..request_error(request, error, Some(code))
             };
         }
         FailureKind::DiskFull | FailureKind::NotAppended => Some(NOT_APPENDED),
@@ -62,9 +65,27 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
         | FailureKind::WriteOutOfResources
         | FailureKind::WriteExceedsMemoryLimit
         | FailureKind::WriteDiscarded => Some(WRITE_DISCARDED_CODE),
+        // This status makes a client that follows the retry contract resend the request to another node.
+        FailureKind::Unknown
+            if error.is_leadership_lost
+                && request.caller.non_leader_policy == NonLeaderPolicy::ForwardWithoutResend =>
+        {
+            return ApiResponse {
+                status: StatusCode::GATEWAY_TIMEOUT,
+                ..request_error(request, error, Some(OUTCOME_UNKNOWN))
+            };
+        }
         FailureKind::Unknown => Some(OUTCOME_UNKNOWN),
         FailureKind::Rejected | FailureKind::Conflict | FailureKind::NoSuchTable | FailureKind::InvalidDatabase => None,
     };
+    request_error(request, error, code)
+}
+
+/// Builds a response with status 200 for a request that has failed as a whole.
+fn request_error(request: &ApiRequest, error: &Error, code: Option<&'static str>) -> ApiResponse {
+    let mut style = request.params.style();
+    // Only this field distinguishes a full disk from the other causes of the same `code`.
+    style.sqlite_code |= error.sqlite_code == SQLITE_FULL;
     let tail = ResponseTail {
         error: Some(error.to_string()),
         code: code.map(Cow::Borrowed),

@@ -1577,13 +1577,13 @@ components:
       type: string
       # docs/reference/error-codes.md is generated from this list. Keep each variant on one line, in JSON syntax.
       oneOf:
-        - {"enum": ["not_appended"], "x-status": 200, "description": "The write was not appended to the Raft log, for example because the leader is unreachable or its disk is full.", "x-write-applied": "No", "x-retry": "Yes"}
+        - {"enum": ["not_appended"], "x-status": 200, "description": "The write was not appended to the Raft log, for example because the leader is unreachable or its disk is full. A full disk also has the `sqlite_code` SQLITE_FULL.", "x-write-applied": "No", "x-retry": "Yes"}
         - {"enum": ["outcome_unknown"], "x-status": 200, "description": "The write may have been appended to the Raft log, but its commit was not confirmed, for example because of a timeout or a leader failure.", "x-write-applied": "Unknown", "x-retry": "Only with the same idempotency key. For a transaction, send the commit again."}
         - {"enum": ["key_expired"], "x-status": 200, "description": "The request is older than the retained idempotency keys, so the cluster cannot determine whether an earlier attempt was applied. This attempt was not executed. The status is 412 if a request that is marked as a first attempt needs a newer X-Quorlite-Key-Since.", "x-write-applied": "Unknown", "x-retry": "No. Query the data to determine the outcome."}
         - {"enum": ["reply_not_kept"], "x-status": 200, "description": "The request was executed, but its results are unavailable: they were not stored for a retry, or they exceed the available memory.", "x-write-applied": "Yes, unless a statement failed", "x-retry": "No"}
         - {"enum": ["key_reused"], "x-status": 422, "description": "The idempotency key was already used with a different request body.", "x-write-applied": "No", "x-retry": "Yes, with a new idempotency key"}
         - {"enum": ["condition_failed"], "x-status": 200, "description": "The number of rows that a statement changed did not satisfy its `rows` or `min_rows` condition. The entire request was rolled back.", "x-write-applied": "No", "x-retry": "Yes, after reading the data again"}
-        - {"enum": ["write_discarded"], "x-status": 200, "description": "The leader discarded the write because it was canceled, ran out of memory or disk space, found corruption, or has crashed the server twice.", "x-write-applied": "No", "x-retry": "Only after removing the cause"}
+        - {"enum": ["write_discarded"], "x-status": 200, "description": "The leader discarded the write because it was canceled, ran out of memory or disk space, found corruption, or has crashed the server twice. The status is 409 if a limit on disk space, memory or size has ended a transaction.", "x-write-applied": "No", "x-retry": "Only after removing the cause"}
         - {"enum": ["queued_write_dropped"], "x-status": 200, "description": "The request has the `queue` and `wait` flags, and a write that was in the queue when the request arrived was dropped.", "x-write-applied": "This request was applied; the earlier write was not, or its outcome is unknown.", "x-retry": "No. Check which earlier writes are missing, and resend those."}
         - {"enum": ["load_rejected"], "x-status": 200, "description": "The load was rejected, for example because it was canceled or a part of the upload is missing.", "x-write-applied": "No", "x-retry": "Yes. Upload the entire file again."}
         - {"enum": ["transaction_conflict"], "x-status": 409, "description": "A concurrent write conflicted with the transaction, or the transaction could not acquire the write lock.", "x-write-applied": "No", "x-retry": "Yes. Restart the transaction."}
@@ -1595,7 +1595,7 @@ components:
       properties:
         results: { type: array, items: { type: object } }
         error: { type: string }
-        sqlite_code: { type: string, description: "The name of SQLite's extended result code, if `error` is a SQL error and the request has the `sqlite_code` parameter. A failed statement has the same field in its element of `results`." }
+        sqlite_code: { type: string, description: "The name of SQLite's extended result code, if `error` is a SQL error and the request has the `sqlite_code` parameter. A full disk is always reported as SQLITE_FULL. A failed statement has the same field in its element of `results`." }
         code: { $ref: "#/components/schemas/ErrorCode" }
         time: { type: number }
         raft_index: { type: integer }

@@ -37,6 +37,14 @@ pub type BodyStream = Pin<Box<dyn Stream<Item = BodyChunk> + Send>>;
 #[error("response was truncated: {0}")]
 pub struct TruncatedBody(pub String);
 
+impl TruncatedBody {
+    /// Returns the error for a forwarded response whose connection was lost. Unlike after other errors, such as an
+    /// exceeded limit, sending the request again is likely to succeed.
+    pub fn leader_lost() -> Self {
+        Self("lost connection to leader".to_owned())
+    }
+}
+
 impl fmt::Debug for ResponseBody {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -6,8 +6,8 @@
 
 use std::fmt;
 
-use protocol::error::SqlError;
-use store::error::{WriteOutcome, error_chain};
+use protocol::error::{SQLITE_FULL, SQLITE_INTERRUPT, SQLITE_TOOBIG, SqlError};
+use store::error::{TransactionLimit, WriteOutcome, error_chain};
 use store::member::Peer;
 
 #[cfg(test)]
@@ -33,9 +33,14 @@ pub struct Error {
     /// API URL. Empty for all other kinds.
     #[prost(string, tag = "3")]
     pub address: String,
-    /// SQLite's extended result code if the failure is a SQL error; otherwise 0.
+    /// SQLite's extended result code if the failure is a SQL error, a full disk, or a limit that has ended a
+    /// transaction; otherwise 0.
     #[prost(int32, tag = "4")]
     pub sqlite_code: i32,
+    /// Whether the outcome is unknown because the leader has lost its leadership, e.g. in a network partition. No node
+    /// has crashed, and the outcome must be determined on another node.
+    #[prost(bool, tag = "5")]
+    pub is_leadership_lost: bool,
 }
 
 /// The kind of an [`Error`]. The discriminants are part of the wire format.
@@ -79,7 +84,8 @@ pub enum FailureKind {
     /// Another client changed data that the transaction read or wrote. The transaction had no effect and can be
     /// retried.
     TransactionConflict = 17,
-    /// The transaction ended without committing and had no effect.
+    /// The transaction ended without committing and had no effect. If [`Error::sqlite_code`] is set, it exceeded a limit,
+    /// and would fail again if it were repeated unchanged.
     TransactionAborted = 18,
     /// A statement or ROLLBACK arrived after its transaction had committed.
     TransactionCommitted = 19,
@@ -113,7 +119,15 @@ impl Error {
     pub fn unknown_commit(cause: &Self) -> Self {
         let text =
             format!("the outcome of this COMMIT is not known yet ({cause}); retry the COMMIT to learn its outcome");
-        Self::new(FailureKind::Unknown, text)
+        Self {
+            is_leadership_lost: cause.is_leadership_lost,
+            ..Self::new(FailureKind::Unknown, text)
+        }
+    }
+
+    /// Returns whether a limit has ended the transaction, e.g. a full disk, so that a retry would fail too.
+    pub fn is_transaction_over_limit(&self) -> bool {
+        self.kind() == FailureKind::TransactionAborted && self.sqlite_code != 0
     }
 
     /// Returns what is known about whether the failed operation took effect.
@@ -203,14 +217,14 @@ impl From<store::Error> for Error {
             E::NotOpen => FailureKind::NotOpen,
             E::NotReady => FailureKind::NotReady,
             E::Overloaded(_) | E::Restoring | E::Quarantined(_) | E::LeaderUnverified(_) => FailureKind::Busy,
-            E::DiskFull { .. } | E::ApplyPaused(_) => FailureKind::DiskFull,
+            E::DiskFull { .. } | E::ApplyOutOfDiskSpace(_) => FailureKind::DiskFull,
             E::TooLarge { .. } => FailureKind::TooLarge,
             E::TransactionConflict | E::TransactionBusy => FailureKind::TransactionConflict,
-            E::TransactionAborted(_) => FailureKind::TransactionAborted,
+            E::TransactionAborted(_) | E::TransactionExceedsLimit { .. } => FailureKind::TransactionAborted,
             E::TransactionLost(_) => FailureKind::TransactionLost,
             E::WriteTimeout => FailureKind::WriteTimeout,
             E::WriteExceedsMemoryLimit(_) => FailureKind::WriteExceedsMemoryLimit,
-            E::WriteOutOfResources(_) => FailureKind::WriteOutOfResources,
+            E::WriteOutOfResources(_) | E::WriteOutOfDiskSpace(_) => FailureKind::WriteOutOfResources,
             error if error.is_discarded_write() => FailureKind::WriteDiscarded,
             E::Sqlite(missing @ sqlite::Error::NoSuchTable { .. }) => {
                 return Self::new(FailureKind::NoSuchTable, missing.to_string());
@@ -224,7 +238,25 @@ impl From<store::Error> for Error {
                 WriteOutcome::Rejected => FailureKind::Rejected,
             },
         };
-        Self::new(kind, message)
+        Self {
+            sqlite_code: find_sqlite_code(&error),
+            is_leadership_lost: matches!(error, E::LeadershipLost),
+            ..Self::new(kind, message)
+        }
+    }
+}
+
+/// Returns [`Error::sqlite_code`] for `error`. A transaction reports the same code as a write that exceeds the same limit.
+fn find_sqlite_code(error: &store::Error) -> i32 {
+    use store::Error as E;
+    match error {
+        E::DiskFull { .. } | E::ApplyOutOfDiskSpace(_) | E::WriteOutOfDiskSpace(_) => SQLITE_FULL,
+        E::TransactionExceedsLimit { limit, .. } => match limit {
+            TransactionLimit::DiskSpace => SQLITE_FULL,
+            TransactionLimit::Memory => SQLITE_INTERRUPT,
+            TransactionLimit::Size => SQLITE_TOOBIG,
+        },
+        _ => 0,
     }
 }
 

@@ -34,6 +34,10 @@ const SLOW_REQUEST_BYTES_MIN: usize = 64 * 1024;
 /// for an election timeout before the probe, and abandoning it costs only a retry.
 const REPLACED_LEADER_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Replaces both probe timeouts for a peer that has already been silent toward this node for seconds, while the cluster
+/// has another leader.
+const SILENT_PEER_PROBE_TIMEOUT: Duration = Duration::from_millis(400);
+
 /// How often a node checks that a peer is still alive while it waits for the peer's response.
 const PEER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -148,15 +152,18 @@ impl Forwarder {
     async fn responds_to_probe(&self, peer: &Peer, can_run_elsewhere: bool) -> bool {
         let latency = self.node.membership().latency_to(peer);
         let timeout = PROBE_TIMEOUT + PROBE_ROUND_TRIPS * latency;
-        let deadline = Instant::now() + timeout;
+        let started_at = Instant::now();
         let mut probe = self.peers.describe(&peer.address, 2 * timeout);
-        if tokio::time::timeout(REPLACED_LEADER_PROBE_TIMEOUT + latency, &mut probe)
-            .await
-            .is_ok()
-        {
-            return true;
+        while tokio::time::timeout(PEER_CHECK_INTERVAL, &mut probe).await.is_err() {
+            let waited = started_at.elapsed();
+            let has_other_leader = self.node.leader().is_some_and(|leader| leader.id != peer.id);
+            let can_retry_now = can_run_elsewhere && waited >= REPLACED_LEADER_PROBE_TIMEOUT + latency;
+            let is_cut_off = waited >= SILENT_PEER_PROBE_TIMEOUT + PROBE_ROUND_TRIPS * latency
+                && self.node.membership().is_silent(peer);
+            if waited >= timeout || (has_other_leader && (can_retry_now || is_cut_off)) {
+                return false;
+            }
         }
-        let is_replaced = self.node.leader().is_some_and(|leader| leader.id != peer.id);
-        !(can_run_elsewhere && is_replaced) && tokio::time::timeout_at(deadline, probe).await.is_ok()
+        true
     }
 }

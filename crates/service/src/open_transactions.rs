@@ -69,7 +69,7 @@ pub(crate) struct OpenTransaction {
     pub last_used: Mutex<Instant>,
     /// The name of the user who began the transaction; `None` for an anonymous user.
     user: Option<String>,
-    /// The highest [`crate::transaction::TransactionStatements::number`] so far.
+    /// The highest [`crate::transaction::TransactionStatements::number`] of the requests that may have run.
     pub last_number: AtomicU64,
     attempt: Option<BeginAttempt>,
 }
@@ -140,10 +140,15 @@ impl Transactions {
         transactions
     }
 
+    /// Makes this node reject new transactions.
+    pub fn begin_drain(&self) {
+        self.is_draining.store(true, Ordering::Release);
+    }
+
     /// Makes this node reject new transactions, and waits until the open ones have ended. Returns false if `deadline`
     /// passes first.
     pub async fn drain(&self, deadline: Instant) -> bool {
-        self.is_draining.store(true, Ordering::Release);
+        self.begin_drain();
         let drained = async {
             // Wait before the first check too, so that a BEGIN that was admitted a moment ago is counted.
             loop {

@@ -70,6 +70,17 @@ impl Service {
         caller: &Caller,
         operation: &mut O,
     ) -> Result<Served<O::Response>, Error> {
+        self.run_keeping_cause(caller, operation, &mut None).await
+    }
+
+    /// Like [`Self::run`]. If the outcome is unknown only because of an earlier attempt, stores the error of the last
+    /// attempt in `cause`.
+    pub(crate) async fn run_keeping_cause<O: Operation>(
+        &self,
+        caller: &Caller,
+        operation: &mut O,
+        cause: &mut Option<Box<Error>>,
+    ) -> Result<Served<O::Response>, Error> {
         let node = self.node();
         // The futures that forward are boxed, so that they do not enlarge this function's future in the common case of
         // an operation that runs locally.
@@ -85,7 +96,7 @@ impl Service {
             Err(RouteError::Failed(error)) => return Err(error),
             Err(route_error) => route_error,
         };
-        Box::pin(self.forward_to_leader(caller, operation, route_error)).await
+        Box::pin(self.forward_to_leader(caller, operation, route_error, cause)).await
     }
 
     /// Forwards an operation to the node `id`, which owns the operation's transaction. Does not retry.
@@ -128,6 +139,7 @@ impl Service {
         caller: &Caller,
         operation: &mut O,
         route_error: RouteError,
+        cause: &mut Option<Box<Error>>,
     ) -> Result<Served<O::Response>, Error> {
         let mut retry = RetryState::new(self, caller);
         retry.record_leader_hint(&route_error);
@@ -155,7 +167,10 @@ impl Service {
                     let converted = operation.convert_remote(self, caller, response).await;
                     break converted.map(|response| Served { response, served_by });
                 }
-                Err(RouteError::Failed(error)) => break Err(retry.earlier.final_error(error)),
+                Err(RouteError::Failed(error)) => {
+                    *cause = (error.outcome() != WriteOutcome::Unknown).then(|| Box::new(error.clone()));
+                    break Err(retry.earlier.final_error(error));
+                }
                 Err(route_error) => retry.record_leader_hint(&route_error),
             }
             if let Err(error) = retry.wait_before_retry(operation.policy().resend).await {
@@ -286,7 +301,10 @@ impl<'s> RetryState<'s> {
             }
             // Fail immediately unless an election is expected to finish. After an attempt with an unknown outcome,
             // always wait for a leader, because only a retry can determine the outcome.
-            let should_wait = self.earlier.lost().is_some() || self.service.node().expects_leader();
+            let node = self.service.node();
+            // A caller that resends requests itself finds the new leader sooner on the other side of a partition.
+            let should_wait = (self.earlier.lost().is_some() || node.expects_leader())
+                && !(self.is_resent_by_caller && node.has_lost_quorum());
             if !should_wait || Instant::now() >= self.deadline {
                 let kind = match self.caller.non_leader_policy {
                     NonLeaderPolicy::Forward | NonLeaderPolicy::ForwardWithoutResend => FailureKind::NoLeader,

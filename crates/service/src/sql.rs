@@ -240,11 +240,12 @@ impl Service {
         let client_id = caller.client_id();
         let started_at = now();
         let mut execute = Execute(SqlRequest { client_id, ..sql });
-        let error = match self.run(caller, &mut execute).await {
+        let mut cause = None;
+        let error = match self.run_keeping_cause(caller, &mut execute, &mut cause).await {
             Ok(served) => return Ok(served),
             Err(error) => error,
         };
-        Box::pin(self.recover_write(caller, &execute.0, started_at, error)).await
+        Box::pin(self.recover_write(caller, &execute.0, started_at, error, cause)).await
     }
 
     /// Runs read statements, and encodes their results with an encoder created by `encoder`. If this function fails,
@@ -274,11 +275,12 @@ impl Service {
         let started_at = now();
         let sql = SqlRequest { client_id, ..sql };
         let mut request = Request { sql, encoder };
-        let error = match self.run(caller, &mut request).await {
+        let mut cause = None;
+        let error = match self.run_keeping_cause(caller, &mut request, &mut cause).await {
             Ok(served) => return Ok(served),
             Err(error) => error,
         };
-        let recovered = Box::pin(self.recover_write(caller, &request.sql, started_at, error));
+        let recovered = Box::pin(self.recover_write(caller, &request.sql, started_at, error, cause));
         Ok(recovered.await?.map(SqlResponse::Reply))
     }
 
@@ -299,13 +301,15 @@ impl Service {
 
     /// Converts the `error` of a request that may write to a reply, if possible. A write timeout is reported as the
     /// error of each statement instead of as a failure of the request, as in rqlite. If the outcome is unknown, tries to
-    /// determine it with [`Self::resolve_write`].
+    /// determine it with [`Self::resolve_write`]. A write that had no effect then reports the `cause` for which its last
+    /// attempt failed.
     async fn recover_write(
         &self,
         caller: &Caller,
         sql: &SqlRequest,
         started_at: Instant,
         error: Error,
+        cause: Option<Box<Error>>,
     ) -> Result<Served<WriteReply>, Error> {
         let timeout = caller.timeout.saturating_sub(now() - started_at);
         // Resolve the outcome only if this node generated the idempotency key. Resolving aborts a write that has not
@@ -314,23 +318,27 @@ impl Service {
             .key
             .clone()
             .filter(|key| matches!(key.origin, Some(KeyOrigin::Forward(_))));
-        let reply = match (error.kind(), key) {
-            (FailureKind::WriteTimeout, _) => {
-                make_rejected_reply(sql, SqlError::with_code(SQLITE_INTERRUPT, error.to_string()))
-            }
-            (FailureKind::Unknown, Some(key)) if !timeout.is_zero() => {
+        let error = match key {
+            Some(key) if error.kind() == FailureKind::Unknown && !timeout.is_zero() => {
                 let caller = Caller {
                     timeout,
                     ..caller.clone()
                 };
                 match self.resolve_write(&caller, key).await {
-                    Ok(Outcome::Executed(reply)) => reply,
-                    Ok(Outcome::NoEffect) => return Err(Error::new(FailureKind::NotAppended, LEADER_FAILED_MESSAGE)),
-                    Ok(Outcome::Undeterminable(_)) | Err(_) => return Err(error),
+                    Ok(Outcome::Executed(reply)) => return Ok(Served::locally(reply)),
+                    Ok(Outcome::NoEffect) => cause.map_or_else(
+                        || Error::new(FailureKind::NotAppended, LEADER_FAILED_MESSAGE),
+                        |cause| *cause,
+                    ),
+                    Ok(Outcome::Undeterminable(_)) | Err(_) => error,
                 }
             }
-            _ => return Err(error),
+            Some(_) | None => error,
         };
+        if error.kind() != FailureKind::WriteTimeout {
+            return Err(error);
+        }
+        let reply = make_rejected_reply(sql, SqlError::with_code(SQLITE_INTERRUPT, error.to_string()));
         Ok(Served::locally(reply))
     }
 

@@ -190,8 +190,10 @@ impl Service {
         match committed {
             Err(error) if error.outcome() != WriteOutcome::Rejected => {
                 debug!(%error, "COMMIT outcome is unknown");
-                let reply = self.resolve_outcome(caller, token, request_key).await?;
-                Ok(Served::locally(reply))
+                let resolved = self.resolve_outcome(caller, token, request_key).await;
+                Ok(Served::locally(
+                    resolved.map_err(|resolved| keep_cause(resolved, &error))?,
+                ))
             }
             response => response,
         }
@@ -232,6 +234,10 @@ impl Service {
             // A read-only transaction has no COMMIT entry to resolve, and read-only users must not be able to append an
             // abort entry to the log.
             return Err(lost_error("the node that owned it is unavailable or has restarted"));
+        }
+        if self.node().has_lost_quorum() {
+            // Waiting for a leader would only keep the client from trying a node that can reach one.
+            return Err(Error::unknown_commit(&store::Error::LeadershipLost.into()));
         }
         let caller = Caller {
             timeout: caller.timeout.min(RESOLVE_TIMEOUT),
@@ -281,6 +287,7 @@ impl Service {
         let counters = transaction.counters();
         if let Err(error) = &outcome
             && error.outcome() == WriteOutcome::NotAppended
+            && !self.node().has_lost_quorum()
             && let Some(mut entry) = transaction.take_entry()
         {
             // Another node is now the leader, so forward the COMMIT entry to that node.
@@ -292,8 +299,14 @@ impl Service {
             return Err(error.into());
         }
         let reply = match outcome.and_then(commit_outcome_to_reply) {
+            // The leader has rejected the only copy of the entry, and may not even have room for an abort entry.
+            Err(error) if error.kind() == FailureKind::DiskFull => Err(Error {
+                sqlite_code: error.sqlite_code,
+                ..aborted_error(&format!("it was rolled back and had no effect: {error}"))
+            }),
             Err(error) if error.outcome() != WriteOutcome::Rejected => {
-                Box::pin(self.resolve_outcome(caller, token, request_key)).await
+                let resolved = Box::pin(self.resolve_outcome(caller, token, request_key)).await;
+                resolved.map_err(|resolved| keep_cause(resolved, &error))
             }
             reply => reply,
         };
@@ -439,6 +452,13 @@ impl Transactions {
                 results.map(|results| reply.results = results)
             }
         };
+        // These statements have not run, so the next attempt is not a duplicate.
+        if ran
+            .as_ref()
+            .is_err_and(|error| error.outcome() == WriteOutcome::NotAppended)
+        {
+            open.last_number.store(last_number, Ordering::Relaxed);
+        }
         open.reset_idle_timer();
         reply.counters = Some(transaction.counters());
         let end_error = match (&ran, transaction.abort_reason()) {
@@ -622,6 +642,16 @@ fn is_rolled_back(error: &Error) -> bool {
         error.kind(),
         FailureKind::TransactionAborted | FailureKind::TransactionLost | FailureKind::TransactionConflict
     )
+}
+
+/// Adds the `cause` for which a COMMIT was not appended, e.g. a quarantine, to the error that the log has `resolved` it
+/// to. The transaction remains lost, so that a driver can replay it on another node.
+fn keep_cause(resolved: Error, cause: &Error) -> Error {
+    if resolved.kind() == FailureKind::TransactionLost && cause.outcome() == WriteOutcome::NotAppended {
+        lost_error(&format!("it was rolled back and had no effect: {cause}"))
+    } else {
+        resolved
+    }
 }
 
 /// Returns a caller whose operations are forwarded to the leader, even if the client requested redirects.

@@ -237,7 +237,7 @@ fn check_vacuum_space(node: &Node, backup: &BackupRequest) -> Result<(), store::
     let needed = VACUUM_SPACE_FACTOR * database_bytes;
     let available = node.storage().disk_headroom_bytes();
     if needed > available {
-        return Err(store::Error::ApplyPaused(format!(
+        return Err(store::Error::ApplyOutOfDiskSpace(format!(
             "not enough disk space for a vacuumed backup: {needed} bytes needed, {available} available; retry \
              without `vacuum`"
         )));

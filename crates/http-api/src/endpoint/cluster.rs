@@ -453,9 +453,18 @@ const RESYNC_NOTICE: &str = "this node is quarantined and serves no requests unt
      in /status";
 
 /// Takes a Raft snapshot on this node, which makes all applied entries durable in the database and purges older log
-/// entries.
+/// entries. Unless the request specifies how many entries to keep, also releases the log's disk space.
 async fn handle_snapshot(request: &mut ApiRequest, service: &Service) -> HandlerResult {
-    match service.node().snapshots().take(request.params.trailing_logs()).await {
+    let node = service.node();
+    let trailing = request.params.trailing_logs();
+    let snapshot = async {
+        let is_new = node.snapshots().take(trailing).await?;
+        if trailing.is_none() {
+            node.storage().compact_log().await?;
+        }
+        Ok::<bool, store::Error>(is_new)
+    };
+    match snapshot.await {
         Ok(true) => Ok(ApiResponse::empty(StatusCode::OK)),
         Ok(false) => Ok(ApiResponse::empty(StatusCode::NO_CONTENT)),
         Err(error) => Err(failure::operation_error(request, "", &error.into()).into()),

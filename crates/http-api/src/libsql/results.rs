@@ -14,7 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use memory::{Exhausted, OutputBuffer, Reservation, Share};
-use protocol::error::{SQLITE_ERROR, SQLITE_RANGE, SqlError, code_name};
+use protocol::error::{SQLITE_ERROR, SQLITE_FULL, SQLITE_RANGE, SqlError, code_name};
 use protocol::request::{OutcomeKind, ReplyOutcome, RequestFailure, StatementResult, WriteReply};
 use protocol::rows::{CellRef, Columns, MalformedRows, ReplayProgress, ResultEnd, RowSink, replay};
 use service::read::{CHUNK_BYTES, run_cpu_bound};
@@ -74,6 +74,9 @@ const RESTART_TRANSACTION_CODE: &str = "SQLITE_BUSY_SNAPSHOT";
 /// transaction, because the retry loops of applications with other libSQL clients look for that code.
 const TRANSACTION_LOST_CODE: &str = "TRANSACTION_LOST";
 
+/// The reason code of a forwarded read whose leader was lost after the first rows. A driver can send the query again.
+const LEADER_LOST_CODE: &str = "LEADER_LOST";
+
 /// One chunk of a streaming response.
 pub type CursorChunk = Result<Bytes, TruncatedBody>;
 
@@ -86,7 +89,7 @@ pub struct HranaError {
     pub code: &'static str,
     /// The name of SQLite's extended result code if a statement failed, or [`RESTART_TRANSACTION_CODE`].
     pub extended_code: Option<&'static str>,
-    /// [`TRANSACTION_LOST_CODE`], if it applies.
+    /// [`TRANSACTION_LOST_CODE`] or [`LEADER_LOST_CODE`], if one of them applies.
     pub reason_code: Option<&'static str>,
 }
 
@@ -170,7 +173,7 @@ impl HranaError {
 
     /// Creates the error for a failed request that prepares a statement without executing it, such as `describe`.
     pub fn from_failed_prepare(error: Error) -> Self {
-        if error.sqlite_code == 0 {
+        if error.sqlite_code == 0 || error.kind() != FailureKind::Rejected {
             return error.into();
         }
         Self::from_sqlite(&SqlError {
@@ -208,12 +211,28 @@ impl From<Exhausted> for HranaError {
     }
 }
 
+impl From<TruncatedBody> for HranaError {
+    fn from(error: TruncatedBody) -> Self {
+        if error != TruncatedBody::leader_lost() {
+            return Error::new(FailureKind::Failed, error.to_string()).into();
+        }
+        Self {
+            reason_code: Some(LEADER_LOST_CODE),
+            ..Self::new("SQLITE_BUSY", format!("{error}; run the query again"))
+        }
+    }
+}
+
 impl From<Error> for HranaError {
     fn from(error: Error) -> Self {
         let code = match error.kind() {
             FailureKind::Rejected | FailureKind::NoSuchTable => {
                 // `sqlite_code` is 0 unless SQLite rejected the request.
                 return Self::from_sqlite(&SqlError::with_code(error.sqlite_code.max(SQLITE_ERROR), error.message));
+            }
+            // A full disk, or another limit that has ended a transaction. Clients must not retry by themselves.
+            _ if error.sqlite_code == SQLITE_FULL || error.is_transaction_over_limit() => {
+                return Self::new(code_name(error.sqlite_code), error.message);
             }
             // The operation definitely had no effect, so report `SQLITE_BUSY`, which makes clients retry.
             FailureKind::NoLeader
@@ -579,7 +598,7 @@ pub async fn add_read_results(body: ResponseBody, count: usize, results: &mut Re
     if let Err(error) = decode_rows(body, results).await
         && results.outcomes.len() < end
     {
-        results.record_error(error.into());
+        results.record_error(error);
     }
     results.skip_until(end);
     if results.is_ok(end - 1) {
@@ -590,13 +609,13 @@ pub async fn add_read_results(body: ResponseBody, count: usize, results: &mut Re
 }
 
 /// Decodes a row stream into `results`. Fails if the stream is truncated or the read as a whole failed.
-async fn decode_rows(body: ResponseBody, results: &mut ResultWriter) -> Result<(), Error> {
+async fn decode_rows(body: ResponseBody, results: &mut ResultWriter) -> Result<(), HranaError> {
     let mut chunks = match body {
-        ResponseBody::Complete(bytes) => return add_read_chunk(&bytes, results).map(drop),
+        ResponseBody::Complete(bytes) => return Ok(add_read_chunk(&bytes, results).map(drop)?),
         ResponseBody::Stream(chunks) => chunks,
     };
     while let Some(chunk) = chunks.next().await {
-        let chunk = chunk.map_err(|error| Error::new(FailureKind::Failed, error.to_string()))?;
+        let chunk = chunk?;
         if add_read_chunk(&chunk, results)? || !results.flush().await {
             break;
         }

@@ -28,6 +28,7 @@ pub(crate) async fn render<E: ResultEncoder>(
         unread,
         rows,
         sink: Some(MeteredEncoder::new(encoder)),
+        truncation: None,
         bytes: 0,
         bytes_max,
     };
@@ -39,7 +40,10 @@ pub(crate) async fn render<E: ResultEncoder>(
         let mut renderer = renderer?;
         match renderer.next_chunk().await {
             Ok(chunk) => Some((Ok(chunk?), Some(renderer))),
-            Err(error) => Some((Err(TruncatedBody(error.to_string())), None)),
+            Err(error) => Some((
+                Err(renderer.truncation.unwrap_or_else(|| TruncatedBody(error.to_string()))),
+                None,
+            )),
         }
     });
     Ok(ResponseBody::Stream(Box::pin(stream::iter([Ok(first)]).chain(rest))))
@@ -53,6 +57,8 @@ struct RemoteRowRenderer<E> {
     rows: Option<BodyStream>,
     /// The sink that encodes the rows for the client, or `None` once all rows have been converted.
     sink: Option<MeteredEncoder<E>>,
+    /// The error with which `rows` has ended. It is passed on unchanged.
+    truncation: Option<TruncatedBody>,
     /// Total size of the chunks produced so far.
     bytes: u64,
     bytes_max: u64,
@@ -107,6 +113,6 @@ impl<E: ResultEncoder> RemoteRowRenderer<E> {
         let rows =
             rows.ok_or_else(|| Error::new(FailureKind::Failed, "response from the leader ended unexpectedly"))?;
         // This node is low on memory or has lost its connection to the leader. A read can always be retried.
-        rows.map_err(|error| Error::new(FailureKind::Busy, error.to_string()))
+        rows.map_err(|error| Error::new(FailureKind::Busy, self.truncation.insert(error).to_string()))
     }
 }

@@ -80,6 +80,9 @@ impl AttemptError {
 
     /// Returns the error for an attempt that failed with `error` after the request may have taken effect.
     fn unknown(error: Error) -> Self {
+        if error.is_leadership_lost {
+            return Self::Unavailable(error);
+        }
         if error.outcome() == WriteOutcome::Unknown {
             return Self::NodeFailed(error);
         }
@@ -414,7 +417,7 @@ impl KeyedRequest {
             // The client must not receive the token, because a COMMIT or ROLLBACK with only the token would look for
             // the outcome under another key.
             Err(error) if key.is_some() && error.outcome() == WriteOutcome::Unknown => {
-                self.stop(AttemptError::NodeFailed(error.clone()));
+                self.stop(AttemptError::unknown(error.clone()));
             }
             // The transaction is still open, so nothing was logged.
             Err(error) if matches!(error.kind(), FailureKind::Rejected | FailureKind::Unauthorized) => {}

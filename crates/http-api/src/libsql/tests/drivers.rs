@@ -2,7 +2,8 @@
 
 use hyper::Method;
 use serde_json::{Value, json};
-use service::{Error, FailureKind};
+use service::{Error, FailureKind, TruncatedBody};
+use store::error::TransactionLimit;
 
 use super::{batch_step, execute_sql, make_execute_request, post_pipeline};
 use crate::libsql::results::HranaError;
@@ -76,6 +77,32 @@ async fn extended_code_shows_whether_to_run_the_transaction_again() {
         let error = HranaError::from(Error::from(kind));
         assert_eq!((error.code, error.extended_code), codes);
     }
+}
+
+#[test]
+fn limits_keep_their_code_and_do_not_invite_a_retry() {
+    let exceed = |limit| store::Error::TransactionExceedsLimit {
+        limit,
+        reason: String::new(),
+    };
+    for (error, code) in [
+        (store::Error::WriteOutOfDiskSpace(String::new()), "SQLITE_FULL"),
+        (store::Error::ApplyOutOfDiskSpace(String::new()), "SQLITE_FULL"),
+        (store::Error::ApplyPaused(String::new()), "SQLITE_BUSY"),
+        (exceed(TransactionLimit::DiskSpace), "SQLITE_FULL"),
+        (exceed(TransactionLimit::Memory), "SQLITE_INTERRUPT"),
+        (exceed(TransactionLimit::Size), "SQLITE_TOOBIG"),
+    ] {
+        let error = HranaError::from(Error::from(error));
+        assert_eq!((error.code, error.extended_code, error.reason_code), (code, None, None));
+    }
+}
+
+#[test]
+fn only_a_lost_leader_invites_a_resend_of_a_truncated_result() {
+    let reason_code = |error: TruncatedBody| HranaError::from(error).reason_code;
+    assert_eq!(reason_code(TruncatedBody::leader_lost()), Some("LEADER_LOST"));
+    assert_eq!(reason_code(TruncatedBody("result exceeds the limit".to_owned())), None);
 }
 
 #[tokio::test]
