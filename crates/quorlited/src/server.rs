@@ -4,7 +4,7 @@
 //!  startup   print banner ─► bind both ports ─► serve HTTP ("store not open") ─► open store
 //!            ─► respond to probes ─► download backup (new node only) ─► serve inter-node port
 //!            ─► join, bootstrap or resume ─► run
-//!  shutdown  cancel backup ─► drain transactions ─► leave cluster (optional) ─► transfer leadership
+//!  shutdown  cancel backup ─► transfer leadership ─► drain transactions ─► leave cluster (optional)
 //!            ─► stop accepting HTTP and drain ─► archive remaining entries ─► close inter-node port ─► close store
 //! ```
 //!
@@ -424,10 +424,22 @@ impl RunningServer {
             tokio::time::sleep(shutdown.delay).await;
         }
         let budget = DrainBudget::start(shutdown.drain_timeout);
-        let (is_drained, ()) = tokio::join!(
-            self.service.transactions().drain(budget.transactions_deadline()),
-            self.backups.stop_uploader()
-        );
+        let transactions = self.service.transactions();
+        transactions.begin_drain();
+        let hand_over_and_drain = async {
+            // Other nodes cannot begin write transactions until this node has handed over, so that comes first.
+            let mut deadline = budget.transactions_deadline();
+            if shutdown.transfers_leadership && needs_successor(&self.node) {
+                let membership = self.node.membership();
+                let transfer =
+                    membership.hand_over_after_write_lock(budget.transactions_deadline(), budget.transfer_deadline());
+                log_transfer(transfer.await);
+                // Transactions that have waited for the write lock until now need time to finish.
+                deadline = (Instant::now() + budget.reserve()).clamp(deadline, budget.transfer_deadline());
+            }
+            transactions.drain(deadline).await
+        };
+        let (is_drained, ()) = tokio::join!(hand_over_and_drain, self.backups.stop_uploader());
         if !is_drained {
             warn!("timed out waiting for open transactions (-drain-timeout)");
         }
@@ -440,9 +452,10 @@ impl RunningServer {
                 .map_err(error_with_causes)?;
             info!("left the cluster");
         }
-        if shutdown.transfers_leadership {
+        // This node may have had no successor earlier, or may have been elected since.
+        if shutdown.transfers_leadership && needs_successor(&self.node) {
             let timeout = budget.time_before_reserve().max(TRANSFER_TIMEOUT_MIN);
-            transfer_leadership_before_shutdown(&self.node, timeout).await;
+            log_transfer(self.node.membership().hand_over_leadership(timeout).await);
         }
         self.http_shutdown.stop();
         let requests = async {
@@ -480,7 +493,8 @@ impl RunningServer {
 /// Divides `-drain-timeout` among the steps of a shutdown. A step that ends early leaves its time to the later steps.
 ///
 /// ```text
-///  0 ── open transactions ── 3/5 ── leadership transfer ── 4/5 ── requests and queued writes ── 1
+///  0 ── holder of the write lock, and other transactions ── 3/5 ── 4/5 ── requests and queued writes ── 1
+///               └─ the leadership transfer, as soon as the lock is free ─┘
 /// ```
 struct DrainBudget {
     started_at: Instant,
@@ -495,6 +509,10 @@ impl DrainBudget {
 
     fn transactions_deadline(&self) -> Instant {
         self.started_at + self.timeout / 5 * 3
+    }
+
+    fn transfer_deadline(&self) -> Instant {
+        self.transactions_deadline() + TRANSFER_TIMEOUT_MIN.max(self.timeout / 5)
     }
 
     fn remaining(&self) -> Duration {
@@ -539,21 +557,18 @@ async fn wait_for_restore_failure(restore_task: Option<JoinHandle<Result<(), bac
     }
 }
 
-/// Transfers leadership to another voter, so that the cluster does not have to wait for an election timeout. Does
-/// nothing unless this node is the leader and the cluster has other voters. A failure is only logged.
-async fn transfer_leadership_before_shutdown(node: &Node, timeout: Duration) {
+/// Returns whether this node is the leader of a cluster with other voters, which would have to wait for an election
+/// timeout if this node simply stopped.
+fn needs_successor(node: &Node) -> bool {
     let me = node.peer().id;
-    let has_others = node
-        .membership()
-        .members()
-        .iter()
-        .any(|member| member.voter && member.peer.id != me);
-    if !node.is_leader(Leadership::Elected) || !has_others {
-        return;
-    }
-    match node.membership().hand_over_leadership(timeout).await {
+    let mut members = node.membership().members().into_iter();
+    node.is_leader(Leadership::Elected) && members.any(|member| member.voter && member.peer.id != me)
+}
+
+fn log_transfer(result: Result<(), store::Error>) {
+    match result {
         Ok(()) => info!("transferred leadership"),
-        Err(error) => warn!(%error, ?timeout, "could not transfer leadership"),
+        Err(error) => warn!(%error, "could not transfer leadership"),
     }
 }
 

@@ -1,5 +1,7 @@
 //! Tests interactive transactions whose requests are sent to different nodes of a cluster.
 
+use std::time::{Duration, Instant};
+
 use http_wire::Request;
 use hyper::Method;
 use serde_json::json;
@@ -241,4 +243,55 @@ async fn qualify_columns_applies_to_queries_that_run_together_with_writes() {
     }
     let count = leader.post("/db/query", r#"["SELECT count(*) FROM b"]"#).await;
     assert_eq!(count.json()["results"][0]["values"], json!([[5]]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commit_reports_a_full_disk() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &[]).await;
+    server.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    server.stop().await;
+    let server = TestServer::start(&dir, &["-disk-watermark=1000000000000000"]).await;
+    let token = begin_transaction(&server, "write").await;
+    post_in_transaction(
+        &server,
+        &token,
+        "/db/execute",
+        r#"["INSERT INTO t VALUES(zeroblob(50000))"]"#,
+    )
+    .await;
+    for _ in 0..2 {
+        let committed = post_in_transaction(&server, &token, "/db/transaction/commit", "").await;
+        let body = committed.json();
+        assert_eq!(committed.status, 409);
+        assert_eq!(
+            [&body["code"], &body["sqlite_code"]],
+            ["write_discarded", "SQLITE_FULL"]
+        );
+        assert!(committed.body.contains("disk nearly full"), "{body}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leader_without_a_quorum_sends_its_clients_to_another_node() {
+    let cluster = TestCluster::form().await;
+    let leader = &cluster.nodes[0];
+    leader.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    let insert = r#"["INSERT INTO t VALUES(1)"]"#;
+    let token = begin_transaction(leader, "concurrent").await;
+    post_in_transaction(leader, &token, "/db/execute", insert).await;
+    cluster.nodes[1..].iter().for_each(|node| node.send_signal("STOP"));
+    let started = Instant::now();
+    let keyed = [("idempotency-key", "isolated"), ("x-quorlite-attempt", "first")];
+    let (written, committed) = tokio::join!(
+        leader.send(Method::POST, "/db/execute", &keyed, insert),
+        post_in_transaction(leader, &token, "/db/transaction/commit", "")
+    );
+    assert!(started.elapsed() < Duration::from_secs(10), "the timeout is 30 seconds");
+    assert_eq!(written.status, 504, "{}", written.body);
+    assert_eq!(committed.json()["code"], "outcome_unknown", "{}", committed.body);
+    let marked = [("x-quorlite-transaction", &*token), ("x-quorlite-attempt", "first")];
+    let repeated = leader.send(Method::POST, "/db/transaction/commit", &marked, "").await;
+    assert_eq!(repeated.status, 504, "{}", repeated.body);
+    cluster.nodes[1..].iter().for_each(|node| node.send_signal("CONT"));
 }

@@ -180,6 +180,48 @@ async fn open_transaction_finishes_before_its_node_exits() {
 }
 
 #[tokio::test]
+async fn leader_hands_over_after_the_lock_holder_and_before_other_transactions() {
+    let mut cluster = TestCluster::form_with(&["-drain-timeout=2m", "-txn-lock-idle-timeout=2m"]).await;
+    let mut leader = cluster.nodes.remove(0);
+    let other = &cluster.nodes[0];
+    create_table(other).await;
+    let begin = async |mode: &str| {
+        let begun = other.post("/db/transaction", &format!(r#"{{"mode":"{mode}"}}"#)).await;
+        begun.json()["transaction"].as_str().unwrap().to_owned()
+    };
+    let run = async |token: &str, sql: &str| {
+        let within = [("x-quorlite-transaction", token)];
+        let response = other
+            .send(Method::POST, "/db/request", &within, &json!([sql]).to_string())
+            .await;
+        assert!(
+            response.status == 200 && !response.body.contains("error"),
+            "{sql}: {}",
+            response.body
+        );
+    };
+    let idle = begin("deferred").await;
+    run(&idle, "SELECT 1").await;
+    let holder = begin("write").await;
+    run(&holder, "INSERT INTO t VALUES(1)").await;
+    terminate(&leader);
+    wait_until_draining(&leader).await;
+
+    let finish_holder = async {
+        run(&holder, "INSERT INTO t VALUES(2)").await;
+        assert!(!leader.log().contains("transferring leadership"), "{}", leader.log());
+        run(&holder, "COMMIT").await;
+    };
+    let (next, ()) = tokio::join!(begin("write"), finish_holder);
+    run(&next, "INSERT INTO t VALUES(3)").await;
+    run(&next, "COMMIT").await;
+    run(&idle, "INSERT INTO t VALUES(4)").await;
+    run(&idle, "COMMIT").await;
+    assert_exits_in_time(&mut leader, Instant::now(), 0).await;
+    assert_eq!(read_rows(other).await, json!([[1], [2], [3], [4]]));
+}
+
+#[tokio::test]
 async fn leader_exits_in_time_if_the_other_nodes_stop_too() {
     let mut cluster = TestCluster::form().await;
     let terminated_at = Instant::now();

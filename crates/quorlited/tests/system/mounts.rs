@@ -53,7 +53,10 @@ async fn write_that_fills_the_disk_fails_and_frees_the_space() {
     let server = TestServer::start_in_shell(&small, MOUNT_NAMESPACE_WRAPPER, &temp_dir.path().join("data"), &[]).await;
     server.post_text("/db/execute", r#"["CREATE TABLE b(x)"]"#).await;
     let written = server.post("/db/execute", DISK_FILLING_WRITE).await.body;
-    assert!(written.contains("write_discarded"), "{written}");
+    assert!(
+        written.contains("write_discarded") && written.contains("SQLITE_FULL"),
+        "{written}"
+    );
     // Retry the write, because the node checks the free disk space only periodically.
     let deadline = Instant::now() + TEST_TIMEOUT;
     loop {
@@ -67,6 +70,41 @@ async fn write_that_fills_the_disk_fails_and_frees_the_space() {
             server.log()
         );
     }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn log_gives_up_its_space_on_request_and_when_the_disk_is_full() {
+    let temp_dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let disk = temp_dir.path().display();
+    let small = format!("mount -t tmpfs -o size=200m t {disk}");
+    let server = TestServer::start_in_shell(&small, MOUNT_NAMESPACE_WRAPPER, &temp_dir.path().join("data"), &[]).await;
+    let volume = format!("/proc/{}/root{disk}", server.process_id());
+    let log_mib = || {
+        let files = std::fs::read_dir(format!("{volume}/data/log")).unwrap();
+        let sizes = files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len()));
+        sizes.sum::<u64>() >> 20
+    };
+    let write = async |sql: &str| {
+        let response = server.post_text("/db/execute", &format!(r#"["{sql}"]"#)).await;
+        assert!(!response.contains("error"), "{response}\n{}", server.log());
+    };
+    let large_entry = format!("INSERT INTO t VALUES(1) /* {} */", "x".repeat(1 << 20));
+    let grow_log = async || {
+        for _ in 0..36 {
+            write(&large_entry).await;
+        }
+        assert!(log_mib() >= 40);
+    };
+    write("CREATE TABLE t(a)").await;
+    grow_log().await;
+    assert!(server.post("/snapshot", "").await.status < 300);
+    assert!(log_mib() <= 8, "{} MiB", log_mib());
+
+    // This write fits only in the space of the log.
+    grow_log().await;
+    std::fs::write(format!("{volume}/ballast"), vec![0; 112 << 20]).unwrap();
+    write("INSERT INTO t VALUES(zeroblob(20000000))").await;
     server.stop().await;
 }
 
