@@ -135,9 +135,7 @@ func (s *session) openStream(ctx context.Context, c call) (rowSource, error) {
 	req := &cluster.Request{Path: s.config.cursorPath(), Body: hrana.EncodeCursor(s.baton, c.statement)}
 	req.Stream = func(body io.ReadCloser) error {
 		cursor, cursorErr = hrana.OpenCursor(body, s.config.resultBufferBytes)
-		// A follower reports the loss of the leader during a forwarded read like any other aborted read, e.g. one that
-		// exceeds a limit. Resend only once, so that the application receives the cause of an error that persists.
-		if errors.Is(cursorErr, hrana.ErrTruncated) || hrana.IsReadAborted(cursorErr) && req.NodeFailures == 0 {
+		if errors.Is(cursorErr, hrana.ErrTruncated) || hrana.IsLeaderLost(cursorErr) {
 			return cursorErr
 		}
 		// Any other error is the outcome of the query.

@@ -192,6 +192,13 @@ impl ApiClient {
         })
     }
 
+    /// Sends later requests to the next host, if there is more than one. `reason` is printed.
+    pub fn try_next_host(&self, reason: &str) {
+        if self.nodes.hosts().len() > 1 {
+            self.fail_over(&format!("{}: {reason}", self.host()));
+        }
+    }
+
     fn fail_over(&self, reason: &str) {
         self.nodes.fail_over_from(&self.host());
         let _ = writeln!(io::stderr(), "[client] {reason}, trying {}", self.host());

@@ -15,11 +15,10 @@ const valueOverheadBytes = 40
 // ErrTruncated means that the response to a cursor request has ended before its result was complete.
 var ErrTruncated = errors.New("could not receive the rest of the result")
 
-// IsReadAborted reports whether the server has ended a cursor for a reason that did not come from SQLite, and that has
-// no code of its own.
-func IsReadAborted(err error) bool {
+// IsLeaderLost reports whether a follower has ended a cursor because it lost the leader that was running the query.
+func IsLeaderLost(err error) bool {
 	var reported *Error
-	return errors.As(err, &reported) && reported.Code == "SQLITE_UNKNOWN" && reported.ExtendedCode == ""
+	return errors.As(err, &reported) && reported.ReasonCode == "LEADER_LOST"
 }
 
 // A Cursor decodes the response to a cursor request while it arrives. The response has one JSON object per line:

@@ -24,7 +24,7 @@ type Error struct {
 	Code string `json:"code"`
 	// ExtendedCode is the name of SQLite's extended result code, if there is one.
 	ExtendedCode string `json:"extended_code"`
-	// ReasonCode is TRANSACTION_LOST if the transaction can be replayed.
+	// ReasonCode is TRANSACTION_LOST if the transaction can be replayed, and LEADER_LOST if the query can be resent.
 	ReasonCode string `json:"reason_code"`
 }
 

@@ -59,6 +59,8 @@ def parse_error(error: Mapping[str, Any]) -> sqlite3.Error:
     message = error["message"].removeprefix("SQLite error: ").removeprefix("SQL input error: ")
     if error["code"] == "TRANSACTION_UNKNOWN":
         return OutcomeUnknownError(message)
+    if error.get("reason_code") == "LEADER_LOST":
+        return UnavailableError(message)
     if error["code"] == "RESPONSE_TOO_LARGE":
         return make_error("SQLITE_TOOBIG", message)
     parsed = make_error(error.get("extended_code") or error["code"], message)

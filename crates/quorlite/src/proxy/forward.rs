@@ -198,7 +198,7 @@ impl Forwarder {
         };
         let failed = match received {
             Ok(Ok(response)) if !request.accesses_database() => return Ok(response),
-            Ok(Ok(response)) => match find_retryable_failure(request, &response) {
+            Ok(Ok(response)) => match find_retryable_failure(request, retry, &response) {
                 None => return Ok(response),
                 // Stay with this node. It has already detected that the leader failed, whereas other nodes may not have.
                 Some(AttemptFailure::Lost) => return Err((AttemptFailure::Lost, response)),
@@ -376,11 +376,16 @@ fn has_stale_index(request: &PendingRequest, response: &Response<NodeBody>) -> b
 }
 
 /// Returns the failure that a response reports, if another attempt could succeed.
-fn find_retryable_failure(request: &PendingRequest, response: &Response<NodeBody>) -> Option<AttemptFailure> {
+fn find_retryable_failure(
+    request: &PendingRequest,
+    retry: &Retry,
+    response: &Response<NodeBody>,
+) -> Option<AttemptFailure> {
     /// The top-level `code` field is present only if the request as a whole failed.
     #[derive(Deserialize)]
     struct Failure<'a> {
         code: &'a str,
+        sqlite_code: Option<&'a str>,
     }
     let NodeBody { buffered, rest } = response.body();
     match response.status() {
@@ -394,7 +399,11 @@ fn find_retryable_failure(request: &PendingRequest, response: &Response<NodeBody
         _ if rest.is_some() || !buffered.windows(6).any(|word| word == b"\"code\"") => return None,
         _ => {}
     }
-    match serde_json::from_slice::<Failure<'_>>(buffered).ok()?.code {
+    let failure = serde_json::from_slice::<Failure<'_>>(buffered).ok()?;
+    let is_resend = retry.may_have_taken_effect() || request.is_resent_by_client();
+    match failure.code {
+        // The node has determined that no attempt had an effect, which has used up the key.
+        "not_appended" if is_resend && failure.sqlite_code == Some("SQLITE_FULL") => None,
         "not_appended" => Some(AttemptFailure::NoEffect),
         "outcome_unknown" => Some(AttemptFailure::Lost),
         _ => None,

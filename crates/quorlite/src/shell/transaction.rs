@@ -288,7 +288,13 @@ fn commit_until_outcome_is_known(session: &mut Session) -> Result<serde_json::Va
     let mut attempts = 1;
     loop {
         let error = match send_commit_or_rollback(session, "COMMIT") {
-            Ok(response) if response["code"] == "outcome_unknown" => ClientError::Request(error_message(&response)),
+            Ok(response) if response["code"] == "outcome_unknown" => {
+                // This node may be cut off from the others.
+                session
+                    .client
+                    .try_next_host("could not determine the outcome of COMMIT");
+                ClientError::Request(error_message(&response))
+            }
             outcome @ (Ok(_) | Err(ClientError::Interrupted | ClientError::Unauthorized(_))) => return outcome,
             // A gateway has rejected this attempt, and would also reject the next one.
             Err(error @ ClientError::Gateway(status)) if !status.is_server_error() => return Err(error),
