@@ -8,11 +8,12 @@ import collections
 import contextlib
 import http.client
 import json
+import signal
 import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import Response, free_ports
+from cluster import Cluster, Response, free_ports, wait_for
 
 Attempt = collections.namedtuple("Attempt", "port path body key mark number key_since")
 
@@ -43,6 +44,8 @@ class Relay:
         self._step_ended = threading.Event()
         self._listeners = []
         self._lock = threading.RLock()
+        self._is_node_up = threading.Event()
+        self._is_node_up.set()
         self._listen()
 
     def __enter__(self):
@@ -109,6 +112,10 @@ class Relay:
             body = stream.read(int(headers.get("Content-Length", 0)))
 
             def forward():
+                # A client takes a closed connection for another crash, so a slow restart must not be visible to it.
+                if path.startswith("/readyz") and not self._is_node_up.is_set():
+                    return self._make_error("node-503")
+                self._is_node_up.wait()
                 kept = {name: value for name, value in headers.items() if name.lower() not in HOP_BY_HOP_HEADERS}
                 return self.node.request(method, path, body or None, kept)
 
@@ -136,9 +143,15 @@ class Relay:
         if fault in ("drop", "refuse"):
             return b""
         if fault == "crash":
-            self.node.kill()
-            NODE_STARTER.submit(self.node.start).result().wait_ready()
+            self._is_node_up.clear()
+            try:
+                restart(self.node)
+            finally:
+                self._is_node_up.set()
             return b""
+        if fault == "no-quorum":
+            with suspend_quorum(self.node):
+                return format_response(forward())
         response = None if fault in STATUSES_WITHOUT_EFFECT else forward()
         if fault == "freeze":
             step_ended.wait()
@@ -158,6 +171,32 @@ class Relay:
         message = "injected by the relay"
         body = {"error": message, "message": message, "code": ERROR_CODES.get(fault, "SQLITE_UNKNOWN")}
         return Response(int(status), headers, json.dumps(body).encode())
+
+
+def restart(node, flags=()):
+    """Kills the node, and starts it again with additional `flags`."""
+    node.kill()
+    NODE_STARTER.submit(node.start, flags).result().wait_ready()
+
+
+@contextlib.contextmanager
+def suspend_quorum(node):
+    """Leaves `node` without a leader during the block, by adding a second voter and freezing it."""
+
+    def is_only_member():
+        node.request("DELETE", "/remove", {"id": voter.name})
+        return len(node.status("store.nodes")) == 1 and node.status("store.raft.state") == "Leader"
+
+    with Cluster(1, node.binary, ("-join", node.raft_addr)) as cluster:
+        (voter,) = cluster.nodes
+        voter.name = "second"
+        cluster.start()
+        wait_for(lambda: not any("catching_up" in each for each in node.status("store.nodes")), "a second voter")
+        voter.process.send_signal(signal.SIGSTOP)
+        wait_for(lambda: node.status("store.raft.state") != "Leader", "the loss of the quorum")
+        yield
+        voter.process.send_signal(signal.SIGCONT)
+        wait_for(is_only_member, "the removal of the second voter", poll_s=0.2)
 
 
 def format_response(response):
