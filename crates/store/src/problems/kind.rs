@@ -202,6 +202,11 @@ problem_kinds! {
         "allow the backup credentials to delete objects; until then, the storage grows and the log archive is not \
          compacted",
     }
+    UnarchivedLogDiscarded("unarchived_log_discarded", Warning, 0) {
+        "log entries were discarded before they were archived",
+        "repair the log archive, and give the node more disk space or memory; the archive may have a gap before its \
+         next backup",
+    }
     LongWrite("long_write", Warning, 10) {
         "a long write is blocking all other writes",
         "wait for the write, or find it in /quorlite/queries on the leader and cancel it; the leader's log shows \

@@ -58,9 +58,11 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
 ];
 
 /// The kinds that have no scenario here or in the server's table.
-const KINDS_WITHOUT_SCENARIO: [ProblemKind; 4] = [
+const KINDS_WITHOUT_SCENARIO: [ProblemKind; 5] = [
     // `old_copies.rs` causes this problem.
     ProblemKind::DataDirectoryOutdated,
+    // `log_space.rs` causes this problem.
+    ProblemKind::UnarchivedLogDiscarded,
     // `transfers.rs` causes this problem.
     ProblemKind::DiskBudgetExceeded,
     // These problems need a file system that hangs, and a bug.
