@@ -120,6 +120,7 @@ impl<'s> LogUploader<'s> {
                 biased;
                 _ = stop.changed() => true,
                 _ = ticks.tick() => false,
+                () = self.session.node.archive().wait_for_upload_request() => false,
             };
             if !self.session.node.is_leader(Leadership::Elected) {
                 if is_last {
@@ -237,6 +238,7 @@ impl<'s> LogUploader<'s> {
         }
         let last = segment.range().1;
         let uploaded = self.upload(view, segment).await?;
+        self.session.node.archive().record_stored(uploaded);
         self.assess(view, revision);
         Ok(if is_latest && uploaded == last {
             Step::Reached(last)
