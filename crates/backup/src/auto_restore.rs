@@ -61,6 +61,9 @@ const LOAD_CHUNK_BYTES: u64 = 128 * 1024;
 /// Default timeout for the first response of the storage service. Afterward, each read has the timeout of the storage client.
 const DOWNLOAD_START_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Timeout for checking whether the storage is reachable after a download has failed.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// Timeout for committing one log entry of a restore. It does not cover the validation and the installation of the
 /// file.
 const LOG_ENTRY_TIMEOUT: Duration = Duration::from_secs(600);
@@ -157,6 +160,11 @@ impl Restore {
         match download_database(config, node).await {
             Ok(fetched) => Ok(Some(Self(InitialDatabase::Backup(Box::new(fetched))))),
             Err(error) if config.continue_on_failure && is_storage_failure(&error) => {
+                let marker = tokio::time::timeout(PROBE_TIMEOUT, config.repository.has_marker());
+                // The storage is reachable and has backups, so the cause is e.g. the timeout or a missing permission.
+                if !error.is_not_found() && matches!(marker.await, Ok(Ok(true))) {
+                    return Err(error);
+                }
                 warn!(%error, "restore failed; starting with an empty database because continue_on_failure is set");
                 Ok(None)
             }

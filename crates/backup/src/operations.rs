@@ -39,7 +39,7 @@ use crate::executor::{Reader, RestoreDetails};
 use crate::heads::{self, Selector};
 use crate::listing::{format_id, summarize_plan};
 use crate::local_database::{create_scratch_dir, database_bytes, validate_database_file};
-use crate::names::{BackupKind, Record};
+use crate::names::{Backup, BackupKind, Record};
 use crate::planner::log::Access;
 use crate::planner::{Plan, Planner};
 use crate::reports::{
@@ -109,14 +109,6 @@ struct RecoveredDatabase {
     replay: ArchiveReplay,
     /// The database's directory, which is removed when dropped.
     _dir: TempDir,
-}
-
-/// What the final entry of a restore does.
-struct Installation {
-    form: LoadFormat,
-    record: Option<RestoreRecord>,
-    /// What is restored, for the event.
-    target: String,
 }
 
 impl Backups {
@@ -348,7 +340,10 @@ impl Backups {
         let mut reader = self.open(caller, &request.history, Selector::Only).await?;
         let selector = Selector::parse(&request.history, Selector::Only).map_err(error::Error::Invalid)?;
         let selected = heads::select(&reader.catalog, &heads::list_ends(&reader.catalog), selector);
-        let is_own_newest = request.name.is_empty() && selected.is_ok_and(|end| end.is_own);
+        let newest = reader.plan(&RestoreRequest::default(), Selector::Own).ok();
+        let is_newest = request.name.is_empty()
+            || newest.is_some_and(|newest| reader.catalog.find_backup(&request.name) == Some(&newest.backup));
+        let is_own_newest = is_newest && selected.is_ok_and(|end| end.is_own);
         let mut report = DrillReport::default();
         let problem = match reader.plan(request, Selector::Only) {
             Ok(plan) => self.rehearse(&mut reader, request, plan, &mut report, progress).await?,
@@ -501,8 +496,13 @@ impl Backups {
         let mut details = restored.details.clone();
         details.check_extensions(|name| node.backups().is_extension_available(name))?;
         let file = File::open(restored.into_file().await?).map_err(to_read_error)?;
-        let undo_backup = match self.store_current_state(caller, &mut reader, progress).await {
-            Ok(name) => name,
+        let target = format!("{}, from backup {}", details.plan.describe_target(), details.backup);
+        let load = self
+            .send_file(caller, file, Some(details.record), target, progress)
+            .await?;
+        // The transfer takes long and does not block writes, so the current state is stored afterward.
+        let undo = match self.store_current_state(caller, &mut reader, progress).await {
+            Ok(undo) => undo,
             Err(error) => {
                 let problem = format!("could not store the current state, so the restore cannot be undone: {error}");
                 if !request.is_forced {
@@ -515,12 +515,16 @@ impl Backups {
                 None
             }
         };
-        let installation = Installation {
-            form: LoadFormat::File,
-            record: Some(details.record),
-            target: format!("{}, from backup {}", details.plan.describe_target(), details.backup),
-        };
-        let index = self.load_file(caller, file, installation, progress).await?;
+        let clock_us = node.backups().fetch_revision().await?.clock_us;
+        let index = finish_load(load, LoadFormat::File, progress).await?;
+        if undo.is_some_and(|undo| undo.clock_us != clock_us) {
+            let mut warning = "the database was written to after the backup that undoes this restore".to_owned();
+            if self.check_enabled()?.archive_delay.is_some() && details.plan.history.is_own {
+                warning = format!("{warning}; to include those writes, undo it with --before {index}");
+            }
+            details.warnings.push(warning);
+        }
+        let undo_backup = undo.map(|backup| backup.file_name(&reader.catalog.name));
         // Once the restore has been recorded, it survives the loss of the cluster.
         self.notify_leader(caller, BackupPurpose::Refresh, String::new()).await;
         Ok(RestoreReport {
@@ -533,14 +537,14 @@ impl Backups {
         })
     }
 
-    /// Makes the leader store the database before a restore. Returns the backup's name, unless the database has never been
+    /// Makes the leader store the database before a restore. Returns the backup, unless the database has never been
     /// written to.
     async fn store_current_state(
         &self,
         caller: &Caller,
         reader: &mut Reader<'_>,
         progress: &Progress,
-    ) -> Result<Option<String>, Error> {
+    ) -> Result<Option<Backup>, Error> {
         let Some(index) = self
             .request_backup(caller, BackupPurpose::Undo, String::new(), progress)
             .await?
@@ -552,7 +556,7 @@ impl Backups {
         let undo = backups
             .filter(|it| it.kind == BackupKind::Undo && it.point.index == index)
             .max_by_key(|it| it.taken_us);
-        Ok(undo.map(|backup| backup.file_name(&reader.catalog.name)))
+        Ok(undo.copied())
     }
 
     /// Restores tables to their state at a point in time, or previews that restore. See
@@ -619,26 +623,24 @@ impl Backups {
         let mut index = None;
         if let Some(script) = script {
             let names = Vec::from_iter(plan.tables.iter().map(|table| table.name.as_str()));
-            let installation = Installation {
-                form: LoadFormat::Tables,
-                record: None,
-                target: format!("{} from {}", names.join(", "), details.plan.describe_target()),
-            };
+            let target = format!("{} from {}", names.join(", "), details.plan.describe_target());
             let file = script.try_clone().map_err(to_read_error)?;
-            index = Some(self.load_file(caller, file, installation, progress).await?);
+            let load = self.send_file(caller, file, None, target, progress).await?;
+            index = Some(finish_load(load, LoadFormat::Tables, progress).await?);
         }
         let point = details.point;
         Ok(TableRestoreReport { point, plan, index })
     }
 
-    /// Imports `file` through the log, and returns the index of the final entry.
-    async fn load_file(
+    /// Sends `file` to all nodes. `record` is installed with it, and `target` describes it for the event.
+    async fn send_file(
         &self,
         caller: &Caller,
         file: File,
-        installation: Installation,
+        record: Option<RestoreRecord>,
+        target: String,
         progress: &Progress,
-    ) -> Result<u64, Error> {
+    ) -> Result<CancelLoadOnDrop, Error> {
         let total_bytes = file.metadata().map_err(to_read_error)?.len();
         check_disk_space(self.service.node(), total_bytes)?;
         let caller = forward_to_leader(caller);
@@ -647,8 +649,8 @@ impl Backups {
         let mut guard = CancelLoadOnDrop(None);
         let load = guard.0.insert(self.service.begin_load(&caller).await?);
         load.expected_bytes = total_bytes;
-        load.restore = installation.record.map(Box::new);
-        load.target = installation.target;
+        load.restore = record.map(Box::new);
+        load.target = target;
         while bytes < total_bytes {
             progress.set(Stage::Replicating { bytes, total_bytes });
             let file = Arc::clone(&file);
@@ -660,17 +662,21 @@ impl Backups {
             load.append_chunk(chunk.await?.into()).await.map_err(to_failed_error)?;
             bytes += length;
         }
-        progress.set(Stage::Applying);
-        let timeout = load.default_finish_timeout();
-        let load = guard.0.take().ok_or(FailureKind::Failed)?;
-        // Run the final entry in its own task. If it were abandoned during validation, the chunks would stay on every
-        // node.
-        let finished = tokio::spawn(load.finish(installation.form, None, timeout)).await;
-        let reply = finished
-            .map_err(|error| Error::new(FailureKind::Unknown, error.to_string()))??
-            .response;
-        check_load_reply(&reply).map(|()| reply.index)
+        Ok(guard)
     }
+}
+
+/// Commits the final entry of a load, and returns its index.
+async fn finish_load(mut guard: CancelLoadOnDrop, form: LoadFormat, progress: &Progress) -> Result<u64, Error> {
+    progress.set(Stage::Applying);
+    let load = guard.0.take().ok_or(FailureKind::Failed)?;
+    let timeout = load.default_finish_timeout();
+    // Run the final entry in its own task. If it were abandoned during validation, the chunks would stay on every node.
+    let finished = tokio::spawn(load.finish(form, None, timeout)).await;
+    let reply = finished
+        .map_err(|error| Error::new(FailureKind::Unknown, error.to_string()))??
+        .response;
+    check_load_reply(&reply).map(|()| reply.index)
 }
 
 impl BackupOrigin for RecoveredDatabase {

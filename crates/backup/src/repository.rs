@@ -7,6 +7,7 @@
 //! * A timestamped file without a manifest has a claim, unless another program stored it.
 
 use std::io::{Read, Write};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use flate2::Compression;
@@ -74,6 +75,8 @@ struct Manifest {
 #[derive(Debug)]
 pub(crate) struct Repository {
     pub destination: Destination,
+    /// Number of segments that have been read into a catalog, which shows that a long listing is making progress.
+    pub listed_segments: AtomicU64,
     /// The last known version of the file with the configured name, and its hash.
     export: Mutex<Option<(ListedObject, u128)>>,
 }
@@ -81,7 +84,12 @@ pub(crate) struct Repository {
 impl Repository {
     pub fn new(destination: Destination) -> Self {
         let export = Mutex::default();
-        Self { destination, export }
+        let listed_segments = AtomicU64::new(0);
+        Self {
+            destination,
+            listed_segments,
+            export,
+        }
     }
 
     fn name(&self) -> &str {
@@ -137,6 +145,7 @@ impl Repository {
         let mut objects = self.list_dir(LOG_DIR, String::new());
         while let Some(object) = objects.try_next().await? {
             catalog.add_log_object(&object.name, object.bytes, damaged);
+            self.listed_segments.fetch_add(1, Ordering::Relaxed);
         }
         catalog.merge_runs();
         Ok(catalog)
@@ -233,32 +242,36 @@ impl Repository {
     pub async fn claim_name(&self, point: Point) -> Result<(Record, u64), Error> {
         let time_us = now_us();
         let mut stamp = u64::try_from(time_us / 1_000_000).unwrap_or(0).max(1);
+        // A claim must never name an existing file, because a leftover claim makes retention delete that file.
+        stamp = stamp.max(self.find_latest_stamp(None).await? + 1);
         loop {
             let claim = Record::Claim { point, stamp, time_us };
             self.put_record(&claim).await?;
             // If two clusters claim the same name, at least one of them sees the other's claim or file.
-            let claimed = self
-                .list_records()
-                .await?
-                .into_iter()
-                .filter_map(|record| match record {
-                    Record::Claim { stamp, .. } if record != claim => Some(stamp),
-                    _ => None,
-                });
-            let claimed = claimed.max();
-            let files = self.destination.list().await?;
-            let files = files.iter().filter_map(|file| parse_stamped_name(&file.name));
-            let stored = files
-                .filter(|(_, name)| *name == self.name())
-                .map(|(stamp, _)| stamp)
-                .max();
-            match claimed.max(stored).filter(|latest| *latest >= stamp) {
-                None => return Ok((claim, stamp)),
-                Some(latest) => stamp = latest + 1,
+            let latest = self.find_latest_stamp(Some(claim)).await?;
+            if latest < stamp {
+                return Ok((claim, stamp));
             }
+            stamp = latest + 1;
             // Retention removes a leftover claim, and reports it if deletions are denied.
             self.remove_record(&claim).await.ok();
         }
+    }
+
+    /// Returns the latest timestamp of a file or of a claim other than `own`, or 0.
+    async fn find_latest_stamp(&self, own: Option<Record>) -> Result<u64, Error> {
+        let claimed = self
+            .list_records()
+            .await?
+            .into_iter()
+            .filter_map(|record| match record {
+                Record::Claim { stamp, .. } if Some(record) != own => Some(stamp),
+                _ => None,
+            });
+        let files = self.destination.list().await?;
+        let stored = files.iter().filter_map(|file| parse_stamped_name(&file.name));
+        let stored = stored.filter(|(_, name)| *name == self.name()).map(|(stamp, _)| stamp);
+        Ok(claimed.chain(stored).max().unwrap_or(0))
     }
 
     /// Stores the manifest of `backup`, whose file is stored and has the hash `digest`.

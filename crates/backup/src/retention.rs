@@ -252,13 +252,15 @@ impl Retention {
     }
 }
 
-/// Returns whether less than [`GRACE_PERIOD_US`] has passed between `time_us` and the cluster's latest backup.
+/// Returns whether less than [`GRACE_PERIOD_US`] has passed between `time_us` and the cluster's last backup but one. One
+/// backup of a leader whose clock is ahead therefore cannot end the period.
 fn is_in_grace_period(planner: &Planner<'_>, time_us: i64) -> bool {
     let backups = planner.latest_log().backups.iter();
     let later_us = backups
         .map(|backup| backup.taken_us)
         .filter(|taken_us| *taken_us > time_us);
-    let times_us = Vec::from_iter([time_us].into_iter().chain(later_us));
+    let mut times_us = Vec::from_iter([time_us].into_iter().chain(later_us));
+    times_us.truncate((times_us.len() - 1).max(1));
     compute_ages_us(&times_us, GRACE_STEP_MAX_US)[0] < GRACE_PERIOD_US
 }
 

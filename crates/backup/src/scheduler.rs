@@ -16,6 +16,7 @@ mod session;
 mod upload;
 
 use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, SystemTime};
 
 use common::duration::format_duration;
@@ -32,7 +33,7 @@ use crate::config::AutoBackup;
 use crate::scheduler::backups::BackupTaker;
 use crate::scheduler::counters::SchedulerMetrics;
 use crate::scheduler::log::LogUploader;
-use crate::scheduler::session::Session;
+use crate::scheduler::session::{Notice, Session};
 use crate::status::{AutoBackupState, BackupStatus, report_status};
 
 #[cfg(test)]
@@ -40,6 +41,9 @@ mod tests;
 
 /// Maximum time until the scheduler notices a change of its role, or that an extra backup is needed.
 const TICK_MAX: Duration = Duration::from_secs(1);
+
+/// How many segments a listing has to return to count as progress.
+const LISTING_PROGRESS_MIN: u64 = 500;
 
 /// How long a former leader may take to abort its upload, and to delete the uploaded parts.
 const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -120,15 +124,31 @@ impl Scheduler {
     async fn lead(&self, term: u64, mut stop: watch::Receiver<()>) {
         let (session_sender, session_stop) = watch::channel(());
         let session = Session::new(&self.config, self.node(), &self.status, &self.metrics, session_stop);
-        let watchdog = BackupTaker::add_watchdog(&session);
+        session.set_notice(
+            Notice::FailedDrill,
+            self.status.current_state().and_then(|state| state.failed_drill),
+        );
+        let repository = &self.config.repository;
+        let destination = repository.destination.describe();
+        let problems = self.node().monitor().problems();
+        let watchdog = problems.add_watchdog(ProblemKind::BackupFailing, format!("the backup to {destination}"));
+        let log_task = format!("archiving the log to {destination}.archive");
+        let log_watchdog = problems.add_watchdog(ProblemKind::ArchiveFailing, log_task);
         let backups = BackupTaker::new(&session, &watchdog, self.formed_at, &self.uploaded_content);
         let log = async {
             if let Some(delay) = self.config.archive_delay {
-                LogUploader::new(&session).run(delay).await;
+                LogUploader::new(&session, &log_watchdog).run(delay).await;
             }
         };
         let watch_role = async {
+            let mut listed = 0;
             while self.node().leader_term(Leadership::Elected) == Some(term) && stop.has_changed().is_ok() {
+                // Both halves wait while the catalog is being read.
+                if repository.listed_segments.load(Relaxed) > listed + LISTING_PROGRESS_MIN {
+                    listed = repository.listed_segments.load(Relaxed);
+                    watchdog.record_progress();
+                    log_watchdog.record_progress();
+                }
                 let status = self
                     .status
                     .current_state()

@@ -48,6 +48,8 @@ pub struct AutoBackupState {
     pub uploaded_bytes: Option<u64>,
     /// The error from the last attempt if it failed, or another problem with the repository, such as a conflict.
     pub error: Option<String>,
+    /// Why a restore drill failed, until a new backup has been stored. The next leader takes it over.
+    pub failed_drill: Option<String>,
     /// The log archive's status, if archiving is enabled.
     pub archive: Option<LogArchiveStatus>,
 }

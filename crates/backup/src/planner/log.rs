@@ -112,7 +112,15 @@ impl<'c> Log<'c> {
         let backups = self.backups.iter().map(|it| match it.point.index {
             // The empty database is rebuilt from the log, after it has been written to.
             0 => state(0, it.clock_us, 0),
-            index => state(index, it.clock_us, it.taken_us),
+            // A clone may have begun its timeline, and written to it, before the original took the backup.
+            index => {
+                let next = self.timelines().find(|timeline| timeline.first_index > index);
+                state(
+                    index,
+                    it.clock_us,
+                    it.taken_us.min(next.map_or(i64::MAX, |next| next.started_us)),
+                )
+            }
         });
         let restores = self.restores.iter().map(|it| state(it.first_index, it.started_us, 0));
         let legs = self.legs.iter().map(|leg| Stretch {
@@ -143,7 +151,8 @@ impl<'c> Log<'c> {
         // A backup whose clock was ahead does not show how long its state was current.
         let mut next_us = self.catalog.now_us;
         for stretch in pieces.iter_mut().rev() {
-            if stretch.until_us > next_us.saturating_add(SKEW_MAX_US) && stretch.end_us != next_us {
+            let is_after = |time_us: i64| stretch.until_us > time_us.saturating_add(SKEW_MAX_US);
+            if is_after(self.catalog.now_us) || is_after(next_us) && stretch.end_us != next_us {
                 stretch.until_us = stretch.end_us;
             }
             next_us = stretch.start_us;

@@ -11,7 +11,7 @@ use service::Service;
 use service::message::{BackupPurpose, TakeBackupRequest};
 use store::events::{Event, EventKind};
 use store::node::backup::Revision;
-use store::problems::{ProblemKind, Watchdog};
+use store::problems::Watchdog;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
@@ -95,15 +95,6 @@ impl<'s> BackupTaker<'s> {
             unchanged_at: None,
             watchdog,
         }
-    }
-
-    pub fn add_watchdog(session: &Session<'_>) -> Watchdog {
-        let task = format!("the backup to {}", session.repository().destination.describe());
-        session
-            .node
-            .monitor()
-            .problems()
-            .add_watchdog(ProblemKind::BackupFailing, task)
     }
 
     /// Serves the requests of `service`, and checks every `tick` whether anything is due, until the session stops.
@@ -203,6 +194,15 @@ impl<'s> BackupTaker<'s> {
     async fn review(&mut self) -> Result<Option<&'static str>, Error> {
         let session = self.session;
         let revision = self.fetch_revision().await?;
+        // A backup must become overdue even if the storage cannot be read.
+        if self.due.is_some() {
+            self.update_status(&revision);
+        } else if !revision.is_pristine {
+            let since = Some(SystemTime::now());
+            session
+                .status
+                .update(|status| status.changed_since = status.changed_since.or(since));
+        }
         self.check_for_other_histories(&revision).await?;
         let mut view = session.lock(&revision).await?;
         if view.version != self.reviewed_version {
@@ -210,20 +210,29 @@ impl<'s> BackupTaker<'s> {
             self.review_own_history(&view.catalog, &revision);
             self.reviewed_version = view.version;
         }
-        let now = SystemTime::now();
-        let latest_at = self.latest.map(|latest| to_system_time(latest.taken_us));
-        let start = latest_at.unwrap_or(self.formed_at);
+        let start = self
+            .latest
+            .map_or(self.formed_at, |latest| to_system_time(latest.taken_us));
         // A start in the future comes from a wrong clock, and must not postpone backups.
-        let delay = now
-            .duration_since(start)
+        let delay = start
+            .elapsed()
             .map_or(Duration::ZERO, |age| session.config.interval.saturating_sub(age));
         self.due.get_or_insert(Instant::now() + delay);
+        self.update_status(&revision);
+        Ok(view
+            .extra_reason
+            .or(self.lacks_plan.then_some("the newest state has no usable backup")))
+    }
+
+    fn update_status(&mut self, revision: &Revision) {
+        let latest_at = self.latest.map(|latest| to_system_time(latest.taken_us));
+        let start = latest_at.unwrap_or(self.formed_at);
         let is_unchanged =
-            revision.is_pristine || self.latest.is_some_and(|it| it.content == identify_content(&revision));
+            revision.is_pristine || self.latest.is_some_and(|it| it.content == identify_content(revision));
         if is_unchanged {
-            self.unchanged_at = Some(now);
+            self.unchanged_at = Some(SystemTime::now());
         }
-        session.status.update(|status| {
+        self.session.status.update(|status| {
             status.changed_since = self.unchanged_at.max(Some(start)).filter(|_| !is_unchanged);
             // Only the node that took a backup knows its duration.
             let known = |index| status.last.filter(|last| last.index == index);
@@ -232,9 +241,6 @@ impl<'s> BackupTaker<'s> {
                 known(index).unwrap_or(CompletedBackup { time, duration, index })
             });
         });
-        Ok(view
-            .extra_reason
-            .or(self.lacks_plan.then_some("the newest state has no usable backup")))
     }
 
     /// Invalidates the catalog if another cluster has changed the records since the last upload, or if the file with

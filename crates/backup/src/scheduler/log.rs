@@ -14,7 +14,7 @@ use store::history::Point;
 use store::member::Leadership;
 use store::node::archive::{ArchiveSegment, NextSegment, VerifiedContent};
 use store::node::backup::Revision;
-use store::problems::{ProblemKind, Watchdog};
+use store::problems::Watchdog;
 use tokio::time::{Instant, MissedTickBehavior};
 use tracing::{info, warn};
 
@@ -85,15 +85,11 @@ pub(super) struct LogUploader<'s> {
     undeleted: Vec<Segment>,
     /// When their deletion was last attempted.
     deleted_at: Instant,
-    watchdog: Watchdog,
+    watchdog: &'s Watchdog,
 }
 
 impl<'s> LogUploader<'s> {
-    pub fn new(session: &'s Session<'s>) -> Self {
-        let task = format!(
-            "archiving the log to {}.archive",
-            session.repository().destination.describe()
-        );
+    pub fn new(session: &'s Session<'s>, watchdog: &'s Watchdog) -> Self {
         Self {
             session,
             cursor: None,
@@ -102,11 +98,7 @@ impl<'s> LogUploader<'s> {
             small: None,
             undeleted: Vec::new(),
             deleted_at: Instant::now(),
-            watchdog: session
-                .node
-                .monitor()
-                .problems()
-                .add_watchdog(ProblemKind::ArchiveFailing, task),
+            watchdog,
         }
     }
 

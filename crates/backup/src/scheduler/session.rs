@@ -131,8 +131,10 @@ impl<'s> Session<'s> {
         findings.dedup_by_key(|(kind, _)| *kind);
         self.reporter
             .report(findings.into_iter().map(|(kind, text)| Finding::new(kind, text)));
-        self.status
-            .update(|status| status.error = notices.iter().flatten().next().cloned());
+        self.status.update(|status| {
+            status.error = notices.iter().flatten().next().cloned();
+            status.failed_drill.clone_from(&notices[Notice::FailedDrill as usize]);
+        });
     }
 
     pub fn has_notice(&self, notice: Notice) -> bool {

@@ -245,13 +245,13 @@ fn ancestors_and_retired_histories_expire_after_a_week() {
         .find(|end| end.is_own)
         .unwrap();
     world.retire(&other);
-    for day in 1..=7 {
+    for day in 1..=8 {
         pass_a_day(&mut world, 0, KEEP_ONE);
         let catalog = world.catalog();
-        assert_eq!(plan(&catalog, Selector::Only, &ancestor).is_ok(), day < 7, "day {day}");
+        assert_eq!(plan(&catalog, Selector::Only, &ancestor).is_ok(), day < 8, "day {day}");
         assert_eq!(
             plan(&catalog, Selector::Named(other.id), &Target::Newest).is_ok(),
-            day < 7,
+            day < 8,
             "day {day}"
         );
     }

@@ -9,6 +9,7 @@ use mutation::Mutation;
 
 use crate::catalog::{Catalog, DamagedObjects};
 use crate::heads::{self, HistoryEnd, Selector};
+use crate::listing;
 use crate::names::BackupKind;
 use crate::planner::log::Access;
 use crate::planner::target::Target;
@@ -18,6 +19,9 @@ use crate::tests::model::{DAY_US, Entry, NAME, SECOND_US, World};
 
 /// The environment variable that makes a test run with a planted bug.
 const MUTATION_VARIABLE: &str = "QUORLITE_BACKUP_MUTATION";
+
+/// The environment variable that sets the first seed, e.g. to reproduce a failure.
+const FIRST_SEED_VARIABLE: &str = "QUORLITE_BACKUP_SEED";
 
 /// The planted bugs, each with the test that must detect it.
 const MUTATIONS: [(Mutation, &str); 2] = [
@@ -57,7 +61,8 @@ fn check_histories(mut check: impl FnMut(World) -> usize) {
         let _guard = SeedGuard(seed as u64);
         check(World::generate(seed as u64))
     };
-    let cases: usize = (0..seeds).map(run).sum();
+    let first = std::env::var(FIRST_SEED_VARIABLE).map_or(0, |seed| seed.parse().unwrap());
+    let cases: usize = (first..first + seeds).map(run).sum();
     assert!(cases >= seeds / 4, "only {cases} cases");
 }
 
@@ -188,8 +193,10 @@ fn damaged_or_removed_object_never_changes_a_result() {
                     (is_gone && is_own_record) || find_newest(&after, *end) < find_newest(&catalog, *end)
                 });
             let new_default = restore_default(&after);
+            // Without its claim, the complete file of an interrupted first upload looks like a backup of rqlite.
+            let was_claim = default.is_none() && path.contains("-claim-");
             assert!(
-                was_newest || new_default.is_none() || new_default == default,
+                was_newest || was_claim || new_default.is_none() || new_default == default,
                 "{path} changed the default"
             );
             for ((target, old), (_, new)) in before.iter().zip(restore_all(&world, &after, end, &entries)) {
@@ -351,6 +358,7 @@ fn retention_keeps_what_any_head_needs_wherever_it_crashes() {
         let lineage = Vec::from_iter(lineage.timelines.iter().map(|timeline| timeline.id));
         let expired = retention.select_expired(&catalog, Duration::from_secs(3600), &lineage);
         let steps = expired.list_steps(&catalog);
+        let listing = listing::list(&catalog, &Access::default()).summary;
         for (number, step) in steps.iter().enumerate() {
             let mut is_complete = false;
             while !is_complete {
@@ -368,11 +376,14 @@ fn retention_keeps_what_any_head_needs_wherever_it_crashes() {
                 continue;
             }
             for (head, results) in restore_heads(&world) {
-                for ((target, old), (_, new)) in before[&head].iter().zip(results) {
+                for (target, old) in &before[&head] {
+                    // The end of a head may move back to its last restorable state, so there may be fewer targets.
+                    let new = results.iter().find(|(it, _)| it == target).and_then(|(_, new)| *new);
                     let is_needed = old.is_some() && (head != own.timeline || is_retained(target));
                     assert!(
                         !is_needed || new == *old,
-                        "{step:?} changed {target:?} of {head:x} to {new:?}"
+                        "{step:?} changed {target:?} of {head:x} to {new:?}\nbefore: {listing:#?}\nafter: {:#?}",
+                        listing::list(&world.catalog(), &Access::default()).summary
                     );
                 }
             }

@@ -554,7 +554,9 @@ impl World {
                 state = entry;
             }
         }
-        assert_eq!(state.index, plan.last.index, "the plan has a gap");
+        // A file that has lost its manifest has no index.
+        let is_foreign = plan.backup.kind == BackupKind::Foreign;
+        assert!(is_foreign || state.index == plan.last.index, "the plan has a gap");
         state.content
     }
 }

@@ -254,7 +254,10 @@ fn tables_are_previewed_and_restored_through_a_follower() {
         &format!("restore tables customers typo --before {index}"),
         "no such table: typo",
     );
-    fixture.assert_fails("restore tables customers --before 1000000", "in the future");
+    fixture.assert_fails(
+        "restore tables customers --before 1000000",
+        "after the last known position",
+    );
     fixture.assert_fails("restore tables customers --at yesterday", "invalid timestamp");
     assert_eq!(
         fixture

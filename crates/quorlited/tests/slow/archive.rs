@@ -327,7 +327,7 @@ async fn assert_auto_restores(config: &Path, hash: &serde_json::Value) {
     std::fs::write(&path, restore).unwrap();
     let (code, output, error) = run_quorlited(&["backup", "check", path.to_str().unwrap()]);
     assert!(
-        code == Some(0) && output.contains("contains writes from"),
+        code == Some(0) && output.contains("and the log archive"),
         "{output}{error}"
     );
     let node = TestServer::start(&dir, &["-auto-restore", path.to_str().unwrap()]).await;
@@ -393,6 +393,7 @@ async fn losing_all_disks_under_load_loses_only_unarchived_writes() {
     let nodes = node.get("/nodes").await.json();
     assert!(nodes["new"]["reachable"] == true, "{nodes}");
     node.post_text("/db/execute", r#"["INSERT INTO t VALUES(-1)"]"#).await;
+    wait_until_archived(&node).await;
     let content = node.get("/quorlite/hash").await.json()["hash"].clone();
     node.stop().await;
     let again = temp_dir.path().join("again");
