@@ -114,11 +114,6 @@ impl Clock for MachineClock {
     }
 }
 
-/// Returns the time on a perfect clock, in microseconds since the Unix epoch.
-pub fn true_time_us(trace: &Trace) -> i64 {
-    RUN_START_TIME_US.saturating_add_unsigned(trace.now_us())
-}
-
 /// Returns the number of microseconds that a clock with a drift of `drift_ppm` parts per million gains in `elapsed`
 /// microseconds.
 fn drift_error_us(elapsed: i64, drift_ppm: i64) -> i64 {
