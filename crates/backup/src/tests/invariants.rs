@@ -6,6 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use mutation::Mutation;
+use store::history::Point;
 
 use crate::catalog::{Catalog, DamagedObjects};
 use crate::heads::{self, HistoryEnd, Selector};
@@ -189,7 +190,11 @@ fn damaged_or_removed_object_never_changes_a_result() {
                     let is_gone = !heads::list_ends(&after)
                         .iter()
                         .any(|other| other.point.timeline == end.point.timeline);
-                    let is_own_record = path.contains(&format!("/timelines/{:016x}", end.point.timeline));
+                    // A head that has stored nothing since it branched off consists only of its records.
+                    let is_record_of = |point: &Point| path.contains(&format!("/timelines/{:016x}", point.timeline));
+                    let history = catalog.histories.history(end.point);
+                    let is_own_record =
+                        is_record_of(&end.point) || default.is_none() && history.ends().iter().any(is_record_of);
                     (is_gone && is_own_record) || find_newest(&after, *end) < find_newest(&catalog, *end)
                 });
             let new_default = restore_default(&after);
@@ -197,7 +202,7 @@ fn damaged_or_removed_object_never_changes_a_result() {
             let was_claim = default.is_none() && path.contains("-claim-");
             assert!(
                 was_newest || was_claim || new_default.is_none() || new_default == default,
-                "{path} changed the default"
+                "{path} changed the default from {default:?} to {new_default:?}"
             );
             for ((target, old), (_, new)) in before.iter().zip(restore_all(&world, &after, end, &entries)) {
                 let is_right = match (target, old, new) {

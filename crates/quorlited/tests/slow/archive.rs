@@ -327,7 +327,7 @@ async fn assert_auto_restores(config: &Path, hash: &serde_json::Value) {
     std::fs::write(&path, restore).unwrap();
     let (code, output, error) = run_quorlited(&["backup", "check", path.to_str().unwrap()]);
     assert!(
-        code == Some(0) && output.contains("and the log archive"),
+        code == Some(0) && output.contains("would choose entry"),
         "{output}{error}"
     );
     let node = TestServer::start(&dir, &["-auto-restore", path.to_str().unwrap()]).await;

@@ -47,7 +47,7 @@ async fn each_format_has_its_content_type() {
     );
     let rejected = server.get("/db/backup?at=7").await;
     assert!(
-        rejected.status == 400 && rejected.body.contains("log archiving is not enabled"),
+        rejected.status == 400 && rejected.body.contains("automatic backups are not enabled"),
         "{}",
         rejected.body
     );
