@@ -44,11 +44,14 @@ fn options_take_one_or_two_dashes_and_appear_anywhere() {
         ),
         ("recover --discard-from 7 --single-node d", "discard_from: Some(7)"),
         ("recover --yes -single-node d", "yes: true"),
-        ("restore d -from f --index 7", "at_us: None, index: Some(7)"),
-        ("restore --from f --at 1970-01-01T00:00:01 d", "at_us: Some(1000000)"),
+        ("restore d -from f --index 7", r#"at: None, index: Some("7")"#),
         (
-            "restore --list --cluster c0ffee --from f",
-            r#"list: true, since_us: None, cluster: Some("c0ffee")"#,
+            "restore --from f --at 1970-01-01T00:00:01 d",
+            r#"at: Some("1970-01-01T00:00:01")"#,
+        ),
+        (
+            "restore --list --history c0ffee --from f",
+            r#"list: true, since: None, history: Some("c0ffee")"#,
         ),
         ("backup check f", r#"Check { file: "f" }"#),
         ("cert d a b,c", r#"hosts: ["a", "b,c"]"#),
