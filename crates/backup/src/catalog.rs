@@ -8,6 +8,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use store::history::{Histories, Lineage, Origin, Point, Timeline};
 use store::node::backup::Revision;
@@ -337,18 +338,17 @@ impl Catalog {
         }
     }
 
-    /// Returns the last stored index of each timeline that has stored a state.
-    pub fn find_stored_ends(&self) -> BTreeMap<u64, u64> {
+    /// Returns the stored states, as ranges of indexes with the timeline that has stored them.
+    pub fn list_stored_states(&self) -> impl Iterator<Item = (u64, RangeInclusive<u64>)> {
         let backups = self.backups.iter().map(|it| (it.point.timeline, it.point.index));
-        let runs = self.runs.iter().map(|run| (run.span.timeline, run.span.last));
         let restores = self.histories.timelines().filter(|it| it.source.is_some());
-        let mut ends = BTreeMap::new();
+        let states = backups.chain(restores.map(|it| (it.id, it.first_index)));
         // The empty database at entry 0 is only the start of a replay. Nobody wants it as the newest state.
-        let states = backups.chain(runs).chain(restores.map(|it| (it.id, it.first_index)));
-        for (timeline, index) in states.filter(|(_, index)| *index > 0) {
-            let end = ends.entry(timeline).or_insert(index);
-            *end = index.max(*end);
-        }
-        ends
+        let states = states.filter(|(_, index)| *index > 0);
+        let runs = self
+            .runs
+            .iter()
+            .map(|run| (run.span.timeline, run.span.first..=run.span.last));
+        states.map(|(timeline, index)| (timeline, index..=index)).chain(runs)
     }
 }

@@ -8,6 +8,7 @@
 //! ```
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use store::history::{History, Point};
 
@@ -56,7 +57,6 @@ pub(crate) struct HistoryEnd {
 
 /// Returns the ends of all stored histories, including the retired ones.
 pub(crate) fn list_ends(catalog: &Catalog) -> Vec<HistoryEnd> {
-    let stored = catalog.find_stored_ends();
     // The last index of each timeline that another timeline continues.
     let mut continued = BTreeMap::<u64, u64>::new();
     for parent in catalog.histories.timelines().filter_map(|timeline| timeline.parent) {
@@ -67,7 +67,12 @@ pub(crate) fn list_ends(catalog: &Catalog) -> Vec<HistoryEnd> {
             *index = u64::MAX;
         }
     }
-    let mut candidates = stored.clone();
+    // The last index that each timeline has stored.
+    let mut candidates = BTreeMap::<u64, u64>::new();
+    for (timeline, states) in catalog.list_stored_states() {
+        let end = candidates.entry(timeline).or_default();
+        *end = (*end).max(*states.end());
+    }
     for timeline in catalog.histories.timelines() {
         candidates.entry(timeline.id).or_default();
     }
@@ -76,9 +81,13 @@ pub(crate) fn list_ends(catalog: &Catalog) -> Vec<HistoryEnd> {
     let to_end = |timeline| {
         let index = u64::MAX;
         let log = catalog.histories.log(Point { timeline, index });
-        let stored_end = |end: &Point| Some(end.index.min(*stored.get(&end.timeline)?));
+        // What an ancestor stores or deletes after the branch point must not move the end.
+        let stored_end = |(timeline, states): (u64, RangeInclusive<u64>)| {
+            let end = log.end_of(timeline).filter(|end| end >= states.start())?;
+            Some(end.min(*states.end()))
+        };
         // A history that has stored no state has no end.
-        let index = log.ends().iter().filter_map(stored_end).max()?;
+        let index = catalog.list_stored_states().filter_map(stored_end).max()?;
         let retirement = catalog.retirements.get(&timeline);
         Some(HistoryEnd {
             id: catalog.histories.timeline(timeline).map_or(timeline, |it| it.history),
@@ -110,6 +119,29 @@ fn make_ids_unique(catalog: &Catalog, ends: &mut [HistoryEnd]) {
         let is_unshared = |point: &&Point| !others.iter().any(|other| other.contains(**point));
         end.id = history.ends().iter().find(is_unshared).unwrap_or(&end.point).timeline;
     }
+}
+
+/// Returns the points at which to store retirements, in that order, to retire the head `end`.
+///
+/// If a timeline's record is lost, its parent looks like a head. Beside another head, that is a conflict, but alone it
+/// would be restored as the newest state. So with the last head, the ancestors of all histories are retired too.
+pub(crate) fn list_retirements(catalog: &Catalog, ends: &[HistoryEnd], end: &HistoryEnd) -> Vec<Point> {
+    let mut ancestors = BTreeMap::<u64, u64>::new();
+    if ends.iter().all(|it| it.retired_us.is_some() || it.point == end.point) {
+        for other in ends {
+            let history = catalog.histories.history(other.point);
+            for point in history.ends().iter().filter(|point| **point != other.point) {
+                let index = ancestors.entry(point.timeline).or_default();
+                *index = point.index.max(*index);
+            }
+        }
+    }
+    let is_needed = |point: &Point| {
+        let retirement = catalog.retirements.get(&point.timeline);
+        catalog.histories.timeline(point.timeline).is_some() && retirement.is_none_or(|(index, _)| *index < point.index)
+    };
+    let ancestors = ancestors.into_iter().map(|(timeline, index)| Point { timeline, index });
+    ancestors.filter(is_needed).chain([end.point]).collect()
 }
 
 /// Returns the history of the running node's database, whether or not it is a head.

@@ -228,11 +228,13 @@ impl Backups {
                 return Err(Error::new(FailureKind::Rejected, reason));
             }
             if end.retired_us.is_none() {
-                let record = Record::Retirement {
-                    end: end.point,
-                    time_us: now_us(),
-                };
-                reader.repository.put_record(&record).await?;
+                let time_us = now_us();
+                for end in heads::list_retirements(&reader.catalog, &ends, end) {
+                    reader
+                        .repository
+                        .put_record(&Record::Retirement { end, time_us })
+                        .await?;
+                }
             }
             let event = Event::info(EventKind::Backup, format!("history {history} was retired"));
             self.service

@@ -190,6 +190,33 @@ fn history_ids_survive_elections_and_a_retired_history_that_grows_is_a_head_agai
 }
 
 #[test]
+fn lost_record_does_not_revive_an_earlier_state_of_a_retired_history() {
+    let mut world = World::new(10);
+    write_and_archive(&mut world, 0);
+    world.elect(0);
+    let link = world.clusters[0].lineage().head().unwrap().timeline;
+    world.elect(0);
+    write_and_archive(&mut world, 0);
+    world.retire(&heads::list_ends(&world.catalog())[0]);
+    let record = format!("/timelines/{link:016x}-v1-election");
+    world.objects.retain(|path, _| !path.contains(&record));
+    assert_refused(&world.catalog(), &Target::Newest, "only retired histories");
+}
+
+#[test]
+fn backup_after_the_branch_point_does_not_revive_a_retired_clone() {
+    let mut world = World::new(11);
+    world.back_up(0, BackupKind::Scheduled, usize::MAX);
+    world.write(0);
+    world.clone_cluster(0);
+    world.store_records(1);
+    world.retire(&heads::list_ends(&world.catalog())[0]);
+    world.write(0);
+    world.back_up(0, BackupKind::Scheduled, usize::MAX);
+    assert_eq!(restore_newest(&world), world.clusters[0].last().content);
+}
+
+#[test]
 fn interrupted_upload_is_no_head_but_a_foreign_file_is() {
     let mut world = World::new(6);
     world.is_timestamped = true;

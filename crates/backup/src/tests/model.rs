@@ -316,10 +316,11 @@ impl World {
     }
 
     pub fn retire(&mut self, end: &HistoryEnd) {
-        self.put_record(&Record::Retirement {
-            end: end.point,
-            time_us: self.now_us,
-        });
+        let catalog = self.catalog();
+        let time_us = self.now_us;
+        for end in heads::list_retirements(&catalog, &heads::list_ends(&catalog), end) {
+            self.put_record(&Record::Retirement { end, time_us });
+        }
     }
 
     fn put_record(&mut self, record: &Record) {
@@ -533,9 +534,13 @@ impl World {
     /// Executes `plan` like the executor, and returns the content. Panics if the plan cannot be executed.
     pub fn replay(&self, plan: &Plan) -> u64 {
         let mut state = self.objects[&plan.backup.file_path(NAME)][0];
+        let log_dir = format_path(NAME, LOG_DIR, "");
         for leg in &plan.legs {
-            let span = leg.run.span;
-            let segments = Vec::from_iter(self.list_segments().filter(|(it, _)| it.timeline == span.timeline));
+            // Parsing the names would take most of the time of the tests.
+            let infix = format!("-{:016x}-v1-", leg.run.span.timeline);
+            let log = self.objects.range(log_dir.clone()..);
+            let segments = log.take_while(|(path, _)| path.starts_with(&log_dir));
+            let segments = Vec::from_iter(segments.filter(|(path, _)| path.contains(&infix)));
             while state.index < leg.last.min(plan.last.index) {
                 let mut entries = segments.iter().flat_map(|(_, entries)| *entries);
                 let entry = *entries
