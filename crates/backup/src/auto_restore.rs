@@ -27,6 +27,9 @@ use metrics::{Counter, Registry};
 use protocol::entry::{LoadChunk, LoadFormat};
 use protocol::request::ReadLevel;
 use service::Service;
+use sqlite::DatabaseOptions;
+use sqlite::open::open_reader;
+use sqlite::system_tables::{SystemTableStatus, read_status};
 use store::Node;
 use store::error::WriteOutcome;
 use store::events::{Event, EventKind};
@@ -373,14 +376,22 @@ async fn with_timeout<T>(
 async fn build_database(config: &AutoRestore, node: &Node, watchdog: &Watchdog) -> Result<FetchedDatabase, Error> {
     let scratch = create_scratch_dir(node)?;
     let open = |path: &Path| File::open(path).map_err(Error::file("read the downloaded backup"));
-    let Some((mut reader, plan)) = plan_restore(config).await? else {
-        let path = scratch.path().join("backup.sqlite");
-        return Ok(FetchedDatabase {
-            record: download_plain_file(config, &path).await?,
-            file: open(&path)?,
-            target: config.file.clone(),
-            details: None,
-        });
+    let (mut reader, plan) = match plan_restore(config).await? {
+        Source::Repository(planned) => *planned,
+        Source::File { listing_error } => {
+            let path = scratch.path().join("backup.sqlite");
+            let record = download_plain_file(config, &path).await?;
+            // A timestamped name selects the state in that file, so it needs no log.
+            if let Some(error) = listing_error.filter(|_| parse_stamped_name(&config.file).is_none()) {
+                check_has_no_log(config, &path, &error).await?;
+            }
+            return Ok(FetchedDatabase {
+                record,
+                file: open(&path)?,
+                target: config.file.clone(),
+                details: None,
+            });
+        }
     };
     let access = reader.access(&RestoreRequest::default());
     let extensions = node.storage().extensions();
@@ -418,8 +429,36 @@ async fn download_plain_file(config: &AutoRestore, path: &Path) -> Result<Restor
     Ok(RestoreRecord { timeline, foreign_keys })
 }
 
-/// Plans the restore that `config` requests. Returns `None` if the file has no repository, and is loaded as it is.
-pub(crate) async fn plan_restore(config: &AutoRestore) -> Result<Option<(Reader<'_>, Plan)>, Error> {
+/// Refuses the downloaded file at `path` if it has the system tables, which a backup has only as the start of a log.
+async fn check_has_no_log(config: &AutoRestore, path: &Path, listing_error: &Error) -> Result<(), Error> {
+    let path = path.to_owned();
+    let status = run_blocking(move || {
+        let connection = open_reader(&path, &DatabaseOptions::default()).map_err(io::Error::other)?;
+        read_status(&connection).map_err(io::Error::other)
+    });
+    match status.await.map_err(Error::file("read the downloaded backup"))? {
+        SystemTableStatus::Empty | SystemTableStatus::Foreign => Ok(()),
+        SystemTableStatus::Present(_) | SystemTableStatus::Newer(_) => Err(Error::Invalid(format!(
+            "{name} was stored with `continuous`, so its log may contain newer writes, but the log cannot be read \
+             ({listing_error}); allow the credentials to list the location and to read {name}.archive/, or load the \
+             file without its log with `quorlite restore file`",
+            name = config.file
+        ))),
+    }
+}
+
+/// What an automatic restore loads.
+pub(crate) enum Source<'c> {
+    Repository(Box<(Reader<'c>, Plan)>),
+    /// The file as it is, because no repository was found.
+    File {
+        /// Why a repository may exist nevertheless.
+        listing_error: Option<Error>,
+    },
+}
+
+/// Plans the restore that `config` requests.
+pub(crate) async fn plan_restore(config: &AutoRestore) -> Result<Source<'_>, Error> {
     let repository = &config.repository;
     let start_timeout = config.timeout.unwrap_or(DOWNLOAD_START_TIMEOUT);
     if !with_timeout(config, start_timeout, repository.has_marker()).await? && config.selector == Selector::Only {
@@ -429,9 +468,20 @@ pub(crate) async fn plan_restore(config: &AutoRestore) -> Result<Option<(Reader<
             // The configured name can also stand for the newest of rqlite's timestamped files.
             Ok(catalog)
                 if catalog.export == Export::Absent && config.file == catalog.name && !catalog.backups.is_empty() => {}
-            Err(error @ Error::Bucket { status: 0, .. }) => return Err(error),
+            Ok(_) => return Ok(Source::File { listing_error: None }),
+            // The failure may be temporary, so it does not show that the file is all there is.
+            Err(
+                error @ Error::Bucket {
+                    status: 0 | 408 | 429 | 500 | 502..=504,
+                    ..
+                },
+            ) => return Err(error),
             // The credentials may allow nothing but reading the file.
-            Ok(_) | Err(_) => return Ok(None),
+            Err(error) => {
+                return Ok(Source::File {
+                    listing_error: Some(error),
+                });
+            }
         }
     }
     let reader = Reader::open(repository, None, config.selector).await?;
@@ -491,7 +541,7 @@ pub(crate) async fn plan_restore(config: &AutoRestore) -> Result<Option<(Reader<
             plan.history.id
         )
     } else {
-        return Ok(Some((reader, plan)));
+        return Ok(Source::Repository(Box::new((reader, plan))));
     };
     Err(Error::Invalid(format!("{problem} in the -auto-restore file")))
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use futures_util::StreamExt;
 
-use crate::auto_restore::plan_restore;
+use crate::auto_restore::{Source, plan_restore};
 use crate::config::AnyConfig;
 use crate::error::Error;
 use crate::listing::summarize_plan;
@@ -18,7 +18,8 @@ pub async fn check(path: &Path) -> Result<String, Error> {
         AnyConfig::Backup(config) => return config.repository.destination.check_access().await,
         AnyConfig::Restore(config) => config,
     };
-    if let Some((reader, plan)) = plan_restore(&config).await? {
+    if let Source::Repository(planned) = plan_restore(&config).await? {
+        let (reader, plan) = *planned;
         let plan = summarize_plan(&reader.catalog, &plan);
         return Ok(format!(
             "a restore from {} would choose {}",

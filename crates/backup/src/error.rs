@@ -199,13 +199,16 @@ impl StorageError {
 
 impl From<object_store::Error> for StorageError {
     fn from(error: object_store::Error) -> Self {
+        let full_text = error.to_string();
         let status = match &error {
             object_store::Error::Unauthenticated { .. } => 401,
             object_store::Error::PermissionDenied { .. } => 403,
             object_store::Error::NotFound { .. } => 404,
+            // The error of a denied S3 listing has its status only in the text.
+            _ if full_text.contains("status code: 401") => 401,
+            _ if full_text.contains("status code: 403") => 403,
             _ => 0,
         };
-        let full_text = error.to_string();
         if METADATA_SERVICES.iter().any(|host| full_text.contains(host)) {
             let reason = "no credentials were found; set them in the `sub` object of the configuration file, in the \
                  environment, or with an instance role";

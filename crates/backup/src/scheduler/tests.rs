@@ -713,3 +713,25 @@ async fn auto_restore_takes_the_newest_state_and_refuses_a_name_that_was_left_be
         fixture.stop().await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn auto_restore_that_can_read_only_the_export_refuses_it_if_it_has_a_log() {
+    for fields in [HOURLY, CONTINUOUS] {
+        let mut source = Fixture::start(fields).await;
+        let (_, content) = source.write("CREATE TABLE t(v)").await;
+        source.back_up().await;
+        source.stop().await;
+        source.bucket.allow_only(EXPORT);
+        let node = SingleNode::start(test_options()).await;
+        let config = write_config(&source.bucket, r#""continue_on_failure": true,"#, EXPORT);
+        let fetched = Restore::fetch(&AutoRestore::read(config.path()).unwrap(), &node.node).await;
+        if fields == CONTINUOUS {
+            let error = fetched.unwrap_err().to_string();
+            assert!(error.contains("its log may contain newer writes"), "{error}");
+        } else {
+            let restore = fetched.unwrap().unwrap();
+            restore.install(node.node.clone(), node.service.clone()).await.unwrap();
+            assert_eq!(node.node.integrity().content_hash().await.unwrap().hash, content);
+        }
+    }
+}

@@ -106,6 +106,8 @@ struct State {
     /// Number of upcoming responses to truncate halfway.
     truncations: usize,
     denies_deletions: bool,
+    /// If set, all requests for other paths, and all listings, are denied.
+    only_allowed: Option<String>,
     /// Whether S3 copy requests work. Otherwise they store their empty body, as some services do.
     can_copy: bool,
     request_count: usize,
@@ -194,6 +196,11 @@ impl TestBucket {
     /// Simulates S3 Object Lock, which makes the server reject uploads without a checksum.
     pub fn enable_object_lock(&self) {
         lock_state(&self.state).is_locked = true;
+    }
+
+    /// Denies listings and all objects except for `path`, like credentials for a single object.
+    pub fn allow_only(&self, path: &str) {
+        lock_state(&self.state).only_allowed = Some(path.to_owned());
     }
 
     /// Makes all requests other than PUT fail with `status`. `None` clears the fault.
@@ -374,7 +381,8 @@ impl State {
 
     fn take_fault_for(&mut self, request: &Request) -> Option<Fault> {
         self.request_count += 1;
-        if request.method == "DELETE" && self.denies_deletions {
+        let is_forbidden = self.only_allowed.as_ref().is_some_and(|path| *path != request.key);
+        if is_forbidden || (request.method == "DELETE" && self.denies_deletions) {
             return Some(Fault::Status(403));
         }
         if request.method != "PUT" {
