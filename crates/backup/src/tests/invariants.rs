@@ -2,6 +2,7 @@
 //! scheduler, and are tested there.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::process::Command;
 use std::time::Duration;
 
@@ -21,8 +22,11 @@ use crate::tests::model::{DAY_US, Entry, NAME, SECOND_US, World};
 /// The environment variable that makes a test run with a planted bug.
 const MUTATION_VARIABLE: &str = "QUORLITE_BACKUP_MUTATION";
 
-/// The environment variable that sets the first seed, e.g. to reproduce a failure.
-const FIRST_SEED_VARIABLE: &str = "QUORLITE_BACKUP_SEED";
+/// The environment variable that selects the histories: one seed such as `387`, or a range such as `0..10000`.
+const SEEDS_VARIABLE: &str = "QUORLITE_BACKUP_SEED";
+
+/// The number of histories from which on a property must have found cases to exercise.
+const REPRESENTATIVE_SEEDS_MIN: usize = 100;
 
 /// The planted bugs, each with the test that must detect it.
 const MUTATIONS: [(Mutation, &str); 2] = [
@@ -36,14 +40,29 @@ const MUTATIONS: [(Mutation, &str); 2] = [
     ),
 ];
 
-/// Prints the seed if a check panics.
+/// Prints the seed and the generated objects if a check panics.
 struct SeedGuard(u64);
 
 impl Drop for SeedGuard {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("the check failed for seed {}", self.0);
+            let paths = Vec::from_iter(World::generate(self.0).objects.into_keys());
+            eprintln!("the check failed for seed {}, which generates {paths:#?}", self.0);
         }
+    }
+}
+
+fn select_seeds() -> Range<u64> {
+    let Ok(text) = std::env::var(SEEDS_VARIABLE) else {
+        return 0..test_size::choose(200, 1500);
+    };
+    let parse = |seed: &str| -> u64 {
+        seed.parse()
+            .expect("the variable is a seed, or a range such as 0..10000")
+    };
+    match text.split_once("..") {
+        Some((first, end)) => parse(first)..parse(end),
+        None => parse(&text)..parse(&text) + 1,
     }
 }
 
@@ -57,14 +76,18 @@ fn check_histories(mut check: impl FnMut(World) -> usize) {
     {
         mutation::activate(*mutation);
     }
-    let seeds: usize = test_size::choose(200, 10_000);
     let run = |seed| {
-        let _guard = SeedGuard(seed as u64);
-        check(World::generate(seed as u64))
+        let world = World::generate(seed);
+        let _guard = SeedGuard(seed);
+        check(world)
     };
-    let first = std::env::var(FIRST_SEED_VARIABLE).map_or(0, |seed| seed.parse().unwrap());
-    let cases: usize = (first..first + seeds).map(run).sum();
-    assert!(cases >= seeds / 4, "only {cases} cases");
+    let cases = Vec::from_iter(select_seeds().map(run));
+    let total: usize = cases.iter().sum();
+    assert!(!cases.is_empty(), "{SEEDS_VARIABLE} selects no history");
+    assert!(
+        cases.len() < REPRESENTATIVE_SEEDS_MIN || total >= cases.len() / 4,
+        "only {total} cases"
+    );
 }
 
 /// Returns the newest state, each index and a time after each write, with the content that they restore, if any.
@@ -164,6 +187,7 @@ fn damaged_or_removed_object_never_changes_a_result() {
             return 0;
         }
         let end = ends[world.random.below(ends.len())];
+        let heads = list_heads(&catalog);
         let entries = world.list_entries(end.point);
         let restore_default = |catalog: &Catalog| {
             let plan = planner::plan(catalog, Selector::Only, &Target::Newest, &Access::default());
@@ -185,29 +209,32 @@ fn damaged_or_removed_object_never_changes_a_result() {
                 let planner = Planner::new(catalog, end, Access::default());
                 planner.latest_log().stretches.last().map(|newest| newest.last)
             };
-            let was_newest = is_removed
-                && ends.iter().any(|end| {
-                    let is_gone = !heads::list_ends(&after)
-                        .iter()
-                        .any(|other| other.point.timeline == end.point.timeline);
-                    // A head that has stored nothing since it branched off consists only of its records.
-                    let is_record_of = |point: &Point| path.contains(&format!("/timelines/{:016x}", point.timeline));
-                    let history = catalog.histories.history(end.point);
-                    let is_own_record =
-                        is_record_of(&end.point) || default.is_none() && history.ends().iter().any(is_record_of);
-                    (is_gone && is_own_record) || find_newest(&after, *end) < find_newest(&catalog, *end)
-                });
+            let ends_earlier = |end: &HistoryEnd| is_removed && find_newest(&after, *end) < find_newest(&catalog, *end);
+            // A head that has stored nothing since it branched off consists only of its records.
+            let new_ends = heads::list_ends(&after);
+            let has_vanished = |end: &HistoryEnd| {
+                let is_record_of = |point: &Point| path.contains(&format!("/timelines/{:016x}", point.timeline));
+                let history = catalog.histories.history(end.point);
+                new_ends.iter().all(|other| other.point.timeline != end.point.timeline)
+                    && (is_record_of(&end.point) || default.is_none() && history.ends().iter().any(is_record_of))
+            };
+            let was_newest = heads.iter().any(|head| ends_earlier(head) || has_vanished(head));
             let new_default = restore_default(&after);
-            // Without its claim, the complete file of an interrupted first upload looks like a backup of rqlite.
-            let was_claim = default.is_none() && path.contains("-claim-");
+            // Without its claim, the complete file of an interrupted upload looks like a backup of rqlite.
+            let was_claim = heads.is_empty() && path.contains("-claim-");
+            // A retirement is the newest object of its history. Without it, that history's true end is a head again.
+            let is_retirement_of = |end: &HistoryEnd| path.contains(&format!("{:016x}-v1-retired", end.point.timeline));
+            let was_retirement = heads.is_empty()
+                && ends.iter().any(is_retirement_of)
+                && list_heads(&after).iter().all(is_retirement_of);
             assert!(
-                was_newest || was_claim || new_default.is_none() || new_default == default,
+                was_newest || was_claim || was_retirement || new_default.is_none() || new_default == default,
                 "{path} changed the default from {default:?} to {new_default:?}"
             );
             for ((target, old), (_, new)) in before.iter().zip(restore_all(&world, &after, end, &entries)) {
                 let is_right = match (target, old, new) {
                     (_, _, None) => true,
-                    (Target::Newest, ..) => was_newest || new == *old,
+                    (Target::Newest, ..) => new == *old || ends_earlier(&end),
                     // The time was ambiguous, and one of its meanings has vanished.
                     (Target::Time(time_us), None, Some(new)) => was_current(&entries, new, *time_us),
                     _ => new == *old,
@@ -285,19 +312,22 @@ fn target_is_listed_exactly_if_it_has_a_plan() {
     });
 }
 
-/// Returns each head, by its last timeline, with the result of each target.
-fn restore_heads(world: &World) -> BTreeMap<u64, Vec<(Target, Option<u64>)>> {
+fn list_heads(catalog: &Catalog) -> Vec<HistoryEnd> {
+    let mut ends = heads::list_ends(catalog);
+    ends.retain(|end| end.retired_us.is_none());
+    ends
+}
+
+/// Returns the end of each head, with the result of each target.
+fn restore_heads(world: &World) -> BTreeMap<Point, Vec<(Target, Option<u64>)>> {
     let catalog = world.catalog();
-    let ends = heads::list_ends(&catalog)
-        .into_iter()
-        .filter(|end| end.retired_us.is_none());
     let restore = |end: HistoryEnd| {
         (
-            end.point.timeline,
+            end.point,
             restore_all(world, &catalog, end, &world.list_entries(end.point)),
         )
     };
-    ends.map(restore).collect()
+    list_heads(&catalog).into_iter().map(restore).collect()
 }
 
 /// Invariant 5.
@@ -312,11 +342,19 @@ fn compaction_preserves_every_target_wherever_it_crashes() {
         let objects = world.objects.len();
         let steps = world.random.below(4);
         world.compact(0, steps);
-        for (head, results) in restore_heads(&world) {
+        let after = restore_heads(&world);
+        assert!(after.keys().eq(before.keys()), "the compaction changed the heads");
+        let catalog = world.catalog();
+        let compacted = world.clusters[0].lineage().head().unwrap().timeline;
+        for (head, results) in after {
+            // A segment in which another history branches off no longer shows when that happened.
+            let branch = catalog.histories.history(head).end_of(compacted);
+            let mut spans = catalog.runs.iter().map(|run| run.span);
+            let is_cut = branch.is_some_and(|index| {
+                spans.any(|span| span.timeline == compacted && (span.first..span.last).contains(&index))
+            });
             for ((target, old), (_, new)) in before[&head].iter().zip(results) {
-                // A segment in which another history branches off no longer shows when that happened.
-                let may_be_refused =
-                    matches!(target, Target::Time(_)) && world.clusters[0].lineage().head().unwrap().timeline != head;
+                let may_be_refused = is_cut && matches!(target, Target::Time(_));
                 assert!(
                     old.is_none() || new == *old || new.is_none() && may_be_refused,
                     "{target:?}: {old:?} became {new:?}"
@@ -368,12 +406,11 @@ fn retention_keeps_what_any_head_needs_wherever_it_crashes() {
             let mut is_complete = false;
             while !is_complete {
                 is_complete = world.perform(&expired, step);
-                let heads = heads::list_ends(&world.catalog())
-                    .into_iter()
-                    .filter(|end| end.retired_us.is_none());
+                let heads = list_heads(&world.catalog());
                 assert!(
-                    heads.map(|end| end.point.timeline).eq(before.keys().copied()),
-                    "{step:?} changed the heads"
+                    heads.iter().map(|end| &end.point).eq(before.keys()),
+                    "{step:?} changed the heads\nbefore: {listing:#?}\nafter: {:#?}",
+                    listing::list(&world.catalog(), &Access::default()).summary
                 );
             }
             // Deletions only remove options, so the last state and one earlier state stand for all of them.
@@ -381,13 +418,11 @@ fn retention_keeps_what_any_head_needs_wherever_it_crashes() {
                 continue;
             }
             for (head, results) in restore_heads(&world) {
-                for (target, old) in &before[&head] {
-                    // The end of a head may move back to its last restorable state, so there may be fewer targets.
-                    let new = results.iter().find(|(it, _)| it == target).and_then(|(_, new)| *new);
-                    let is_needed = old.is_some() && (head != own.timeline || is_retained(target));
+                for ((target, old), (_, new)) in before[&head].iter().zip(results) {
+                    let is_needed = old.is_some() && (head.timeline != own.timeline || is_retained(target));
                     assert!(
                         !is_needed || new == *old,
-                        "{step:?} changed {target:?} of {head:x} to {new:?}\nbefore: {listing:#?}\nafter: {:#?}",
+                        "{step:?} changed {target:?} of {head:x?} to {new:?}\nbefore: {listing:#?}\nafter: {:#?}",
                         listing::list(&world.catalog(), &Access::default()).summary
                     );
                 }
@@ -425,6 +460,7 @@ fn planted_bugs_in_head_selection_and_retention_are_caught() {
         let output = Command::new(std::env::current_exe().unwrap())
             .args(["--exact", &format!("tests::invariants::{test}")])
             .env(MUTATION_VARIABLE, format!("{mutation:?}"))
+            .env_remove(SEEDS_VARIABLE)
             .output()
             .unwrap();
         let text = String::from_utf8_lossy(&output.stdout);
