@@ -145,13 +145,43 @@ impl<'r> Reader<'r> {
     /// Rebuilds the goal of `plan` in the empty directory `dir`. `extensions` are the available SQLite extensions.
     pub async fn execute(
         &mut self,
-        mut plan: Plan,
+        plan: Plan,
         access: &Access,
         dir: &Path,
         extensions: Vec<LocalExtension>,
         progress: &Progress,
     ) -> Result<Restored, Error> {
         let dir = dir.join("replay");
+        // `--force` accepts a replay whose hashes differ only if no other backup gives the exact state.
+        if access.is_forced && !plan.legs.is_empty() {
+            let exact = Access {
+                is_forced: false,
+                ..access.clone()
+            };
+            let damaged = self.damaged.clone();
+            match self
+                .rebuild(plan.clone(), &exact, dir.clone(), extensions.clone(), progress)
+                .await
+            {
+                Err(Error::Invalid(reason)) => warn!(reason, "repeating the forced restore without comparing hashes"),
+                result => return result,
+            }
+            self.damaged = damaged;
+            self.reload().await?;
+            fs::remove_dir_all(&dir).map_err(Error::file(format!("remove {}", dir.display())))?;
+        }
+        self.rebuild(plan, access, dir, extensions, progress).await
+    }
+
+    /// Creates `dir`, and rebuilds the goal of `plan` in it. Plans again if an object turns out to be unusable.
+    async fn rebuild(
+        &mut self,
+        mut plan: Plan,
+        access: &Access,
+        dir: PathBuf,
+        extensions: Vec<LocalExtension>,
+        progress: &Progress,
+    ) -> Result<Restored, Error> {
         let mut warnings = Vec::new();
         let mut replay_error = None;
         loop {

@@ -13,6 +13,7 @@ use crate::reports::{Listing, Progress, RestoreReport, RestoreRequest, SearchRep
 use crate::scheduler::Scheduler;
 use crate::scheduler::counters::SchedulerMetrics;
 use crate::status::AutoBackupState;
+use crate::storage::object::Hasher;
 use crate::timestamp::{format_rfc3339, now_us};
 use crate::{AutoBackup, AutoRestore, Backups, Offline, Restore};
 
@@ -392,6 +393,42 @@ async fn damaged_backup_is_bypassed_only_for_the_same_state() {
         let expected = has_log.then_some(fixture.content_hash().await);
         assert_eq!(fixture.restore_offline(&at("")).await.ok(), expected);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_of_an_unnoticed_corruption_is_bypassed_even_with_force() {
+    let fixture = Fixture::start(&format!(r#"{CONTINUOUS} "timestamp": true, "no_compress": true,"#)).await;
+    fixture
+        .write_and_archive("CREATE TABLE t AS SELECT 'intact' AS v")
+        .await;
+    fixture.back_up().await;
+    let (_, content) = fixture.write_and_archive("DELETE FROM t WHERE v = 'intact'").await;
+    // The bit flipped before the backup was taken, so the manifest has the hash of the corrupt file.
+    let [file, manifest] = ["_main.gz", "-requested-"].map(|text| fixture.find_objects(text).remove(0));
+    let mut object = fixture.bucket.object(&file).unwrap();
+    let intact_hash = Hasher::hash(&object.bytes).to_hex();
+    let offset = object.bytes.windows(6).rposition(|bytes| bytes == b"intact").unwrap();
+    object.bytes[offset] ^= 1;
+    let corrupt_hash = Hasher::hash(&object.bytes).to_hex();
+    fixture.bucket.put(&file, object);
+    let mut object = fixture.bucket.object(&manifest).unwrap();
+    let text = String::from_utf8(object.bytes).unwrap();
+    object.bytes = text.replace(&intact_hash, &corrupt_hash).into_bytes();
+    fixture.bucket.put(&manifest, object);
+    for is_forced in [false, true] {
+        let request = RestoreRequest { is_forced, ..at("") };
+        assert_eq!(fixture.restore_offline(&request).await, Ok(content), "{request:?}");
+    }
+    // Without another backup, only `--force` accepts the difference.
+    for path in fixture.find_objects("-extra-") {
+        fixture.bucket.remove(&path);
+    }
+    fixture.assert_refused(&at(""), "--force").await;
+    let request = RestoreRequest {
+        is_forced: true,
+        ..at("")
+    };
+    assert_ne!(fixture.restore_offline(&request).await.unwrap(), content);
 }
 
 /// Invariant 8.
