@@ -220,15 +220,15 @@ fn damaged_or_removed_object_never_changes_a_result() {
             };
             let was_newest = heads.iter().any(|head| ends_earlier(head) || has_vanished(head));
             let new_default = restore_default(&after);
-            // Without its claim, the complete file of an interrupted upload looks like a backup of rqlite.
-            let was_claim = heads.is_empty() && path.contains("-claim-");
+            // Without its claim or manifest, a timestamped file looks like a backup of rqlite.
+            let new_heads = list_heads(&after);
+            let looks_foreign = heads.is_empty() && new_heads.iter().all(|it| after.is_foreign(it.point.timeline));
             // A retirement is the newest object of its history. Without it, that history's true end is a head again.
             let is_retirement_of = |end: &HistoryEnd| path.contains(&format!("{:016x}-v1-retired", end.point.timeline));
-            let was_retirement = heads.is_empty()
-                && ends.iter().any(is_retirement_of)
-                && list_heads(&after).iter().all(is_retirement_of);
+            let was_retirement =
+                heads.is_empty() && ends.iter().any(is_retirement_of) && new_heads.iter().all(is_retirement_of);
             assert!(
-                was_newest || was_claim || was_retirement || new_default.is_none() || new_default == default,
+                was_newest || looks_foreign || was_retirement || new_default.is_none() || new_default == default,
                 "{path} changed the default from {default:?} to {new_default:?}"
             );
             for ((target, old), (_, new)) in before.iter().zip(restore_all(&world, &after, end, &entries)) {
@@ -237,6 +237,12 @@ fn damaged_or_removed_object_never_changes_a_result() {
                     (Target::Newest, ..) => new == *old || ends_earlier(&end),
                     // The time was ambiguous, and one of its meanings has vanished.
                     (Target::Time(time_us), None, Some(new)) => was_current(&entries, new, *time_us),
+                    // The time occurred twice, and only the newest object showed that.
+                    (Target::Time(time_us), Some(_), Some(new)) if world.has_wrong_clock && ends_earlier(&end) => {
+                        let newest = (entries.last().unwrap().log, find_newest(&after, end));
+                        let is_newest = |it: &Entry| (it.log, Some(it.index)) == newest && it.content == new;
+                        entries.iter().any(is_newest) || was_current(&entries, new, *time_us)
+                    }
                     _ => new == *old,
                 };
                 assert!(is_right, "{path} changed {target:?} from {old:?} to {new:?}");
