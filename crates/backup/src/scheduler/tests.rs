@@ -13,6 +13,7 @@ use crate::reports::{Listing, Progress, RestoreReport, RestoreRequest, SearchRep
 use crate::scheduler::Scheduler;
 use crate::scheduler::counters::SchedulerMetrics;
 use crate::status::AutoBackupState;
+use crate::storage::object::Hasher;
 use crate::timestamp::{format_rfc3339, now_us};
 use crate::{AutoBackup, AutoRestore, Backups, Offline, Restore};
 
@@ -394,6 +395,42 @@ async fn damaged_backup_is_bypassed_only_for_the_same_state() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_of_an_unnoticed_corruption_is_bypassed_even_with_force() {
+    let fixture = Fixture::start(&format!(r#"{CONTINUOUS} "timestamp": true, "no_compress": true,"#)).await;
+    fixture
+        .write_and_archive("CREATE TABLE t AS SELECT 'intact' AS v")
+        .await;
+    fixture.back_up().await;
+    let (_, content) = fixture.write_and_archive("DELETE FROM t WHERE v = 'intact'").await;
+    // The bit flipped before the backup was taken, so the manifest has the hash of the corrupt file.
+    let [file, manifest] = ["_main.gz", "-requested-"].map(|text| fixture.find_objects(text).remove(0));
+    let mut object = fixture.bucket.object(&file).unwrap();
+    let intact_hash = Hasher::hash(&object.bytes).to_hex();
+    let offset = object.bytes.windows(6).rposition(|bytes| bytes == b"intact").unwrap();
+    object.bytes[offset] ^= 1;
+    let corrupt_hash = Hasher::hash(&object.bytes).to_hex();
+    fixture.bucket.put(&file, object);
+    let mut object = fixture.bucket.object(&manifest).unwrap();
+    let text = String::from_utf8(object.bytes).unwrap();
+    object.bytes = text.replace(&intact_hash, &corrupt_hash).into_bytes();
+    fixture.bucket.put(&manifest, object);
+    for is_forced in [false, true] {
+        let request = RestoreRequest { is_forced, ..at("") };
+        assert_eq!(fixture.restore_offline(&request).await, Ok(content), "{request:?}");
+    }
+    // Without another backup, only `--force` accepts the difference.
+    for path in fixture.find_objects("-extra-") {
+        fixture.bucket.remove(&path);
+    }
+    fixture.assert_refused(&at(""), "--force").await;
+    let request = RestoreRequest {
+        is_forced: true,
+        ..at("")
+    };
+    assert_ne!(fixture.restore_offline(&request).await.unwrap(), content);
+}
+
 /// Invariant 8.
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_cluster_sends_no_requests() {
@@ -711,5 +748,27 @@ async fn auto_restore_takes_the_newest_state_and_refuses_a_name_that_was_left_be
         assert_eq!(fixture.content_hash().await, expected);
         fixture.wait_until_archived().await;
         fixture.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn auto_restore_that_can_read_only_the_export_refuses_it_if_it_has_a_log() {
+    for fields in [HOURLY, CONTINUOUS] {
+        let mut source = Fixture::start(fields).await;
+        let (_, content) = source.write("CREATE TABLE t(v)").await;
+        source.back_up().await;
+        source.stop().await;
+        source.bucket.allow_only(EXPORT);
+        let node = SingleNode::start(test_options()).await;
+        let config = write_config(&source.bucket, r#""continue_on_failure": true,"#, EXPORT);
+        let fetched = Restore::fetch(&AutoRestore::read(config.path()).unwrap(), &node.node).await;
+        if fields == CONTINUOUS {
+            let error = fetched.unwrap_err().to_string();
+            assert!(error.contains("its log may contain newer writes"), "{error}");
+        } else {
+            let restore = fetched.unwrap().unwrap();
+            restore.install(node.node.clone(), node.service.clone()).await.unwrap();
+            assert_eq!(node.node.integrity().content_hash().await.unwrap().hash, content);
+        }
     }
 }
