@@ -7,7 +7,7 @@ use openraft::EntryPayload;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft::raft::{AppendEntriesRequest, AppendError, ConflictHint, VoteRequest};
 use protocol::Position;
-use protocol::entry::{Command, CommandAction, TransactionCommit};
+use protocol::entry::{Command, CommandAction, SettingsChange, TransactionCommit};
 use protocol::request::WriteRequest;
 use sql_syntax::Setting;
 
@@ -190,4 +190,19 @@ fn transaction_timestamp_is_decoded() {
         codec::decode_timestamp(&encode_command(&command)).expect("readable"),
         Some(7)
     );
+}
+
+#[test]
+fn settings_timestamp_is_decoded_if_there_is_one() {
+    for (clock_us, expected) in [(7, Some(7)), (0, None)] {
+        let change = SettingsChange {
+            clock_us,
+            ..SettingsChange::default()
+        };
+        let command = Command::new(Some(CommandAction::ChangeSettings(change)));
+        assert_eq!(
+            codec::decode_timestamp(&encode_command(&command)).expect("readable"),
+            expected
+        );
+    }
 }
