@@ -131,8 +131,8 @@ fn find_window(planner: &Planner<'_>, request: &SearchRequest, target: &Target) 
     };
     let since_us = if request.since.is_empty() {
         let legs = planner.logs[..=end.0].iter().enumerate();
-        let legs = legs.flat_map(|(position, log)| log.legs.iter().map(move |leg| (position, leg)));
-        let last = legs.filter(|(position, leg)| (*position, leg.start()) < end).last();
+        let mut legs = legs.flat_map(|(position, log)| log.legs.iter().map(move |leg| (position, leg)));
+        let last = legs.rfind(|(position, leg)| (*position, leg.start()) < end);
         // A run that extends beyond the last index does not show the time of that index, so include all of it.
         let end_us = last.map_or(0, |(position, leg)| {
             if (position, leg.last) > end {

@@ -139,7 +139,7 @@ impl World {
                 16 => world.restore(cluster),
                 17 => world.store_corrupt_backup(cluster),
                 18 => world.recover(cluster, usize::from(!is_calm) * 3),
-                19 if seed % 3 == 0 => world.shift_clock(cluster),
+                19 if seed.is_multiple_of(3) => world.shift_clock(cluster),
                 19 => world.write(cluster),
                 20 | 21 => world.clone_cluster(cluster),
                 22 => world.found(),
