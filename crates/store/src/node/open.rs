@@ -33,7 +33,7 @@ use crate::error::{Error, error_chain};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::last_copy::LastCopyFile;
-use crate::member::Peer;
+use crate::member::{Leadership, Peer};
 use crate::node::admission::Admission;
 use crate::node::components::Components;
 use crate::node::disk_space::{DiskSpace, choose_log_segment_bytes};
@@ -120,12 +120,13 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
     })
     .await?;
     let closing = watch::Sender::new(false);
+    let raft_node = consensus.node.clone();
     let components = Components {
         admission: Admission::new(consensus.node.clone(), state.clone(), health.clone()),
         disk_space: Arc::new(DiskSpace::new(&config, environment.disk.clone())),
         problems: ProblemList::new(&config.name, state.clone()),
         proposal_queue: Arc::new(ProposalQueue::new()),
-        write_lock: WriteLock::new(config.transactions),
+        write_lock: WriteLock::new(config.transactions, move || raft_node.is_leader(Leadership::Elected)),
         peer: local_peer(&config, &identity),
         config: Arc::new(config),
         environment,

@@ -17,6 +17,7 @@
 //! | has not run a statement | [`UNUSED_LOCK_TIMEOUT`] |
 //! | is between two requests | [`TransactionLimits::write_lock_idle_max`] |
 //! | is in any state | [`TransactionLimits::write_lock_hold_max`] in total, unless the holder has raised that limit |
+//! | is on a node that is no longer the leader | no time, because the waiting writers must move to the new leader |
 //!
 //! A planned leadership transfer pauses the lock, so that the holder can commit on this node; see
 //! [`WriteLock::pause_during`].
@@ -65,6 +66,7 @@ pub(crate) fn busy_deadline(busy_timeout_ms: Option<u32>, deadline: Instant) -> 
 /// The write lock for this node's transactions, and the gate for its ordinary writes.
 pub(crate) struct WriteLock {
     limits: TransactionLimits,
+    is_leader: Box<dyn Fn() -> bool + Send + Sync>,
     /// FIFO queue of transactions. Only the first one waits for the gate, so an ordinary write never waits behind more
     /// than one transaction.
     queue: Arc<sync::Mutex<()>>,
@@ -138,9 +140,11 @@ impl WriteAccess {
 }
 
 impl WriteLock {
-    pub(crate) fn new(limits: TransactionLimits) -> Arc<Self> {
+    /// Creates an unlocked lock. `is_leader` returns whether this node is currently the leader.
+    pub(crate) fn new(limits: TransactionLimits, is_leader: impl Fn() -> bool + Send + Sync + 'static) -> Arc<Self> {
         Arc::new(Self {
             limits,
+            is_leader: Box::new(is_leader),
             queue: Arc::default(),
             gate: Arc::default(),
             pauses: watch::Sender::new(0),
@@ -240,7 +244,8 @@ impl WriteLock {
         let mut released = pin!(released);
         loop {
             // Revoke the lock before waiting, so that even a waiter with a timeout of zero replaces an expired holder.
-            self.release_if(|holder| holder.expires_at().is_some_and(|at| at <= Instant::now()));
+            let is_leader = (self.is_leader)();
+            self.release_if(|holder| !is_leader || holder.expires_at().is_some_and(|at| at <= Instant::now()));
             // The expiry time moves when a request finishes or the holder changes. Checking again after the shortest
             // timeout is cheaper than waking all waiters for each of the holder's statements.
             let recheck_at = deadline.min(Instant::now() + UNUSED_LOCK_TIMEOUT);

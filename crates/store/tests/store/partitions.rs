@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use protocol::request::{RequestKind, SessionCounters, Statement};
 use store::Error;
+use store::node::transaction::TransactionMode;
 use tokio::time::{Instant, sleep};
 
 use crate::availability::{partition, set_latencies};
-use crate::support::{Cluster, execute, execute_ok};
+use crate::support::{Cluster, TIMEOUT, execute, execute_ok};
 
 #[tokio::test(start_paused = true)]
 async fn isolated_leader_ends_its_appended_writes_when_it_steps_down() {
@@ -34,6 +36,28 @@ async fn isolated_leader_ends_its_appended_writes_when_it_steps_down() {
     let index = execute_ok(&new_leader, &["INSERT INTO t VALUES(2)"]).await.index;
     cluster.assert_converged(index).await;
     assert!(!leader.has_lost_quorum());
+}
+
+#[tokio::test(start_paused = true)]
+async fn isolated_leader_rejects_the_writes_that_wait_for_an_idle_lock_holder() {
+    let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
+    let leader = cluster.leader().await;
+    execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
+    let begun = leader
+        .transactions()
+        .begin(TransactionMode::Write, SessionCounters::default(), TIMEOUT);
+    let mut holder = begun.await.expect("the write lock");
+    let insert = vec![Statement::new("INSERT INTO t VALUES(1)")];
+    holder
+        .run(insert, RequestKind::Execute, TIMEOUT)
+        .await
+        .expect("a result");
+
+    partition(&cluster, &[&leader]);
+    let started = Instant::now();
+    let result = execute(&leader, &["INSERT INTO t VALUES(2)"]).await;
+    assert!(matches!(result, Err(Error::NotLeader { .. })), "{result:?}");
+    assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
 }
 
 #[tokio::test(start_paused = true)]

@@ -13,7 +13,7 @@ fn deadline_in(seconds: u64) -> Instant {
 
 #[tokio::test(start_paused = true)]
 async fn write_waits_until_lock_is_released() {
-    let lock = WriteLock::new(TransactionLimits::default());
+    let lock = WriteLock::new(TransactionLimits::default(), || true);
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
     assert!(lock.try_acquire_permit().is_none());
     let started = Instant::now();
@@ -28,7 +28,7 @@ async fn write_waits_until_lock_is_released() {
 
 #[tokio::test(start_paused = true)]
 async fn write_times_out_while_the_holder_is_active() {
-    let lock = WriteLock::new(TransactionLimits::default());
+    let lock = WriteLock::new(TransactionLimits::default(), || true);
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
     let _running = guard.begin_request(Duration::ZERO);
     assert!(lock.acquire_permit(deadline_in(20)).await.is_none());
@@ -37,7 +37,7 @@ async fn write_times_out_while_the_holder_is_active() {
 
 #[tokio::test(start_paused = true)]
 async fn waiter_that_arrives_during_a_request_notices_the_idle_timeout() {
-    let lock = WriteLock::new(TransactionLimits::default());
+    let lock = WriteLock::new(TransactionLimits::default(), || true);
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
     let running = guard.begin_request(Duration::ZERO);
     let started = Instant::now();
@@ -51,7 +51,7 @@ async fn waiter_that_arrives_during_a_request_notices_the_idle_timeout() {
 
 #[tokio::test(start_paused = true)]
 async fn waiting_write_precedes_the_transactions_in_the_queue() {
-    let lock = WriteLock::new(TransactionLimits::default());
+    let lock = WriteLock::new(TransactionLimits::default(), || true);
     let first = lock.acquire(deadline_in(1)).await.unwrap();
     let (second, has_permit, ()) = tokio::join!(
         biased;
@@ -64,7 +64,7 @@ async fn waiting_write_precedes_the_transactions_in_the_queue() {
 
 #[tokio::test(start_paused = true)]
 async fn abandoned_begins_lose_the_lock_quickly() {
-    let lock = WriteLock::new(TransactionLimits::default());
+    let lock = WriteLock::new(TransactionLimits::default(), || true);
     let started = Instant::now();
     let mut abandoned = Vec::new();
     for _ in 0..9 {
@@ -75,7 +75,7 @@ async fn abandoned_begins_lose_the_lock_quickly() {
 
 #[tokio::test(start_paused = true)]
 async fn holder_can_extend_its_lock_time_limit() {
-    let lock = WriteLock::new(TransactionLimits::default());
+    let lock = WriteLock::new(TransactionLimits::default(), || true);
     let guard = lock.acquire(deadline_in(1)).await.unwrap();
     let _running = guard.begin_request(Duration::from_secs(100));
     let started = Instant::now();
@@ -85,7 +85,7 @@ async fn holder_can_extend_its_lock_time_limit() {
 
 #[tokio::test(start_paused = true)]
 async fn acquire_waits_for_in_flight_writes() {
-    let lock = WriteLock::new(TransactionLimits::default());
+    let lock = WriteLock::new(TransactionLimits::default(), || true);
     let permit = lock.try_acquire_permit().unwrap();
     let started = Instant::now();
     let (guard, ()) = tokio::join!(lock.acquire(deadline_in(5)), async {
@@ -98,7 +98,7 @@ async fn acquire_waits_for_in_flight_writes() {
 
 #[tokio::test(start_paused = true)]
 async fn idle_holder_loses_lock_to_waiter() {
-    let lock = WriteLock::new(TransactionLimits::default());
+    let lock = WriteLock::new(TransactionLimits::default(), || true);
     let first = lock.acquire(deadline_in(1)).await.unwrap();
     drop(first.begin_request(Duration::ZERO));
     let started = Instant::now();
@@ -112,7 +112,7 @@ async fn idle_holder_loses_lock_to_waiter() {
 
 #[tokio::test(start_paused = true)]
 async fn busy_holder_keeps_lock_for_30_seconds() {
-    let lock = WriteLock::new(TransactionLimits::default());
+    let lock = WriteLock::new(TransactionLimits::default(), || true);
     let first = lock.acquire(deadline_in(1)).await.unwrap();
     let _running = first.begin_request(Duration::ZERO);
     assert!(lock.acquire(deadline_in(20)).await.is_none());
