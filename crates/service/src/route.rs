@@ -102,24 +102,25 @@ impl Service {
     /// Forwards an operation to the node `id`, which owns the operation's transaction. Does not retry.
     ///
     /// Without a response from that node, the outcome is unknown even if this request was never delivered, because an
-    /// earlier request may have committed the transaction.
+    /// earlier request may have committed the transaction. A node that knows that it is cut off does not try.
     async fn forward_to_owner<O: Operation>(
         &self,
         caller: &Caller,
         operation: &mut O,
         id: NodeId,
     ) -> Result<Served<O::Response>, Error> {
-        let Some(owner) = self
-            .node()
-            .membership()
-            .members()
-            .into_iter()
-            .find(|member| member.peer.id == id)
-        else {
+        let node = self.node();
+        let members = node.membership().members();
+        let Some(owner) = members.into_iter().find(|member| member.peer.id == id) else {
             let text = "the node that owns the transaction is no longer a cluster member";
             return Err(Error::new(FailureKind::Unknown, text));
         };
-        let mut outgoing = take_outgoing(operation, self.node(), caller, caller.timeout);
+        // A gateway without health checks keeps sending requests to a partitioned node. Waiting for the owner would end
+        // the transaction, and hold its write lock until then, although any other node can continue it.
+        if node.has_lost_quorum() || (!node.expects_leader() && node.membership().is_silent(&owner.peer)) {
+            return Err(FailureKind::NoLeader.into());
+        }
+        let mut outgoing = take_outgoing(operation, node, caller, caller.timeout);
         let result = self
             .0
             .forwarder
