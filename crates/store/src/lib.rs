@@ -30,6 +30,7 @@ pub mod problems;
 mod raft;
 pub mod recovery;
 mod restored_cluster;
+mod running_upload;
 mod state;
 pub mod supervisor;
 #[cfg(test)]

@@ -20,6 +20,7 @@ use tracing::{error, info, warn};
 
 use crate::environment::{Clock, ClockMonitor};
 use crate::events::EventLog;
+use crate::running_upload::RunningUpload;
 
 /// Initial backoff before retrying a batch of entries that could not be applied. The backoff doubles with each retry.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
@@ -46,6 +47,8 @@ pub(crate) struct NodeState {
     pub archived_index: AtomicU64,
     /// Asks the log archive to upload now, because the node needs the space of the entries.
     pub archive_upload: Notify,
+    /// The log archive's upload that is in progress on this node.
+    pub running_upload: RunningUpload,
     /// Monitors clock skew between nodes. The applier notifies the monitor when write timestamps go backward.
     pub clocks: Arc<ClockMonitor>,
     pub events: EventLog,
@@ -62,6 +65,7 @@ impl NodeState {
             last_snapshot: watch::Sender::new(Position::default()),
             archived_index: AtomicU64::new(0),
             archive_upload: Notify::new(),
+            running_upload: RunningUpload::default(),
             clocks: Arc::new(ClockMonitor::new(clock.clone())),
             events: EventLog::new(clock),
         }

@@ -396,7 +396,7 @@ impl<'s> LogUploader<'s> {
         let content_hashes = content.content_hashes.clone();
         self.watchdog
             .begin_step(destination.upload_pause_max(segment.entry_bytes));
-        let bytes = self.session.repository().put_segment(&mut segment, content).await?;
+        let bytes = self.put_segment(&mut segment, content).await?;
         self.watchdog.record_progress();
         view.catalog
             .add_log_object(&segment.name(), bytes, &DamagedObjects::new());
@@ -410,6 +410,14 @@ impl<'s> LogUploader<'s> {
         });
         self.add_small_segment(segment, revision, content_hashes);
         Ok(last)
+    }
+
+    /// Stores a segment, and returns its size. A node with a full disk keeps its unarchived entries in the meantime.
+    async fn put_segment(&self, segment: &mut Segment, content: ArchiveSegment) -> Result<u64, Error> {
+        let repository = self.session.repository();
+        let pause_max = repository.destination.upload_pause_max(segment.entry_bytes);
+        let upload = repository.put_segment(segment, content);
+        self.session.node.archive().track_upload(pause_max, upload).await
     }
 
     fn add_small_segment(&mut self, segment: Segment, revision: String, content_hashes: Vec<VerifiedContent>) {
@@ -471,7 +479,7 @@ impl<'s> LogUploader<'s> {
             content_hashes: small.content_hashes,
             ..content
         };
-        self.session.repository().put_segment(&mut segment, content).await?;
+        self.put_segment(&mut segment, content).await?;
         self.undeleted = small.segments;
         self.remove_originals().await;
         Ok(())

@@ -63,6 +63,9 @@ pub(crate) struct HealthReport {
     /// The index through which the log archive has stored the log, as far as the node knows.
     #[prost(uint64, tag = "50")]
     pub archived: u64,
+    /// See [`crate::running_upload::RunningUpload::attempt`].
+    #[prost(uint64, optional, tag = "51")]
+    pub upload_attempt: Option<u64>,
     /// True if the node requests that the cluster enable change capture.
     #[prost(bool, tag = "12")]
     pub wants_changes: bool,

@@ -25,6 +25,7 @@ use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use apply::staging::Loads;
 use apply::state_hash::HashKind;
@@ -88,6 +89,20 @@ impl Archive {
     /// Records that the archive has stored everything through `index`, so that the node may purge those entries.
     pub fn record_stored(&self, index: u64) {
         self.raft_node.state.archived_index.fetch_max(index, Ordering::Relaxed);
+    }
+
+    /// Runs `upload`, which stores a segment and may take `pause_max` on a slow link. Until it ends or exceeds that time,
+    /// the nodes do not discard unarchived entries to free disk space.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error of `upload`.
+    pub async fn track_upload<T, E>(
+        &self,
+        pause_max: Duration,
+        upload: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        self.raft_node.state.running_upload.track(pause_max, upload).await
     }
 
     /// Waits until the node is short of disk space, and needs the archive to upload without its usual delay.

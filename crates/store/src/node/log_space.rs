@@ -43,8 +43,8 @@ const INDEX_MEMORY_DIVISOR: usize = 16;
 /// A snapshot may have to write a small file, and the node stops if that fails.
 const SNAPSHOT_FREE_BYTES_MIN: u64 = 1024 * 1024;
 
-/// How long writes wait for the log archive to make progress before the node discards unarchived entries.
-const ARCHIVE_WAIT_MAX: Duration = Duration::from_secs(3);
+/// How long the log archive may be neither uploading nor advancing before the node discards unarchived entries.
+const ARCHIVE_IDLE_MAX: Duration = Duration::from_secs(3);
 const ARCHIVE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How long a node waits for a purge while it can still accept other writes. Raft postpones the purge for as long as it
@@ -140,21 +140,38 @@ impl LogSpace {
     }
 
     /// Postpones the last resort for as long as the log archive makes progress. This slows writes down to its speed.
+    ///
+    /// A running upload counts as progress, but a retry does not, because a storage that hangs is always being retried.
     async fn wait_for_archive(&self) -> Result<(), Error> {
         let mut archived = None;
+        let mut first_attempt = None;
         let mut advanced_at = Instant::now();
-        while advanced_at.elapsed() < ARCHIVE_WAIT_MAX {
+        while advanced_at.elapsed() < ARCHIVE_IDLE_MAX {
             let resources = self.measure().await?;
             if !resources.is_last_resort() {
                 break;
             }
             if resources.archived != archived {
-                (archived, advanced_at) = (resources.archived, Instant::now());
+                archived = resources.archived;
+                first_attempt = None;
+                advanced_at = Instant::now();
                 self.state.archive_upload.notify_one();
+            }
+            if let Some(attempt) = self.find_upload_attempt()
+                && attempt == *first_attempt.get_or_insert(attempt)
+            {
+                advanced_at = Instant::now();
             }
             sleep(ARCHIVE_POLL_INTERVAL).await;
         }
         Ok(())
+    }
+
+    /// Returns the attempt number of the upload that is running on this node or on a peer, i.e. on the leader.
+    fn find_upload_attempt(&self) -> Option<u64> {
+        let peers = self.health.peers();
+        let reported = peers.reports.values().find_map(|report| report.upload_attempt);
+        self.state.running_upload.attempt().or(reported)
     }
 
     /// Starts to compact the log, and returns the index through which it will be purged.

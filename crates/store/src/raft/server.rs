@@ -177,6 +177,7 @@ impl PeerServer {
             blocked_index: state.apply_wait.blocked_index(),
             delivered: self.changes.delivered(),
             archived: state.archived_index.load(Ordering::Relaxed),
+            upload_attempt: state.running_upload.attempt(),
             wants_changes: self.changes.is_capture_requested(),
             entry_memory_max: self.databases.options().limits.entry_memory_max,
             apply_time_max_ms: state.applier.apply_time_max_ms(),

@@ -124,6 +124,50 @@ async fn writes_wait_for_a_slow_archive_that_uploads_only_on_request() {
     }
 }
 
+/// Fills the disks of the nodes `names`, while their leader runs uploads that may take 20 seconds and end with `result`
+/// after `duration`. Returns whether each node has discarded unarchived entries.
+async fn fill_disks_during_uploads(names: &[&str], duration: Duration, result: Result<(), ()>) -> Vec<bool> {
+    let (cluster, leader) = form_cluster(names, 128 * 1024 * KIB).await;
+    set_capacity(&cluster, WATERMARK_BYTES + 1024 * KIB);
+    let archive = async {
+        leader.archive().wait_for_upload_request().await;
+        loop {
+            let index = leader.applied();
+            let upload = async {
+                sleep(duration).await;
+                result
+            };
+            if leader
+                .archive()
+                .track_upload(Duration::from_secs(20), upload)
+                .await
+                .is_ok()
+            {
+                leader.archive().record_stored(index);
+            }
+        }
+    };
+    tokio::select! {
+        _ = write_large_entries(&leader, 100) => {}
+        () = archive => {}
+    }
+    cluster.nodes.iter().map(has_reported_discard).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_node_discards_entries_during_an_upload_on_a_slow_link() {
+    let discarded = fill_disks_during_uploads(&["a", "b", "c"], Duration::from_secs(15), Ok(())).await;
+    assert_eq!(discarded, [false; 3]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn uploads_that_hang_or_keep_failing_do_not_block_writes() {
+    for (seconds, result) in [(3600, Ok(())), (15, Err(()))] {
+        let discarded = fill_disks_during_uploads(&["a"], Duration::from_secs(seconds), result).await;
+        assert_eq!(discarded, [true], "{result:?} after {seconds} s");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn unarchived_entries_are_discarded_only_as_a_last_resort() {
     let (cluster, leader) = form_cluster(&["a"], 128 * 1024 * KIB).await;
