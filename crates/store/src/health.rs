@@ -15,12 +15,13 @@
 //!
 //! Invariants:
 //!
-//! * Only hashes of the same kind at the same index are compared. A majority of all voters decides which hash is
-//!   correct. Without a majority, the nodes only report a problem.
+//! * Only hashes of the same kind at the same index of the same history are compared. A majority of all voters decides
+//!   which hash is correct. Without a majority, the nodes only report a problem.
 //! * A quarantined node still votes and acknowledges entries, because its log is unaffected. It does not serve reads,
 //!   send its database to other nodes or apply entries. If it is the leader, it transfers leadership.
 //! * Corruption quarantines a node only if another copy is intact. Otherwise the node reports it and keeps serving.
-//! * A quarantine ends atomically with the durable switch to another database, even if the node crashes.
+//! * A quarantine ends atomically with the durable switch to another database, even if the node crashes. Otherwise
+//!   it ends only if the cluster is recovered from this node because it has the [last copy](crate::last_copy) of a write.
 //! * When hashes are compared, a node that received its database from a peer and that peer together count as one vote,
 //!   until a complete [`verification`] pass confirms the received database.
 
@@ -283,6 +284,20 @@ impl ReplicaHealth {
         Ok(())
     }
 
+    /// Ends any quarantine of the `current` database, which has the last copy of a write and is now the cluster's only
+    /// copy. Like any database without an intact copy, it is verified, and corruption is reported as a problem.
+    pub(crate) fn release_last_copy(&self, current: &Generation) -> Result<(), Error> {
+        let Some(reason) = self.quarantine.reason() else {
+            return Ok(());
+        };
+        if describe_missing_data(current)?.is_some() {
+            return Ok(());
+        }
+        warn!(%reason, "ending the quarantine because the cluster was recovered from this node; check its data");
+        self.verifier.request_pass("this node's database was in quarantine");
+        self.quarantine.leave()
+    }
+
     /// Records that peers have confirmed this node's hashes, so that a received database counts as an independent vote
     /// in consistency checks from now on. `epoch` identifies the database from which the hashes were computed. Does
     /// nothing if that database has since been replaced.
@@ -294,6 +309,14 @@ impl ReplicaHealth {
             origin.remove();
         }
     }
+}
+
+/// Returns the reason if the `current` database may be an empty placeholder for a lost database.
+pub(crate) fn describe_missing_data(current: &Generation) -> Result<Option<String>, Error> {
+    Ok(match DatabaseOrigin::read(current.dir())? {
+        OriginStatus::Unusable(reason) => Some(reason),
+        OriginStatus::Local | OriginStatus::Received(_) => None,
+    })
 }
 
 /// Describes a kind of hash for use in messages.

@@ -7,7 +7,8 @@
 //!
 //! The file names the cluster in which the conflict occurred. Recovering the cluster from this node creates a new
 //! cluster ID, so the log entry that commits the recovery also ends the stop. The recovery must make this node the only
-//! voter, because the other nodes have later terms and would win the election.
+//! voter, because the other nodes have later terms and would win the election. It also ends any quarantine, because
+//! no other node has a database that could replace this one.
 
 use std::path::{Path, PathBuf};
 
@@ -64,19 +65,24 @@ impl LastCopyFile {
         Ok(record.map(|record| self.describe(&record)))
     }
 
-    /// Checks that the node may start. `sole_voter_of` is the ID of its cluster if no other member is a voter. Removes the
-    /// file if that cluster has been recovered from this node since the stop.
+    /// Checks that the node may start. `sole_voter_of` is the ID of its cluster if no other member is a voter. If that
+    /// cluster has been recovered from this node since the stop, calls `release` and then removes the file.
     ///
     /// # Errors
     ///
     /// Returns [`Error::LastCopy`] if the stop still applies, and [`Error::InvalidDataDir`] if the file is corrupt.
-    pub(crate) fn check_start(&self, sole_voter_of: Option<u64>) -> Result<(), Error> {
+    pub(crate) fn check_start(
+        &self,
+        sole_voter_of: Option<u64>,
+        release: impl FnOnce() -> Result<(), Error>,
+    ) -> Result<(), Error> {
         let Some(record) = LAST_COPY_FORMAT.read::<LastCopyRecord>(&self.path())? else {
             return Ok(());
         };
         if sole_voter_of.is_none_or(|id| id == record.cluster_id) {
             return Err(Error::LastCopy(self.describe(&record)));
         }
+        release()?;
         Ok(state_file::remove(&self.path())?)
     }
 

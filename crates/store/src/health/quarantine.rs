@@ -162,11 +162,11 @@ impl Quarantine {
         }
     }
 
-    /// Ends the quarantine after another generation has durably replaced the database.
+    /// Ends the quarantine.
     ///
     /// # Errors
     ///
-    /// Fails if the file cannot be removed. That is harmless, because the file refers to the previous generation.
+    /// Fails if the file cannot be removed. That is harmless if another generation has durably replaced the database.
     pub(super) fn leave(&self) -> Result<(), Error> {
         // Keep the lock until the file is removed, so that `persist` cannot recreate the file concurrently.
         let mut persisted_generation = self.persisted_generation.lock();

@@ -22,6 +22,9 @@ pub(crate) struct HealthReport {
     /// See [`Self::hashes`].
     #[prost(message, repeated, tag = "1")]
     pub state_hashes: Vec<StateHashMessage>,
+    /// Identifies the leadership that wrote the last entry in the node's log. See [`PeerReports::filter_by_history`].
+    #[prost(fixed64, optional, tag = "15")]
+    pub log_leadership: Option<u64>,
     /// Why the node is in quarantine, or `None` if it is not. A quarantined node's hashes are meaningless.
     #[prost(string, optional, tag = "2")]
     pub quarantine: Option<String>,
@@ -224,6 +227,18 @@ impl PeerReports {
     /// Returns the report of `peer`, or `None` if the peer did not respond.
     pub(crate) fn get(&self, peer: NodeId) -> Option<&HealthReport> {
         self.reports.get(&peer)
+    }
+
+    /// Returns the reports of the peers that are known to have the same history as a node with the given
+    /// [`HealthReport::log_leadership`].
+    ///
+    /// After a start from an old copy of a data directory, two nodes can have different entries at the same index. Their
+    /// hashes then differ although both databases are intact, and the minority may have the last copy of a write.
+    pub(crate) fn filter_by_history(&self, log_leadership: Option<u64>) -> BTreeMap<NodeId, &HealthReport> {
+        let reports = self.reports.iter().map(|(id, report)| (*id, report));
+        reports
+            .filter(|(_, report)| report.log_leadership.is_some() && report.log_leadership == log_leadership)
+            .collect()
     }
 
     /// Returns the fitness of `peer`, or `None` if the peer did not respond.

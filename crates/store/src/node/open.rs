@@ -31,7 +31,7 @@ use crate::environment::crash_guard::ProcessStart;
 use crate::environment::{Clock, Environment, Random, Runner};
 use crate::error::{Error, error_chain};
 use crate::executor::Executor;
-use crate::health::ReplicaHealth;
+use crate::health::{ReplicaHealth, describe_missing_data};
 use crate::last_copy::LastCopyFile;
 use crate::member::Peer;
 use crate::node::admission::Admission;
@@ -103,8 +103,8 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
     };
     let executor = start_executor(Applier::new(database, parts), &config, &environment, &state)?;
     recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
-    let identity = recover_cluster(identity, &log, &applied, &config, &environment, &health).await?;
-    check_last_copy(&identity, &log, &applied, &config)?;
+    let identity = recover_cluster(identity, &database_recovery, &applied, &config, &environment).await?;
+    check_last_copy(&identity, &database_recovery, &applied, &config)?;
     let committed_at_start = log.status().committed.map_or(0, |at| at.index);
     let consensus = Consensus::start(RaftParts {
         config: &config,
@@ -348,11 +348,20 @@ async fn claim_identity(
 }
 
 /// Fails if the node has stopped to protect the last copy of a write, and its cluster has not been recovered since.
-fn check_last_copy(identity: &NodeIdentity, log: &Log, applied: &LastApplied, config: &Config) -> Result<(), Error> {
+fn check_last_copy(
+    identity: &NodeIdentity,
+    database_recovery: &DatabaseRecovery<'_>,
+    applied: &LastApplied,
+    config: &Config,
+) -> Result<(), Error> {
+    let DatabaseRecovery {
+        log, databases, health, ..
+    } = database_recovery;
     let membership =
         log_storage::last_membership(log, applied).map_err(Error::io("could not read the latest membership"))?;
     let own = membership.filter(|membership| !membership.has_other_voters(identity.id()));
-    LastCopyFile::new(&config.dir).check_start(own.as_ref().map(ClusterMembership::cluster_id))
+    let release = || health.release_last_copy(&databases.current());
+    LastCopyFile::new(&config.dir).check_start(own.as_ref().map(ClusterMembership::cluster_id), release)
 }
 
 /// Starts the apply thread.
@@ -389,12 +398,14 @@ fn start_executor(
 /// Otherwise, returns `identity` unchanged.
 async fn recover_cluster(
     identity: NodeIdentity,
-    log: &Log,
+    database_recovery: &DatabaseRecovery<'_>,
     applied: &LastApplied,
     config: &Config,
     environment: &Environment,
-    health: &ReplicaHealth,
 ) -> Result<NodeIdentity, Error> {
+    let DatabaseRecovery {
+        log, databases, health, ..
+    } = database_recovery;
     let recoveries = environment.metrics.counter(
         "quorlite_recoveries_total",
         "Total number of times that this process replaced the membership to recover from quorum loss.",
@@ -403,7 +414,11 @@ async fn recover_cluster(
         return Ok(identity);
     }
     let before = identity.id();
-    let quarantine = health.quarantine.reason();
+    let quarantine = match LastCopyFile::new(&config.dir).read_message()? {
+        // No other node has the writes, so only a database that is gone prevents the recovery.
+        Some(_) => describe_missing_data(&databases.current())?,
+        None => health.quarantine.reason(),
+    };
     let recovered = new_membership::force_new_membership(identity, log, applied, config, quarantine).await?;
     // Recovery assigns a new identity to every node, so a changed identity shows that a recovery took place.
     if recovered.id() != before {

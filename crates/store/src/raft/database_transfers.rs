@@ -162,6 +162,7 @@ impl DatabaseTransfers {
     /// Invariants:
     /// * The new database is at least as recent as this node's applied index. Its term is no higher than the term of
     ///   this node's last durable entry, so the log contains a vote for that term after a crash.
+    /// * The leader's history contains the entries that are committed on this node. Otherwise the node stops.
     /// * A quarantined node never sends its database to another node.
     pub(crate) async fn resync(&self, leader: &Peer) -> io::Result<()> {
         // The leader may send a copy that it has pinned for an earlier transfer. The local log must reach back to that
@@ -178,6 +179,11 @@ impl DatabaseTransfers {
         };
         let position = required_position(&header)?;
         data_loss::check_history(&self.node, &header.history).await?;
+        // The history of an earlier term's leader is not checked, and openraft, which would reject it, is not involved.
+        let highest_term = self.node.highest_term();
+        if header.history.first().is_some_and(|start| start.term < highest_term) {
+            return Err(io::Error::other("the source node is the leader of an earlier term"));
+        }
         let tx = duplex.tx.clone();
         let job = self.databases.jobs.begin(JobKind::ReceiveDatabase, Some(&leader.name));
         let receiving = async {

@@ -167,7 +167,8 @@ impl Evidence {
     pub(crate) fn find_own_loss(&self, me: u64) -> Option<(Position, Position)> {
         // Read the floors first, because both they and the log can advance in the meantime.
         let floors = self.floors();
-        let last = self.log.status().last;
+        let status = self.log.status();
+        let last = status.last.or(status.purged);
         Some((last.unwrap_or_default(), floors.find_missed(me, last)?))
     }
 
@@ -213,6 +214,17 @@ impl Evidence {
     pub(super) fn describe_latest_history(&self) -> Vec<TermStart> {
         let led_term = self.state.lock().led_term;
         self.describe_history(led_term, TERMS_MAX)
+    }
+
+    /// Returns the [key](TermStart::key) of the leadership that wrote the last entry in the local log, if it is known.
+    ///
+    /// A node accepts entries only after it has checked their leader's whole history. If two nodes return the same key,
+    /// they have therefore applied the same entries, up to the lower of their applied indexes.
+    pub(crate) fn identify_log_leadership(&self) -> Option<u64> {
+        let state = self.state.lock();
+        let status = self.log.status();
+        let start = state.terms.history(status.last.or(status.purged)?.term).next();
+        start.as_ref().map(TermStart::key)
     }
 
     /// Records the start of `term`, in which this node was elected, unless it has been recorded.

@@ -172,6 +172,7 @@ impl PeerServer {
         let extensions = self.databases.extensions().available();
         HealthReport {
             applied,
+            log_leadership: self.node.evidence.identify_log_leadership(),
             clock_us: state.clocks.now_us(),
             extensions: ExtensionSet { extensions },
             blocked_index: state.apply_wait.blocked_index(),

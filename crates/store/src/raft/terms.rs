@@ -38,6 +38,11 @@ pub(crate) struct TermStart {
 }
 
 impl TermStart {
+    /// Returns a number that identifies this leadership among those of all terms and all histories.
+    pub(super) fn key(&self) -> u64 {
+        self.leadership_id ^ self.term
+    }
+
     /// Returns the position of the leadership's first entry.
     pub(super) fn first_entry(&self) -> Position {
         Position {

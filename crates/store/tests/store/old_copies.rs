@@ -11,10 +11,11 @@ use store::member::Leadership;
 use store::{Error, Node, StopCause};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::availability::partition;
 use crate::crashes::copy_dir;
 use crate::recovery::make_recovery_voters;
 use crate::support::{
-    Cluster, TIMEOUT, config, execute_ok, installed_snapshots, list_problems, open_with_runner, read_ids,
+    Cluster, Fault, TIMEOUT, config, execute_ok, installed_snapshots, list_problems, open_with_runner, query, read_ids,
     reopen_with_runner, transfer_leadership_ok, wait_for,
 };
 
@@ -34,8 +35,14 @@ struct Fixture {
 
 impl Fixture {
     async fn form(voters: &[&str]) -> Self {
-        let cluster = Cluster::form_inline(voters).await;
-        let to_config = |(name, dir): (&&str, &tempfile::TempDir)| ((*name).to_owned(), config(dir.path(), name, true));
+        // The nodes compare their hashes after every entry.
+        let configure = |config: &mut Config| config.effect_hash_entries = 1;
+        let cluster = Cluster::form_with_runner(Runner::Inline, voters, configure).await;
+        let to_config = |(name, dir): (&&str, &tempfile::TempDir)| {
+            let mut config = config(dir.path(), name, true);
+            configure(&mut config);
+            ((*name).to_owned(), config)
+        };
         let configs = voters.iter().zip(&cluster.dirs).map(to_config).collect();
         let created = execute_ok(&cluster.nodes[0], &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
         cluster.assert_converged(created.index).await;
@@ -188,6 +195,60 @@ async fn snapshot_does_not_replace_the_last_copy() {
     fixture.purge_logs().await;
     fixture.start("a").await;
     fixture.assert_keeps_last_copy("a").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn hashes_of_another_history_do_not_quarantine_the_last_copy() {
+    let mut fixture = write_without_witness().await;
+    let holder = fixture.node("a");
+    partition(&fixture.cluster, &[&holder]);
+    fixture.cluster.nodes.retain(|node| node.peer() != holder.peer());
+    fixture.stop(&["b"]).await;
+    fixture.cluster.network.set_fault("a:4002", Some(Fault::Hangs));
+    fixture.start("b").await;
+    fixture.start("c").await;
+    fixture.insert(100..110).await;
+    // The holder can now fetch the hashes of the majority, but their leader cannot reach it.
+    partition(&fixture.cluster, &[]);
+    sleep(20 * SECOND).await;
+    assert_eq!(read_ids(&holder).await, LOST_IDS);
+    assert!(!list_problems(&holder).iter().any(|name| name.ends_with("diverged")));
+
+    fixture.cluster.network.set_fault("a:4002", None);
+    fixture.cluster.nodes.push(holder);
+    fixture.assert_keeps_last_copy("a").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn quarantine_neither_replaces_the_last_copy_nor_prevents_its_recovery() {
+    let mut fixture = write_without_witness().await;
+    continue_without_a(&mut fixture, 100..120).await;
+    // After another election, a heartbeat no longer reveals the conflict. Without appends, only the resync can.
+    let leader = fixture.cluster.leader().await;
+    transfer_leadership_ok(&leader, &fixture.cluster.follower().await).await;
+    fixture.insert([120]).await;
+    fixture.cluster.network.set_fault("a:4002", Some(Fault::RejectsAppends));
+    let holder = fixture.start("a").await;
+    assert!(timeout(5 * SECOND, holder.wait_stopped()).await.is_err());
+    holder.integrity().request_resync().expect("another voter");
+    let cause = timeout(TIMEOUT, holder.wait_stopped()).await;
+    assert!(matches!(cause, Ok(StopCause::LastCopy(_))), "{cause:?}");
+    drop(holder);
+    fixture.stop(&["a", "b", "c"]).await;
+
+    let config = fixture.configs["a"].clone();
+    fixture.assert_start_fails(config.clone()).await;
+    let recovering = Config {
+        recovery: make_recovery_voters(&["a"]),
+        ..config.clone()
+    };
+    for config in [recovering, config] {
+        fixture.configs.insert("a".to_owned(), config);
+        let node = fixture.start("a").await;
+        node.wait_ready(TIMEOUT).await.expect("ready");
+        assert_eq!(read_ids(&node).await, LOST_IDS);
+        fixture.stop(&["a"]).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -45,6 +45,8 @@ pub enum Fault {
     RejectsTransfers,
     /// Connections for control requests, such as a change feed reset, are rejected. Other connections succeed.
     RejectsControl,
+    /// Connections for log entries are rejected. Other connections succeed.
+    RejectsAppends,
     /// Connecting takes this long.
     Slow(Duration),
 }
@@ -120,7 +122,10 @@ impl Transport for TestHost {
                 Some(Fault::RejectsControl) if matches!(channel, Channel::Control) => {
                     return Err(io::Error::from(io::ErrorKind::ConnectionRefused));
                 }
-                Some(Fault::RejectsTransfers | Fault::RejectsControl) | None => {}
+                Some(Fault::RejectsAppends) if matches!(channel, Channel::Append) => {
+                    return Err(io::Error::from(io::ErrorKind::ConnectionRefused));
+                }
+                Some(Fault::RejectsTransfers | Fault::RejectsControl | Fault::RejectsAppends) | None => {}
             }
             let node = node.ok_or_else(|| io::Error::from(io::ErrorKind::ConnectionRefused))?;
             let remote = Duplex::new(from_there, from_here);

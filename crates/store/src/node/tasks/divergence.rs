@@ -10,7 +10,8 @@
 //!                            └─ this node diverged ──► quarantine ──► step down ──► resync
 //! ```
 //!
-//! A read replica fetches only the voters' hashes, because only voters decide which hash is correct.
+//! A read replica fetches only the voters' hashes, because only voters decide which hash is correct. A peer whose
+//! log may belong to [another history](PeerReports::filter_by_history) is treated as if it had not responded.
 //!
 //! A node that is blocked on an entry steps down and resyncs in the same way, but keeps serving reads. A node that
 //! takes far longer than the other voters to apply an entry has probably diverged, and also enters quarantine.
@@ -23,7 +24,7 @@ use apply::state_hash::StateHash;
 use protocol::fault;
 
 use crate::database::Databases;
-use crate::health::report::PeerReports;
+use crate::health::report::{HealthReport, PeerReports};
 use crate::health::{ReplicaHealth, describe_hash_kind};
 use crate::member::NodeId;
 use crate::node::components::Components;
@@ -33,6 +34,7 @@ use crate::node::tasks::divergence::verification::VerificationScheduler;
 use crate::node::tasks::reports::Subscriber;
 use crate::node::writer::Writer;
 use crate::problems::{Finding, ProblemKind, Reporter};
+use crate::raft::evidence::Evidence;
 use crate::state::NodeState;
 
 mod coordinator;
@@ -56,6 +58,7 @@ pub(super) struct DivergenceMonitor {
     state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
     databases: Arc<Databases>,
+    evidence: Arc<Evidence>,
     reporter: Reporter,
     slow_apply_time_min: Duration,
     repair: Repair,
@@ -83,11 +86,17 @@ impl DivergenceMonitor {
             state: components.state.clone(),
             health: components.health.clone(),
             databases: components.databases.clone(),
+            evidence: components.consensus.node.evidence.clone(),
             reporter: components.problems.add_reporter(),
             slow_apply_time_min: components.config.slow_apply_time_min,
             repair: Repair::new(components),
             verification: VerificationScheduler::new(components, writer),
         }
+    }
+
+    /// Returns the reports of the peers that have the same entries as this node.
+    fn select_comparable<'r>(&self, round: &'r PeerReports) -> BTreeMap<NodeId, &'r HealthReport> {
+        round.filter_by_history(self.evidence.identify_log_leadership())
     }
 
     /// Compares the reports of all nodes, and quarantines this node if it has diverged. Returns the
@@ -96,10 +105,11 @@ impl DivergenceMonitor {
         fault!(NoComparison, return Vec::new());
         let reports = &round.reports;
         let health = &self.health;
-        let mut state_hashes: BTreeMap<_, _> = reports
-            .iter()
+        let mut state_hashes: BTreeMap<_, _> = self
+            .select_comparable(round)
+            .into_iter()
             .filter(|(_, report)| report.quarantine.is_none())
-            .map(|(id, report)| (*id, report.hashes()))
+            .map(|(id, report)| (id, report.hashes()))
             .collect();
         let epoch = health.state_hashes.epoch();
         let own_report = health.report();
@@ -160,10 +170,11 @@ impl DivergenceMonitor {
         let Some((index, since)) = applying else {
             return;
         };
+        let comparable = self.select_comparable(round);
         // A voter that has restarted or resynced since the entry does not know how long the entry took.
         let slowest_peer = round
             .voters()
-            .filter_map(|id| round.get(id))
+            .filter_map(|id| comparable.get(&id))
             .filter(|report| report.opened_at_index < index && report.has_applied(index))
             .map(|report| Duration::from_millis(report.apply_time_max_ms))
             .max();
