@@ -65,7 +65,7 @@ pub(super) fn convert_initialize_error(error: RaftError<TypeConfig, InitializeEr
 }
 
 /// Returns the leader named in a `ForwardToLeader` error.
-pub(super) fn forwarded_leader(forward: &ForwardToLeader<TypeConfig>) -> Option<Peer> {
+fn forwarded_leader(forward: &ForwardToLeader<TypeConfig>) -> Option<Peer> {
     let id = forward.leader_id?;
     let record = forward.leader_node.as_ref()?;
     Some(membership::peer(id, record))

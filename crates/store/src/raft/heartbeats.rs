@@ -3,7 +3,8 @@
 //! openraft sends a follower its next heartbeat only after the previous response, the follower responds only
 //! after its pending fsync, and openraft sends nothing while it waits for an fsync of its own. On slow disks, heartbeats
 //! can therefore be seconds apart. This module fills each gap with *keepalives*, which bypass openraft at both ends.
-//! A keepalive postpones elections and shows that the follower is alive. It never commits an entry or confirms a read.
+//! A keepalive postpones elections and shows that the follower is alive. It never commits an entry. The keepalives of
+//! this module confirm no read either, because [`read_confirmation`](super::read_confirmation) sends its own.
 //!
 //! An openraft leader never steps down unprompted. Here it does if it has lost its quorum, if a leadership transfer makes
 //! no progress, or if it was removed from the cluster. It then stops sending requests, so that the nodes that it can

@@ -18,6 +18,7 @@ use crate::raft::codec::VoteMessage;
 use crate::raft::errors::RaftStopped;
 use crate::raft::log_storage::SavedVote;
 use crate::raft::membership;
+use crate::raft::messages::TermReport;
 use crate::raft::node::RaftNode;
 use crate::raft::proposal::{RaftMetrics, TypeConfig, log_id};
 
@@ -174,6 +175,15 @@ impl RaftNode {
         let voted = self.storage.last_vote().map_or(0, |saved| saved.vote.term);
         let recorded = self.with_metrics(|metrics| metrics.current_term);
         recorded.max(voted).max(self.last_leader_contact().term)
+    }
+
+    /// Returns the report by which this node confirms a leader for the reads that have already begun.
+    pub(super) fn report_term(&self) -> TermReport {
+        TermReport {
+            term: self.highest_term(),
+            last_log: self.storage.last_position(),
+            is_intact: self.evidence.find_own_loss(self.id.0).is_none() && self.check_running().is_ok(),
+        }
     }
 
     /// Returns when the election in which this node last voted should be over. The other nodes need up to three more

@@ -26,19 +26,23 @@ use std::time::Duration;
 use bytes::Bytes;
 use net::{Channel, Duplex};
 use parking_lot::Mutex;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::debug;
 
 use crate::member::Peer;
 use crate::raft::dialer::{AbortOnDrop, PeerDialer, stream_closed_error};
 use crate::raft::messages::{
-    self, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind, KeepaliveRequest,
+    self, ControlRequest, ControlRequestKind, ControlResponse, ControlResponseKind, KeepaliveRequest, TermReport,
 };
 use crate::raft::timeouts::{LatencyEstimate, Timeouts};
 
 /// Maximum number of requests that wait to be sent to one peer. Further requests fail.
 const QUEUED_CALLS_MAX: usize = 1024;
+
+/// Maximum number of keepalives for reads that one peer has not responded to. Reads proceed at the speed of the fastest
+/// quorum, so their keepalives would otherwise crowd out the heartbeats to a slow peer.
+const CONFIRMATIONS_MAX: usize = 128;
 
 /// Lower bound for the silence after which a connection is replaced, even with a very short election timeout.
 const RECONNECT_SILENCE_MIN: Duration = Duration::from_secs(1);
@@ -91,6 +95,7 @@ pub(crate) struct PeerLink {
     pub status: Arc<LinkStatus>,
     dialer: PeerDialer,
     calls: mpsc::Sender<Call>,
+    confirmations: Arc<Semaphore>,
     _task: AbortOnDrop<()>,
     spare_task: Mutex<Option<AbortOnDrop<()>>>,
 }
@@ -99,6 +104,19 @@ pub(crate) struct PeerLink {
 struct Call {
     request: ControlRequestKind,
     reply: Option<Reply>,
+    /// Held until the request completes, even if the caller is canceled.
+    permit: Option<OwnedSemaphorePermit>,
+}
+
+impl Call {
+    /// Creates a keepalive whose response only updates the [`LinkStatus`].
+    fn keepalive(keepalive: KeepaliveRequest) -> Self {
+        Self {
+            request: ControlRequestKind::Keepalive(keepalive),
+            reply: None,
+            permit: None,
+        }
+    }
 }
 
 type Reply = oneshot::Sender<io::Result<ControlResponseKind>>;
@@ -113,6 +131,7 @@ impl PeerLink {
             status,
             dialer,
             calls,
+            confirmations: Arc::new(Semaphore::new(CONFIRMATIONS_MAX)),
             _task: AbortOnDrop(task),
             spare_task: Mutex::default(),
         }
@@ -126,10 +145,10 @@ impl PeerLink {
     /// `NotConnected` if a connection attempt is slow. That attempt continues in the background.
     pub(crate) async fn call(&self, request: ControlRequestKind) -> io::Result<ControlResponseKind> {
         let was_connected = self.status.is_connected();
-        let response = match self.call_once(request.clone()).await {
+        let response = match self.call_once(request.clone(), None).await {
             // The peer may have restarted since the connection was last used. All requests are idempotent.
             Err(error) if was_connected && error.kind() == io::ErrorKind::ConnectionReset => {
-                self.call_once(request).await
+                self.call_once(request, None).await
             }
             result => result,
         };
@@ -139,10 +158,28 @@ impl PeerLink {
         }
     }
 
-    async fn call_once(&self, request: ControlRequestKind) -> io::Result<ControlResponseKind> {
+    /// Sends `keepalive`, and returns the peer's response, which the peer has generated after this call began.
+    pub(crate) async fn request_term(&self, keepalive: KeepaliveRequest) -> io::Result<TermReport> {
+        let permit = self.confirmations.clone().acquire_owned().await;
+        let permit = permit.map_err(io::Error::other)?;
+        match self
+            .call_once(ControlRequestKind::Keepalive(keepalive), Some(permit))
+            .await?
+        {
+            ControlResponseKind::Keepalive(report) => Ok(report),
+            ControlResponseKind::Failed(reason) => Err(io::Error::other(reason)),
+            _ => Err(messages::invalid_data("unexpected response to keepalive")),
+        }
+    }
+
+    async fn call_once(
+        &self,
+        request: ControlRequestKind,
+        permit: Option<OwnedSemaphorePermit>,
+    ) -> io::Result<ControlResponseKind> {
         let (reply, mut response) = oneshot::channel();
         let reply = Some(reply);
-        let queued = self.calls.try_send(Call { request, reply });
+        let queued = self.calls.try_send(Call { request, reply, permit });
         queued.map_err(|_| io::Error::other("too many requests are waiting to be sent to the peer"))?;
         loop {
             let wait = self.dialer.timeouts.durable_step(self.status.latency());
@@ -162,9 +199,8 @@ impl PeerLink {
         let state = self.status.state.lock();
         let interval = self.dialer.timeouts.heartbeat_interval;
         if state.is_connected && state.heartbeat_at.is_none_or(|at| at.elapsed() > interval * 3 / 2) {
-            let request = ControlRequestKind::Keepalive(keepalive);
             // If the queue is full, the peer is not reading anyway.
-            let _ = self.calls.try_send(Call { request, reply: None });
+            let _ = self.calls.try_send(Call::keepalive(keepalive));
         }
     }
 
@@ -400,6 +436,7 @@ struct PendingRequest {
     /// For a keepalive from the leader, its term.
     leader_term: Option<u64>,
     reply: Option<Reply>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl<'a> Connection<'a> {
@@ -454,6 +491,7 @@ impl<'a> Connection<'a> {
             timed_from: is_immediate.then_some(now),
             leader_term,
             reply: call.reply,
+            _permit: call.permit,
         };
         self.pending.insert(self.sequence, pending);
         messages::encode_frame(&ControlRequest {
@@ -471,8 +509,8 @@ impl<'a> Connection<'a> {
         self.probed_at = None;
         self.silent_connections = 0;
         self.status.record_response(request.timed_from.map(|at| at.elapsed()));
-        if let (Some(term), Some(ControlResponseKind::Keepalive(peer_term))) = (request.leader_term, &response.kind)
-            && *peer_term <= term
+        if let (Some(term), Some(ControlResponseKind::Keepalive(report))) = (request.leader_term, &response.kind)
+            && report.term <= term
         {
             self.status.record_acknowledgment(term);
         }
@@ -511,7 +549,6 @@ impl<'a> Connection<'a> {
             let text = format!("no response for {:.1?}", self.quiet_since.elapsed());
             return Err(io::Error::new(io::ErrorKind::TimedOut, text));
         }
-        let request = ControlRequestKind::Keepalive(KeepaliveRequest::default());
-        Ok(Some(self.register(Call { request, reply: None })))
+        Ok(Some(self.register(Call::keepalive(KeepaliveRequest::default()))))
     }
 }

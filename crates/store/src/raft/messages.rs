@@ -212,7 +212,43 @@ pub(crate) struct ResetFeed {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct ReadIndexRequest {}
+pub(crate) struct ReadIndexRequest {
+    /// The sender's term, as of a time after the reads began.
+    #[prost(message, required, tag = "1")]
+    pub report: TermReport,
+    /// The sender's commit index.
+    #[prost(uint64, tag = "2")]
+    pub committed: u64,
+    /// The key of the leadership that wrote the sender's last entry, whose history the sender has checked.
+    #[prost(fixed64, optional, tag = "3")]
+    pub log_leadership: Option<u64>,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct ReadIndexResponse {
+    #[prost(uint64, tag = "1")]
+    pub index: u64,
+    /// The term of the leadership that was confirmed.
+    #[prost(uint64, tag = "2")]
+    pub term: u64,
+    /// The leader's history, newest term first. Empty if the request shows that its sender has checked the history.
+    #[prost(message, repeated, tag = "3")]
+    pub history: Vec<TermStart>,
+}
+
+/// A node's statement that it has taken part in no election after `term`, by which it confirms that term's leader.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(crate) struct TermReport {
+    /// The highest term that the node has seen.
+    #[prost(uint64, tag = "1")]
+    pub term: u64,
+    /// The end of the node's log, which the leader compares with the node's floor.
+    #[prost(message, optional, tag = "2")]
+    pub last_log: Option<Position>,
+    /// False if the node knows that it has lost data, or has stopped.
+    #[prost(bool, tag = "3")]
+    pub is_intact: bool,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct HealthRequest {}
@@ -239,15 +275,14 @@ pub(crate) enum ControlResponseKind {
     Append(AppendResponse),
     #[prost(message, tag = "4")]
     Transfer(TransferResponse),
-    #[prost(uint64, tag = "5")]
-    ReadIndex(u64),
+    #[prost(message, tag = "5")]
+    ReadIndex(ReadIndexResponse),
     #[prost(message, tag = "6")]
     Health(HealthReport),
     #[prost(message, tag = "7")]
     ResetFeed(ResetFeed),
-    /// The highest term that the node has seen.
-    #[prost(uint64, tag = "8")]
-    Keepalive(u64),
+    #[prost(message, tag = "8")]
+    Keepalive(TermReport),
 }
 
 /// The response to a leadership transfer.

@@ -8,8 +8,8 @@
 //! | append | log entries | [`AppendPipeline`] |
 //! | bulk | whole databases | [`crate::raft::snapshot`] |
 //!
-//! Every result that is passed to openraft must come from the peer, because openraft counts it toward confirming a read
-//! (invariant D8).
+//! Every result that is passed to openraft must come from the peer, because openraft counts it as contact with that
+//! peer.
 //!
 //! The timeouts that openraft passes with its requests are ignored; see [`crate::raft::timeouts`].
 

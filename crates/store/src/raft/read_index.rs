@@ -1,35 +1,32 @@
-//! Obtains read indexes for linearizable reads, batching concurrent reads into rounds.
+//! Obtains read indexes for linearizable reads.
 //!
 //! A leader may have been deposed without knowing it. Before a linearizable read, it therefore confirms its leadership
 //! with a quorum. The read then waits until the resulting *read index* is applied. See the Raft dissertation, §6.4.
 //!
-//! Each such confirmation is a *round*, and one round runs at a time. If 100 reads arrive during a round, they all
-//! share the next round. They must not use the round that is already in progress, because its index might not cover a
-//! write that was acknowledged just before they arrived (invariant D8).
+//! With three voters, that takes one round trip on every voter:
 //!
-//! A read is never confirmed by a lease, so its correctness does not depend on clocks.
+//! ```text
+//!  on the leader:   leader ──── keepalive ─────────────► follower ── its term ───► leader
+//!  on a follower:   follower ── request with its term ─► leader ──── read index ─► follower
+//! ```
+//!
+//! [`read_rounds`](super::read_rounds) batches the reads, [`read_confirmation`](super::read_confirmation) sends the
+//! keepalives, and [`read_quorum`](super::read_quorum) decides which terms count. A read is never confirmed by a lease,
+//! so its correctness does not depend on clocks.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::errors::{LinearizableReadError, RaftError};
-use openraft::raft::linearizable_read::LinearizerOption;
-use parking_lot::Mutex;
-use tokio::sync::oneshot;
 
 use crate::error::Error;
-use crate::member::{Leadership, Peer};
-use crate::raft::errors::{convert_fatal_error, forwarded_leader};
-use crate::raft::link::PeerLinks;
-use crate::raft::membership;
-use crate::raft::messages::{ControlRequestKind, ControlResponseKind, ReadIndexRequest};
-use crate::raft::node::{Raft, RaftNode};
-use crate::supervisor::restart_on_panic;
-
-/// Maximum number of reads waiting for the next round. Further reads are rejected, because so many waiting reads mean
-/// that the current round is stuck.
-const WAITING_READS_MAX: usize = 65_536;
+use crate::member::Leadership;
+use crate::raft::messages::{ControlRequestKind, ControlResponseKind, ReadIndexRequest, ReadIndexResponse, TermReport};
+use crate::raft::node::RaftNode;
+use crate::raft::read_confirmation::{Confirmation, ReadIndex};
+use crate::raft::read_rounds::{ReadIndexSource, ReadRounds, limit_round};
+use crate::raft::terms::{TERMS_MAX, TermStart};
+use crate::raft::{data_loss, membership};
 
 /// Delay before retrying a read index request, which gives the cluster time to elect a new leader.
 const READ_INDEX_RETRY_DELAY: Duration = Duration::from_millis(10);
@@ -38,26 +35,18 @@ const READ_INDEX_RETRY_DELAY: Duration = Duration::from_millis(10);
 pub(crate) struct ReadIndexes {
     node: Arc<RaftNode>,
     /// Batches linearizable reads while this node is the leader, and confirms leadership once per batch.
-    leader_rounds: Arc<ConfirmationRounds<LeaderReadIndex>>,
+    leader_rounds: Arc<ReadRounds<LeaderReadIndex>>,
     /// Batches linearizable reads while this node is a follower, and fetches one read index from the leader per batch.
-    follower_rounds: Arc<ConfirmationRounds<FollowerReadIndex>>,
+    follower_rounds: Arc<ReadRounds<FollowerReadIndex>>,
 }
 
 impl ReadIndexes {
     pub(super) fn new(node: Arc<RaftNode>) -> Self {
         let timeout = node.timeouts.stall;
-        let leader_source = LeaderReadIndex {
-            raft: node.raft.clone(),
-            timeout,
-        };
-        let follower_source = FollowerReadIndex {
-            raft: node.raft.clone(),
-            links: node.links.clone(),
-        };
         Self {
+            leader_rounds: ReadRounds::new(LeaderReadIndex { node: node.clone() }, timeout),
+            follower_rounds: ReadRounds::new(FollowerReadIndex { node: node.clone() }, timeout),
             node,
-            leader_rounds: ConfirmationRounds::new(leader_source, timeout),
-            follower_rounds: ConfirmationRounds::new(follower_source, timeout),
         }
     }
 
@@ -65,9 +54,44 @@ impl ReadIndexes {
     /// Fails unless this node is the leader.
     pub(crate) async fn confirm_read_index(&self) -> Result<u64, Error> {
         match self.single_voter_read_index() {
-            Some(index) => Ok(index),
-            None => self.leader_rounds.wait_for_read_index().await,
+            Some(confirmed) => Ok(confirmed.index),
+            None => Ok(self.leader_rounds.wait_for_read_index().await?.index),
         }
+    }
+
+    /// Responds to the request of the node `sender`. Fails unless this node is the leader.
+    pub(super) async fn handle_request(
+        &self,
+        sender: u64,
+        request: ReadIndexRequest,
+    ) -> Result<ReadIndexResponse, Error> {
+        let ReadIndex { index, term } = match self.single_voter_read_index() {
+            Some(confirmed) => confirmed,
+            None => limit_round(self.node.timeouts.stall, self.confirm_with(sender, request.report)).await?,
+        };
+        if request.committed < index {
+            // The append stream may postpone the commit index, or may be busy with a large entry. An error means that
+            // Raft has stopped, which `RaftNode::wait_stopped` reports.
+            self.node.raft.trigger().heartbeat().await.ok();
+        }
+        let evidence = &self.node.evidence;
+        let leadership = evidence.describe_history(term, 1).first().map(TermStart::key);
+        let history = if request.log_leadership == leadership {
+            Vec::new()
+        } else {
+            evidence.describe_history(term, TERMS_MAX)
+        };
+        Ok(ReadIndexResponse { index, term, history })
+    }
+
+    /// Confirms this node's leadership for the reads that one request of the node `sender` serves.
+    async fn confirm_with(&self, sender: u64, report: TermReport) -> Result<ReadIndex, Error> {
+        let mut confirmation = Confirmation::begin(&self.node).await?;
+        if confirmation.quorum.record(sender, report) {
+            // The report may be older than any other read, so no other read can share this confirmation.
+            return confirmation.complete().await;
+        }
+        self.leader_rounds.wait_for_read_index().await
     }
 
     /// Returns the read index without a confirmation round, or `None` unless this node is the leader, is the only
@@ -84,20 +108,22 @@ impl ReadIndexes {
     /// A read replica can apply a committed entry and return its data to a client before this node applies the entry.
     /// If there are replicas, the read must therefore wait for every entry that is durable on this node, since an entry
     /// is committed as soon as the only voter has fsynced it.
-    fn single_voter_read_index(&self) -> Option<u64> {
-        let has_replicas = self.node.with_metrics(|metrics| {
+    fn single_voter_read_index(&self) -> Option<ReadIndex> {
+        let (term, has_replicas) = self.node.with_metrics(|metrics| {
             let applied = metrics.last_applied.as_ref()?;
             let is_current_term = applied.committed_leader_id().term == metrics.current_term;
             let is_single_voter =
                 membership::is_openraft_leader(metrics) && membership::is_only_voter(metrics) && is_current_term;
-            is_single_voter.then(|| metrics.membership_config.membership().nodes().count() > 1)
+            let members = metrics.membership_config.membership().nodes();
+            is_single_voter.then(|| (metrics.current_term, members.count() > 1))
         })?;
         let visible_index = if has_replicas {
             self.node.log_check.flushed_index()
         } else {
             0
         };
-        Some(visible_index.max(*self.node.state.applied.borrow()))
+        let index = visible_index.max(*self.node.state.applied.borrow());
+        Some(ReadIndex { index, term })
     }
 
     /// Like [`Self::confirm_read_index`], but works on any node. A follower requests the index from the leader. A
@@ -120,7 +146,7 @@ impl ReadIndexes {
             return self.confirm_read_index().await;
         }
         self.node.leader().ok_or(Error::NotLeader { leader: None })?;
-        self.follower_rounds.wait_for_read_index().await
+        Ok(self.follower_rounds.wait_for_read_index().await?.index)
     }
 
     async fn retry_read_index(&self) -> Result<u64, Error> {
@@ -134,175 +160,60 @@ impl ReadIndexes {
     }
 }
 
-/// Batches read index requests to one [`ReadIndexSource`].
-struct ConfirmationRounds<S> {
-    source: S,
-    /// Timeout for one round, so that a stuck round does not delay later reads indefinitely.
-    timeout: Duration,
-    state: Mutex<State>,
-}
-
-#[derive(Default)]
-struct State {
-    running: bool,
-    waiting: Vec<Waiter>,
-}
-
-impl<S: ReadIndexSource> ConfirmationRounds<S> {
-    fn new(source: S, timeout: Duration) -> Arc<Self> {
-        Arc::new(Self {
-            source,
-            timeout,
-            state: Mutex::default(),
-        })
-    }
-
-    /// Waits for the next round, and returns the index that must be applied before a linearizable read may run.
-    async fn wait_for_read_index(self: &Arc<Self>) -> Result<u64, Error> {
-        let (tx, rx) = oneshot::channel();
-        let should_start = {
-            let mut state = self.state.lock();
-            if state.waiting.len() >= WAITING_READS_MAX {
-                state.waiting.retain(|waiter| !waiter.is_closed());
-            }
-            if state.waiting.len() >= WAITING_READS_MAX {
-                return Err(Error::Overloaded(
-                    "too many reads are waiting for leader confirmation; try again later",
-                ));
-            }
-            state.waiting.push(tx);
-            !std::mem::replace(&mut state.running, true)
-        };
-        if should_start {
-            let rounds = self.clone();
-            tokio::spawn(restart_on_panic("read confirmations", move || {
-                run_rounds(rounds.clone())
-            }));
-        }
-        match rx.await {
-            Ok(Ok(index)) => Ok(index),
-            Ok(Err(error)) => Err(error.into()),
-            Err(_) => Err(Error::Stopped(
-                "the task that confirms leadership for linearizable reads has stopped".to_owned(),
-            )),
-        }
-    }
-
-    /// Takes the reads that are waiting for the next round. If there are none, records that the task that runs the
-    /// rounds is exiting, so that the next read starts a new task.
-    fn take_waiters(&self) -> Vec<Waiter> {
-        let mut state = self.state.lock();
-        let waiting = std::mem::take(&mut state.waiting);
-        state.running = !waiting.is_empty();
-        waiting
-    }
-}
-
-/// A cloneable error, so that one failed round can be reported to all of its reads.
-#[derive(Clone, Debug)]
-enum RoundError {
-    NotLeader(Option<Peer>),
-    LeaderUnverified(String),
-    Stopped(String),
-}
-
-type Waiter = oneshot::Sender<Result<u64, RoundError>>;
-
-/// Obtains the read index for one round.
-trait ReadIndexSource: Send + Sync + 'static {
-    /// Runs one round, and returns a read index that was determined after this call started.
-    fn obtain_read_index(&self) -> impl Future<Output = Result<u64, Error>> + Send;
-}
-
-async fn run_rounds<S: ReadIndexSource>(rounds: Arc<ConfirmationRounds<S>>) {
-    loop {
-        let waiting = rounds.take_waiters();
-        if waiting.is_empty() {
-            return;
-        }
-        let result = match tokio::time::timeout(rounds.timeout, rounds.source.obtain_read_index()).await {
-            Ok(result) => result.map_err(RoundError::from),
-            Err(_) => Err(RoundError::LeaderUnverified(format!(
-                "no response within {:?}",
-                rounds.timeout
-            ))),
-        };
-        for waiter in waiting {
-            // Sending fails if the read was canceled, which is harmless.
-            let _ = waiter.send(result.clone());
-        }
-    }
-}
-
-impl From<Error> for RoundError {
-    fn from(error: Error) -> Self {
-        match error {
-            Error::NotLeader { leader } => Self::NotLeader(leader),
-            Error::LeaderUnverified(text) => Self::LeaderUnverified(text),
-            error => Self::Stopped(error.to_string()),
-        }
-    }
-}
-
-impl From<RoundError> for Error {
-    fn from(error: RoundError) -> Self {
-        match error {
-            RoundError::NotLeader(leader) => Self::NotLeader { leader },
-            RoundError::LeaderUnverified(text) => Self::LeaderUnverified(text),
-            RoundError::Stopped(text) => Self::Stopped(text),
-        }
-    }
-}
-
 /// Obtains a read index on the leader, by confirming its leadership with a quorum.
 struct LeaderReadIndex {
-    raft: Raft,
-    /// How long openraft waits for the quorum. The wait ends earlier if this node steps down.
-    timeout: Duration,
+    node: Arc<RaftNode>,
 }
 
 impl ReadIndexSource for LeaderReadIndex {
-    async fn obtain_read_index(&self) -> Result<u64, Error> {
-        // With a maximum age of zero, openraft counts only the requests that are sent from now on.
-        let read_index = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(self.timeout);
-        match self.raft.get_read_linearizer(read_index).await {
-            Ok(linearizer) => Ok(linearizer.read_log_id().log_id().index),
-            Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => Err(Error::NotLeader {
-                leader: forwarded_leader(&forward),
-            }),
-            Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => {
-                Err(Error::LeaderUnverified("could not reach a quorum of voters".to_owned()))
-            }
-            Err(RaftError::Fatal(error)) => Err(convert_fatal_error(&error)),
-        }
+    async fn obtain_read_index(&self) -> Result<ReadIndex, Error> {
+        Confirmation::begin(&self.node).await?.complete().await
     }
 }
 
 /// Obtains a read index on a follower, by requesting it from the leader.
 struct FollowerReadIndex {
-    raft: Raft,
-    links: Arc<PeerLinks>,
+    node: Arc<RaftNode>,
 }
 
 impl ReadIndexSource for FollowerReadIndex {
-    async fn obtain_read_index(&self) -> Result<u64, Error> {
-        let mut changes = self.raft.server_metrics();
+    async fn obtain_read_index(&self) -> Result<ReadIndex, Error> {
+        let ReadIndexResponse { index, term, history } = self.send_request().await?;
+        // An index means nothing in another history. A leader that was started from an old copy of its data directory
+        // can respond before it has sent this node any request, and it can have an earlier term than this node.
+        let checked = data_loss::check_history(&self.node, &history).await;
+        checked.map_err(|error| Error::Stopped(error.to_string()))?;
+        if term < self.node.highest_term() {
+            return Err(make_leader_change_error());
+        }
+        Ok(ReadIndex { index, term })
+    }
+}
+
+impl FollowerReadIndex {
+    async fn send_request(&self) -> Result<ReadIndexResponse, Error> {
+        let node = &self.node;
+        let mut changes = node.raft.server_metrics();
         let vote = changes.borrow_watched().vote;
-        let leader = membership::leader(&self.raft.metrics().borrow_watched());
-        // The caller knows of another leader that openraft has not recorded yet. It retries after this error.
-        let changing = || Error::LeaderUnverified("the leader is changing".to_owned());
+        // The caller may know of another leader that openraft has not recorded yet.
+        let leader = node.with_metrics(membership::leader);
         let leader = leader
-            .filter(|leader| leader.id != self.links.dialer.me)
-            .ok_or_else(changing)?;
-        let link = self.links.link_to(&leader);
+            .filter(|leader| leader.id != node.id)
+            .ok_or_else(make_leader_change_error)?;
+        let link = node.links.link_to(&leader);
+        let request = ReadIndexRequest {
+            report: node.report_term(),
+            committed: node.storage.committed().unwrap_or(0),
+            log_leadership: node.evidence.identify_log_leadership(),
+        };
         let vote_changed = async { while changes.changed().await.is_ok() && changes.borrow_watched().vote == vote {} };
         let response = tokio::select! {
             biased;
-            response = link.call(ControlRequestKind::ReadIndex(ReadIndexRequest {})) => response,
-            () = vote_changed => return Err(changing()),
+            response = link.call(ControlRequestKind::ReadIndex(request)) => response,
+            () = vote_changed => return Err(make_leader_change_error()),
         };
         match response {
-            Ok(ControlResponseKind::ReadIndex(index)) => Ok(index),
+            Ok(ControlResponseKind::ReadIndex(response)) => Ok(response),
             Ok(_) => Err(Error::LeaderUnverified(
                 "unexpected response to read index request".to_owned(),
             )),
@@ -312,4 +223,9 @@ impl ReadIndexSource for FollowerReadIndex {
             ))),
         }
     }
+}
+
+/// Returns an error after which [`ReadIndexes::fetch_read_index_on_any_node`] retries.
+fn make_leader_change_error() -> Error {
+    Error::LeaderUnverified("the leader is changing".to_owned())
 }

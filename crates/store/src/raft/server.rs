@@ -149,14 +149,15 @@ impl PeerServer {
                 if keepalive.term > 0 {
                     self.record_leader_contact(sender, keepalive.term, keepalive.committed);
                 }
-                ControlResponseKind::Keepalive(self.node.highest_term())
+                ControlResponseKind::Keepalive(self.node.report_term())
             }
             ControlRequestKind::Transfer(message) => {
                 let rejection = self.transfers.handle_announcement(message).await?.unwrap_or_default();
                 ControlResponseKind::Transfer(TransferResponse { rejection })
             }
-            ControlRequestKind::ReadIndex(_) => {
-                ControlResponseKind::ReadIndex(self.reads.confirm_read_index().await.map_err(io::Error::other)?)
+            ControlRequestKind::ReadIndex(request) => {
+                let response = self.reads.handle_request(sender, request).await;
+                ControlResponseKind::ReadIndex(response.map_err(io::Error::other)?)
             }
             ControlRequestKind::Health(_) => ControlResponseKind::Health(self.build_health_report()),
             ControlRequestKind::ResetFeed(message) => {

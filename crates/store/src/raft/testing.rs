@@ -112,8 +112,8 @@ fn reencode_control_response(message: ControlResponse) -> io::Result<ControlResp
         Some(ControlResponseKind::Failed(text)) => Some(ControlResponseKind::Failed(text)),
         Some(ControlResponseKind::Transfer(message)) => Some(ControlResponseKind::Transfer(message)),
         Some(ControlResponseKind::ResetFeed(message)) => Some(ControlResponseKind::ResetFeed(message)),
-        Some(ControlResponseKind::Keepalive(term)) => Some(ControlResponseKind::Keepalive(term)),
-        Some(ControlResponseKind::ReadIndex(index)) => Some(ControlResponseKind::ReadIndex(index)),
+        Some(ControlResponseKind::Keepalive(report)) => Some(ControlResponseKind::Keepalive(report)),
+        Some(ControlResponseKind::ReadIndex(message)) => Some(ControlResponseKind::ReadIndex(message)),
         Some(ControlResponseKind::Health(report)) => Some(ControlResponseKind::Health(HealthReport {
             state_hashes: report.hashes().into_iter().map(Into::into).collect(),
             ..report

@@ -13,6 +13,7 @@ mod feed_reset;
 mod log_check;
 mod members;
 mod pipeline;
+mod reads;
 mod settings;
 mod snapshot;
 mod suite;

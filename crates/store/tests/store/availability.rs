@@ -29,7 +29,7 @@ pub fn partition(cluster: &Cluster, nodes: &[&Node]) {
 }
 
 /// Adds a read replica named `r`, and waits until it is ready.
-async fn add_replica(cluster: &Cluster, leader: &Node) -> (Node, TempDir) {
+pub async fn add_replica(cluster: &Cluster, leader: &Node) -> (Node, TempDir) {
     let dir = tempfile::tempdir().unwrap();
     let replica = open_with_runner(Runner::Inline, config(dir.path(), "r", false), &cluster.network);
     let replica = replica.await.unwrap();

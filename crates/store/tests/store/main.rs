@@ -18,6 +18,7 @@ mod flags;
 mod idle;
 mod interrupts;
 mod leadership;
+mod linearizable_reads;
 mod load;
 mod log_space;
 mod membership;

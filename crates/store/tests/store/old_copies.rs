@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::time::Duration;
 
+use protocol::request::ReadLevel;
 use store::config::Config;
 use store::environment::Runner;
 use store::member::Leadership;
@@ -320,21 +321,54 @@ async fn floors_of_a_read_replica_keep_old_copies_from_forming_a_quorum() {
 async fn replica_stops_if_its_restored_voter_reuses_a_term() {
     // After one restart, the copy leads the replica's term again. After more, it begins in an earlier term.
     for restarts in [1, 3] {
-        let mut fixture = Fixture::form(&["a"]).await;
-        fixture.add_member("r", false).await;
-        let original = fixture.configs["a"].clone();
-        fixture.take_copy("a");
-        let copy = fixture.configs.insert("a".to_owned(), original).expect("the copy");
-        for _ in 0..restarts {
-            fixture.stop(&["a"]).await;
-            fixture.start("a").await;
-        }
-        fixture.insert(LOST_IDS).await;
-        fixture.stop(&["a"]).await;
-        fixture.configs.insert("a".to_owned(), copy);
+        let mut fixture = abandon_rows_on_replica(restarts).await;
         fixture.start("a").await;
         fixture.assert_keeps_last_copy("r").await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn replica_serves_no_abandoned_rows_before_its_restored_voter_has_contacted_it() {
+    // The copy leads the replica's term, an earlier term, or a later term that continues the reused one.
+    for (restarts, copy_restarts) in [(1, 0), (3, 0), (1, 1)] {
+        let mut fixture = abandon_rows_on_replica(restarts).await;
+        fixture.cluster.network.set_fault("r:4002", Some(Fault::Hangs));
+        fixture.start("a").await;
+        for _ in 0..copy_restarts {
+            let leader = fixture.cluster.leader().await;
+            for id in 100..110 {
+                execute_ok(&leader, &[&format!("INSERT INTO t VALUES({id})")]).await;
+            }
+            fixture.stop(&["a"]).await;
+            fixture.start("a").await;
+        }
+        fixture.cluster.leader().await;
+        let read = query(&fixture.node("r"), "SELECT id FROM t", ReadLevel::Linearizable).await;
+        assert!(read.is_err(), "{restarts} and {copy_restarts} restarts: {read:?}");
+        if restarts > copy_restarts + 1 {
+            // The history of an earlier term's leader proves nothing, so the replica only ignores its read index.
+            fixture.cluster.network.set_fault("r:4002", None);
+        }
+        fixture.assert_keeps_last_copy("r").await;
+    }
+}
+
+/// Returns a cluster in which only the read replica `r` has the rows [`LOST_IDS`]. The only voter `a` is stopped, and will
+/// start from a copy that was taken `restarts` terms before those rows were written.
+async fn abandon_rows_on_replica(restarts: usize) -> Fixture {
+    let mut fixture = Fixture::form(&["a"]).await;
+    fixture.add_member("r", false).await;
+    let original = fixture.configs["a"].clone();
+    fixture.take_copy("a");
+    let copy = fixture.configs.insert("a".to_owned(), original).expect("the copy");
+    for _ in 0..restarts {
+        fixture.stop(&["a"]).await;
+        fixture.start("a").await;
+    }
+    fixture.insert(LOST_IDS).await;
+    fixture.stop(&["a"]).await;
+    fixture.configs.insert("a".to_owned(), copy);
+    fixture
 }
 
 /// Copies `a`, `b` and `c` under load with `interval` between them, starts the copies half a second apart in each

@@ -109,6 +109,15 @@ pub enum Mutation {
     /// A node does not check that the leader's history contains its own entries, so a snapshot can replace the last
     /// copy of a write (invariant D1).
     NoSnapshotCheck,
+    /// A voter confirms a leader for a read even though it reports another term (invariant D8). The tests of the
+    /// `store` crate detect this, not the simulator.
+    SkipTermCheck,
+    /// A read replica's request for a read index counts toward the quorum (invariant D8). The tests of the `store`
+    /// crate detect this, not the simulator.
+    CountReadReplica,
+    /// A read joins a confirmation round whose keepalives were sent before the read began (invariant D8). The tests of
+    /// the `store` crate detect this, not the simulator.
+    CountEarlierKeepalive,
     /// Backup retention ignores what other histories need. The tests of the `backup` crate detect this, not the
     /// simulator.
     ExpireSharedBackups,

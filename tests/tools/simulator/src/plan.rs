@@ -545,6 +545,9 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::NoFloorCheck
         | Mutation::NoSnapshotCheck
         | Mutation::KeepRolledBackChanges
+        | Mutation::SkipTermCheck
+        | Mutation::CountReadReplica
+        | Mutation::CountEarlierKeepalive
         | Mutation::ExpireSharedBackups
         | Mutation::IgnoreBranchPoint => None,
     }

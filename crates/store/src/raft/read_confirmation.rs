@@ -1,0 +1,170 @@
+//! Confirms this node's leadership for a set of linearizable reads, and determines their read index.
+//!
+//! ```text
+//!  openraft's state ──► a follower's request counts ──► keepalives to the other voters, unless there is a quorum
+//! ```
+//!
+//! openraft's own confirmation uses heartbeats, of which only one per follower is in flight, and which wait for the
+//! follower's disk. Keepalives have neither limit. Each confirmation sends its own, so a response can never count for a
+//! read that began after the keepalive was sent (invariant D8).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::{RaftState, ServerState};
+use protocol::Position;
+
+use crate::error::Error;
+use crate::raft::cluster_membership::ClusterMembership;
+use crate::raft::errors::convert_fatal_error;
+use crate::raft::link::PeerLink;
+use crate::raft::messages::{KeepaliveRequest, TermReport};
+use crate::raft::node::RaftNode;
+use crate::raft::proposal::{TypeConfig, position};
+use crate::raft::read_quorum::ReadQuorum;
+use crate::raft::terms::TermStart;
+
+/// Delay before another keepalive is sent to a voter that has not confirmed the leader, e.g. because it is restarting.
+const KEEPALIVE_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// The index that must be applied before a linearizable read may run, and the term of the leader that determined it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ReadIndex {
+    pub index: u64,
+    pub term: u64,
+}
+
+/// A confirmation in progress, for the reads that began before it did.
+pub(super) struct Confirmation<'a> {
+    node: &'a RaftNode,
+    read_index: ReadIndex,
+    keepalive: KeepaliveRequest,
+    pub quorum: ReadQuorum,
+}
+
+impl<'a> Confirmation<'a> {
+    /// Begins a confirmation, in which only this node has been counted. Fails unless this node is the leader.
+    pub(super) async fn begin(node: &'a RaftNode) -> Result<Self, Error> {
+        let floors = node.evidence.floors();
+        let me = node.id.0;
+        // openraft's metrics would not do, because a follower can apply an entry before they show it as committed.
+        let state = node.raft.with_raft_state(move |state| LeaderState::read(state, me));
+        let state = state.await.map_err(|error| convert_fatal_error(&error))?;
+        let state = state.filter(|state| !node.contact.has_term_ended(state.term));
+        let LeaderState {
+            term,
+            committed,
+            membership,
+        } = state.ok_or_else(|| make_not_leader_error(node))?;
+        let start = node.evidence.describe_history(term, 1).pop();
+        let index = choose_read_index(term, committed, start).ok_or_else(|| make_not_leader_error(node))?;
+        Ok(Self {
+            node,
+            read_index: ReadIndex { index, term },
+            keepalive: KeepaliveRequest {
+                term,
+                committed: committed.index,
+                start,
+            },
+            quorum: ReadQuorum::new(me, term, membership, floors),
+        })
+    }
+
+    /// Waits for a quorum, and returns the read index. Fails once this node is no longer the leader.
+    pub(super) async fn complete(mut self) -> Result<ReadIndex, Error> {
+        let node = self.node;
+        let read_index = self.read_index;
+        if self.quorum.is_reached() {
+            return Ok(read_index);
+        }
+        let mut changes = node.raft.server_metrics();
+        let term_ended = async {
+            while changes.borrow_watched().vote.leader_id.term <= read_index.term {
+                if changes.changed().await.is_err() {
+                    return;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            collected = self.collect_reports() => collected.map(|()| read_index),
+            () = term_ended => node.check_running().and(Err(make_not_leader_error(node))),
+        }
+    }
+
+    async fn collect_reports(&mut self) -> Result<(), Error> {
+        let node = self.node;
+        let keepalive = self.keepalive;
+        let links = self.quorum.list_missing_voters().into_iter();
+        let mut responses: FuturesUnordered<_> = links
+            .map(|voter| request_report(node, node.links.link_to(&voter), keepalive, Duration::ZERO))
+            .collect();
+        while let Some(response) = responses.next().await {
+            let (link, report) = response?;
+            if !report.is_some_and(|report| self.quorum.record(link.peer.id.0, report)) {
+                responses.push(request_report(node, link, keepalive, KEEPALIVE_RETRY_DELAY));
+            }
+            if self.quorum.is_reached() {
+                return Ok(());
+            }
+        }
+        Err(Error::LeaderUnverified("could not reach a quorum of voters".to_owned()))
+    }
+}
+
+/// The parts of openraft's state that a confirmation needs, all from the same moment.
+struct LeaderState {
+    term: u64,
+    committed: Position,
+    membership: ClusterMembership,
+}
+
+impl LeaderState {
+    /// Returns `None` unless the node `me` is the leader.
+    fn read(state: &RaftState<TypeConfig>, me: u64) -> Option<Self> {
+        let vote = state.vote_ref();
+        let is_leader = state.server_state == ServerState::Leader && vote.committed && vote.leader_id.voted_for == me;
+        let committed = state.cluster_committed().max(state.local_committed());
+        is_leader.then(|| Self {
+            term: vote.leader_id.term,
+            committed: committed.map(position).unwrap_or_default(),
+            membership: ClusterMembership(state.membership_state.effective().clone()),
+        })
+    }
+}
+
+/// Returns the read index of the leader of `term`. Until that leader has committed an entry of its own, it does not know
+/// which earlier entries are committed, so reads wait for the first entry after its `start`. Returns `None` if that is
+/// needed but unknown.
+pub(super) fn choose_read_index(term: u64, committed: Position, start: Option<TermStart>) -> Option<u64> {
+    if committed.term == term {
+        return Some(committed.index);
+    }
+    start.map(|start| start.first_entry().index)
+}
+
+/// Sends `keepalive` on `link` after `delay`. The report is `None` if the request failed.
+async fn request_report(
+    node: &RaftNode,
+    link: Arc<PeerLink>,
+    keepalive: KeepaliveRequest,
+    delay: Duration,
+) -> Result<(Arc<PeerLink>, Option<TermReport>), Error> {
+    if !delay.is_zero() {
+        tokio::time::sleep(delay).await;
+    }
+    // A leader that has stepped down must not postpone the election of its successor.
+    if node.contact.has_term_ended(keepalive.term) {
+        return Err(make_not_leader_error(node));
+    }
+    let report = link.request_term(keepalive).await.ok();
+    Ok((link, report))
+}
+
+fn make_not_leader_error(node: &RaftNode) -> Error {
+    let leader = node.leader().filter(|leader| leader.id != node.id);
+    Error::NotLeader { leader }
+}
