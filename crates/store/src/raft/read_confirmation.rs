@@ -41,6 +41,8 @@ pub(super) struct ReadIndex {
 pub(super) struct Confirmation<'a> {
     node: &'a RaftNode,
     read_index: ReadIndex,
+    /// The position of the membership whose voters are counted.
+    membership_at: Option<Position>,
     keepalive: KeepaliveRequest,
     pub quorum: ReadQuorum,
 }
@@ -64,6 +66,7 @@ impl<'a> Confirmation<'a> {
         Ok(Self {
             node,
             read_index: ReadIndex { index, term },
+            membership_at: membership.position(),
             keepalive: KeepaliveRequest {
                 term,
                 committed: committed.index,
@@ -75,31 +78,24 @@ impl<'a> Confirmation<'a> {
 
     /// Waits for a quorum, and returns the read index. Fails once this node is no longer the leader.
     pub(super) async fn complete(mut self) -> Result<ReadIndex, Error> {
-        let node = self.node;
-        let read_index = self.read_index;
-        if self.quorum.is_reached() {
-            return Ok(read_index);
-        }
-        let mut changes = node.raft.server_metrics();
-        let term_ended = async {
-            while changes.borrow_watched().vote.leader_id.term <= read_index.term {
-                if changes.changed().await.is_err() {
-                    return;
-                }
+        while !self.quorum.is_reached() {
+            let node = self.node;
+            let superseded = wait_until_superseded(node, self.read_index.term, self.membership_at);
+            tokio::select! {
+                biased;
+                collected = self.collect_reports() => collected?,
+                // A voter that has been removed may never respond.
+                () = superseded => self = Self::begin(node).await?,
             }
-        };
-        tokio::select! {
-            biased;
-            collected = self.collect_reports() => collected.map(|()| read_index),
-            () = term_ended => node.check_running().and(Err(make_not_leader_error(node))),
         }
+        Ok(self.read_index)
     }
 
     async fn collect_reports(&mut self) -> Result<(), Error> {
         let node = self.node;
         let keepalive = self.keepalive;
-        let links = self.quorum.list_missing_voters().into_iter();
-        let mut responses: FuturesUnordered<_> = links
+        let voters = self.quorum.list_missing_voters().into_iter();
+        let mut responses: FuturesUnordered<_> = voters
             .map(|voter| request_report(node, node.links.link_to(&voter), keepalive, Duration::ZERO))
             .collect();
         while let Some(response) = responses.next().await {
@@ -144,6 +140,20 @@ pub(super) fn choose_read_index(term: u64, committed: Position, start: Option<Te
         return Some(committed.index);
     }
     start.map(|start| start.first_entry().index)
+}
+
+/// Waits until `node` has a vote after `term` or a membership after `membership_at`, or until Raft has stopped.
+async fn wait_until_superseded(node: &RaftNode, term: u64, membership_at: Option<Position>) {
+    let mut changes = node.raft.server_metrics();
+    loop {
+        let is_superseded = {
+            let role = changes.borrow_watched();
+            role.vote.leader_id.term > term || role.membership_config.log_id().as_ref().map(position) > membership_at
+        };
+        if is_superseded || changes.changed().await.is_err() {
+            return;
+        }
+    }
 }
 
 /// Sends `keepalive` on `link` after `delay`. The report is `None` if the request failed.

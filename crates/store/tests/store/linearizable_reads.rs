@@ -12,7 +12,9 @@ use store::member::Leadership;
 use tokio::time::{Instant, sleep};
 
 use crate::availability::{add_replica, partition, set_latencies};
-use crate::support::{Cluster, TIMEOUT, execute_ok, query, transfer_leadership_ok, wait_for};
+use crate::support::{
+    Cluster, Fault, TIMEOUT, execute_ok, query, remove_member_ok, reopen_with_runner, transfer_leadership_ok, wait_for,
+};
 
 const SECOND: Duration = Duration::from_secs(1);
 const ROUND_TRIP_MS: u64 = 200;
@@ -107,21 +109,40 @@ async fn read_on_a_follower_does_not_wait_for_a_heartbeat_to_learn_the_commit_in
     assert!(elapsed < Duration::from_millis(ROUND_TRIP_MS + 10), "{elapsed:?}");
 }
 
+#[tokio::test(start_paused = true)]
+async fn read_does_not_keep_waiting_for_a_voter_that_has_been_removed() {
+    let (mut cluster, leader) = form_cluster(&["a", "b"], make_leader_oblivious).await;
+    // After its restart, the follower receives entries, but no keepalives.
+    cluster.network.set_fault("b:4002", Some(Fault::RejectsControl));
+    let config = cluster.stop_a_follower(&leader).await;
+    let _follower = reopen_with_runner(Runner::Inline, config, &cluster.network).await;
+    let started = Instant::now();
+    let read = async { (read_value(&leader).await, started.elapsed()) };
+    let remove = async {
+        sleep(SECOND).await;
+        remove_member_ok(&leader, "b").await;
+    };
+    let ((value, elapsed), ()) = tokio::join!(read, remove);
+    assert_eq!(value.unwrap(), "old");
+    assert!((SECOND..2 * SECOND).contains(&elapsed), "{elapsed:?}");
+}
+
 fn delay_frames(cluster: &Cluster, from: &str, to: &str, delay: Duration) {
     let mut conditions = cluster.network.conditions.lock();
     conditions.one_way_delays.insert([from, to].map(str::to_owned), delay);
 }
 
-/// Forms three voters, whose leader `a` does not notice when it is deposed, as if its clock had stopped.
+/// Keeps the leader `a` from noticing that its followers are silent, as if its clock had stopped.
+fn make_leader_oblivious(config: &mut Config) {
+    if config.name == "a" {
+        config.election_timeout = TIMEOUT;
+    }
+}
+
 async fn form_with_oblivious_leader() -> (Cluster, Node) {
     #[cfg(all(debug_assertions, feature = "mutations"))]
     mutations::activate_requested();
-    let configure = |config: &mut Config| {
-        if config.name == "a" {
-            config.election_timeout = TIMEOUT;
-        }
-    };
-    form_cluster(&["a", "b", "c"], configure).await
+    form_cluster(&["a", "b", "c"], make_leader_oblivious).await
 }
 
 /// Waits until `b` or `c` has been elected, and has acknowledged a write that `deposed` does not know of.
