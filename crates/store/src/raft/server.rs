@@ -149,14 +149,15 @@ impl PeerServer {
                 if keepalive.term > 0 {
                     self.record_leader_contact(sender, keepalive.term, keepalive.committed);
                 }
-                ControlResponseKind::Keepalive(self.node.highest_term())
+                ControlResponseKind::Keepalive(self.node.report_term())
             }
             ControlRequestKind::Transfer(message) => {
                 let rejection = self.transfers.handle_announcement(message).await?.unwrap_or_default();
                 ControlResponseKind::Transfer(TransferResponse { rejection })
             }
-            ControlRequestKind::ReadIndex(_) => {
-                ControlResponseKind::ReadIndex(self.reads.confirm_read_index().await.map_err(io::Error::other)?)
+            ControlRequestKind::ReadIndex(request) => {
+                let response = self.reads.handle_request(sender, request).await;
+                ControlResponseKind::ReadIndex(response.map_err(io::Error::other)?)
             }
             ControlRequestKind::Health(_) => ControlResponseKind::Health(self.build_health_report()),
             ControlRequestKind::ResetFeed(message) => {
@@ -172,11 +173,13 @@ impl PeerServer {
         let extensions = self.databases.extensions().available();
         HealthReport {
             applied,
+            log_leadership: self.node.evidence.identify_log_leadership(),
             clock_us: state.clocks.now_us(),
             extensions: ExtensionSet { extensions },
             blocked_index: state.apply_wait.blocked_index(),
             delivered: self.changes.delivered(),
             archived: state.archived_index.load(Ordering::Relaxed),
+            upload_attempt: state.running_upload.attempt(),
             wants_changes: self.changes.is_capture_requested(),
             entry_memory_max: self.databases.options().limits.entry_memory_max,
             apply_time_max_ms: state.applier.apply_time_max_ms(),

@@ -5,16 +5,18 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::time::Duration;
 
+use protocol::request::ReadLevel;
 use store::config::Config;
 use store::environment::Runner;
 use store::member::Leadership;
 use store::{Error, Node, StopCause};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::availability::partition;
 use crate::crashes::copy_dir;
 use crate::recovery::make_recovery_voters;
 use crate::support::{
-    Cluster, TIMEOUT, config, execute_ok, installed_snapshots, list_problems, open_with_runner, read_ids,
+    Cluster, Fault, TIMEOUT, config, execute_ok, installed_snapshots, list_problems, open_with_runner, query, read_ids,
     reopen_with_runner, transfer_leadership_ok, wait_for,
 };
 
@@ -34,8 +36,14 @@ struct Fixture {
 
 impl Fixture {
     async fn form(voters: &[&str]) -> Self {
-        let cluster = Cluster::form_inline(voters).await;
-        let to_config = |(name, dir): (&&str, &tempfile::TempDir)| ((*name).to_owned(), config(dir.path(), name, true));
+        // The nodes compare their hashes after every entry.
+        let configure = |config: &mut Config| config.effect_hash_entries = 1;
+        let cluster = Cluster::form_with_runner(Runner::Inline, voters, configure).await;
+        let to_config = |(name, dir): (&&str, &tempfile::TempDir)| {
+            let mut config = config(dir.path(), name, true);
+            configure(&mut config);
+            ((*name).to_owned(), config)
+        };
         let configs = voters.iter().zip(&cluster.dirs).map(to_config).collect();
         let created = execute_ok(&cluster.nodes[0], &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
         cluster.assert_converged(created.index).await;
@@ -191,6 +199,60 @@ async fn snapshot_does_not_replace_the_last_copy() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn hashes_of_another_history_do_not_quarantine_the_last_copy() {
+    let mut fixture = write_without_witness().await;
+    let holder = fixture.node("a");
+    partition(&fixture.cluster, &[&holder]);
+    fixture.cluster.nodes.retain(|node| node.peer() != holder.peer());
+    fixture.stop(&["b"]).await;
+    fixture.cluster.network.set_fault("a:4002", Some(Fault::Hangs));
+    fixture.start("b").await;
+    fixture.start("c").await;
+    fixture.insert(100..110).await;
+    // The holder can now fetch the hashes of the majority, but their leader cannot reach it.
+    partition(&fixture.cluster, &[]);
+    sleep(20 * SECOND).await;
+    assert_eq!(read_ids(&holder).await, LOST_IDS);
+    assert!(!list_problems(&holder).iter().any(|name| name.ends_with("diverged")));
+
+    fixture.cluster.network.set_fault("a:4002", None);
+    fixture.cluster.nodes.push(holder);
+    fixture.assert_keeps_last_copy("a").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn quarantine_neither_replaces_the_last_copy_nor_prevents_its_recovery() {
+    let mut fixture = write_without_witness().await;
+    continue_without_a(&mut fixture, 100..120).await;
+    // After another election, a heartbeat no longer reveals the conflict. Without appends, only the resync can.
+    let leader = fixture.cluster.leader().await;
+    transfer_leadership_ok(&leader, &fixture.cluster.follower().await).await;
+    fixture.insert([120]).await;
+    fixture.cluster.network.set_fault("a:4002", Some(Fault::RejectsAppends));
+    let holder = fixture.start("a").await;
+    assert!(timeout(5 * SECOND, holder.wait_stopped()).await.is_err());
+    holder.integrity().request_resync().expect("another voter");
+    let cause = timeout(TIMEOUT, holder.wait_stopped()).await;
+    assert!(matches!(cause, Ok(StopCause::LastCopy(_))), "{cause:?}");
+    drop(holder);
+    fixture.stop(&["a", "b", "c"]).await;
+
+    let config = fixture.configs["a"].clone();
+    fixture.assert_start_fails(config.clone()).await;
+    let recovering = Config {
+        recovery: make_recovery_voters(&["a"]),
+        ..config.clone()
+    };
+    for config in [recovering, config] {
+        fixture.configs.insert("a".to_owned(), config);
+        let node = fixture.start("a").await;
+        node.wait_ready(TIMEOUT).await.expect("ready");
+        assert_eq!(read_ids(&node).await, LOST_IDS);
+        fixture.stop(&["a"]).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn node_catches_up_after_more_elections_than_a_history_lists() {
     let mut fixture = Fixture::form(&["a", "b", "c"]).await;
     fixture.insert([1]).await;
@@ -259,21 +321,54 @@ async fn floors_of_a_read_replica_keep_old_copies_from_forming_a_quorum() {
 async fn replica_stops_if_its_restored_voter_reuses_a_term() {
     // After one restart, the copy leads the replica's term again. After more, it begins in an earlier term.
     for restarts in [1, 3] {
-        let mut fixture = Fixture::form(&["a"]).await;
-        fixture.add_member("r", false).await;
-        let original = fixture.configs["a"].clone();
-        fixture.take_copy("a");
-        let copy = fixture.configs.insert("a".to_owned(), original).expect("the copy");
-        for _ in 0..restarts {
-            fixture.stop(&["a"]).await;
-            fixture.start("a").await;
-        }
-        fixture.insert(LOST_IDS).await;
-        fixture.stop(&["a"]).await;
-        fixture.configs.insert("a".to_owned(), copy);
+        let mut fixture = abandon_rows_on_replica(restarts).await;
         fixture.start("a").await;
         fixture.assert_keeps_last_copy("r").await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn replica_serves_no_abandoned_rows_before_its_restored_voter_has_contacted_it() {
+    // The copy leads the replica's term, an earlier term, or a later term that continues the reused one.
+    for (restarts, copy_restarts) in [(1, 0), (3, 0), (1, 1)] {
+        let mut fixture = abandon_rows_on_replica(restarts).await;
+        fixture.cluster.network.set_fault("r:4002", Some(Fault::Hangs));
+        fixture.start("a").await;
+        for _ in 0..copy_restarts {
+            let leader = fixture.cluster.leader().await;
+            for id in 100..110 {
+                execute_ok(&leader, &[&format!("INSERT INTO t VALUES({id})")]).await;
+            }
+            fixture.stop(&["a"]).await;
+            fixture.start("a").await;
+        }
+        fixture.cluster.leader().await;
+        let read = query(&fixture.node("r"), "SELECT id FROM t", ReadLevel::Linearizable).await;
+        assert!(read.is_err(), "{restarts} and {copy_restarts} restarts: {read:?}");
+        if restarts > copy_restarts + 1 {
+            // The history of an earlier term's leader proves nothing, so the replica only ignores its read index.
+            fixture.cluster.network.set_fault("r:4002", None);
+        }
+        fixture.assert_keeps_last_copy("r").await;
+    }
+}
+
+/// Returns a cluster in which only the read replica `r` has the rows [`LOST_IDS`]. The only voter `a` is stopped, and will
+/// start from a copy that was taken `restarts` terms before those rows were written.
+async fn abandon_rows_on_replica(restarts: usize) -> Fixture {
+    let mut fixture = Fixture::form(&["a"]).await;
+    fixture.add_member("r", false).await;
+    let original = fixture.configs["a"].clone();
+    fixture.take_copy("a");
+    let copy = fixture.configs.insert("a".to_owned(), original).expect("the copy");
+    for _ in 0..restarts {
+        fixture.stop(&["a"]).await;
+        fixture.start("a").await;
+    }
+    fixture.insert(LOST_IDS).await;
+    fixture.stop(&["a"]).await;
+    fixture.configs.insert("a".to_owned(), copy);
+    fixture
 }
 
 /// Copies `a`, `b` and `c` under load with `interval` between them, starts the copies half a second apart in each
