@@ -24,14 +24,14 @@
 //!
 //! Windows do not expire. Once there are [`WINDOWS_MAX`] windows, a new window evicts the least recently used window.
 //!
-//! An evicted client key is indistinguishable from a new key. A client can therefore also state when it first sent the
-//! write, which lets the applier determine whether the key may have been evicted.
+//! An evicted client key is indistinguishable from a new key. A client can therefore also send a log index from before
+//! its first attempt, which lets the applier determine whether the key may have been evicted.
 //!
 //! Invariants:
 //!
 //! * Which keys are stored and evicted depends only on the log, because each entry carries the age and size limits
 //!   (invariant D3).
-//! * A forwarded write, or a write that states when it was first sent, never runs if its key may have been evicted. It
+//! * A forwarded write, or a write that carries such an index, never runs if its key may have been evicted. It
 //!   is rejected with an error that reports its outcome as unknown.
 //! * A clock jump cannot expire all keys, because stored keys age by at most [`AGE_STEP_MAX_US`] each time a new key is
 //!   added.
@@ -377,8 +377,6 @@ const AGE_STEP_MAX_US: i64 = 60 * 1_000_000;
 /// Maximum number of keys that a single write evicts. The same limit applies separately to evicted replies. Evicting
 /// this many replies of minimal size frees enough space for one reply of maximum size.
 const EVICTIONS_PER_WRITE_MAX: usize = STORED_REPLY_BYTES_MAX / REPLY_OVERHEAD_BYTES as usize;
-/// How far a client's clock may be ahead of the cluster's clock, in microseconds.
-const CLIENT_CLOCK_SKEW_MAX_US: i64 = 10 * 1_000_000;
 
 const KEY_REUSED_MESSAGE: &str = "this idempotency key was already used with a different request";
 
@@ -497,31 +495,13 @@ fn store_reply(writer: &DatabaseWriter, index: u64, reply: &WriteReply, bytes_ma
 }
 
 /// Returns whether `key`, which is not stored, may have been stored earlier and then evicted. Always false if the write
-/// does not state when it was first sent.
+/// has no [`ClientKey::since_index`].
 fn may_have_been_evicted(writer: &DatabaseWriter, key: &ClientKey) -> Result<bool, Error> {
-    if key.since_index == 0 && key.sent_us == 0 {
+    if key.since_index == 0 {
         return Ok(false);
     }
-    let Some(first) = writer.first_key()? else {
-        return Ok(false);
-    };
-    let since_index = keys_complete_since(&first);
-    if since_index == 0 {
-        return Ok(false);
-    }
-    if key.since_index > 0 {
-        return Ok(key.since_index < since_index);
-    }
-    // The oldest key's timestamp may be in the future if an earlier leader's clock was ahead. In that case, estimate
-    // the timestamp from the key's age.
-    let now = writer.state().clock_us;
-    let since_us = if first.clock_us <= now {
-        first.clock_us
-    } else {
-        let last = writer.last_key()?.unwrap_or(first);
-        now.saturating_sub(last.age_us - first.age_us)
-    };
-    Ok(key.sent_us < since_us.saturating_add(CLIENT_CLOCK_SKEW_MAX_US))
+    let first = writer.first_key()?;
+    Ok(first.is_some_and(|first| key.since_index < keys_complete_since(&first)))
 }
 
 fn nonzero_or(value: u64, default: u64) -> u64 {

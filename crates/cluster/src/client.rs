@@ -448,9 +448,13 @@ impl PeerClient {
                     bytes,
                     substitute: None,
                 };
+                let body = |body| Payload::Body {
+                    body,
+                    index: head.index,
+                };
                 let payload = match PayloadKind::try_from(head.payload_kind) {
-                    Ok(PayloadKind::Body) if head.is_complete => Payload::Body(ResponseBody::Complete(first.bytes)),
-                    Ok(PayloadKind::Body) => Payload::Body(ResponseBody::Stream(call.into_chunks(first, start.rest))),
+                    Ok(PayloadKind::Body) if head.is_complete => body(ResponseBody::Complete(first.bytes)),
+                    Ok(PayloadKind::Body) => body(ResponseBody::Stream(call.into_chunks(first, start.rest))),
                     Ok(PayloadKind::Message) if head.is_complete => message(first.bytes),
                     Ok(PayloadKind::Message) => {
                         let fragments = ChunkReassembler::new(call, first, start.rest);

@@ -263,6 +263,9 @@ pub struct ResponseHead {
     /// The message to use if the receiver has too little memory for the payload; see `service::peers::Payload`.
     #[prost(bytes = "bytes", optional, tag = "4")]
     pub substitute: Option<Bytes>,
+    /// The log index of a read, or 0; see `service::ReadResults`.
+    #[prost(uint64, tag = "5")]
+    pub index: u64,
 }
 
 /// The payload type of a forwarded response. The discriminants are part of the wire format.

@@ -456,13 +456,24 @@ impl Connection {
     async fn send_result(&self, id: u64, result: Result<Payload, RouteError>) {
         match result {
             Ok(Payload::Message { bytes, substitute }) => {
-                self.send_buffered(id, PayloadKind::Message, bytes, substitute).await;
+                let head = ResponseHead {
+                    payload_kind: PayloadKind::Message.into(),
+                    substitute,
+                    ..ResponseHead::default()
+                };
+                self.send_buffered(id, head, bytes).await;
             }
-            Ok(Payload::Body(ResponseBody::Complete(bytes))) => {
-                self.send_buffered(id, PayloadKind::Body, bytes, None).await;
-            }
-            Ok(Payload::Body(ResponseBody::Stream(mut chunks))) => {
-                let mut stream = ResponseStream::new(self, id, PayloadKind::Body, None);
+            Ok(Payload::Body { body, index }) => {
+                let head = ResponseHead {
+                    payload_kind: PayloadKind::Body.into(),
+                    index,
+                    ..ResponseHead::default()
+                };
+                let mut chunks = match body {
+                    ResponseBody::Complete(bytes) => return self.send_buffered(id, head, bytes).await,
+                    ResponseBody::Stream(chunks) => chunks,
+                };
+                let mut stream = ResponseStream::new(self, id, head);
                 while let Some(chunk) = chunks.next().await {
                     let sent = match chunk {
                         Ok(chunk) => stream.send_chunk(chunk).await,
@@ -484,20 +495,20 @@ impl Connection {
     }
 
     /// Sends a fully buffered response, in a single frame if it fits.
-    async fn send_buffered(&self, id: u64, payload_kind: PayloadKind, bytes: Bytes, substitute: Option<Bytes>) {
+    async fn send_buffered(&self, id: u64, head: ResponseHead, bytes: Bytes) {
         if bytes.len() <= FRAGMENT_BYTES_MAX {
             let head = ResponseHead {
-                payload_kind: payload_kind.into(),
                 fragment: Some(Fragment {
                     bytes,
                     continues: false,
                 }),
                 is_complete: true,
                 substitute: None,
+                ..head
             };
             return self.send(id, PeerResponseKind::Head(head)).await;
         }
-        let mut stream = ResponseStream::new(self, id, payload_kind, substitute);
+        let mut stream = ResponseStream::new(self, id, head);
         if stream.send_chunk(bytes).await {
             stream.finish(PeerResponseKind::End(Done {})).await;
         }
@@ -510,20 +521,17 @@ struct ResponseStream<'c> {
     connection: &'c Connection,
     control: Arc<StreamControl>,
     id: u64,
-    payload_kind: PayloadKind,
-    substitute: Option<Bytes>,
-    has_sent_head: bool,
+    /// The first frame without its fragment, until it has been sent.
+    head: Option<ResponseHead>,
 }
 
 impl<'c> ResponseStream<'c> {
-    fn new(connection: &'c Connection, id: u64, payload_kind: PayloadKind, substitute: Option<Bytes>) -> Self {
+    fn new(connection: &'c Connection, id: u64, head: ResponseHead) -> Self {
         Self {
             connection,
             control: connection.register_stream(id),
             id,
-            payload_kind,
-            substitute,
-            has_sent_head: false,
+            head: Some(head),
         }
     }
 
@@ -543,8 +551,8 @@ impl<'c> ResponseStream<'c> {
 
     /// Sends one fragment, waiting for flow control if necessary. Returns false if the request was canceled.
     async fn send_fragment(&mut self, fragment: Fragment) -> bool {
-        if !self.has_sent_head {
-            self.send_head(fragment).await;
+        if let Some(head) = self.head.take() {
+            self.send_head(head, fragment).await;
             return true;
         }
         let Ok(permit) = self.control.window.acquire().await else {
@@ -557,20 +565,14 @@ impl<'c> ResponseStream<'c> {
         true
     }
 
-    async fn send_head(&mut self, fragment: Fragment) {
-        self.has_sent_head = true;
-        let head = ResponseHead {
-            payload_kind: self.payload_kind.into(),
-            fragment: Some(fragment),
-            is_complete: false,
-            substitute: self.substitute.take(),
-        };
+    async fn send_head(&self, mut head: ResponseHead, fragment: Fragment) {
+        head.fragment = Some(fragment);
         self.connection.send(self.id, PeerResponseKind::Head(head)).await;
     }
 
     async fn finish(mut self, response: PeerResponseKind) {
-        if !self.has_sent_head {
-            self.send_head(Fragment::default()).await;
+        if let Some(head) = self.head.take() {
+            self.send_head(head, Fragment::default()).await;
         }
         self.connection.send(self.id, response).await;
     }

@@ -199,7 +199,7 @@ impl TestNode {
     async fn query(&self, sql: &str) -> ResponseBody {
         let caller = Caller::internal(TEST_TIMEOUT);
         let response = self.service.query(&caller, make_sql_request(sql), RowEncoder::default);
-        with_timeout(response).await.unwrap().response
+        with_timeout(response).await.unwrap().response.body
     }
 
     /// Runs a query and returns its single integer result.

@@ -511,7 +511,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for MonitoredStream<S> {
 pub(crate) fn raw_unavailable_response(text: &str) -> String {
     format!(
         "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Type: {TEXT_CONTENT_TYPE}\r\nContent-Length: {}\r\n\
-         X-Rqlite-Version: {}\r\nConnection: close\r\n\r\n{text}",
+         X-Rqlite-Version: {}\r\nX-Quorlite-Next: retry\r\nConnection: close\r\n\r\n{text}",
         text.len(),
         service::VERSION
     )

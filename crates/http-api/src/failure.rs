@@ -12,7 +12,8 @@ use protocol::error::SQLITE_FULL;
 use service::{AccessDenied, Error, FailureKind, NOT_APPENDED, NonLeaderPolicy, OUTCOME_UNKNOWN};
 
 use crate::json::results::ResponseTail;
-use crate::request::ApiRequest;
+use crate::next_step::NextStep;
+use crate::request::{ApiRequest, is_resend};
 use crate::response::{ApiResponse, request_failed, retry_later, without_results};
 
 #[cfg(test)]
@@ -58,6 +59,13 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
             return ApiResponse {
                 status: StatusCode::CONFLICT,
                 ..request_error(request, error, Some(code))
+            };
+        }
+        // The resend has made sure that no attempt takes effect, which has used up the key.
+        FailureKind::DiskFull if is_resend(&request.headers) => {
+            return ApiResponse {
+                next_step: NextStep::Done,
+                ..request_error(request, error, Some(NOT_APPENDED))
             };
         }
         FailureKind::DiskFull | FailureKind::NotAppended => Some(NOT_APPENDED),

@@ -26,6 +26,7 @@ mod history;
 pub mod json;
 mod libsql;
 mod live;
+mod next_step;
 mod phase;
 pub mod request;
 mod request_metrics;

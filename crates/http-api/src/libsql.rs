@@ -11,6 +11,7 @@
 
 mod legacy;
 mod message;
+mod observed_index;
 mod plan;
 mod rejection;
 mod results;
@@ -32,14 +33,15 @@ use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::RouteHandler::{Always, Open};
 use crate::endpoint::{ApiRoute, GET, POST, json_route, plain_route};
 use crate::libsql::message::{BatchStep, CursorBody, HranaProtocolError, PipelineBody, StreamRequest};
+use crate::libsql::observed_index::ObservedIndex;
 use crate::libsql::plan::plan_request;
-use crate::libsql::results::{CursorChunk, ResultFormat, ResultWriter, ValueEncoding};
+use crate::libsql::results::{CursorChunk, ResultFormat, ResultWriter, RowEncoding};
 use crate::libsql::stream::HranaStream;
 use crate::libsql::transport::{
     JSON_CONTENT_TYPE, Keyed, ok_response, protocol_error_response, requested_consistency, serve_request,
 };
 use crate::request::ApiRequest;
-use crate::response::ApiResponse;
+use crate::response::{ApiResponse, Payload};
 
 pub use self::rejection::{reject_request, unavailable_response};
 
@@ -101,12 +103,12 @@ fn version_probe_response(version: &str) -> ApiResponse {
     )
 }
 
-/// Returns the encoding that the `stored_values` parameter selects.
-fn requested_value_encoding(request: &ApiRequest) -> ValueEncoding {
-    if request.params.has_flag("stored_values") {
-        ValueEncoding::Stored
+/// Returns the encoding that the `plain_rows` parameter selects.
+fn requested_row_encoding(request: &ApiRequest) -> RowEncoding {
+    if request.params.has_flag("plain_rows") {
+        RowEncoding::Plain
     } else {
-        ValueEncoding::Standard
+        RowEncoding::Standard
     }
 }
 
@@ -128,7 +130,7 @@ async fn handle_pipeline(
         Ok(parsed) => parsed,
         Err(protocol_error) => return Ok(protocol_error_response(&protocol_error)),
     };
-    stream.values = requested_value_encoding(request);
+    stream.encoding = requested_row_encoding(request);
     if request.uri.path().starts_with("/v3") {
         stream.use_version_3();
     }
@@ -165,7 +167,7 @@ async fn handle_pipeline(
         None => out.extend_from_slice(b"null"),
     }
     out.extend_from_slice(b",\"base_url\":null}");
-    Ok(ok_response(JSON_CONTENT_TYPE, out))
+    Ok(results_response(JSON_CONTENT_TYPE, out, &stream.index))
 }
 
 /// Handles `/v3/cursor`: runs a batch and responds with newline-delimited JSON, in which each row has its own line.
@@ -193,13 +195,21 @@ async fn handle_cursor(
     let mut stream = stream.with_key(keyed);
     stream.use_version_3();
     let mut results = ResultWriter::new(ResultFormat::Cursor);
-    results.values = requested_value_encoding(request);
+    results.encoding = requested_row_encoding(request);
     stream.run_batch(steps, &mut results).await;
     stream.finish().await?;
     let mut lines = cursor_first_line(&stream);
     lines.extend_from_slice(&results.json);
     lines.extend_from_slice(CURSOR_LAST_LINE);
-    Ok(ok_response(CURSOR_CONTENT_TYPE, lines))
+    Ok(results_response(CURSOR_CONTENT_TYPE, lines, &stream.index))
+}
+
+/// Builds the response to a pipeline or a cursor.
+fn results_response(content_type: &'static str, body: impl Into<Payload>, index: &ObservedIndex) -> ApiResponse {
+    ApiResponse {
+        index: index.get(),
+        ..ok_response(content_type, body)
+    }
 }
 
 /// The last line of a cursor response.
@@ -228,12 +238,15 @@ async fn stream_cursor_response(
 ) -> Result<ApiResponse, AttemptError> {
     let (sender, mut chunks) = mpsc::channel(BUFFERED_CHUNKS_MAX);
     let mut results = ResultWriter::streaming(sender.clone());
-    results.values = requested_value_encoding(request);
+    results.encoding = requested_row_encoding(request);
     let service = service.clone();
     let caller = request.caller.clone();
     let consistency = requested_consistency(&request.params);
+    let index = ObservedIndex::default();
+    let stream_index = index.clone();
     let mut work = Box::pin(async move {
         let mut stream = HranaStream::resume(&service, &caller, stream, consistency).with_key(keyed);
+        stream.index = stream_index;
         results.json = cursor_first_line(&stream);
         stream.run_batch(steps, &mut results).await;
         results.json.extend_from_slice(CURSOR_LAST_LINE);
@@ -245,11 +258,11 @@ async fn stream_cursor_response(
         (finished, mut rest) = &mut work => {
             finished?;
             if chunks.is_empty() {
-                return Ok(ok_response(CURSOR_CONTENT_TYPE, rest));
+                return Ok(results_response(CURSOR_CONTENT_TYPE, rest, &index));
             }
             // The batch queued chunks and then finished, without waiting in between.
             let queued: Vec<_> = std::iter::from_fn(|| chunks.try_recv().ok()).collect();
-            return Ok(cursor_response(iter(queued).chain(iter([Ok(rest.take())]))));
+            return Ok(cursor_response(iter(queued).chain(iter([Ok(rest.take())])), &index));
         }
         first = chunks.recv() => first,
     };
@@ -261,12 +274,9 @@ async fn stream_cursor_response(
         sender.send(Ok(rest.take())).await.ok();
     });
     let rest = unfold(chunks, |mut chunks| async move { Some((chunks.recv().await?, chunks)) });
-    Ok(cursor_response(iter(first).chain(rest)))
+    Ok(cursor_response(iter(first).chain(rest), &index))
 }
 
-fn cursor_response(chunks: impl Stream<Item = CursorChunk> + Send + 'static) -> ApiResponse {
-    ApiResponse {
-        payload: ResponseBody::Stream(Box::pin(chunks)).into(),
-        ..ok_response(CURSOR_CONTENT_TYPE, Vec::new())
-    }
+fn cursor_response(chunks: impl Stream<Item = CursorChunk> + Send + 'static, index: &ObservedIndex) -> ApiResponse {
+    results_response(CURSOR_CONTENT_TYPE, ResponseBody::Stream(Box::pin(chunks)), index)
 }

@@ -593,7 +593,7 @@ impl LiveQueryRunner {
             Busy | NoLeader | NotOpen | NotReady => None,
             _ => Some(error.to_string()),
         });
-        let mut chunks = match served?.response {
+        let mut chunks = match served?.response.body {
             ResponseBody::Complete(bytes) => stream::iter([Ok(bytes)]).boxed(),
             ResponseBody::Stream(chunks) => chunks,
         };

@@ -1405,7 +1405,7 @@ paths:
       summary: Run requests on a stream (protocol version 2)
       operationId: pipelineV2
       parameters: &hrana
-        - $ref: "#/components/parameters/exact_values"
+        - $ref: "#/components/parameters/plain_rows"
         - $ref: "#/components/parameters/libsql_level"
         - $ref: "#/components/parameters/min_index"
         - $ref: "#/components/parameters/freshness"
@@ -1422,6 +1422,10 @@ paths:
       responses: &pipelined
         "200":
           description: A result for each request, including failed requests.
+          headers: &driver_headers
+            X-Quorlite-Index: { $ref: "#/components/headers/Index" }
+            X-Quorlite-Leader: { $ref: "#/components/headers/Leader" }
+            X-Quorlite-Next: { $ref: "#/components/headers/Next" }
           content:
             application/json: { schema: { type: object, required: [results] } }
         "400": { $ref: "#/components/responses/HranaError" }
@@ -1453,7 +1457,8 @@ paths:
           application/json: { schema: { $ref: "#/components/schemas/Cursor" } }
       responses:
         "200":
-          description: One JSON object per line.
+          description: One JSON object per line. With plain_rows, the line of a row is an array.
+          headers: *driver_headers
           content:
             text/plain: { schema: { type: string } }
         "400": { $ref: "#/components/responses/HranaError" }
@@ -1534,7 +1539,7 @@ components:
     stored_dates: { name: stored_dates, in: query, allowEmptyValue: true, description: Return dates as they are stored instead of converting them to RFC 3339. Enabled when present., schema: { type: boolean } }
     stored_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return every value as it is stored and ignore the declared type of its column. Enabled when present., schema: { type: boolean } }
     lossy_text: { name: lossy_text, in: query, allowEmptyValue: true, description: "With stored_values, replace invalid UTF-8 in text with U+FFFD instead of failing the statement. Enabled when present.", schema: { type: boolean } }
-    exact_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return infinities and text that is not valid UTF-8 exactly. Enabled when present., schema: { type: boolean } }
+    plain_rows: { name: plain_rows, in: query, allowEmptyValue: true, description: Return each row as a plain JSON array with exact values. Enabled when present., schema: { type: boolean } }
     sqlite_code: { name: sqlite_code, in: query, allowEmptyValue: true, description: Add the name of SQLite's extended result code to each SQL error. Enabled when present., schema: { type: boolean } }
     qualify_columns: { name: qualify_columns, in: query, allowEmptyValue: true, description: Prefix column names with their table name. Enabled when present., schema: { type: boolean } }
     skip_statistics: { name: skip_statistics, in: query, allowEmptyValue: true, description: Omit the reads from the statement statistics. Enabled when present., schema: { type: boolean } }
@@ -1578,6 +1583,10 @@ components:
       required: true
       content:
         application/json: { schema: { $ref: "#/components/schemas/Statements" } }
+  headers:
+    Index: { description: "The log index of a write, or an index that is not lower than the data that a read has returned.", schema: { type: integer } }
+    Leader: { description: "The node's own advertised URL, if the node is the leader and the request has X-Quorlite-Attempt.", schema: { type: string } }
+    Next: { description: Whether and how to retry. Every response has this header. See docs/connecting/retries.md., schema: { type: string, enum: [done, unknown, retry, refresh, resend, resend-here] } }
   responses:
     StaleKeySince:
       description: The request is marked as a first attempt, and its X-Quorlite-Key-Since is too old. It was not executed.
@@ -1594,7 +1603,9 @@ components:
     Results:
       description: The results or an error. Failed statements also return status 200.
       headers:
-        X-Quorlite-Index: { description: The log index of the write., schema: { type: integer } }
+        X-Quorlite-Index: { $ref: "#/components/headers/Index" }
+        X-Quorlite-Leader: { $ref: "#/components/headers/Leader" }
+        X-Quorlite-Next: { $ref: "#/components/headers/Next" }
         X-Quorlite-Durable: { description: Set to false if a queued write is only in memory., schema: { type: string } }
       content:
         application/json: { schema: { $ref: "#/components/schemas/Results" } }

@@ -29,6 +29,7 @@ use crate::ApiState;
 use crate::connection_limits::{BusyGuard, PROGRESS_BYTES_MIN};
 use crate::json::reader::count_items;
 use crate::json::results::ResponseStyle;
+use crate::next_step::NextStep;
 use crate::response::{self, ApiResponse};
 
 #[cfg(test)]
@@ -580,10 +581,6 @@ static ATTEMPT_NUMBER_HEADER: HeaderName = HeaderName::from_static("x-quorlite-a
 /// Maximum length of an idempotency key.
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
 
-/// The start of 2016 in Unix milliseconds. ULIDs and version 7 UUIDs did not exist before then, so a key that decodes
-/// to an earlier time only resembles these formats by accident.
-const KEY_TIMESTAMP_MIN_MS: u64 = 1_451_606_400_000;
-
 const SINCE_WITHOUT_KEY_MESSAGE: &str = "X-Quorlite-Key-Since requires an Idempotency-Key header";
 
 const INVALID_SINCE_MESSAGE: &str = "X-Quorlite-Key-Since must be a log index, as returned in X-Quorlite-Index";
@@ -592,13 +589,10 @@ const STALE_SINCE_MESSAGE: &str = "X-Quorlite-Key-Since is too old, so this atte
      the X-Quorlite-Key-Since header of this response";
 
 /// Parses the `Idempotency-Key` header, or returns `None` if there is none. The result also contains the body's hash
-/// and, if known, when the client first sent the write. That lets a node detect a retry that is older than the keys it
-/// still retains.
+/// and the log index in `X-Quorlite-Key-Since`, which lets a node detect a retry that is older than the keys it still
+/// retains.
 ///
 /// Each `user` has separate keys.
-///
-/// The client can state when it first sent the write as a log index in `X-Quorlite-Key-Since`, or by using a version 7
-/// UUID or a ULID as the key. Both key formats start with a 48-bit Unix timestamp in milliseconds.
 ///
 /// # Errors
 ///
@@ -634,7 +628,6 @@ pub fn parse_idempotency_key(
         key: user.map_or_else(|| key.to_owned(), |user| format!("user {user} {key}")),
         body_hash: body_hash(),
         since_index,
-        sent_us: key_timestamp_ms(key).map_or(0, |ms| ms as i64 * 1000),
         is_from_proxy: own_key.is_none(),
         ..ClientKey::default()
     });
@@ -668,6 +661,7 @@ pub fn start_keyed_request(
     if is_marked_first && key.since_index > 0 && key.since_index < node.known_keys().since_index {
         return Err(Box::new(ApiResponse {
             status: StatusCode::PRECONDITION_FAILED,
+            next_step: NextStep::Refresh,
             ..response::request_failed(request.params.style(), STALE_SINCE_MESSAGE, Some(KEY_EXPIRED))
         }));
     }
@@ -687,44 +681,6 @@ fn parse_attempt(headers: &HeaderMap) -> Option<Attempt> {
         Some(b"resolve") => Some(Attempt::Resolve),
         Some(_) => None,
     }
-}
-
-/// Returns the Unix timestamp in milliseconds that is embedded in `key`, if `key` is a version 7 UUID or a ULID.
-fn key_timestamp_ms(key: &str) -> Option<u64> {
-    uuid_timestamp_ms(key)
-        .or_else(|| ulid_timestamp_ms(key))
-        .filter(|ms| *ms >= KEY_TIMESTAMP_MIN_MS)
-}
-
-/// Returns the Unix timestamp in milliseconds of a version 7 UUID such as `01890a5d-ac96-774b-bcce-b302099a8057`. The
-/// dashes are required, because 32 hexadecimal digits without them could be a hash.
-fn uuid_timestamp_ms(key: &str) -> Option<u64> {
-    let parts: Vec<&str> = key.split('-').collect();
-    let is_hex = key.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit());
-    if !is_hex || parts.iter().map(|part| part.len()).ne([8, 4, 4, 4, 12]) {
-        return None;
-    }
-    let is_version_7 = parts[2].starts_with('7') && parts[3].starts_with(['8', '9', 'a', 'b', 'A', 'B']);
-    let time = is_version_7.then(|| [parts[0], parts[1]].concat())?;
-    u64::from_str_radix(&time, 16).ok()
-}
-
-/// Returns the Unix timestamp in milliseconds of a ULID such as `01ARZ3NDEKTSV4RRFFQ69G5FAV`, or `None` if `key` is not
-/// a ULID. A ULID has 26 characters in Crockford's base 32, and the first ten encode the timestamp.
-///
-/// Also returns `None` if `key` consists only of decimal digits, because it is then more likely to be a number than a
-/// ULID.
-fn ulid_timestamp_ms(key: &str) -> Option<u64> {
-    const DIGITS: &[u8] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
-    if key.len() != 26 || key.as_bytes()[0] > b'7' || key.bytes().all(|byte| byte.is_ascii_digit()) {
-        return None;
-    }
-    let digit = |byte: u8| DIGITS.iter().position(|known| *known == byte.to_ascii_uppercase());
-    let digits: Vec<u64> = key
-        .bytes()
-        .map(|byte| digit(byte).map(|digit| digit as u64))
-        .collect::<Option<_>>()?;
-    Some(digits[..10].iter().fold(0, |ms, digit| ms << 5 | digit))
 }
 
 /// Size of the chunks into which a `/db/load` or `/boot` body is split. For `/db/load`, each chunk becomes a log entry.

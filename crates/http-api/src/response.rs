@@ -18,6 +18,7 @@ use service::TruncatedBody;
 
 use crate::json::results::{ElementShape, ResponseStyle, ResponseTail, ResultsWriter};
 use crate::json::writer::{JsonWriter, Pretty};
+use crate::next_step::NextStep;
 
 /// The content type of JSON.
 pub const JSON_CONTENT_TYPE: &str = "application/json; charset=utf-8";
@@ -34,8 +35,10 @@ pub struct ApiResponse {
     pub content_type: &'static str,
     /// The response body.
     pub payload: Payload,
-    /// The log index of a write or backup, or 0 if there is none. It is sent as `X-Quorlite-Index`, and a client can
-    /// pass it as `min_index` to read its own writes.
+    /// The client's next step, unless the status is a server error; see [`Self::effective_next_step`].
+    pub next_step: NextStep,
+    /// The log index of a read, write or backup, or 0 if there is none. It is sent as `X-Quorlite-Index`, and a client
+    /// can pass it as `min_index`, so that a later read does not return older data.
     pub index: u64,
     /// The log index that the client should send with its next idempotency key, or 0 for none. It is sent as
     /// `X-Quorlite-Key-Since`.
@@ -66,6 +69,7 @@ impl ApiResponse {
             status,
             content_type: "",
             payload: Bytes::new().into(),
+            next_step: NextStep::Done,
             index: 0,
             key_since: 0,
             retry_after_s: 0,
@@ -111,6 +115,18 @@ impl ApiResponse {
         Self {
             location: Some(location.into()),
             ..Self::empty(status)
+        }
+    }
+
+    /// Returns the step to send in `X-Quorlite-Next`.
+    pub fn effective_next_step(&self) -> NextStep {
+        match self.status {
+            StatusCode::SERVICE_UNAVAILABLE => NextStep::Retry,
+            StatusCode::GATEWAY_TIMEOUT => NextStep::Resend,
+            StatusCode::BAD_GATEWAY => NextStep::ResendHere,
+            // For example, the results of a write that was committed could not be encoded.
+            status if status.is_server_error() => NextStep::Unknown,
+            _ => self.next_step,
         }
     }
 
@@ -223,11 +239,18 @@ pub fn request_failed(style: ResponseStyle, message: impl Into<String>, code: Op
     )
 }
 
-/// Adjusts the response to a resent request. Status 503 would promise that the request had no effect, but an earlier
-/// attempt may have had one, so status 504 replaces it.
+/// Adjusts the response to a resent request, whose earlier attempt may have had an effect.
 pub fn for_resend(mut response: ApiResponse) -> ApiResponse {
-    if response.status == StatusCode::SERVICE_UNAVAILABLE {
+    let status = response.status;
+    // Statuses 409 and 422 report the outcome of a transaction or of an idempotency key, which all attempts share. Any
+    // other rejection, such as status 401, describes only this attempt.
+    let covers_all_attempts =
+        status.is_success() || matches!(status, StatusCode::CONFLICT | StatusCode::UNPROCESSABLE_ENTITY);
+    if status == StatusCode::SERVICE_UNAVAILABLE {
+        // This status would promise that the request had no effect.
         response.status = StatusCode::GATEWAY_TIMEOUT;
+    } else if !covers_all_attempts {
+        response.next_step = NextStep::Unknown;
     }
     response
 }
@@ -249,7 +272,10 @@ pub fn rejected_write_response(style: ResponseStyle, failure: &RequestFailure) -
 
 /// Builds a response with an empty result list.
 pub fn without_results(style: ResponseStyle, tail: &ResponseTail) -> ApiResponse {
-    finish_results(ResultsWriter::new(style, ElementShape::Mixed), tail)
+    ApiResponse {
+        next_step: NextStep::for_error_code(tail.code.as_deref()),
+        ..finish_results(ResultsWriter::new(style, ElementShape::Mixed), tail)
+    }
 }
 
 /// Appends `tail` to `results` and returns the JSON as a response, or status 500 if a value could not be encoded.

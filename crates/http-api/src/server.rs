@@ -29,6 +29,7 @@ use net::{BoundPort, BoxFuture};
 use parking_lot::Mutex;
 use service::Ingress;
 use service::{TruncatedBody, VERSION};
+use store::member::Leadership;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -39,6 +40,7 @@ use crate::connection_limits::{
 };
 use crate::history::MetricsHistory;
 use crate::live::LiveQueries;
+use crate::next_step::NEXT_STEP_HEADER;
 use crate::phase::Startup;
 use crate::request;
 use crate::request_metrics::{RouteMetrics, SqlMetrics};
@@ -61,6 +63,8 @@ static X_RQLITE_VERSION: HeaderName = HeaderName::from_static("x-rqlite-version"
 static X_RQLITE_SERVED_BY: HeaderName = HeaderName::from_static("x-rqlite-served-by");
 
 static X_QUORLITE_INDEX: HeaderName = HeaderName::from_static("x-quorlite-index");
+
+static X_QUORLITE_LEADER: HeaderName = HeaderName::from_static("x-quorlite-leader");
 
 /// A listener that is bound to the HTTP port.
 pub struct HttpListener {
@@ -297,8 +301,8 @@ const CORS_REQUEST_HEADERS: &str = "Content-Type, Authorization, Idempotency-Key
      X-Quorlite-Key-Since, X-Quorlite-Proxy-Key, X-Quorlite-Session, X-Quorlite-Transaction";
 
 /// The response headers that scripts from an allowed origin may read.
-const CORS_RESPONSE_HEADERS: &str = "X-Quorlite-Durable, X-Quorlite-Index, X-Quorlite-Key-Since, X-Quorlite-Session, X-Quorlite-Transaction, \
-     X-RQLITE-VERSION";
+const CORS_RESPONSE_HEADERS: &str = "X-Quorlite-Durable, X-Quorlite-Index, X-Quorlite-Key-Since, X-Quorlite-Leader, X-Quorlite-Next, \
+     X-Quorlite-Session, X-Quorlite-Transaction, X-RQLITE-VERSION";
 
 /// Handles one request. The future is boxed because the compiler cannot otherwise prove that it is `Send`.
 fn handle_request(
@@ -333,6 +337,7 @@ fn handle_request(
     let suppress_challenge = has_ticket
         || request.headers().contains_key(AUTHORIZATION) && request.headers().contains_key("x-quorlite-console");
     let is_preflight = allow_origin.is_some() && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_HEADERS);
+    let is_from_driver = request.headers().contains_key(&request::ATTEMPT_HEADER);
     let version = request.version();
     let mut request = request.map(|body| request::RequestBody::wrap(body, version, stall_timeout(&state), &busy));
     if request.headers().contains_key(header::UPGRADE) {
@@ -350,6 +355,13 @@ fn handle_request(
                 .headers_mut()
                 .insert(header::ACCESS_CONTROL_ALLOW_HEADERS, allowed);
         }
+        if is_from_driver {
+            set_header_if_valid(
+                response.headers_mut(),
+                X_QUORLITE_LEADER.clone(),
+                own_url_if_leader(&state),
+            );
+        }
         if suppress_challenge {
             response.headers_mut().remove(header::WWW_AUTHENTICATE);
         }
@@ -357,13 +369,23 @@ fn handle_request(
     })
 }
 
+/// Returns this node's advertised URL if it is the leader. A driver compares the URL with the address that it has
+/// connected to, and so distinguishes a direct connection to the leader from a gateway that has selected the leader.
+fn own_url_if_leader(state: &ApiState) -> Option<&str> {
+    let backend = state.startup.backend()?;
+    let is_leader = backend.service.node().is_leader(Leadership::Active);
+    is_leader.then_some(state.ingress.options.api_url.as_str())
+}
+
 /// Converts an [`ApiResponse`] to an HTTP response and adds the headers that all responses share.
 fn into_http_response(state: &ApiState, response: ApiResponse, allow_origin: Option<HeaderValue>) -> Response<Payload> {
     let status = response.status;
+    let next_step = response.effective_next_step();
     let mut http_response = Response::new(response.payload);
     *http_response.status_mut() = status;
     let headers = http_response.headers_mut();
     headers.insert(X_RQLITE_VERSION.clone(), const { HeaderValue::from_static(VERSION) });
+    headers.insert(NEXT_STEP_HEADER.clone(), next_step.header_value());
     headers.insert(
         header::ACCESS_CONTROL_ALLOW_METHODS,
         const { HeaderValue::from_static("OPTIONS, GET, POST") },

@@ -336,9 +336,6 @@ pub struct ClientKey {
     /// one. Replicas use this index to detect a retry that arrives so late that its key may already have expired.
     #[prost(uint64, tag = "3")]
     pub since_index: u64,
-    /// Time of the first attempt by the client's clock, in microseconds since the Unix epoch; 0 if not provided.
-    #[prost(sint64, tag = "4")]
-    pub sent_us: i64,
     /// How long keys are retained, in microseconds; 0 selects the default. Copied from the proposing node's flags, so
     /// that all replicas expire the same keys.
     #[prost(uint64, tag = "5")]

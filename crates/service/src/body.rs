@@ -26,6 +26,16 @@ pub enum ResponseBody {
     Stream(BodyStream),
 }
 
+/// The encoded results of a read.
+#[derive(Debug)]
+pub struct ReadResults {
+    /// The results.
+    pub body: ResponseBody,
+    /// A committed log index that is not lower than any entry that the read had seen when its response began. A later
+    /// read with this minimum index therefore cannot return older data.
+    pub index: u64,
+}
+
 /// One chunk of a body. An `Err` means that the body is truncated.
 pub type BodyChunk = Result<Bytes, TruncatedBody>;
 

@@ -11,7 +11,7 @@ use store::Node;
 use store::node::ReadRequest;
 use store::node::proposal_queue::WriteOptions;
 
-use crate::body::ResponseBody;
+use crate::body::ReadResults;
 use crate::caller::Caller;
 use crate::error::{Error, RouteError};
 use crate::message::SqlRequest;
@@ -82,7 +82,7 @@ impl SqlExecutor {
         caller: &Caller,
         sql: &mut SqlRequest,
         encoder: impl Fn() -> E,
-    ) -> Result<ResponseBody, RouteError> {
+    ) -> Result<ReadResults, RouteError> {
         let confirmed = self.node.reader().confirm_read(make_read_request(caller, sql)).await?;
         let mut session = sql.session.unwrap_or_default();
         let bit = sql_syntax::Setting::ForeignKeys.bit();
@@ -102,7 +102,10 @@ impl SqlExecutor {
             index: confirmed.index,
             caller,
         };
-        Ok(read::run(&self.reads, &self.node, query, encoder).await?)
+        let body = read::run(&self.reads, &self.node, query, encoder).await?;
+        // The read has opened its snapshot by now.
+        let index = self.node.visible_index_max();
+        Ok(ReadResults { body, index })
     }
 
     /// Determines whether a request can run on read connections or must go through the log.

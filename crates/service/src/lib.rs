@@ -57,7 +57,7 @@ pub mod testing;
 pub mod transaction;
 pub mod transfer;
 
-pub use crate::body::{BodyStream, CancelOnDrop, ResponseBody, TruncatedBody};
+pub use crate::body::{BodyStream, CancelOnDrop, ReadResults, ResponseBody, TruncatedBody};
 pub use crate::caller::{Caller, NonLeaderPolicy, Served, audit, authorize};
 pub use crate::directory::{NodeDirectory, VERSION};
 pub use crate::dry_run::dry_run;

@@ -16,7 +16,7 @@ use protocol::request::{IdempotencyKey, RESULTS_EXCEED_MEMORY, WriteReply};
 use store::Node;
 use store::member::NodeId;
 
-use crate::body::ResponseBody;
+use crate::body::{ReadResults, ResponseBody};
 use crate::caller::Caller;
 use crate::error::{Error, RouteError};
 use crate::message::OperationMessage;
@@ -152,12 +152,26 @@ pub(crate) trait Response: Sized {
 
 impl Response for ResponseBody {
     fn into_payload(self) -> Payload {
-        Payload::Body(self)
+        Payload::Body { body: self, index: 0 }
     }
 
     fn from_payload(payload: Payload) -> Option<Self> {
         match payload {
-            Payload::Body(body) => Some(body),
+            Payload::Body { body, .. } => Some(body),
+            Payload::Message { .. } => None,
+        }
+    }
+}
+
+impl Response for ReadResults {
+    fn into_payload(self) -> Payload {
+        let Self { body, index } = self;
+        Payload::Body { body, index }
+    }
+
+    fn from_payload(payload: Payload) -> Option<Self> {
+        match payload {
+            Payload::Body { body, index } => Some(Self { body, index }),
             Payload::Message { .. } => None,
         }
     }
@@ -239,6 +253,6 @@ fn encode_results<M: Message>(message: &M, make_substitute: impl FnOnce() -> M) 
 fn decode<M: Message + Default>(payload: Payload) -> Option<M> {
     match payload {
         Payload::Message { bytes, .. } => M::decode(bytes).ok(),
-        Payload::Body(_) => None,
+        Payload::Body { .. } => None,
     }
 }

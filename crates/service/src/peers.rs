@@ -62,7 +62,12 @@ pub enum Payload {
         substitute: Option<Bytes>,
     },
     /// Rows or backup data, streamed as they are produced.
-    Body(ResponseBody),
+    Body {
+        /// The data.
+        body: ResponseBody,
+        /// The [index of a read](crate::ReadResults::index), or 0 for a backup.
+        index: u64,
+    },
 }
 
 /// An error from a request to another node.

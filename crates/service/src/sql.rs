@@ -18,7 +18,7 @@ use protocol::request::{
 };
 use store::Node;
 
-use crate::body::ResponseBody;
+use crate::body::ReadResults;
 use crate::caller::{Caller, Served, authorize};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::executor::make_read_request;
@@ -42,7 +42,7 @@ pub enum SqlResponse {
     /// The buffered results of statements that ran through the log or in a transaction, or that changed the session.
     Reply(WriteReply),
     /// The encoded results of statements that ran on a reader.
-    Rows(ResponseBody),
+    Rows(ReadResults),
 }
 
 impl Response for SqlResponse {
@@ -56,7 +56,7 @@ impl Response for SqlResponse {
     fn from_payload(payload: Payload) -> Option<Self> {
         match payload {
             Payload::Message { .. } => WriteReply::from_payload(payload).map(Self::Reply),
-            Payload::Body(rows) => Some(Self::Rows(rows)),
+            Payload::Body { .. } => ReadResults::from_payload(payload).map(Self::Rows),
         }
     }
 
@@ -116,7 +116,7 @@ pub(crate) struct Query<F> {
 }
 
 impl<E: ResultEncoder, F: Fn() -> E> Operation for Query<F> {
-    type Response = ResponseBody;
+    type Response = ReadResults;
 
     fn policy(&self) -> Policy {
         Policy {
@@ -127,7 +127,7 @@ impl<E: ResultEncoder, F: Fn() -> E> Operation for Query<F> {
         }
     }
 
-    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<ResponseBody, RouteError> {
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<ReadResults, RouteError> {
         let executor = &service.0.executor;
         let result = executor.run_read(caller, &mut self.sql, &self.encoder).await;
         executor.record_latency(RequestKind::Query, caller, result)
@@ -147,8 +147,8 @@ impl<E: ResultEncoder, F: Fn() -> E> Operation for Query<F> {
         &self,
         service: &Service,
         caller: &Caller,
-        rows: ResponseBody,
-    ) -> Result<ResponseBody, Error> {
+        rows: ReadResults,
+    ) -> Result<ReadResults, Error> {
         read::render(rows, (self.encoder)(), service.reads().result_bytes_max(caller)).await
     }
 }
@@ -255,7 +255,7 @@ impl Service {
         caller: &Caller,
         sql: SqlRequest,
         encoder: impl Fn() -> E,
-    ) -> Result<Served<ResponseBody>, Error> {
+    ) -> Result<Served<ReadResults>, Error> {
         authorize(caller, Permission::Query)?;
         check_pragmas(&sql.statements)?;
         check_no_row_conditions(&sql.statements, "row count conditions are not supported in a query")?;

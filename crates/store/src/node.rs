@@ -41,6 +41,7 @@ mod write_lock;
 pub mod writer;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use apply::KnownKeys;
@@ -340,6 +341,14 @@ impl Node {
     /// Returns this node's applied index.
     pub fn applied(&self) -> u64 {
         *self.inner.state.applied.borrow()
+    }
+
+    /// Returns a committed index that is not lower than any entry that a read on this node has seen so far.
+    ///
+    /// [`Self::applied`] is not enough, because readers see a commit shortly before its index is published there.
+    pub fn visible_index_max(&self) -> u64 {
+        let received = self.inner.state.received_index.load(Ordering::Acquire);
+        received.max(self.applied())
     }
 
     /// Returns the highest log index that this node knows to be committed, which it may not have applied yet.

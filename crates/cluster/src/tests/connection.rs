@@ -60,8 +60,7 @@ fn make_streaming_head(text: &str, continues: bool) -> PeerResponseKind {
     PeerResponseKind::Head(ResponseHead {
         payload_kind: PayloadKind::Body.into(),
         fragment: Some(make_fragment(text, continues)),
-        is_complete: false,
-        substitute: None,
+        ..ResponseHead::default()
     })
 }
 

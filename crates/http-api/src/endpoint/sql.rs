@@ -32,6 +32,7 @@ use crate::json::results::{
     ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter, VISIBLE_INDEX_QUERY,
 };
 use crate::json::writer::{JsonWriter, Pretty};
+use crate::next_step::NextStep;
 use crate::request::{ApiRequest, Params, parse_idempotency_key, start_keyed_request};
 use crate::response::{self, ApiResponse};
 
@@ -159,7 +160,10 @@ async fn run_in_session(
                     };
                     make_write_response(style, &reply, effect, began, warnings.clone())
                 }
-                SqlResponse::Rows(body) => ApiResponse::json(body),
+                SqlResponse::Rows(rows) => ApiResponse {
+                    index: rows.index,
+                    ..ApiResponse::json(rows.body)
+                },
             };
             with_served_by(request, response, served.served_by.as_deref())
         }
@@ -518,7 +522,10 @@ async fn wait_for_queued_write(
         // The task that flushes the queue dropped this write without a result, which happens when the process is
         // exiting.
         Ok(Err(_)) => response::request_failed(request.params.style(), "node is stopping", Some(OUTCOME_UNKNOWN)),
-        Err(_) => ApiResponse::failure(StatusCode::REQUEST_TIMEOUT, WAIT_TIMEOUT_MESSAGE),
+        Err(_) => ApiResponse {
+            next_step: NextStep::Unknown,
+            ..ApiResponse::failure(StatusCode::REQUEST_TIMEOUT, WAIT_TIMEOUT_MESSAGE)
+        },
     }
 }
 

@@ -7,7 +7,8 @@ use memory::{Reservation, Share};
 use service::{Caller, Error, FailureKind};
 
 use super::{operation_error, sql_error};
-use crate::request::{ApiRequest, Params};
+use crate::next_step::NextStep;
+use crate::request::{ATTEMPT_HEADER, ApiRequest, Params};
 use crate::response::ApiResponse;
 use crate::tests::TestServer;
 
@@ -33,6 +34,28 @@ fn status_body_and_retry_after(response: &ApiResponse) -> (u16, String, u32) {
     };
     let body = String::from_utf8(body.to_vec()).unwrap();
     (response.status.as_u16(), body, response.retry_after_s)
+}
+
+#[tokio::test]
+async fn errors_with_status_200_state_the_next_step() {
+    let first = make_request("/db/execute");
+    let mut resend = make_request("/db/execute");
+    resend.headers.insert(&ATTEMPT_HEADER, "resend".parse().unwrap());
+    for (request, kind, expected) in [
+        (&first, FailureKind::Unknown, NextStep::ResendHere),
+        (&first, FailureKind::Unreachable, NextStep::Retry),
+        (&first, FailureKind::NotAppended, NextStep::Retry),
+        (&first, FailureKind::WriteDiscarded, NextStep::Done),
+        (&first, FailureKind::DiskFull, NextStep::Retry),
+        (&resend, FailureKind::DiskFull, NextStep::Done),
+    ] {
+        let response = sql_error(request, &Error::new(kind, "failed"));
+        assert_eq!(
+            (response.status.as_u16(), response.effective_next_step()),
+            (200, expected),
+            "{kind:?}"
+        );
+    }
 }
 
 #[tokio::test]

@@ -11,6 +11,7 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use memory::{Exhausted, OutputBuffer, Reservation, Share};
@@ -111,13 +112,13 @@ pub enum ResultFormat {
     Cursor,
 }
 
-/// How the values that Hrana cannot represent are encoded: infinities, and text that is not valid UTF-8.
+/// How rows are encoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ValueEncoding {
-    /// As libSQL clients expect: an infinity is `null`, and invalid bytes are replaced with U+FFFD.
+pub enum RowEncoding {
+    /// As libSQL clients expect: each value is an object. An infinity is `null`, and invalid UTF-8 becomes U+FFFD.
     Standard,
-    /// Without loss: an infinity is `9.0e+999` or `-9.0e+999`, and invalid text has `base64` instead of `value`.
-    Stored,
+    /// Compactly and without loss, for drivers; see [`write_plain_value`]. In a cursor, a row's line is a bare array.
+    Plain,
 }
 
 /// Encodes the results of a sequence of statements.
@@ -129,8 +130,8 @@ pub struct ResultWriter {
     /// The encoded results so far.
     pub json: OutputBuffer,
     format: ResultFormat,
-    /// How values are encoded.
-    pub values: ValueEncoding,
+    /// How rows are encoded.
+    pub encoding: RowEncoding,
     /// The outcome of each statement so far; `None` for a skipped statement.
     pub outcomes: Vec<Option<Result<(), HranaError>>>,
     /// The indexes, in ascending order, of statements that were applied but are reported as errors because their
@@ -275,7 +276,7 @@ impl ResultWriter {
         Self {
             json: OutputBuffer::new(Share::Results, RESULTS_CAPACITY),
             format,
-            values: ValueEncoding::Standard,
+            encoding: RowEncoding::Standard,
             outcomes: Vec::new(),
             results_not_kept: Vec::new(),
             current_start: None,
@@ -466,23 +467,23 @@ impl ResultWriter {
     }
 
     fn push_row(&mut self, cells: &[CellRef<'_>]) {
-        if self.format == ResultFormat::Cursor {
-            self.push("{\"type\":\"row\",\"row\":");
-        } else if self.rows > 0 {
-            self.json.push(b',');
-        }
-        self.json.push(b'[');
+        let (start, end) = match (self.format, self.encoding) {
+            (ResultFormat::Pipeline, _) if self.rows == 0 => ("[", "]"),
+            (ResultFormat::Pipeline, _) => (",[", "]"),
+            (ResultFormat::Cursor, RowEncoding::Standard) => ("{\"type\":\"row\",\"row\":[", "]}\n"),
+            (ResultFormat::Cursor, RowEncoding::Plain) => ("[", "]\n"),
+        };
+        self.push(start);
         for (index, cell) in cells.iter().enumerate() {
             if index > 0 {
                 self.json.push(b',');
             }
-            write_value(&mut self.json, *cell, self.values);
+            match self.encoding {
+                RowEncoding::Standard => write_standard_value(&mut self.json, *cell),
+                RowEncoding::Plain => write_plain_value(&mut self.json, *cell),
+            }
         }
-        self.push(if self.format == ResultFormat::Cursor {
-            "]}\n"
-        } else {
-            "]"
-        });
+        self.push(end);
         self.rows += 1;
     }
 }
@@ -542,7 +543,30 @@ pub fn write_columns(out: &mut OutputBuffer, names: &[String], types: &[String])
     }
 }
 
-fn write_value(out: &mut OutputBuffer, cell: CellRef<'_>, encoding: ValueEncoding) {
+/// Appends a value as plain JSON, or as an object if JSON has no exact form for it. A number is a REAL if and only if it
+/// has a decimal point or an exponent.
+fn write_plain_value(out: &mut OutputBuffer, cell: CellRef<'_>) {
+    let mut write_bytes = |start: &[u8], bytes| {
+        out.extend_from_slice(start);
+        push_base64(out, &STANDARD, bytes);
+        out.push(b'}');
+    };
+    match cell {
+        CellRef::Blob(bytes) => write_bytes(b"{\"blob\":", bytes),
+        CellRef::Text(text) if str::from_utf8(text).is_err() => write_bytes(b"{\"text\":", text),
+        CellRef::Text(text) => push_string(out, text),
+        CellRef::Null => out.extend_from_slice(b"null"),
+        CellRef::Integer(value) => out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes()),
+        CellRef::Real(value) if value.is_finite() => {
+            out.extend_from_slice(zmij::Buffer::new().format_finite(value).as_bytes());
+        }
+        // SQLite has no NaN, so the value is an infinity.
+        CellRef::Real(value) if value < 0.0 => out.extend_from_slice(b"{\"real\":\"-Infinity\"}"),
+        CellRef::Real(_) => out.extend_from_slice(b"{\"real\":\"Infinity\"}"),
+    }
+}
+
+fn write_standard_value(out: &mut OutputBuffer, cell: CellRef<'_>) {
     match cell {
         CellRef::Null => out.extend_from_slice(b"{\"type\":\"null\"}"),
         CellRef::Integer(value) => {
@@ -555,17 +579,9 @@ fn write_value(out: &mut OutputBuffer, cell: CellRef<'_>, encoding: ValueEncodin
             if value.is_finite() {
                 // A whole number keeps its `.0`, which clients use to recognize a double.
                 out.extend_from_slice(zmij::Buffer::new().format_finite(value).as_bytes());
-            } else if encoding == ValueEncoding::Stored {
-                // SQLite has no NaN, so the value is an infinity.
-                out.extend_from_slice(if value < 0.0 { b"-9.0e+999" } else { b"9.0e+999" });
             } else {
                 out.extend_from_slice(b"null");
             }
-            out.push(b'}');
-        }
-        CellRef::Text(text) if encoding == ValueEncoding::Stored && str::from_utf8(text).is_err() => {
-            out.extend_from_slice(b"{\"type\":\"text\",\"base64\":");
-            push_base64(out, &BASE64, text);
             out.push(b'}');
         }
         CellRef::Text(text) => {

@@ -19,12 +19,14 @@ use service::read::run_cpu_bound;
 use service::session::{AttemptError, KeyedRequest, Session, SessionState, SqlResponse, is_write};
 use service::{Caller, Error, FailureKind, ReadConsistency, Service, SqlRequest};
 use sql_syntax::{BeginMode, Control, Setting, StatementKind};
+use store::Node;
 use tokio::task::coop;
 
 use crate::json::writer::push_string;
 use crate::libsql::message::{self, BatchStep, HranaProtocolError, SqlSource, StepCondition, StreamRequest};
+use crate::libsql::observed_index::ObservedIndex;
 use crate::libsql::results::{
-    GroupOutcome, HranaError, RESULTS_CAPACITY, ResultFormat, ResultWriter, ValueEncoding, add_read_results, add_reply,
+    GroupOutcome, HranaError, RESULTS_CAPACITY, ResultFormat, ResultWriter, RowEncoding, add_read_results, add_reply,
     add_request_error, evaluate_condition, write_batch_result, write_columns,
 };
 use crate::libsql::statement::ClassifiedStatement;
@@ -36,8 +38,11 @@ use crate::request::ApiRequest;
 pub struct HranaStream<'r> {
     session: Session<'r>,
     stored_sql: StoredSql,
-    /// How the values in the results of this HTTP request are encoded.
-    pub values: ValueEncoding,
+    node: &'r Node,
+    /// How the rows in the results of this HTTP request are encoded.
+    pub encoding: RowEncoding,
+    /// The log index to report in the response to this HTTP request.
+    pub index: ObservedIndex,
     /// The consistency of reads outside a transaction.
     consistency: ReadConsistency,
     effects: RequestEffects,
@@ -107,7 +112,9 @@ impl<'r> HranaStream<'r> {
         Self {
             session,
             stored_sql: state.stored_sql,
-            values: ValueEncoding::Standard,
+            node: service.node(),
+            encoding: RowEncoding::Standard,
+            index: ObservedIndex::default(),
             consistency,
             effects: RequestEffects::None,
             expanded_sql_memory: Reservation::new(Share::Requests),
@@ -263,7 +270,7 @@ impl<'r> HranaStream<'r> {
             }
             StreamRequest::Batch(steps) => {
                 let mut results = ResultWriter::new(ResultFormat::Pipeline);
-                results.values = self.values;
+                results.encoding = self.encoding;
                 self.run_batch(steps, &mut results).await;
                 out.extend_from_slice(b",\"result\":");
                 write_batch_result(&results, out);
@@ -319,7 +326,7 @@ impl<'r> HranaStream<'r> {
 
     async fn run_statement(&mut self, statement: ClassifiedStatement) -> Result<OutputBuffer, HranaError> {
         let mut results = ResultWriter::new(ResultFormat::Pipeline);
-        results.values = self.values;
+        results.encoding = self.encoding;
         self.run_group(vec![statement], &mut results).await;
         results.into_json()
     }
@@ -457,11 +464,12 @@ impl<'r> HranaStream<'r> {
         };
         let served = self.session.run(kind, sql, encoder).await;
         self.record_effects(&kinds, served.as_ref().err());
+        self.index.record(self.node, &served);
         match served.map(|served| served.response) {
             Ok(SqlResponse::Reply(reply)) => run_cpu_bound(service::reply_bytes(&reply) as u64, || {
                 add_reply(&reply, &kinds, results)
             }),
-            Ok(SqlResponse::Rows(body)) => add_read_results(body, kinds.len(), results).await,
+            Ok(SqlResponse::Rows(rows)) => add_read_results(rows.body, kinds.len(), results).await,
             Err(error) => add_request_error(error, &kinds, results),
         }
     }

@@ -940,7 +940,9 @@ async fn cors_preflight_allows_idempotency_transaction_and_session_headers() {
         assert!(allowed.contains(name), "{allowed}");
     }
     let exposed = response.header("access-control-expose-headers").unwrap();
-    assert!(exposed.contains("X-Quorlite-Session"), "{exposed}");
+    for name in ["X-Quorlite-Leader", "X-Quorlite-Next", "X-Quorlite-Session"] {
+        assert!(exposed.contains(name), "{exposed}");
+    }
 }
 
 #[tokio::test]

@@ -10,6 +10,7 @@ use crate::endpoint::HandlerResult;
 use crate::endpoint::sql::{parse_read_consistency, to_nonzero_micros};
 use crate::libsql::message::HranaProtocolError;
 use crate::libsql::results::HranaError;
+use crate::next_step::NextStep;
 use crate::request::{ApiRequest, Params, parse_idempotency_key, start_keyed_request};
 use crate::response::{ApiResponse, Payload};
 
@@ -74,13 +75,18 @@ pub(super) fn protocol_error_response(error: &HranaProtocolError) -> ApiResponse
 
 /// Returns the response for an attempt that failed as a whole.
 fn failed_attempt_response(error: AttemptError) -> ApiResponse {
-    let status = match error {
-        AttemptError::NoEffect(_) => StatusCode::SERVICE_UNAVAILABLE,
-        AttemptError::Unavailable(_) => StatusCode::GATEWAY_TIMEOUT,
-        AttemptError::NodeFailed(_) => StatusCode::BAD_GATEWAY,
-        AttemptError::Undeterminable(_) | AttemptError::CommittedEarlier => StatusCode::UNPROCESSABLE_ENTITY,
+    let (status, next_step) = match error {
+        AttemptError::NoEffect(_) => (StatusCode::SERVICE_UNAVAILABLE, NextStep::Retry),
+        AttemptError::Unavailable(_) => (StatusCode::GATEWAY_TIMEOUT, NextStep::Resend),
+        AttemptError::NodeFailed(_) => (StatusCode::BAD_GATEWAY, NextStep::ResendHere),
+        AttemptError::Undeterminable(_) | AttemptError::CommittedEarlier => {
+            (StatusCode::UNPROCESSABLE_ENTITY, NextStep::Unknown)
+        }
     };
-    error_response(status, &error.into_error().into())
+    ApiResponse {
+        next_step,
+        ..error_response(status, &error.into_error().into())
+    }
 }
 
 /// Returns the response for a request that failed as a whole. The message appears in both `error` and `message`,

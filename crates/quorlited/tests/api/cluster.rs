@@ -3,7 +3,7 @@
 use hyper::Method;
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{Addresses, TEST_TIMEOUT, TestServer, assert_same_content, temp_data_dir};
+use crate::support::server::{Addresses, TEST_TIMEOUT, TestResponse, TestServer, assert_same_content, temp_data_dir};
 
 async fn wait_for_leader_id(server: &TestServer) -> String {
     let response = server
@@ -12,6 +12,14 @@ async fn wait_for_leader_id(server: &TestServer) -> String {
         })
         .await;
     response.json()["node_id"].as_str().unwrap().to_owned()
+}
+
+fn log_index(response: &TestResponse) -> u64 {
+    let index = response.header("x-quorlite-index");
+    index
+        .unwrap_or_else(|| panic!("no index: {}", response.body))
+        .parse()
+        .unwrap()
 }
 
 #[tokio::test]
@@ -48,6 +56,7 @@ pub async fn assert_same_responses(cluster: &TestCluster, scheme: &str) {
         for level in ["weak", "linearizable", "strong"] {
             let response = node.post(&format!("/db/query?pretty&level={level}"), read).await;
             assert_eq!(response.body, expected, "{level}");
+            assert!(log_index(&response) >= log_index(&written), "{level}");
         }
         let own = node
             .post(&format!("/db/query?pretty&level=none&min_index={index}"), read)
@@ -63,6 +72,7 @@ pub async fn assert_same_responses(cluster: &TestCluster, scheme: &str) {
         response.json()["results"][0]["values"].as_array().unwrap().len(),
         50_000
     );
+    assert!(log_index(&response) >= log_index(&written));
 
     let redirected = second.post("/db/execute?redirect", r#"["DELETE FROM t"]"#).await;
     assert_eq!(redirected.status, 301);
@@ -367,6 +377,54 @@ async fn forwarding_timeout_is_an_unknown_outcome_only_for_writes() {
         read.body
     );
     assert!(write.body.contains(r#""code":"outcome_unknown""#), "{}", write.body);
+}
+
+/// Counts the rows of `t` as a driver does after it has confirmed the leader and has seen `index`.
+async fn count_rows_weakly(node: &TestServer, index: u64) -> TestResponse {
+    let target = format!("/v3/cursor?plain_rows&level=weak&min_index={index}&timeout=1h");
+    let headers = [("x-quorlite-proxy-key", "count"), ("x-quorlite-attempt", "first")];
+    let body = r#"{"batch":{"steps":[{"stmt":{"sql":"SELECT count(*) FROM t"}}]}}"#;
+    node.send(Method::POST, &target, &headers, body).await
+}
+
+#[tokio::test]
+async fn weak_read_on_a_deposed_leader_is_never_older_than_its_minimum_index() {
+    let cluster = TestCluster::form().await;
+    let [deposed, follower, _] = &cluster.nodes[..] else {
+        panic!("three nodes")
+    };
+    let created = deposed.post("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    let read = count_rows_weakly(deposed, log_index(&created)).await;
+    let url = format!("http://{}", deposed.http);
+    assert_eq!(read.header("x-quorlite-leader"), Some(url.as_str()), "{}", read.body);
+
+    deposed.send_signal("STOP");
+    let has_successor = |response: &TestResponse| matches!(response.json()["node_id"].as_str(), Some("n2" | "n3"));
+    follower.wait_for("/status?key=store.leader", has_successor).await;
+    let index = log_index(&follower.post("/db/execute", r#"["INSERT INTO t VALUES(1)"]"#).await);
+    deposed.send_signal("CONT");
+    let read = loop {
+        let read = count_rows_weakly(deposed, index).await;
+        if read.header("x-quorlite-next") != Some("retry") {
+            break read;
+        }
+        deposed.wait_ready().await;
+    };
+    assert!(read.body.contains("\n[1]\n"), "{}", read.body);
+    assert!(log_index(&read) >= index);
+    assert_eq!(read.header("x-quorlite-leader"), None);
+}
+
+#[tokio::test]
+async fn weak_read_stops_waiting_for_its_minimum_index_when_the_leader_loses_its_quorum() {
+    let cluster = TestCluster::form().await;
+    let (leader, followers) = cluster.nodes.split_first().unwrap();
+    let created = leader.post("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    followers.iter().for_each(|node| node.send_signal("STOP"));
+    let read = tokio::time::timeout(TEST_TIMEOUT, count_rows_weakly(leader, log_index(&created) + 1000)).await;
+    followers.iter().for_each(|node| node.send_signal("CONT"));
+    let read = read.expect("the read should not wait for its own timeout");
+    assert_eq!(read.header("x-quorlite-next"), Some("retry"), "{}", read.body);
 }
 
 #[tokio::test]

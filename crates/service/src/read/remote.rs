@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use protocol::rows::{ReadEnd, ReplayProgress, replay_resumable};
 
-use crate::body::{BodyStream, ResponseBody, TruncatedBody};
+use crate::body::{BodyStream, ReadResults, ResponseBody, TruncatedBody};
 use crate::error::{Error, FailureKind};
 use crate::read::encoder::{MeteredEncoder, ResultEncoder, result_too_large_error, run_cpu_bound};
 
@@ -16,11 +16,12 @@ use crate::read::encoder::{MeteredEncoder, ResultEncoder, result_too_large_error
 /// Chunks end at the same rows as they would for a local read, so the response is identical to a local read's response,
 /// byte for byte.
 pub(crate) async fn render<E: ResultEncoder>(
-    rows: ResponseBody,
+    rows: ReadResults,
     encoder: E,
     bytes_max: u64,
-) -> Result<ResponseBody, Error> {
-    let (unread, rows) = match rows {
+) -> Result<ReadResults, Error> {
+    let index = rows.index;
+    let (unread, rows) = match rows.body {
         ResponseBody::Complete(rows) => (rows, None),
         ResponseBody::Stream(chunks) => (Bytes::new(), Some(chunks)),
     };
@@ -34,7 +35,8 @@ pub(crate) async fn render<E: ResultEncoder>(
     };
     let first = renderer.next_chunk().await?.unwrap_or_default();
     if renderer.sink.is_none() {
-        return Ok(ResponseBody::Complete(first));
+        let body = ResponseBody::Complete(first);
+        return Ok(ReadResults { body, index });
     }
     let rest = stream::unfold(Some(renderer), async |renderer| {
         let mut renderer = renderer?;
@@ -46,7 +48,8 @@ pub(crate) async fn render<E: ResultEncoder>(
             )),
         }
     });
-    Ok(ResponseBody::Stream(Box::pin(stream::iter([Ok(first)]).chain(rest))))
+    let body = ResponseBody::Stream(Box::pin(stream::iter([Ok(first)]).chain(rest)));
+    Ok(ReadResults { body, index })
 }
 
 /// Converts the rows received from the leader into the client's format, one chunk at a time.

@@ -11,7 +11,7 @@ use super::admission::AdmissionError;
 use super::{Reads, SlowQueryLog, render};
 use crate::error::{Error, FailureKind};
 use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
-use crate::{Caller, ResponseBody, ServiceOptions, SqlRequest, TruncatedBody};
+use crate::{Caller, ReadResults, ResponseBody, ServiceOptions, SqlRequest, TruncatedBody};
 
 #[tokio::test]
 async fn read_waiting_for_a_connection_fails_at_its_deadline() {
@@ -45,7 +45,9 @@ async fn read_waiting_for_a_connection_fails_at_its_deadline() {
 #[tokio::test]
 async fn forwarded_read_that_fails_before_its_first_chunk_can_be_retried() {
     let rows = stream::iter([Err(TruncatedBody("out of memory".to_owned()))]);
-    let result = render(ResponseBody::Stream(Box::pin(rows)), RowEncoder::default(), 0).await;
+    let body = ResponseBody::Stream(Box::pin(rows));
+    let result = render(ReadResults { body, index: 0 }, RowEncoder::default(), 0).await;
+    let result = result.map(|rows| rows.body);
     assert_eq!(result.unwrap_err().kind(), FailureKind::Busy);
 }
 
@@ -79,7 +81,7 @@ async fn oversized_result_ends_with_error_unless_read_was_forwarded() {
         .query(&client_caller(), make_query_with_row_count(10), RowEncoder::default)
         .await
         .unwrap();
-    assert!(matches!(short.response, ResponseBody::Complete(_)));
+    assert!(matches!(short.response.body, ResponseBody::Complete(_)));
     let long = service
         .query(
             &client_caller(),
@@ -88,7 +90,7 @@ async fn oversized_result_ends_with_error_unless_read_was_forwarded() {
         )
         .await
         .unwrap();
-    let ResponseBody::Stream(mut chunks) = long.response else {
+    let ResponseBody::Stream(mut chunks) = long.response.body else {
         panic!("the first chunk should be within the limit");
     };
     let mut last = chunks.next().await;
@@ -104,7 +106,7 @@ async fn oversized_result_ends_with_error_unless_read_was_forwarded() {
         make_query_with_row_count(100_000),
         RowEncoder::default,
     );
-    let ResponseBody::Stream(chunks) = forwarded_query.await.unwrap().response else {
+    let ResponseBody::Stream(chunks) = forwarded_query.await.unwrap().response.body else {
         panic!("expected a streaming body");
     };
     assert!(chunks.all(async |chunk| chunk.is_ok()).await);
@@ -120,7 +122,7 @@ async fn read_is_unregistered_before_its_response_ends() {
     let caller = client_caller();
     for row_count in (1..20).chain([20_000]) {
         let result = service.query(&caller, make_query_with_row_count(row_count), RowEncoder::default);
-        if let ResponseBody::Stream(chunks) = result.await.unwrap().response {
+        if let ResponseBody::Stream(chunks) = result.await.unwrap().response.body {
             assert!(chunks.all(async |chunk| chunk.is_ok()).await);
         }
         assert_eq!(service.reads().queries.count(), 0);
@@ -163,7 +165,7 @@ async fn slow_client_receives_full_result_from_spill_file() {
     let result = single_node
         .service
         .query(&caller, make_query_with_row_count(300_000), RowEncoder::default);
-    let ResponseBody::Stream(mut chunks) = result.await.unwrap().response else {
+    let ResponseBody::Stream(mut chunks) = result.await.unwrap().response.body else {
         panic!("expected a streaming body");
     };
     let mut slow_body = chunks.next().await.unwrap().unwrap().to_vec();
@@ -184,7 +186,7 @@ async fn slow_client_receives_full_result_from_spill_file() {
     let result = fast_node
         .service
         .query(&caller, make_query_with_row_count(300_000), RowEncoder::default);
-    let ResponseBody::Stream(chunks) = result.await.unwrap().response else {
+    let ResponseBody::Stream(chunks) = result.await.unwrap().response.body else {
         panic!("expected a streaming body");
     };
     let fast_body = chunks.map(|chunk| chunk.unwrap().to_vec()).concat().await;

@@ -135,7 +135,9 @@ impl Reader {
             }
             ReadLevel::Strong => index = self.writer.propose(Command::new(None), read.timeout).await?.index,
         }
-        if read.min_index > 0 {
+        if level == ReadLevel::Weak {
+            raft_node.wait_applied_as_leader(read.min_index, read.timeout).await?;
+        } else if read.min_index > 0 {
             raft_node.wait_applied(read.min_index, read.timeout).await?;
         }
         Ok(ReadConfirmation { index })

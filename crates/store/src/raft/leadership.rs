@@ -67,6 +67,26 @@ impl RaftNode {
         waited.unwrap_or(Err(Error::NotReady))
     }
 
+    /// Like [`Self::wait_applied`], but returns [`Error::NotLeader`] as soon as this node is not active. A deposed leader
+    /// may not receive the entry until its partition has healed.
+    pub(crate) async fn wait_applied_as_leader(&self, index: u64, timeout: Duration) -> Result<(), Error> {
+        if *self.state.applied.borrow() >= index {
+            return Ok(());
+        }
+        // Box the future, so that it does not enlarge the future of every read.
+        Box::pin(async {
+            let mut applied = std::pin::pin!(self.wait_applied(index, timeout));
+            loop {
+                // Nothing signals the loss of a quorum, so check periodically.
+                match tokio::time::timeout(self.timeouts.heartbeat_interval, &mut applied).await {
+                    Ok(result) => return result,
+                    Err(_) => self.require_leadership(Leadership::Active)?,
+                }
+            }
+        })
+        .await
+    }
+
     /// Like [`Self::is_leader`], for a caller that already has the `metrics`.
     pub(super) fn has_leadership(&self, metrics: &RaftMetrics, state: Leadership) -> bool {
         match state {

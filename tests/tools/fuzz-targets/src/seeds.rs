@@ -502,6 +502,7 @@ fn sample_peer_responses() -> impl Iterator<Item = PeerResponseKind> {
             fragment: Some(chunk.clone()),
             is_complete: false,
             substitute: None,
+            index: 7,
         }),
         PeerResponseKind::Fragment(chunk),
         PeerResponseKind::Failed(service::Error::new(service::FailureKind::Busy, "later")),

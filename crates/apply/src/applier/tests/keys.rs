@@ -332,7 +332,7 @@ fn write_first_sent_before_the_oldest_key_is_rejected() {
     };
     // No key has been evicted yet, so any unknown key is new.
     let first = ClientKey {
-        sent_us: sent(-1000),
+        since_index: 1,
         ..size_limited("first")
     };
     assert_eq!(error_code(&fixture.apply_write(keyed_write_at(0, first.clone()))), "");
@@ -343,59 +343,12 @@ fn write_first_sent_before_the_oldest_key_is_rejected() {
     assert_eq!((known.since_index, known.since_us), (17, sent(16)));
     let retried = fixture.apply_write(keyed_write_at(31, first));
     assert_eq!(error_code(&retried), "key_expired");
-    for (key, expected) in [
-        // A client's clock may be up to ten seconds ahead.
-        (
-            ClientKey {
-                sent_us: sent(25),
-                ..size_limited("a")
-            },
-            "key_expired",
-        ),
-        (
-            ClientKey {
-                sent_us: sent(27),
-                ..size_limited("b")
-            },
-            "",
-        ),
-        (
-            ClientKey {
-                since_index: 16,
-                ..size_limited("c")
-            },
-            "key_expired",
-        ),
-        (
-            ClientKey {
-                since_index: 18,
-                sent_us: sent(0),
-                ..size_limited("d")
-            },
-            "",
-        ),
-    ] {
-        assert_eq!(
-            error_code(&fixture.apply_write(keyed_write_at(31, key.clone()))),
-            expected,
-            "{key:?}"
-        );
+    for (since_index, expected) in [(16, "key_expired"), (17, ""), (0, "")] {
+        let key = ClientKey {
+            since_index,
+            ..size_limited(&format!("since {since_index}"))
+        };
+        let reply = fixture.apply_write(keyed_write_at(31, key));
+        assert_eq!(error_code(&reply), expected, "{since_index}");
     }
-    // The leader's clock runs ahead for a while. Keys stored during that time must not cause new writes to be rejected
-    // after the clock is corrected.
-    let year = 365 * 24 * 3600;
-    for other in 0..30 {
-        fixture.apply_write(keyed_write_at(year, size_limited(&format!("ahead {other}"))));
-    }
-    for second in [500, 520, 540] {
-        assert_eq!(
-            error_code(&fixture.apply_write(keyed_write_at(second, size_limited(&format!("right {second}"))))),
-            ""
-        );
-    }
-    let new = ClientKey {
-        sent_us: sent(539),
-        ..size_limited("new")
-    };
-    assert_eq!(error_code(&fixture.apply_write(keyed_write_at(541, new))), "");
 }

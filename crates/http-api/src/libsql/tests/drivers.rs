@@ -7,7 +7,7 @@ use store::error::TransactionLimit;
 
 use super::{batch_step, execute_sql, make_execute_request, post_pipeline};
 use crate::libsql::results::HranaError;
-use crate::tests::TestServer;
+use crate::tests::{TestResponse, TestServer};
 
 /// Runs `statements` on the stream of `baton`. Returns the next baton, and the result of the last statement.
 async fn run_on_stream(server: &TestServer, baton: &Value, statements: &[&str]) -> (Value, Value) {
@@ -23,18 +23,33 @@ fn error_codes(result: &Value) -> [&Value; 2] {
     [&result["error"]["code"], &result["error"]["extended_code"]]
 }
 
+/// Returns a batch in which each statement runs only if the previous one has succeeded, as our drivers send it.
+fn make_chained_batch(statements: &[&str]) -> Value {
+    let condition = |step: usize| step.checked_sub(1).map(|step| json!({ "type": "ok", "step": step }));
+    let steps = statements.iter().enumerate();
+    let steps: Value = steps
+        .map(|(step, sql)| batch_step(sql, json!(condition(step))))
+        .collect();
+    json!({ "type": "batch", "batch": { "steps": steps } })
+}
+
+fn reported_index(response: &TestResponse) -> Option<u64> {
+    response.header("x-quorlite-index").map(|index| index.parse().unwrap())
+}
+
 #[tokio::test]
-async fn stored_values_returns_infinities_and_invalid_text_exactly() {
+async fn plain_rows_preserve_every_value_and_its_storage_class() {
     let server = TestServer::start_leader().await;
     execute_sql(&server, "CREATE TABLE t(a)", json!([])).await;
-    let values = "9e999, -9e999, CAST(x'61ff' AS TEXT), 'é'";
-    let stored = concat!(
-        r#"[{"type":"float","value":9.0e+999},{"type":"float","value":-9.0e+999},"#,
-        r#"{"type":"text","base64":"Yf8"},{"type":"text","value":"é"}]"#
+    let values = "9e999, -9e999, CAST(x'61ff' AS TEXT), 'é', NULL, 1, 1.0, -0.0, 9223372036854775807, \
+        -9223372036854775808, x'', x'0001', '', CAST(x'61000a' AS TEXT), CAST(x'eda080' AS TEXT)";
+    let plain = concat!(
+        r#"[{"real":"Infinity"},{"real":"-Infinity"},{"text":"Yf8="},"é",null,1,1.0,-0.0,9223372036854775807,"#,
+        r#"-9223372036854775808,{"blob":""},{"blob":"AAE="},"","a\u0000\n",{"text":"7aCA"}]"#
     );
     let standard = concat!(
         r#"[{"type":"float","value":null},{"type":"float","value":null},"#,
-        r#"{"type":"text","value":"a\ufffd"},{"type":"text","value":"é"}]"#
+        r#"{"type":"text","value":"a\ufffd"},{"type":"text","value":"é"},{"type":"null"},"#
     );
     let read = format!("SELECT {values}");
     let write = format!("INSERT INTO t VALUES(1) RETURNING {values}");
@@ -48,12 +63,100 @@ async fn stored_values_returns_infinities_and_invalid_text_exactly() {
             ("/v3/pipeline", json!({ "requests": [batch] })),
             ("/v3/cursor", batch.clone()),
         ] {
-            for (query, expected) in [("?stored_values", stored), ("", standard)] {
+            for (query, expected) in [("?plain_rows", plain), ("", standard)] {
                 let response = server.post(&format!("{path}{query}"), &body.to_string()).await.body;
                 assert!(response.contains(expected), "{path}{query} {statements:?}: {response}");
             }
         }
     }
+}
+
+#[tokio::test]
+async fn plain_rows_of_a_cursor_are_lines_with_exact_reals() {
+    let server = TestServer::start_leader().await;
+    // Every power of two, from the smallest subnormal number to the largest.
+    let powers = "WITH RECURSIVE p(n, x) AS (VALUES (0, ?) UNION ALL SELECT n + 1, x * 2 FROM p WHERE n < 2097) \
+        SELECT x FROM p";
+    let statement = json!({ "sql": powers, "args": [{ "type": "float", "value": f64::from_bits(1) }] });
+    let body = json!({ "batch": { "steps": [{ "stmt": statement }] } });
+    let response = server.post("/v3/cursor?plain_rows", &body.to_string()).await.body;
+    let rows = response
+        .lines()
+        .filter_map(|line| line.strip_prefix('[')?.strip_suffix(']'));
+    let mut expected = f64::from_bits(1);
+    for number in rows {
+        assert!(number.contains(['.', 'e']), "{number} looks like an integer");
+        assert_eq!(number.parse::<f64>().unwrap().to_bits(), expected.to_bits(), "{number}");
+        expected *= 2.0;
+    }
+    assert!(expected.is_infinite(), "{response}");
+}
+
+#[tokio::test]
+async fn responses_report_the_index_that_they_have_read_or_written() {
+    let server = TestServer::start_leader().await;
+    execute_sql(&server, "CREATE TABLE t(a)", json!([])).await;
+    let streamed = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 50000) SELECT i FROM n";
+    for statements in [
+        &["INSERT INTO t VALUES(1)"][..],
+        &["SELECT * FROM t"],
+        &[streamed],
+        &["BEGIN", "SELECT * FROM t", "ROLLBACK"],
+        &["BEGIN IMMEDIATE", "INSERT INTO t VALUES(2)", "COMMIT"],
+    ] {
+        let batch = make_chained_batch(statements);
+        for (path, body) in [
+            ("/v3/pipeline", json!({ "requests": [batch] })),
+            ("/v3/cursor", batch.clone()),
+        ] {
+            let before = server.service().node().applied();
+            let response = server.post(path, &body.to_string()).await;
+            let writes = u64::from(statements.iter().any(|sql| sql.starts_with("INSERT")));
+            let expected = before + writes..=server.service().node().applied();
+            let index = reported_index(&response);
+            assert!(
+                index.is_some_and(|index| expected.contains(&index)),
+                "{path} {statements:?}: {index:?}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_statement_that_follows_begin_does_not_run_after_a_lock_timeout() {
+    let server = TestServer::start_leader().await;
+    execute_sql(&server, "CREATE TABLE t(a)", json!([])).await;
+    let (impatient, _) = run_on_stream(&server, &Value::Null, &["PRAGMA busy_timeout=1"]).await;
+    let (holder, _) = run_on_stream(&server, &Value::Null, &["BEGIN IMMEDIATE"]).await;
+    let (_, lone_begin) = run_on_stream(&server, &impatient, &["BEGIN IMMEDIATE"]).await;
+    let batch = make_chained_batch(&["BEGIN IMMEDIATE", "INSERT INTO t VALUES(1)"]);
+    let body = json!({ "baton": impatient, "requests": [batch, { "type": "get_autocommit" }] }).to_string();
+    let send = async |key: &str, attempt: &str, number: &str| {
+        let headers = [
+            ("idempotency-key", key),
+            ("x-quorlite-attempt", attempt),
+            ("x-quorlite-attempt-number", number),
+        ];
+        let response = server.send(Method::POST, "/v3/pipeline", &headers, &body).await;
+        assert_eq!(response.header("x-quorlite-next"), Some("done"), "{}", response.body);
+        serde_json::from_str::<Value>(&response.body).unwrap()
+    };
+    for (attempt, number) in [("first", "0"), ("resend", "1")] {
+        let response = send("blocked", attempt, number).await;
+        let steps = &response["results"][0]["response"]["result"];
+        assert_eq!(steps["step_results"], json!([null, null]), "{response}");
+        assert_eq!(steps["step_errors"], json!([lone_begin["error"], null]));
+        assert_eq!(response["results"][1]["response"]["is_autocommit"], true);
+    }
+    run_on_stream(&server, &holder, &["ROLLBACK"]).await;
+
+    // The resend replaces the transaction of the first attempt, although it does not wait for the lock.
+    send("lost", "first", "0").await;
+    let resent = send("lost", "resend", "1").await;
+    let (_, committed) = run_on_stream(&server, &resent["baton"], &["COMMIT"]).await;
+    assert_eq!(committed["type"], "ok", "{resent} {committed}");
+    let count = execute_sql(&server, "SELECT count(*) FROM t", json!([])).await;
+    assert_eq!(count["rows"][0][0]["value"], "1");
 }
 
 #[tokio::test]
