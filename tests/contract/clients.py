@@ -140,8 +140,8 @@ def start_proxy(shell, ports, retry_timeout_s):
             raise Failed(f"no response from the proxy: {error}") from error
         # Only a gateway's final status is passed on. Anything else must look like the response of a node.
         check(
-            response.status == 429 or "X-RQLITE-VERSION" in response.headers,
-            f"status {response.status} has no X-RQLITE-VERSION",
+            response.status == 429 or "X-Quorlite-Next" in response.headers,
+            f"status {response.status} has no X-Quorlite-Next",
         )
         return response
 

@@ -22,6 +22,15 @@ HOP_BY_HOP_HEADERS = ("connection", "content-length", "transfer-encoding")
 # With these statuses, a node or a gateway reports that it did not run the request.
 STATUSES_WITHOUT_EFFECT = ("node-401", "node-412", "node-503", "gateway-429")
 ERROR_CODES = {"node-412": "key_expired", "node-422": "TRANSACTION_UNKNOWN"}
+# The `X-Quorlite-Next` of each status, for a first attempt and for a resend.
+NEXT_STEPS = {
+    "node-401": ("done", "unknown"),
+    "node-412": ("refresh", "refresh"),
+    "node-422": ("unknown", "unknown"),
+    "node-502": ("resend-here", "resend-here"),
+    "node-503": ("retry", "retry"),
+    "node-504": ("resend", "resend"),
+}
 
 # The kernel kills a node when the thread that started it ends, so a connection's thread cannot restart the node.
 NODE_STARTER = ThreadPoolExecutor(1)
@@ -114,13 +123,13 @@ class Relay:
             def forward():
                 # A client takes a closed connection for another crash, so a slow restart must not be visible to it.
                 if path.startswith("/readyz") and not self._is_node_up.is_set():
-                    return self._make_error("node-503")
+                    return self._make_error("node-503", headers)
                 self._is_node_up.wait()
                 kept = {name: value for name, value in headers.items() if name.lower() not in HOP_BY_HOP_HEADERS}
                 return self.node.request(method, path, body or None, kept)
 
             fault, is_outage = self._choose_fault(port, path, headers, body)
-            client.sendall(self._apply(fault, (lambda: None) if is_outage else forward))
+            client.sendall(self._apply(fault, headers, (lambda: None) if is_outage else forward))
 
     def _choose_fault(self, port, path, headers, body):
         """Returns the fault for a request, and whether the request must not reach the node because of an outage."""
@@ -137,7 +146,7 @@ class Relay:
             self._start_outage_if_due()
             return fault, False
 
-    def _apply(self, fault, forward):
+    def _apply(self, fault, headers, forward):
         """Returns the bytes to send to the client before the connection is closed."""
         step_ended = self._step_ended
         if fault in ("drop", "refuse"):
@@ -159,13 +168,14 @@ class Relay:
             return b""
         if fault in ("none", "truncate"):
             return format_response(response)[: -10 if fault == "truncate" else None]
-        return format_response(self._make_error(fault))
+        return format_response(self._make_error(fault, headers))
 
-    def _make_error(self, fault):
+    def _make_error(self, fault, request_headers):
         sender, status = fault.split("-")
         if sender == "gateway":
             return Response(int(status), {"Content-Type": "text/html"}, b"<h1>injected by the relay</h1>")
-        headers = {"Content-Type": "application/json", "X-RQLITE-VERSION": "relay"}
+        is_resend = request_headers.get("X-Quorlite-Attempt", "first") != "first"
+        headers = {"Content-Type": "application/json", "X-Quorlite-Next": NEXT_STEPS[fault][is_resend]}
         if fault == "node-412":
             headers["X-Quorlite-Key-Since"] = self.offered_index = str(self.node.applied())
         message = "injected by the relay"

@@ -15,8 +15,8 @@ mod timeout;
 pub use crate::hint::{CREDENTIALS_HINT, add_connection_hint, is_tls_error};
 pub use crate::nodes::{MEMBERS_PATH, Member, NodePool, parse_members};
 pub use crate::retry::{
-    ATTEMPT_HEADER, AttemptFailure, KEY_SINCE_HEADER, Retry, RetryPolicy, TransportError, VERSION_HEADER,
-    is_gateway_error,
+    ATTEMPT_HEADER, AttemptFailure, KEY_SINCE_HEADER, NEXT_STEP_HEADER, NextStep, Retry, RetryPolicy, TransportError,
+    VERSION_HEADER, is_from_node, is_gateway_error,
 };
 pub use crate::settings::{
     ClientSettings, ClientTlsOptions, ConnectionTimeouts, Credentials, Endpoints, PORT_DEFAULT, Scheme, SettingsError,

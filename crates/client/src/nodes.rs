@@ -4,6 +4,9 @@
 //! when they leave the cluster, because another cluster may reuse their addresses. A node that is merely reported as
 //! unreachable stays in the pool, because the reporting node may itself be partitioned.
 //!
+//! The health checks also reveal the leader. The pool follows it only if a configured address is the advertised address
+//! of a voter. Any other address may be a gateway or a read replica, which the user has chosen on purpose.
+//!
 //! Timeouts start short, so that a client leaves a failed node quickly, and adapt to each node. For example, a node
 //! whose host name takes 5 s to resolve exceeds the connect timeout once, and then gets [`SLOW_CONNECT_TIMEOUT`].
 
@@ -14,7 +17,7 @@ use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use futures_util::stream::FuturesUnordered;
 use reqwest::header::{AUTHORIZATION, HeaderMap};
 use reqwest::{Method, RequestBuilder, Response, StatusCode, Url};
@@ -23,7 +26,7 @@ use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 
 use crate::hint::{CREDENTIALS_HINT, add_connection_hint};
-use crate::retry::{ATTEMPT_HEADER, KEY_SINCE_HEADER, TransportError, VERSION_HEADER, is_gateway_error};
+use crate::retry::{ATTEMPT_HEADER, KEY_SINCE_HEADER, TransportError, is_from_node, is_gateway_error};
 use crate::settings::{ClientSettings, ConnectionTimeouts, SettingsError};
 use crate::timeout::AdaptiveTimeout;
 
@@ -54,6 +57,11 @@ const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a log index is used for new idempotency keys. This is far below any practical retention period of keys.
 const KEY_SINCE_AGE_MAX: Duration = Duration::from_secs(5);
+
+/// The API path that returns the ID of a node's cluster.
+const CLUSTER_ID_PATH: &str = "status?key=store.cluster_id";
+/// The header in which the leader, and no other node, returns its own advertised URL.
+const LEADER_HEADER: &str = "x-quorlite-leader";
 
 const NO_KEYS_WARNING: &str = "could not confirm that the server is Quorlite, which is required to retry writes safely; a write whose \
      response is lost will not be retried";
@@ -97,6 +105,12 @@ impl NodePool {
     /// Returns the node that should receive the next request.
     pub fn current_host(&self) -> String {
         self.nodes.borrow().current_host().to_owned()
+    }
+
+    /// Returns the leader if [`Self::monitor`] has verified its address, and [`Self::current_host`] otherwise.
+    pub fn leader_or_current_host(&self) -> String {
+        let nodes = self.nodes.borrow();
+        nodes.leader_host().unwrap_or_else(|| nodes.current_host()).to_owned()
     }
 
     /// Returns the URL of `path` on `host`. `path` may include a query string, and has no leading slash.
@@ -311,7 +325,7 @@ impl NodePool {
     pub async fn reaches_node(&self, host: &str) -> bool {
         let request = self.request(Method::GET, &self.url(host, "readyz?noleader"));
         let response = self.send(request.timeout(self.health_check_timeout(host))).await;
-        response.is_ok_and(|response| response.headers().contains_key(VERSION_HEADER))
+        response.is_ok_and(|response| is_from_node(response.headers()))
     }
 
     /// Waits until [`Self::monitor`] has checked the health of every configured node once, and has tried to discover
@@ -339,7 +353,59 @@ impl NodePool {
         tokio::select! {
             never = self.run_health_checks() => never,
             never = self.run_discovery(log) => never,
+            never = self.follow_leader() => never,
         }
+    }
+
+    /// Verifies each node that reports that it is the leader, and then selects it.
+    async fn follow_leader(&self) -> Infallible {
+        let mut nodes = self.nodes.subscribe();
+        loop {
+            let _ = nodes.wait_for(|nodes| !nodes.leader_candidates().is_empty()).await;
+            let candidates = nodes.borrow().leader_candidates();
+            for host in candidates {
+                if self.is_in_cluster(&host).await {
+                    self.nodes.send_modify(|nodes| nodes.record_verified_leader(&host));
+                }
+            }
+            if !nodes.borrow().leader_candidates().is_empty() {
+                tokio::time::sleep(STATUS_INTERVAL).await;
+            }
+        }
+    }
+
+    /// Returns whether `host` is configured, or belongs to the same cluster as the configured nodes. An advertised
+    /// address such as `localhost:4001` can lead to a different cluster from this machine.
+    async fn is_in_cluster(&self, host: &str) -> bool {
+        if self.is_configured(host) {
+            return true;
+        }
+        let expected = self.nodes.borrow().cluster_id.clone();
+        expected.is_some() && expected == self.fetch_cluster_id(host).await
+    }
+
+    fn is_configured(&self, host: &str) -> bool {
+        self.settings
+            .endpoints
+            .hosts
+            .iter()
+            .any(|configured| configured == host)
+    }
+
+    /// Remembers the ID of the current node's cluster, if that node is configured.
+    async fn refresh_cluster_id(&self) {
+        let host = self.current_host();
+        if self.is_configured(&host)
+            && let Some(id) = self.fetch_cluster_id(&host).await
+        {
+            self.nodes.send_modify(|nodes| nodes.cluster_id = Some(id));
+        }
+    }
+
+    async fn fetch_cluster_id(&self, host: &str) -> Option<String> {
+        let request = self.request(Method::GET, &self.url(host, CLUSTER_ID_PATH));
+        let response = request.timeout(self.health_check_timeout(host)).send().await.ok()?;
+        serde_json::from_slice(&response.error_for_status().ok()?.bytes().await.ok()?).ok()
     }
 
     /// Returns why `host` rejects this client's requests, if the likely cause is a mistake in the connection settings.
@@ -374,7 +440,8 @@ impl NodePool {
         let mut last_status = String::new();
         loop {
             if Instant::now() >= next_discovery
-                && let Some(members) = self.discover(self.discovery_timeout()).await
+                && let (Some(members), ()) =
+                    join(self.discover(self.discovery_timeout()), self.refresh_cluster_id()).await
             {
                 // An unreachable voter is listed without a URL. If that voter's host is not known from an earlier
                 // refresh, repeat the discovery after the next health check instead of waiting for
@@ -434,8 +501,12 @@ impl NodePool {
     /// Returns a log message that identifies the current node, or reports that no node is ready.
     fn status_message(&self) -> String {
         let nodes = self.nodes.borrow();
-        match nodes.all[nodes.current].health {
-            Health::Ready => format!("forwarding requests to {}", nodes.current_host()),
+        let current = nodes.current_host();
+        match (nodes.all[nodes.current].health, nodes.leader_host()) {
+            (_, Some(leader)) if leader != current => {
+                format!("forwarding SQL to the leader {leader}, and other requests to {current}")
+            }
+            (Health::Ready, _) => format!("forwarding requests to {current}"),
             _ => "no node is ready, so requests will wait".to_owned(),
         }
     }
@@ -483,7 +554,8 @@ impl NodePool {
         node.map_or(HEALTH_CHECK_TIMEOUT_MIN, |node| node.timeout.current())
     }
 
-    /// Requests `/readyz` from `host`, and records the latency of any response and the current node's log index.
+    /// Requests `/readyz` from `host`, and records the latency of any response, whether the node is the leader, and the
+    /// current node's log index.
     async fn probe_health(&self, host: &str, timeout: Duration) -> Health {
         let request = self.add_credentials(self.slow_http().get(self.url(host, "readyz")));
         let request = request.header(&ATTEMPT_HEADER, "first");
@@ -498,11 +570,12 @@ impl NodePool {
         if 2 * latency > self.connect_timeout {
             self.record_slow_host(response.url());
         }
+        let is_leader = self.is_from_leader_at(host, response.headers());
         self.nodes.send_if_modified(|nodes| {
             if let Some(node) = nodes.all.iter_mut().find(|node| node.host == host) {
                 node.timeout.record_latency(latency);
             }
-            false
+            nodes.record_role(host, if is_leader { Role::ReportedLeader } else { Role::Other })
         });
         // Another node, or a node that is not ready, may be far behind the leader.
         if response.status() == StatusCode::OK && host == self.current_host() {
@@ -513,6 +586,13 @@ impl NodePool {
             status if is_gateway_error(status, response.headers()) => Health::Unready,
             _ => Health::Ready,
         }
+    }
+
+    /// Returns whether a response comes from the leader, and `host` is its advertised address. This is false for a
+    /// gateway, even if the gateway has selected the leader, and for any URL with a path prefix.
+    fn is_from_leader_at(&self, host: &str, headers: &HeaderMap) -> bool {
+        let advertised = headers.get(LEADER_HEADER).and_then(|url| url.to_str().ok());
+        advertised.is_some_and(|url| self.url(host, "").eq_ignore_ascii_case(&format!("{url}/")))
     }
 }
 
@@ -531,18 +611,40 @@ enum Health {
     Unresponsive,
 }
 
+/// What is known about a node's leadership.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Role {
+    /// The node is not the leader, or has failed since it last reported that it is.
+    Other,
+    /// The node's last health check reported that it is the leader, at the address that was checked.
+    ReportedLeader,
+    /// In addition, the node belongs to the cluster. At most one node has this role.
+    VerifiedLeader,
+}
+
 struct Node {
     host: String,
+    is_configured: bool,
     health: Health,
+    role: Role,
     timeout: AdaptiveTimeout,
 }
 
 impl Node {
-    fn new(host: String) -> Node {
+    fn discovered(host: String) -> Node {
         Node {
             host,
+            is_configured: false,
             health: Health::Ready,
+            role: Role::Other,
             timeout: INITIAL_HEALTH_CHECK_TIMEOUT,
+        }
+    }
+
+    fn configured(host: String) -> Node {
+        Node {
+            is_configured: true,
+            ..Node::discovered(host)
         }
     }
 }
@@ -562,6 +664,8 @@ struct NodeList {
     current: usize,
     /// The hosts of the cluster's voters, by node ID.
     voter_hosts: HashMap<String, String>,
+    /// The cluster ID that a configured node has reported.
+    cluster_id: Option<String>,
     /// When each node was last slow to connect or respond, by the authority of its URL.
     slow_hosts: HashMap<String, Instant>,
     /// Whether a node has identified itself as Quorlite.
@@ -574,9 +678,10 @@ struct NodeList {
 impl NodeList {
     fn new(hosts: &[String]) -> NodeList {
         NodeList {
-            all: hosts.iter().cloned().map(Node::new).collect(),
+            all: hosts.iter().cloned().map(Node::configured).collect(),
             current: 0,
             voter_hosts: HashMap::new(),
+            cluster_id: None,
             slow_hosts: HashMap::new(),
             is_quorlite: false,
             key_since: None,
@@ -588,19 +693,76 @@ impl NodeList {
         &self.all[self.current].host
     }
 
-    /// Records the result of a health check, and switches to `host` if it is ready and the current node is not. An older
-    /// result causes no switch, because that node may have frozen since. Returns whether the health changed.
+    /// Returns the nodes with `role` that may receive the requests for the leader.
+    fn followable_hosts(&self, role: Role) -> impl Iterator<Item = &str> {
+        let is_configured_voter = |node: &Node| {
+            let mut voters = self.voter_hosts.values();
+            node.is_configured && voters.any(|voter| voter.eq_ignore_ascii_case(&node.host))
+        };
+        // A configured leader has itself proved that it is a voter at its advertised address.
+        let followable = self
+            .all
+            .iter()
+            .filter(move |node| node.role == role && (node.is_configured || self.all.iter().any(is_configured_voter)));
+        followable.map(|node| node.host.as_str())
+    }
+
+    fn leader_host(&self) -> Option<&str> {
+        self.followable_hosts(Role::VerifiedLeader).next()
+    }
+
+    /// Returns the nodes that must be verified before they are followed.
+    fn leader_candidates(&self) -> Vec<String> {
+        self.followable_hosts(Role::ReportedLeader).map(str::to_owned).collect()
+    }
+
+    /// Records the role that `host` has reported. A leader stays verified. Returns whether the role changed.
+    fn record_role(&mut self, host: &str, role: Role) -> bool {
+        match self.all.iter_mut().find(|node| node.host == host) {
+            Some(node) if (node.role, role) != (Role::VerifiedLeader, Role::ReportedLeader) => {
+                std::mem::replace(&mut node.role, role) != role
+            }
+            Some(_) | None => false,
+        }
+    }
+
+    /// Selects `host` as the leader, unless it has failed or stepped down during its verification. It replaces the
+    /// previous leader, which may be frozen and unable to report the change.
+    fn record_verified_leader(&mut self, host: &str) {
+        if self
+            .followable_hosts(Role::ReportedLeader)
+            .any(|candidate| candidate == host)
+        {
+            for node in &mut self.all {
+                node.role = if node.host == host {
+                    Role::VerifiedLeader
+                } else {
+                    Role::Other
+                };
+            }
+        }
+    }
+
+    /// Records the result of a health check. If `host` is ready, it replaces a current node that is not ready. An older
+    /// result causes no switch, because that node may have frozen since. A configured node also replaces a discovered
+    /// node. Otherwise an election, during which no node is ready, could move requests away from it permanently.
+    ///
+    /// Returns whether the health changed.
     fn record_health(&mut self, host: &str, health: Health) -> bool {
         let Some(index) = self.all.iter().position(|node| node.host == host) else {
             return false;
         };
-        if health == Health::Ready && self.all[self.current].health != Health::Ready {
+        let current = &self.all[self.current];
+        if health != Health::Ready {
+            self.all[index].role = Role::Other;
+        } else if current.health != Health::Ready || (self.all[index].is_configured && !current.is_configured) {
             self.current = index;
         }
         std::mem::replace(&mut self.all[index].health, health) != health
     }
 
     fn fail_over_from(&mut self, host: &str) {
+        self.record_role(host, Role::Other);
         if self.current_host() == host {
             self.switch_to_next();
         }
@@ -631,7 +793,8 @@ impl NodeList {
         let mut known: HashMap<String, Node> = self.all.drain(..).map(|node| (node.host.clone(), node)).collect();
         for host in hosts {
             if self.all.iter().all(|node| node.host != host) {
-                self.all.push(known.remove(&host).unwrap_or_else(|| Node::new(host)));
+                self.all
+                    .push(known.remove(&host).unwrap_or_else(|| Node::discovered(host)));
             }
         }
         self.current = self.all.iter().position(|node| node.host == current).unwrap_or(0);

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use common::{Backoff, root_cause};
 use reqwest::StatusCode;
-use reqwest::header::{HeaderMap, HeaderName};
+use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 
 use crate::hint::add_connection_hint;
 
@@ -31,7 +31,9 @@ const LOST_ATTEMPT_BACKOFF_MIN: Duration = Duration::from_millis(100);
 /// A request is not executed again after this many attempts have failed with [`AttemptFailure::Lost`].
 const LOST_ATTEMPTS_MAX: u32 = 2;
 
-/// The header that distinguishes a node's response from a gateway's.
+/// The header in which a node states the [`NextStep`].
+pub static NEXT_STEP_HEADER: HeaderName = HeaderName::from_static("x-quorlite-next");
+/// The header that every response of Quorlite or rqlite has.
 pub const VERSION_HEADER: &str = "x-rqlite-version";
 /// The header that carries a log index from before the write was first sent. Nodes eventually evict old idempotency
 /// keys. If a node may have evicted keys that were stored after that index, it rejects the retry instead of possibly
@@ -46,6 +48,11 @@ pub static KEY_SINCE_HEADER: HeaderName = HeaderName::from_static("x-quorlite-ke
 /// The header also prevents a follower from resending the request, so that the client can count all attempts.
 pub static ATTEMPT_HEADER: HeaderName = HeaderName::from_static("x-quorlite-attempt");
 
+/// Returns whether a response comes from a node, as opposed to a gateway. rqlite has no [`NEXT_STEP_HEADER`].
+pub fn is_from_node(headers: &HeaderMap) -> bool {
+    headers.contains_key(&NEXT_STEP_HEADER) || headers.contains_key(VERSION_HEADER)
+}
+
 /// Returns whether a response is an error that a gateway, such as a load balancer, has generated. Such a response says
 /// nothing about a write. For example, Envoy responds with 503 if its connection breaks after the node has committed.
 pub fn is_gateway_error(status: StatusCode, headers: &HeaderMap) -> bool {
@@ -53,7 +60,37 @@ pub fn is_gateway_error(status: StatusCode, headers: &HeaderMap) -> bool {
         status,
         StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT
     );
-    is_upstream_failure && !headers.contains_key(VERSION_HEADER)
+    is_upstream_failure && !is_from_node(headers)
+}
+
+/// What to do after a response; see `docs/connecting/retries.md`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NextStep {
+    /// Stop. The response is the outcome of all attempts.
+    Done,
+    /// Stop. The response does not show whether an attempt has taken effect.
+    Unknown,
+    /// The attempt had no effect. Repeat it at once with the response's [`KEY_SINCE_HEADER`].
+    Refresh,
+    /// Make another attempt, if [`Retry::next_delay`] allows one.
+    Repeat(AttemptFailure),
+}
+
+impl NextStep {
+    /// Returns the step that a node has stated. Only a response without a step is classified by its status.
+    pub fn for_response(status: StatusCode, headers: &HeaderMap) -> NextStep {
+        match headers.get(&NEXT_STEP_HEADER).map(HeaderValue::as_bytes) {
+            Some(b"done") => NextStep::Done,
+            Some(b"refresh") => NextStep::Refresh,
+            Some(b"retry") => NextStep::Repeat(AttemptFailure::NoEffect),
+            Some(b"resend") => NextStep::Repeat(AttemptFailure::Timeout),
+            Some(b"resend-here") => NextStep::Repeat(AttemptFailure::Lost),
+            None if is_gateway_error(status, headers) => NextStep::Repeat(AttemptFailure::Gateway),
+            // An rqlite node has no leader.
+            None if status == StatusCode::SERVICE_UNAVAILABLE => NextStep::Repeat(AttemptFailure::NoEffect),
+            Some(_) | None => NextStep::Unknown,
+        }
+    }
 }
 
 /// Why a request received no complete response.

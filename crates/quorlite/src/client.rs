@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 use bytes::{Buf as _, Bytes};
 use client::{
     AdaptiveTimeout, ClientSettings, ConnectionTimeouts, MEMBERS_PATH, NodePool, Scheme, add_connection_hint,
-    is_gateway_error, is_tls_error, parse_members,
+    is_from_node, is_gateway_error, is_tls_error, parse_members,
 };
 use reqwest::header::{CONTENT_TYPE, LOCATION};
 use tokio::runtime::Runtime;
@@ -418,6 +418,11 @@ impl<'c> StreamedResponse<'c> {
     /// Returns a header's value, if it is present and valid text.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.response.headers().get(name)?.to_str().ok()
+    }
+
+    /// Returns whether the response comes from a node, as opposed to a gateway.
+    pub fn is_from_node(&self) -> bool {
+        is_from_node(self.response.headers())
     }
 
     /// Returns the headers for the session's next request, or `None` if the response contains no session state.

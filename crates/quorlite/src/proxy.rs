@@ -1,13 +1,13 @@
 //! `quorlite proxy` gives an application a single address that keeps working when any one node of a fault-tolerant
 //! cluster fails.
 //!
-//! The proxy forwards each HTTP request to one node. If that attempt fails and a retry is safe, the proxy retries the
-//! request on another node. For example, suppose that the leader crashes after committing an INSERT but before
-//! responding. Because the proxy attached an idempotency key to the request, it can resend the request to the next
-//! node, which returns the stored result instead of inserting the row twice.
+//! The proxy forwards each HTTP request to one node, and prefers the leader for SQL. If that attempt fails and a retry
+//! is safe, the proxy retries the request on another node. For example, suppose that the leader crashes after
+//! committing an INSERT but before responding. Because the proxy attached an idempotency key to the request, it can
+//! resend the request to the next node, which returns the stored result instead of inserting the row twice.
 //!
 //! ```text
-//!  client ──► listener ──► request ──► forward ──► current node of the NodePool ─┬─► response
+//!  client ──► listener ──► request ──► forward ──► a node of the NodePool ───────┬─► response
 //!                                         ▲                    │                 ├─► WebSocket tunnel
 //!                                         └─────── retry ◄─────┘                 └─► events: resumed on another node
 //! ```

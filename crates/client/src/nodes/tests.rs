@@ -102,6 +102,118 @@ fn unreachable_member_keeps_its_host() {
     );
 }
 
+const VOTERS: [(&str, &str); 3] = [("1", "http://a:1"), ("2", "http://b:1"), ("3", "http://c:1")];
+
+/// Records that `host` has reported that it is the leader, and has been verified. Returns the host for SQL.
+fn elect(pool: &NodePool, host: &str) -> String {
+    pool.nodes.send_modify(|nodes| {
+        nodes.record_role(host, Role::ReportedLeader);
+        nodes.record_verified_leader(host);
+    });
+    pool.leader_or_current_host()
+}
+
+#[test]
+fn the_leader_is_followed_only_if_a_voter_is_configured() {
+    for (configured, expected) in [("a:1", "b:1"), ("gateway:1", "gateway:1"), ("replica:1,c:1", "b:1")] {
+        let pool = make_pool(configured);
+        set_voters(&pool, &VOTERS);
+        assert_eq!(elect(&pool, "b:1"), expected, "{configured}");
+        assert!(configured.starts_with(&pool.current_host()));
+    }
+    assert_eq!(elect(&make_pool("a:1,b:1"), "b:1"), "b:1", "no membership is needed");
+}
+
+#[test]
+fn only_the_advertised_url_counts_as_the_leaders() {
+    let mut headers = HeaderMap::new();
+    headers.insert(LEADER_HEADER, "http://A:1".parse().unwrap());
+    for (url, host, expected) in [
+        ("a:1", "a:1", true),
+        ("gateway:1", "gateway:1", false),
+        ("a:1/prefix", "a:1", false),
+        ("https://a:1", "a:1", false),
+    ] {
+        assert_eq!(make_pool(url).is_from_leader_at(host, &headers), expected, "{url}");
+    }
+}
+
+#[test]
+fn requests_return_to_the_configured_node_when_the_leader_fails() {
+    let failures: [fn(&mut NodeList) -> bool; 3] = [
+        |nodes| nodes.record_health("b:1", Health::Unresponsive),
+        |nodes| nodes.record_role("b:1", Role::Other),
+        |nodes| {
+            nodes.fail_over_from("b:1");
+            true
+        },
+    ];
+    for fail in failures {
+        let pool = make_pool("a:1");
+        set_voters(&pool, &VOTERS);
+        assert_eq!(elect(&pool, "b:1"), "b:1");
+        pool.nodes.send_if_modified(fail);
+        assert_eq!(pool.leader_or_current_host(), "a:1");
+        pool.nodes.send_modify(|nodes| nodes.record_verified_leader("b:1"));
+        assert_eq!(
+            pool.leader_or_current_host(),
+            "a:1",
+            "the verification is older than the failure"
+        );
+    }
+}
+
+#[test]
+fn an_election_does_not_move_requests_from_the_configured_node_permanently() {
+    let pool = make_pool("a:1");
+    set_voters(&pool, &VOTERS);
+    assert_eq!(elect(&pool, "b:1"), "b:1");
+    assert_eq!(
+        elect(&pool, "c:1"),
+        "c:1",
+        "a frozen leader does not report that it was deposed"
+    );
+    for (host, health, expected) in [
+        ("a:1", Health::Unready, "a:1"),
+        ("c:1", Health::Ready, "c:1"),
+        ("a:1", Health::Ready, "a:1"),
+    ] {
+        pool.nodes.send_if_modified(|nodes| nodes.record_health(host, health));
+        assert_eq!(pool.current_host(), expected);
+    }
+}
+
+/// Starts a server that responds to every request with `cluster_id`. Returns its host.
+async fn serve_cluster_id(cluster_id: &'static str) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let host = listener.local_addr().unwrap().to_string();
+    tokio::spawn(async move {
+        loop {
+            let (mut socket, _) = listener.accept().await.unwrap();
+            Request::read_async(&mut socket).await.unwrap();
+            let response = Response::new(200, cluster_id).with_header("Connection", "close");
+            socket.write_all(&response.encode()).await.unwrap();
+        }
+    });
+    host
+}
+
+#[tokio::test]
+async fn the_leader_of_another_cluster_fails_verification() {
+    let configured = serve_cluster_id("\"ours\"").await;
+    let foreign = serve_cluster_id("\"theirs\"").await;
+    let pool = make_pool(&configured);
+    pool.refresh_cluster_id().await;
+    assert!(pool.is_in_cluster(&serve_cluster_id("\"ours\"").await).await);
+
+    // A failover to the foreign node does not make its cluster the expected one.
+    set_voters(&pool, &[("1", ""), ("2", &format!("http://{foreign}"))]);
+    pool.fail_over_from(&configured);
+    assert_eq!(pool.current_host(), foreign);
+    pool.refresh_cluster_id().await;
+    assert!(!pool.is_in_cluster(&foreign).await);
+}
+
 #[tokio::test]
 async fn late_response_to_a_health_check_extends_the_timeout() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

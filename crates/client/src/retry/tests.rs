@@ -43,3 +43,26 @@ fn gateway_errors_count_as_node_failures_but_failed_probes_do_not() {
         None
     );
 }
+
+#[test]
+fn only_a_response_without_a_next_step_is_classified_by_its_status() {
+    let stated = |step| Some(("x-quorlite-next", step));
+    for (status, header, expected) in [
+        (503, stated("done"), NextStep::Done),
+        (200, stated("retry"), NextStep::Repeat(NoEffect)),
+        (200, stated("resend"), NextStep::Repeat(Timeout)),
+        (200, stated("resend-here"), NextStep::Repeat(Lost)),
+        (412, stated("refresh"), NextStep::Refresh),
+        (503, stated("from-a-later-version"), NextStep::Unknown),
+        (503, Some((VERSION_HEADER, "v8.0.0")), NextStep::Repeat(NoEffect)),
+        (503, None, NextStep::Repeat(Gateway)),
+        (429, None, NextStep::Unknown),
+    ] {
+        let mut headers = HeaderMap::new();
+        if let Some((name, value)) = header {
+            headers.insert(name, HeaderValue::from_static(value));
+        }
+        let step = NextStep::for_response(StatusCode::from_u16(status).unwrap(), &headers);
+        assert_eq!(step, expected, "{status} {header:?}");
+    }
+}

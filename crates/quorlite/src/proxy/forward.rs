@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use client::{
-    AttemptFailure, KEY_SINCE_HEADER, NodePool, Retry, RetryPolicy, TransportError, VERSION_HEADER, is_gateway_error,
+    AttemptFailure, NEXT_STEP_HEADER, NextStep, NodePool, Retry, RetryPolicy, TransportError, VERSION_HEADER,
 };
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use http_body_util::combinators::UnsyncBoxBody;
@@ -21,18 +21,18 @@ use hyper::upgrade::OnUpgrade;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use ring::rand::SecureRandom as _;
-use serde::Deserialize;
 use tokio::sync::Semaphore;
 
 use crate::proxy::events::EventSplitter;
-use crate::proxy::request::{PendingRequest, is_dns_rebinding, read_body_prefix, remove_hop_by_hop_headers};
+use crate::proxy::request::{
+    PendingRequest, is_dns_rebinding, is_marked_as_resend, prefers_leader, read_body_prefix, remove_hop_by_hop_headers,
+};
 
 /// Maximum total size of all buffered request bodies. When this limit is reached, new requests wait for memory to be
 /// released.
 const TOTAL_BUFFER_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Number of response bytes to buffer before forwarding a response to the client. Buffering lets the proxy detect
-/// truncated responses and retryable errors while it can still retry. The response to a request that failed as a whole
-/// fits into this buffer.
+/// a truncated response while it can still retry.
 const RESPONSE_BUFFER_BYTES_MAX: usize = 64 * 1024;
 /// Minimum delay before the proxy reopens an event stream that has ended. The delay prevents a busy loop while the
 /// nodes are unavailable.
@@ -91,15 +91,25 @@ impl Forwarder {
     /// node, which cancels the request.
     pub async fn forward(self: Arc<Self>, request: Request<Incoming>) -> Response<ProxyBody> {
         let (mut head, body) = request.into_parts();
+        // A rejection describes only this attempt of the client.
+        let rejection_step = if is_marked_as_resend(&head.headers) {
+            "unknown"
+        } else {
+            "done"
+        };
         if self.is_loopback && is_dns_rebinding(&head) {
-            return self.stream_to_client(text_response(StatusCode::FORBIDDEN, INVALID_HOST_MESSAGE));
+            return self.stream_to_client(text_response(
+                StatusCode::FORBIDDEN,
+                rejection_step,
+                INVALID_HOST_MESSAGE,
+            ));
         }
         let client_upgrade = head.extensions.remove::<OnUpgrade>();
         let mut request = match PendingRequest::read(head, body, &self.buffer_budget, || self.generate_key()).await {
             Ok(request) => request,
             Err(error) => {
                 let text = format!("could not read the request: {error}\n");
-                return self.stream_to_client(text_response(StatusCode::BAD_REQUEST, &text));
+                return self.stream_to_client(text_response(StatusCode::BAD_REQUEST, rejection_step, &text));
             }
         };
         let retry = Retry::new(request.policy, self.retry_timeout);
@@ -136,12 +146,12 @@ impl Forwarder {
         // A client that resends its own request cannot know whether its earlier attempt failed at a gateway.
         let mut needs_probe = request.is_resent_by_client();
         loop {
-            if needs_probe && !self.wait_for_node(&mut retry).await {
-                return text_response(StatusCode::BAD_GATEWAY, OUTCOME_UNKNOWN_MESSAGE);
+            if needs_probe && !self.wait_for_node(request, &mut retry).await {
+                return bad_gateway_response(OUTCOME_UNKNOWN_MESSAGE);
             }
-            let host = self.nodes.current_host();
+            let host = self.choose_host(request);
             let (failure, response) = match self.attempt(&host, request, &mut retry).await {
-                Ok(response) if retry.may_have_taken_effect() && !describes_earlier_attempts(&response) => {
+                Ok(response) if retry.may_have_taken_effect() && hides_unknown_outcome(&response) => {
                     return rejected_resend_response(&host, response.status());
                 }
                 Ok(response) => return response,
@@ -154,17 +164,26 @@ impl Forwarder {
                 _ if failure == AttemptFailure::NoEffect
                     && (retry.may_have_taken_effect() || request.is_resent_by_client()) =>
                 {
-                    return text_response(StatusCode::BAD_GATEWAY, OUTCOME_UNKNOWN_MESSAGE);
+                    return bad_gateway_response(OUTCOME_UNKNOWN_MESSAGE);
                 }
                 _ => return response,
             }
         }
     }
 
-    /// Probes the hosts until a node responds at the current host. Returns false if `retry` times out first.
-    async fn wait_for_node(&self, retry: &mut Retry) -> bool {
+    /// Returns the host for the next attempt of `request`.
+    fn choose_host(&self, request: &PendingRequest) -> String {
+        if prefers_leader(&request.head) {
+            self.nodes.leader_or_current_host()
+        } else {
+            self.nodes.current_host()
+        }
+    }
+
+    /// Probes the hosts until a node responds at the host for `request`. Returns false if `retry` times out first.
+    async fn wait_for_node(&self, request: &mut PendingRequest, retry: &mut Retry) -> bool {
         loop {
-            let host = self.nodes.current_host();
+            let host = self.choose_host(request);
             let started_at = Instant::now();
             if self.nodes.reaches_node(&host).await {
                 return true;
@@ -198,12 +217,15 @@ impl Forwarder {
         };
         let failed = match received {
             Ok(Ok(response)) if !request.accesses_database() => return Ok(response),
-            Ok(Ok(response)) => match find_retryable_failure(request, retry, &response) {
-                None => return Ok(response),
+            Ok(Ok(response)) => match next_step(&response) {
+                NextStep::Refresh if has_stale_index(request, &response) => (AttemptFailure::NoEffect, response),
+                NextStep::Done | NextStep::Unknown | NextStep::Refresh => return Ok(response),
                 // Stay with this node. It has already detected that the leader failed, whereas other nodes may not have.
-                Some(AttemptFailure::Lost) => return Err((AttemptFailure::Lost, response)),
-                Some(AttemptFailure::Gateway) => (AttemptFailure::Gateway, gateway_error_response(host, &response)),
-                Some(failure) => (failure, response),
+                NextStep::Repeat(AttemptFailure::Lost) => return Err((AttemptFailure::Lost, response)),
+                NextStep::Repeat(failure @ AttemptFailure::Gateway) => {
+                    (failure, gateway_error_response(host, &response))
+                }
+                NextStep::Repeat(failure) => (failure, response),
             },
             Ok(Err(TransportError::Connect(reason))) => (AttemptFailure::NoEffect, unreachable_response(&reason)),
             Ok(Err(TransportError::ConnectionLost(_))) => (AttemptFailure::Lost, outcome_unknown_response(host)),
@@ -368,55 +390,22 @@ async fn run_tunnel(forwarder: Arc<Forwarder>, host: String, client: OnUpgrade, 
     }
 }
 
+fn next_step(response: &Response<NodeBody>) -> NextStep {
+    NextStep::for_response(response.status(), response.headers())
+}
+
 /// Returns whether a node has rejected the log index that the proxy sent with its own key.
 fn has_stale_index(request: &PendingRequest, response: &Response<NodeBody>) -> bool {
-    request.policy == RetryPolicy::WithPrivateKey
-        && response.status() == StatusCode::PRECONDITION_FAILED
-        && response.headers().contains_key(&KEY_SINCE_HEADER)
+    request.policy == RetryPolicy::WithPrivateKey && next_step(response) == NextStep::Refresh
 }
 
-/// Returns the failure that a response reports, if another attempt could succeed.
-fn find_retryable_failure(
-    request: &PendingRequest,
-    retry: &Retry,
-    response: &Response<NodeBody>,
-) -> Option<AttemptFailure> {
-    /// The top-level `code` field is present only if the request as a whole failed.
-    #[derive(Deserialize)]
-    struct Failure<'a> {
-        code: &'a str,
-        sqlite_code: Option<&'a str>,
-    }
-    let NodeBody { buffered, rest } = response.body();
-    match response.status() {
-        status if is_gateway_error(status, response.headers()) => return Some(AttemptFailure::Gateway),
-        _ if !response.headers().contains_key(VERSION_HEADER) => return None,
-        _ if has_stale_index(request, response) => return Some(AttemptFailure::NoEffect),
-        StatusCode::SERVICE_UNAVAILABLE => return Some(AttemptFailure::NoEffect),
-        StatusCode::BAD_GATEWAY => return Some(AttemptFailure::Lost),
-        StatusCode::GATEWAY_TIMEOUT => return Some(AttemptFailure::Timeout),
-        // Most responses contain no error code, so search for the field name before parsing the JSON.
-        _ if rest.is_some() || !buffered.windows(6).any(|word| word == b"\"code\"") => return None,
-        _ => {}
-    }
-    let failure = serde_json::from_slice::<Failure<'_>>(buffered).ok()?;
-    let is_resend = retry.may_have_taken_effect() || request.is_resent_by_client();
-    match failure.code {
-        // The node has determined that no attempt had an effect, which has used up the key.
-        "not_appended" if is_resend && failure.sqlite_code == Some("SQLITE_FULL") => None,
-        "not_appended" => Some(AttemptFailure::NoEffect),
-        "outcome_unknown" => Some(AttemptFailure::Lost),
-        _ => None,
-    }
-}
-
-/// Returns whether the final response to a resend is also the outcome of the earlier attempts. A rejection, such as
-/// status 401 or a gateway's 429, applies only to the resend.
-fn describes_earlier_attempts(response: &Response<NodeBody>) -> bool {
-    match response.status() {
-        StatusCode::CONFLICT | StatusCode::UNPROCESSABLE_ENTITY => response.headers().contains_key(VERSION_HEADER),
-        status => status.is_success(),
-    }
+/// Returns whether the final response to a resend looks like a plain rejection, such as status 401 or a gateway's 429,
+/// although an earlier attempt may have taken effect. Most clients of the proxy do not read the next step.
+fn hides_unknown_outcome(response: &Response<NodeBody>) -> bool {
+    let status = response.status();
+    let is_reported_in_body = status.is_success()
+        || (status == StatusCode::UNPROCESSABLE_ENTITY && response.headers().contains_key(&NEXT_STEP_HEADER));
+    next_step(response) != NextStep::Done && !is_reported_in_body
 }
 
 fn into_body(chunks: impl Stream<Item = io::Result<Bytes>> + Send + 'static) -> ProxyBody {
@@ -425,14 +414,14 @@ fn into_body(chunks: impl Stream<Item = io::Result<Bytes>> + Send + 'static) -> 
 
 fn unreachable_response(reason: &str) -> Response<NodeBody> {
     let text = format!("could not connect to any node (last tried {reason}); the request had no effect\n");
-    let mut response = text_response(StatusCode::SERVICE_UNAVAILABLE, &text);
+    let mut response = text_response(StatusCode::SERVICE_UNAVAILABLE, "retry", &text);
     response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(1));
     response
 }
 
 fn outcome_unknown_response(host: &str) -> Response<NodeBody> {
     let text = format!("no complete response from {host}: the request may or may not have taken effect\n");
-    text_response(StatusCode::BAD_GATEWAY, &text)
+    bad_gateway_response(&text)
 }
 
 /// Replaces a gateway's error, because the client would take status 503 to mean that the request had no effect.
@@ -440,7 +429,7 @@ fn gateway_error_response(host: &str, response: &Response<NodeBody>) -> Response
     let status = response.status().as_u16();
     let text =
         format!("the gateway at {host} responded with status {status}: the request may or may not have taken effect\n");
-    text_response(StatusCode::BAD_GATEWAY, &text)
+    bad_gateway_response(&text)
 }
 
 /// Replaces the rejection of a resend, because the client would take it to mean that the request had no effect.
@@ -450,11 +439,16 @@ fn rejected_resend_response(host: &str, status: StatusCode) -> Response<NodeBody
         "a response was lost, and {host} rejected the resend with status {status}: the request may or may not have \
          taken effect\n"
     );
-    text_response(StatusCode::BAD_GATEWAY, &text)
+    bad_gateway_response(&text)
 }
 
-/// Builds a response of the proxy itself. Its status means the same as a node's, so it has a node's version header.
-fn text_response(status: StatusCode, message: &str) -> Response<NodeBody> {
+/// Builds the response to a request whose outcome is unknown. The proxy itself is healthy, so a client can resend to it.
+fn bad_gateway_response(message: &str) -> Response<NodeBody> {
+    text_response(StatusCode::BAD_GATEWAY, "resend-here", message)
+}
+
+/// Builds a response of the proxy itself. It means the same as a node's, so it has a node's headers.
+fn text_response(status: StatusCode, next_step: &'static str, message: &str) -> Response<NodeBody> {
     let buffered = Bytes::from(message.to_owned());
     let mut response = Response::new(NodeBody { buffered, rest: None });
     *response.status_mut() = status;
@@ -462,5 +456,7 @@ fn text_response(status: StatusCode, message: &str) -> Response<NodeBody> {
     response.headers_mut().insert(CONTENT_TYPE, plain);
     let version = HeaderValue::from_static(concat!("v", env!("CARGO_PKG_VERSION")));
     response.headers_mut().insert(VERSION_HEADER, version);
+    let next_step = HeaderValue::from_static(next_step);
+    response.headers_mut().insert(&NEXT_STEP_HEADER, next_step);
     response
 }

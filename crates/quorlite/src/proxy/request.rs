@@ -1,5 +1,6 @@
 //! Prepares a client's request so that it can be sent to one node after another.
 
+use std::borrow::Cow;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -45,6 +46,9 @@ const LIBSQL_PATHS: [&str; 6] = [
 
 /// Path prefixes of the endpoints whose POST requests can be repeated harmlessly.
 const REPEATABLE_PATHS: [&str; 5] = ["/db/query", "/db/sql", "/db/subscribe", "/db/ticket", "/db/transaction"];
+
+/// Path prefixes of the other endpoints that run statements.
+const LEADER_PATHS: [&str; 4] = ["/db/execute", "/db/query", "/db/request", "/db/transaction"];
 
 /// A request that is being forwarded.
 pub struct PendingRequest {
@@ -145,10 +149,7 @@ impl PendingRequest {
     /// Returns whether the client has marked the request as a resend, so that its earlier attempt may have taken
     /// effect.
     pub fn is_resent_by_client(&self) -> bool {
-        self.head
-            .headers
-            .get(&ATTEMPT_HEADER)
-            .is_some_and(|attempt| attempt != "first")
+        is_marked_as_resend(&self.head.headers)
     }
 
     /// Returns the path, without its leading slash, and the query string to send to a node. The `redirect` parameter is
@@ -225,6 +226,27 @@ fn choose_retry_policy(head: &Parts) -> RetryPolicy {
     } else {
         RetryPolicy::IfNoEffect
     }
+}
+
+/// Returns whether `headers` mark a request as one whose earlier attempt may have taken effect.
+pub fn is_marked_as_resend(headers: &HeaderMap) -> bool {
+    headers.get(&ATTEMPT_HEADER).is_some_and(|attempt| attempt != "first")
+}
+
+/// Returns whether a request runs SQL that a follower would have to forward to the leader, or confirm with it.
+pub fn prefers_leader(head: &Parts) -> bool {
+    let path = head.uri.path();
+    let runs_sql = LEADER_PATHS.iter().any(|prefix| path.starts_with(prefix))
+        || (head.method == Method::POST && LIBSQL_PATHS.contains(&path))
+        || is_websocket_upgrade(head);
+    let mut parameters = form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
+    let stays_on_node = |(name, value): (Cow<'_, str>, Cow<'_, str>)| match &*name {
+        "level" => value.eq_ignore_ascii_case("none") || value.eq_ignore_ascii_case("auto"),
+        // Each node has its own queue, so a move could reorder the writes.
+        "queue" => true,
+        _ => false,
+    };
+    runs_sql && !parameters.any(stays_on_node)
 }
 
 /// Returns whether the client implements the retry contract itself: it sends a key and marks its attempts.

@@ -18,7 +18,6 @@
 
 use std::time::Duration;
 
-use client::VERSION_HEADER;
 use sql_syntax::{BeginMode, Control, StatementKind};
 
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
@@ -328,7 +327,7 @@ fn send_commit_or_rollback(session: &mut Session, statement: &str) -> Result<ser
     let request = OutgoingRequest::post("db/query?sqlite_code", Upload::sql(statement.to_owned()));
     let response = client.send(&request.in_session(&session.transaction.headers))?;
     // Only a node can report the outcome. A gateway's status 409, for example, may follow an attempt that has committed.
-    if response.header(VERSION_HEADER).is_none() {
+    if !response.is_from_node() {
         return Err(ClientError::Gateway(response.status()));
     }
     let headers = response.session_headers();

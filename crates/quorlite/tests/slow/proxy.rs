@@ -151,11 +151,42 @@ fn clients_see_no_errors_when_the_leader_freezes_or_crashes() {
     });
 }
 
+/// Returns the address of the node that runs a read at `level`. That node is the one that has received the read.
+fn find_reading_node(proxy: &Proxy, level: &str) -> Option<String> {
+    let request = Request::get(&format!("/db/query?q=SELECT+1&level={level}"));
+    let response = request.send(&proxy.address).unwrap();
+    response.headers.get("X-RQLITE-SERVED-BY").map(str::to_owned)
+}
+
+#[test]
+fn sql_follows_the_leader_but_local_reads_stay_on_the_configured_node() {
+    let nodes = Node::start_cluster();
+    let proxy = Proxy::start_for_cluster(nodes[1].port, "127.0.0.1:0", 3);
+    let (gateway, requests) = start_response_dropping_relay(nodes[1].port, 0);
+    let behind_gateway = Proxy::start_for_cluster(gateway, "127.0.0.1:0", 4);
+    for leader in [&nodes[2], &nodes[0]] {
+        let transfer = Request::post("/leader?wait", format!(r#"{{"id":"{}"}}"#, leader.id()));
+        assert_eq!(transfer.send(&nodes[1].http_address()).unwrap().status, 200);
+        wait_until("the proxy to follow the leader", || {
+            find_reading_node(&proxy, "linearizable") == Some(leader.http_address())
+        });
+        wait_until("local reads to run on the configured node", || {
+            find_reading_node(&proxy, "none") == Some(nodes[1].http_address())
+        });
+    }
+    wait_until("a request to pass through the gateway", || {
+        send_request(&behind_gateway.address, "POST /db/query", "[\"SELECT 1\"]");
+        !requests.lock().is_empty()
+    });
+}
+
 #[test]
 fn a_follower_stops_waiting_for_a_frozen_leader() {
     let nodes = Node::start_cluster();
     nodes[0].execute("CREATE TABLE t (n)");
-    let proxy = Proxy::start_for_cluster(nodes[1].port, "127.0.0.1:0", 3);
+    // The relay's address is not a voter's, so the proxy does not follow the leader.
+    let (relay, _) = start_response_dropping_relay(nodes[1].port, 0);
+    let proxy = Proxy::start_for_cluster(relay, "127.0.0.1:0", 4);
     // Forward one write first, so that the follower has an open connection to the leader. After the leader is frozen,
     // the next request on that connection receives no response.
     assert_eq!(
@@ -343,7 +374,11 @@ fn a_frozen_node_holds_a_request_only_until_the_retry_timeout() {
     send_signal(node.pid(), Signal::STOP);
     let response = Request::get("/db/query?q=SELECT+1").send(&proxy.address).unwrap();
     assert_eq!(response.status, 502, "{response}");
-    assert!(response.headers.get("X-RQLITE-VERSION").is_some(), "{response}");
+    assert_eq!(
+        response.headers.get("X-Quorlite-Next"),
+        Some("resend-here"),
+        "{response}"
+    );
 }
 
 #[test]

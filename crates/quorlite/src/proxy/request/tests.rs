@@ -36,6 +36,24 @@ fn retry_policy_depends_on_method_and_url() {
 }
 
 #[test]
+fn only_sql_that_needs_the_leader_is_sent_to_it() {
+    for (line, expected) in [
+        ("POST /db/execute", true),
+        ("GET /db/query?q=SELECT&level=linearizable", true),
+        ("POST /db/transaction", true),
+        ("POST /v3/cursor?level=weak", true),
+        ("POST /v3/cursor?level=none", false),
+        ("GET /db/query?level=AUTO&q=SELECT", false),
+        ("POST /db/execute?queue", false),
+        ("GET /db/changes", false),
+        ("GET /status", false),
+        ("GET /", false),
+    ] {
+        assert_eq!(prefers_leader(&make_request_head(line, &[])), expected, "{line}");
+    }
+}
+
+#[test]
 fn a_statement_in_a_transaction_is_resent_only_in_a_session() {
     let headers = [(TRANSACTION_HEADER, "token"), (SESSION_HEADER, "state")];
     for line in ["POST /db/execute", "GET /db/query?q=SELECT"] {
