@@ -198,9 +198,26 @@ impl<'a> WriteAttempt<'a> {
             .chain(self.is_resend.then_some(("X-Quorlite-Attempt", "resend")))
     }
 
-    /// Interprets the HTTP response to this attempt, as documented in `docs/reference/error-codes.md`. `index` is the
-    /// value of the `X-Quorlite-Index` header. Returns `None` if the API must not respond in this way.
-    pub fn interpret_http_response(&self, status: u16, index: Option<&str>, body: &[u8]) -> Option<AttemptResult> {
+    /// Interprets the HTTP response to this attempt. `header` returns the value of a response header. Returns `None` if
+    /// the API must not respond in this way, e.g. because the next step contradicts the status or the body.
+    pub fn interpret_http_response<'h>(
+        &self,
+        status: u16,
+        header: impl Fn(&str) -> Option<&'h str>,
+        body: &[u8],
+    ) -> Option<AttemptResult> {
+        let result = self.interpret_status_and_body(status, header("X-Quorlite-Index"), body)?;
+        let is_consistent = match header("X-Quorlite-Next")? {
+            "done" => result != AttemptResult::Unknown,
+            "retry" => result == AttemptResult::Rejected,
+            "resend" | "resend-here" | "unknown" => result == AttemptResult::Unknown,
+            _ => false,
+        };
+        is_consistent.then_some(result)
+    }
+
+    /// Interprets a response as documented in `docs/reference/error-codes.md`. `index` is its `X-Quorlite-Index`.
+    fn interpret_status_and_body(&self, status: u16, index: Option<&str>, body: &[u8]) -> Option<AttemptResult> {
         let envelope = match status {
             // A resend must not receive status 503, which would deny that the earlier attempt had an effect.
             503 if !self.is_resend => return Some(AttemptResult::Rejected),

@@ -58,8 +58,8 @@ impl HttpTransport {
             Err(SendError::NotSent) => return AttemptResult::Rejected,
             Err(SendError::NoResponse) => return AttemptResult::Unknown,
         };
-        let index = response.headers.get("X-Quorlite-Index");
-        let Some(result) = attempt.interpret_http_response(response.status, index, &response.body) else {
+        let header = |name: &str| response.headers.get(name);
+        let Some(result) = attempt.interpret_http_response(response.status, header, &response.body) else {
             self.fail(format!("n{} responded to {target} with {response}", node + 1));
             return AttemptResult::Unknown;
         };

@@ -4,7 +4,7 @@ use super::{AttemptResult, WriteAttempt};
 
 fn interpret_error_code(code: &str) -> AttemptResult {
     let body = format!(r#"{{"results":[],"error":"failed","code":"{code}"}}"#);
-    let result = WriteAttempt::new(&[]).interpret_http_response(200, None, body.as_bytes());
+    let result = WriteAttempt::new(&[]).interpret_status_and_body(200, None, body.as_bytes());
     result.unwrap()
 }
 
@@ -16,7 +16,7 @@ fn only_a_first_attempt_may_be_rejected_with_status_503() {
         ..first
     };
     let interpret =
-        |attempt: WriteAttempt<'_>| [503, 504, 500].map(|status| attempt.interpret_http_response(status, None, b""));
+        |attempt: WriteAttempt<'_>| [503, 504, 500].map(|status| attempt.interpret_status_and_body(status, None, b""));
     assert_eq!(interpret(first), [Some(AttemptResult::Rejected), None, None]);
     assert_eq!(interpret(resend), [None, Some(AttemptResult::Unknown), None]);
 }
@@ -36,4 +36,12 @@ fn only_two_error_codes_leave_the_outcome_unknown() {
     assert!(
         matches!(interpret_error_code("other"), AttemptResult::Completed { results, .. } if results.error.is_some())
     );
+}
+
+#[test]
+fn the_next_step_must_agree_with_the_body() {
+    let body = br#"{"results":[],"error":"lost","code":"outcome_unknown"}"#;
+    let interpret = |step| WriteAttempt::new(&[]).interpret_http_response(200, |_| step, body);
+    assert_eq!(interpret(Some("resend-here")), Some(AttemptResult::Unknown));
+    assert_eq!([Some("done"), Some("retry"), None].map(interpret), [None, None, None]);
 }

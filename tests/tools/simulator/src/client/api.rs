@@ -45,7 +45,7 @@ impl SimTransport {
         };
         // A request error comes without results, and does not depend on the contents of a database.
         let is_untrusted = |rows: &[_]| !rows.is_empty() && (was_untrusted || is_any_database_corrupt(&self.world));
-        match attempt.interpret_http_response(response.status, response.headers.get(INDEX_HEADER), &response.body) {
+        match attempt.interpret_http_response(response.status, |name| response.headers.get(name), &response.body) {
             Some(AttemptResult::Completed { index, results }) if is_untrusted(&results.rows) => {
                 self.distrust_results(index, &results)
             }
