@@ -20,7 +20,6 @@ import (
 type executeResponse struct {
 	Results []struct{ Error string }
 	Error   string
-	Code    string
 }
 
 var client = http.Client{Timeout: 10 * time.Second}
@@ -33,19 +32,14 @@ func execute(nodes []string, statements ...any) error {
 	}
 	key, attempt := rand.Text(), "first"
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); {
-		reply, err := send(nodes[0], key, attempt, body)
-		if err != nil || reply.Code == "outcome_unknown" {
+		step, text, err := send(nodes[0], key, attempt, body)
+		switch {
+		case err != nil, step == "resend", step == "resend-here":
 			attempt = "resend"
-		} else if reply.Code != "not_appended" {
-			for _, result := range reply.Results {
-				if result.Error != "" {
-					return errors.New(result.Error)
-				}
-			}
-			if reply.Error != "" {
-				return errors.New(reply.Error)
-			}
-			return nil
+		case step == "done":
+			return findError(text)
+		case step != "retry":
+			return errors.New("the write may or may not have been applied: " + string(text))
 		}
 		first := nodes[0]
 		copy(nodes, nodes[1:])
@@ -55,35 +49,44 @@ func execute(nodes []string, statements ...any) error {
 	return errors.New("no node responded before the timeout")
 }
 
-// send returns an error if the outcome is unknown, e.g. because the node is unreachable or has disconnected.
-func send(node, key, attempt string, body []byte) (reply executeResponse, err error) {
+// findError returns the first error in the body of a final response.
+func findError(text []byte) error {
+	var reply executeResponse
+	if json.Unmarshal(text, &reply) != nil {
+		return errors.New("the request was rejected: " + string(text))
+	}
+	for _, result := range reply.Results {
+		if result.Error != "" {
+			return errors.New(result.Error)
+		}
+	}
+	if reply.Error != "" {
+		return errors.New(reply.Error)
+	}
+	return nil
+}
+
+// send makes one attempt, and returns the next step and the body of the response. It returns an error if the node is
+// unreachable or has disconnected.
+func send(node, key, attempt string, body []byte) (step string, text []byte, err error) {
 	request, err := http.NewRequest("POST", node+"/db/execute", bytes.NewReader(body))
 	if err != nil {
-		return reply, err
+		return "", nil, err
 	}
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("Idempotency-Key", key)
 	request.Header.Set("X-Quorlite-Attempt", attempt)
 	response, err := client.Do(request)
 	if err != nil {
-		return reply, err
+		return "", nil, err
 	}
 	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	if err != nil {
-		return reply, err
+	step = response.Header.Get("X-Quorlite-Next")
+	if step == "" && response.StatusCode >= 502 && response.StatusCode <= 504 {
+		step = "resend" // A gateway has lost its connection to the node.
 	}
-	switch response.StatusCode {
-	case http.StatusOK:
-		err = json.Unmarshal(text, &reply)
-		return reply, err
-	case http.StatusServiceUnavailable:
-		return executeResponse{Code: "not_appended"}, nil
-	case http.StatusBadGateway, http.StatusGatewayTimeout:
-		return reply, errors.New(response.Status)
-	default:
-		return executeResponse{Error: string(text)}, nil
-	}
+	text, err = io.ReadAll(response.Body)
+	return step, text, err
 }
 
 func main() {

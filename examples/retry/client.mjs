@@ -9,21 +9,22 @@ async function execute(nodes, statements, timeoutMs = 30_000) {
   const headers = { "Content-Type": "application/json", "Idempotency-Key": randomUUID(), "X-Quorlite-Attempt": "first" };
   const request = { method: "POST", headers, body: JSON.stringify(statements) };
   for (const deadline = Date.now() + timeoutMs; Date.now() < deadline; ) {
-    let reply = { code: "outcome_unknown" };
+    let [step, text] = ["resend", ""];
     try {
       const response = await fetch(`${nodes[0]}/db/execute`, { ...request, signal: AbortSignal.timeout(10_000) });
-      const text = await response.text();
-      if (response.status === 503) reply = { code: "not_appended" };
-      else if (![502, 504].includes(response.status)) reply = response.ok ? JSON.parse(text) : { results: [], error: text };
+      text = await response.text();
+      step = response.headers.get("X-Quorlite-Next") ?? ([502, 503, 504].includes(response.status) ? "resend" : "unknown");
     } catch {
       // The node is unreachable, or the connection dropped. Try the next node.
     }
-    if (!["not_appended", "outcome_unknown"].includes(reply.code)) {
-      const failed = [reply, ...reply.results].find((part) => part.error);
+    if (step === "unknown") throw new Error(`the write may or may not have been applied: ${text}`);
+    if (step === "done") {
+      const reply = text.startsWith("{") ? JSON.parse(text) : { results: [], error: text };
+      const failed = [reply, ...reply.results].find((part) => "error" in part);
       if (failed) throw new Error(failed.error);
       return reply.results;
     }
-    if (reply.code === "outcome_unknown") headers["X-Quorlite-Attempt"] = "resend";
+    if (step !== "retry") headers["X-Quorlite-Attempt"] = "resend";
     nodes.push(nodes.shift());
     await new Promise((resolve) => setTimeout(resolve, 100));
   }

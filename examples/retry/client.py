@@ -15,29 +15,36 @@ import urllib.request
 import uuid
 
 
+def send(url, body, headers):
+    """Makes one attempt. Returns the next step and the body of the response."""
+    try:
+        try:
+            response = urllib.request.urlopen(urllib.request.Request(url, body, headers), timeout=10)
+        except urllib.error.HTTPError as error:
+            response = error
+        with response:
+            gateway_step = "resend" if response.status in (502, 503, 504) else "unknown"
+            return response.headers.get("X-Quorlite-Next", gateway_step), response.read().decode()
+    except (OSError, http.client.HTTPException):
+        return "resend", ""  # The node is unreachable, or the connection dropped.
+
+
 def execute(nodes, *statements, timeout_s=30):
     """Runs the statements exactly once and returns their results. Raises RuntimeError if one fails."""
     body = json.dumps(statements).encode()
     headers = {"Content-Type": "application/json", "Idempotency-Key": str(uuid.uuid4()), "X-Quorlite-Attempt": "first"}
     deadline = time.monotonic() + timeout_s
     while time.monotonic() < deadline:
-        try:
-            request = urllib.request.Request(f"{nodes[0]}/db/execute", body, headers)
-            with urllib.request.urlopen(request, timeout=10) as response:
-                reply = json.load(response)
-            if reply.get("code") not in ("not_appended", "outcome_unknown"):
-                errors = [part["error"] for part in [reply, *reply["results"]] if "error" in part]
-                if errors:
-                    raise RuntimeError(errors[0])
-                return reply["results"]
-            is_unknown = reply["code"] == "outcome_unknown"
-        except urllib.error.HTTPError as error:
-            if error.code not in (502, 503, 504):
-                raise RuntimeError(f"{error.code}: {error.read().decode()}") from error
-            is_unknown = error.code != 503
-        except (OSError, http.client.HTTPException):
-            is_unknown = True  # The node is unreachable, or the connection dropped. Try the next node.
-        if is_unknown:
+        step, text = send(f"{nodes[0]}/db/execute", body, headers)
+        if step == "unknown":
+            raise RuntimeError(f"the write may or may not have been applied: {text}")
+        if step == "done":
+            reply = json.loads(text) if text.startswith("{") else {"results": [], "error": text}
+            errors = [part["error"] for part in [reply, *reply["results"]] if "error" in part]
+            if errors:
+                raise RuntimeError(errors[0])
+            return reply["results"]
+        if step != "retry":
             headers["X-Quorlite-Attempt"] = "resend"
         nodes.append(nodes.pop(0))
         time.sleep(0.1)
