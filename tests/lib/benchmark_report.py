@@ -1,8 +1,7 @@
 """Formats the results of tests/performance/benchmark as Markdown tables and SVG plots, and updates the documentation.
 
 A section's results are a dictionary with its settings and a list of `cases`. Each case has a `title`, a number of
-`clients`, and `runs`, which maps a system's name to the load generator's report from each round. A report
-omits a percentile for which it has no samples.
+`clients`, and `runs`, which maps a system's name to the load generator's report from each round.
 """
 
 import json
@@ -23,7 +22,6 @@ LABELS = {
     "baseline": "Baseline build",
     "postgresql": "PostgreSQL",
     "rqlite": "rqlite",
-    "bare": "Bare server",
 }
 COLORS = ["#1f77b4", "#2ca02c", "#d95f02", "#888888", "#9467bd"]
 RAW_LABELS = {
@@ -87,34 +85,16 @@ def format_latency(runs, name):
     return " / ".join(format_ms(median(runs[name], field)) for field in ("p50_ms", "p99_ms"))
 
 
-def format_median_ms(runs, field):
-    runs = [run for run in runs if field in run]
-    return format_ms(median(runs, field)) if runs else "–"
-
-
 def format_tail_latency(case):
     rows = [
         [
             LABELS[name],
             format_rate(case["runs"], name),
-            *(format_median_ms(runs, field) for field in ("p50_ms", "p99_ms", "p999_ms", "p999_unpaused_ms")),
-            f"{median(runs, 'pauses_per_s'):.1f}",
-            format_median_ms(runs, "pause_p50_ms"),
+            *(format_ms(median(case["runs"][name], field)) for field in ("p50_ms", "p99_ms", "p999_ms")),
         ]
         for name in list_systems([case])
-        for runs in [case["runs"][name]]
     ]
-    header = [
-        "System",
-        "Writes/s",
-        "p50 (ms)",
-        "p99 (ms)",
-        "p99.9 (ms)",
-        "p99.9 outside pauses (ms)",
-        "Pauses/s",
-        "Median pause (ms)",
-    ]
-    return format_table(header, rows)
+    return format_table(["System", "Writes/s", "p50 (ms)", "p99 (ms)", "p99.9 (ms)"], rows)
 
 
 def format_builds(cases):
@@ -219,7 +199,7 @@ def format_summary(results):
         ("transactions", "`BEGIN CONCURRENT`", 64, "Transactions with `BEGIN CONCURRENT`"),
     ]
     cases = [
-        {**case, "title": label, "runs": {system: runs for system, runs in case["runs"].items() if system != "bare"}}
+        {**case, "title": label}
         for name, title, clients, label in highlights
         for case in results["sections"].get(name, {}).get("cases", [])
         if (case["title"], case["clients"]) == (title, clients)

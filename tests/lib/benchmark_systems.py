@@ -1,4 +1,4 @@
-"""The systems that tests/performance/benchmark compares: Quorlite or rqlite, PostgreSQL, and the bare servers.
+"""The systems that tests/performance/benchmark compares: Quorlite or rqlite, and PostgreSQL.
 
 Each system starts with the same tables, and is driven by the same load generator, `loadgen load`.
 """
@@ -11,14 +11,14 @@ import shutil
 import signal
 import subprocess
 
-from cluster import Cluster, Connection, Violation, check, die_with_parent, free_ports, output, wait_for
+from cluster import Cluster, Violation, check, die_with_parent, free_ports, output, wait_for
 from loadgen import ACCOUNTS, BALANCE, ROWS_PER_OPERATION, LoadRun, create_tables
 
 
 class System(contextlib.ExitStack):
     """Servers and their directory. As a context manager, stops the servers and removes the directory on exit.
 
-    A subclass implements `start(nodes)`, `address(workload)` and `count_rows()`.
+    A subclass implements `start(nodes)`, `address()`, `execute(sql)` and `query_integer(sql)`.
     """
 
     protocol = "http"
@@ -32,11 +32,13 @@ class System(contextlib.ExitStack):
         directory.mkdir()
         self.callback(shutil.rmtree, directory, ignore_errors=True)
 
-    def serve(self, *args):
-        """Starts `loadgen serve`, and returns the address on which it listens."""
+    def delayed(self, address):
+        """Returns an address that leads to `address` with the system's network delay."""
+        if not self.delay_ms:
+            return address
         process = self.enter_context(
             subprocess.Popen(
-                [self.loadgen, "serve", *map(str, args)],
+                [self.loadgen, "delay", address, str(self.delay_ms / 1e3)],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 text=True,
@@ -45,17 +47,13 @@ class System(contextlib.ExitStack):
         )
         self.callback(process.kill)
         line = process.stdout.readline()
-        check(line.startswith("listening "), f"could not start loadgen serve {args[0]}")
+        check(line.startswith("listening "), "could not start loadgen delay")
         return line.split()[1]
 
-    def delayed(self, address):
-        """Returns the address through which other nodes reach `address`."""
-        return self.serve("delay", address, self.delay_ms / 1e3) if self.delay_ms else address
-
-    def measure(self, groups, seconds, load_flags):
+    def measure(self, groups, seconds):
         """Runs groups of clients concurrently, e.g. [("read", 8), ("write", 8)]. Returns one report per group."""
-        flags = ["--protocol", self.protocol, "--seconds", seconds, "--warmup", min(0.2, seconds), *load_flags]
-        reports = LoadRun(self.loadgen, self.address(groups[0][0]), groups, *flags).reports()
+        flags = ["--protocol", self.protocol, "--seconds", seconds, "--warmup", min(0.2, seconds)]
+        reports = LoadRun(self.loadgen, self.address(), groups, *flags).reports()
         for (workload, _), report in zip(groups, reports):
             self.acknowledged_rows += report["completed"] * ROWS_PER_OPERATION.get(workload, 0)
             report["per_s"] *= ROWS_PER_OPERATION.get(workload, 1)
@@ -65,33 +63,23 @@ class System(contextlib.ExitStack):
     def wait_idle(self):
         """Waits for replicas to catch up, so that they do not take CPU time from the next system's run."""
 
-    def verify(self):
-        rows = self.count_rows()
-        check(
-            rows == self.acknowledged_rows,
-            f"{self.acknowledged_rows} rows were acknowledged, but {rows} exist",
-            Violation,
-        )
-
-
-class SqlSystem(System):
-    """A system that executes arbitrary SQL. A subclass also implements `execute(sql)` and `query_integer(sql)`."""
-
     def create_schema(self, **dialect):
         create_tables(self, **dialect)
         if self.has_deferred_key:
             self.execute("CREATE TABLE card (account INTEGER REFERENCES account DEFERRABLE INITIALLY DEFERRED)")
 
-    def count_rows(self):
-        return self.query_integer("SELECT count(*) FROM bench_write")
-
     def verify(self):
-        super().verify()
+        rows = self.query_integer("SELECT count(*) FROM bench_write")
+        check(
+            rows == self.acknowledged_rows,
+            f"{self.acknowledged_rows} rows were acknowledged, but {rows} exist",
+            Violation,
+        )
         total = self.query_integer("SELECT sum(balance) FROM account")
         check(total == ACCOUNTS * BALANCE, f"the total balance changed to {total}", Violation)
 
 
-class RaftCluster(SqlSystem):
+class RaftCluster(System):
     """Nodes of `quorlited` or `rqlited`. Uses only the flags and endpoints that the two have in common."""
 
     def __init__(self, binary, *args):
@@ -112,7 +100,7 @@ class RaftCluster(SqlSystem):
         self.create_schema()
         self.wait_idle()
 
-    def address(self, _workload):
+    def address(self):
         return f"127.0.0.1:{self.cluster.leader().http_port}"
 
     def execute(self, sql):
@@ -163,7 +151,7 @@ class PostgresInstallation:
         return done.stdout.strip()
 
 
-class Postgres(SqlSystem):
+class Postgres(System):
     """A primary, and a synchronous standby if there is more than one node. As in a Raft cluster of three, a commit then
     waits for an fsync on two servers. All settings are the defaults, except for the connection limit.
     """
@@ -181,7 +169,7 @@ class Postgres(SqlSystem):
             self.start_server("primary", self.port)
         else:
             self.start_server("primary", self.port, "synchronous_standby_names=*")
-            host, port = self.delayed(self.address(None)).split(":")
+            host, port = self.delayed(self.address()).split(":")
             self.start_server("standby", standby_port, f"primary_conninfo=host={host} port={port} user=postgres")
             wait_for(
                 lambda: self.execute("SELECT sync_state FROM pg_stat_replication") == "sync", "the synchronous standby"
@@ -223,7 +211,7 @@ class Postgres(SqlSystem):
 
         wait_for(is_ready, f"the PostgreSQL {name}", timeout_s=60)
 
-    def address(self, _workload):
+    def address(self):
         return f"127.0.0.1:{self.port}"
 
     def execute(self, sql):
@@ -232,25 +220,3 @@ class Postgres(SqlSystem):
 
     def query_integer(self, sql):
         return int(self.execute(sql))
-
-
-class BareServers(System):
-    """The minimal servers in tests/tools/loadgen: one for reads, and one for writes with zero or two followers."""
-
-    def start(self, nodes):
-        self.reader = self.serve("read", self.directory)
-        if nodes == 1:
-            self.writer = self.serve("write", self.directory)
-            return
-        followers = []
-        for name in ("first", "second"):
-            (self.directory / name).mkdir()
-            followers.append(self.delayed(self.serve("follower", self.directory / name)))
-        self.writer = self.serve("replicated", self.directory, *followers)
-
-    def address(self, workload):
-        return self.writer if workload == "write" else self.reader
-
-    def count_rows(self):
-        with contextlib.closing(Connection(int(self.writer.split(":")[1]))) as connection:
-            return connection.request("GET", "/status").json()["rows"]

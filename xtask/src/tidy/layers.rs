@@ -122,7 +122,7 @@ const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("prometheus-client", &["metrics"]),
     ("rusqlite", &["sqlite", "loadgen", "simulator", "fuzz-targets"]),
     ("anyhow", &["quorlited", "quorlite", "loadgen", "simulator", "chaos"]),
-    ("hyper", &["http-api", "quorlite", "loadgen"]),
+    ("hyper", &["http-api", "quorlite"]),
 ];
 
 /// An entry in one of a manifest's dependency tables.

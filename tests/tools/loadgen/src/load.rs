@@ -6,7 +6,6 @@
 
 mod client;
 mod http;
-mod pauses;
 mod postgres;
 mod schedule;
 
@@ -45,11 +44,8 @@ pub struct LoadOptions {
     #[arg(long, value_name = "N")]
     rate: Option<NonZeroU32>,
     /// Measure N operations in each group, without a warmup, instead of running for a fixed duration.
-    #[arg(long, value_name = "N", conflicts_with_all = ["seconds", "warmup", "rate", "detect_pauses"])]
+    #[arg(long, value_name = "N", conflicts_with_all = ["seconds", "warmup", "rate"])]
     operations: Option<NonZeroU64>,
-    /// Also report pauses of the whole machine. This wakes a thread every millisecond, and requires Linux.
-    #[arg(long)]
-    detect_pauses: bool,
 }
 
 impl LoadOptions {
@@ -98,7 +94,7 @@ impl Group {
         let recorder = RefCell::new(GroupRecorder {
             start,
             end,
-            operations: Vec::new(),
+            latencies: Vec::new(),
             completed: u64::from(clients),
             retries: 0,
         });
@@ -111,7 +107,7 @@ impl Group {
         recorder.retries += retries;
         let extends_measurement = match self.schedule {
             // A short measurement of a slow server is extended until it contains one operation.
-            Schedule::Timed { .. } => recorder.operations.is_empty(),
+            Schedule::Timed { .. } => recorder.latencies.is_empty(),
             // Omitting late operations would hide a stall at the end of the run.
             Schedule::Counted { .. } | Schedule::FixedRate { .. } => true,
         };
@@ -119,7 +115,7 @@ impl Group {
             recorder.end = recorder.end.max(operation.end);
         }
         if (recorder.start..=recorder.end).contains(&operation.end) {
-            recorder.operations.push(operation);
+            recorder.latencies.push(operation.end - operation.start);
         }
     }
 }
@@ -128,18 +124,19 @@ impl Group {
 struct GroupRecorder {
     start: Instant,
     end: Instant,
-    /// The operations that completed between `start` and `end`, including their retries.
-    operations: Vec<Range<Instant>>,
+    /// The latencies of the operations that completed between `start` and `end`, including their retries.
+    latencies: Vec<Duration>,
     /// Number of all completed operations, including those outside the measurement.
     completed: u64,
     retries: u64,
 }
 
 impl GroupRecorder {
-    fn report(&self, pauses: Option<&[Range<Instant>]>) -> Value {
+    fn report(&self) -> Value {
         let seconds = (self.end - self.start).as_secs_f64();
-        let latencies = sort_durations(self.operations.iter());
-        let mut report = json!({
+        let mut latencies = self.latencies.clone();
+        latencies.sort_unstable();
+        json!({
             "per_s": latencies.len() as f64 / seconds,
             "p50_ms": percentile_ms(&latencies, 500),
             "p99_ms": percentile_ms(&latencies, 990),
@@ -147,22 +144,8 @@ impl GroupRecorder {
             "max_ms": latencies.last().map(|latency| latency.as_secs_f64() * 1e3),
             "completed": self.completed,
             "retries": self.retries,
-        });
-        if let Some(pauses) = pauses {
-            let operations = self.operations.iter();
-            let unaffected = sort_durations(operations.filter(|operation| !pauses::is_affected(operation, pauses)));
-            report["p999_unpaused_ms"] = percentile_ms(&unaffected, 999).into();
-            report["pauses_per_s"] = (pauses.len() as f64 / seconds).into();
-            report["pause_p50_ms"] = percentile_ms(&sort_durations(pauses.iter()), 500).into();
-        }
-        report
+        })
     }
-}
-
-fn sort_durations<'a>(periods: impl Iterator<Item = &'a Range<Instant>>) -> Vec<Duration> {
-    let mut durations = Vec::from_iter(periods.map(|period| period.end - period.start));
-    durations.sort_unstable();
-    durations
 }
 
 /// Returns `None` if `sorted` is empty.
@@ -201,10 +184,6 @@ async fn run_groups(options: &LoadOptions) -> anyhow::Result<Value> {
     let began = Instant::now();
     let sizes = options.groups.iter().map(|&(_, count)| count);
     let groups = Vec::from_iter(sizes.map(|count| Rc::new(Group::new(options, count, began))));
-    let period = options.measured_period(began);
-    let watcher = options
-        .detect_pauses
-        .then(|| tokio::task::spawn_blocking(move || pauses::watch(period)));
     let mut running = JoinSet::new();
     for (group, client) in clients {
         running.spawn_local(run_client(client, Rc::clone(&groups[group]), began));
@@ -212,13 +191,7 @@ async fn run_groups(options: &LoadOptions) -> anyhow::Result<Value> {
     while let Some(outcome) = running.join_next().await {
         outcome??;
     }
-    let pauses = match watcher {
-        Some(watcher) => Some(watcher.await??),
-        None => None,
-    };
-    let reports = groups
-        .iter()
-        .map(|group| group.recorder.borrow().report(pauses.as_deref()));
+    let reports = groups.iter().map(|group| group.recorder.borrow().report());
     Ok(Value::from_iter(reports))
 }
 

@@ -4,19 +4,18 @@
 //!
 //! Absolute numbers depend mostly on the hardware, so `tests/performance/benchmark` compares Quorlite with other
 //! systems on the same machine. For that purpose, this program also provides a proxy that adds network delay, and the
-//! baselines: the disk, plain SQLite, and minimal ("bare") servers that do only the unavoidable work.
+//! baselines: the disk and plain SQLite.
 
 mod baselines;
 mod delay;
 mod load;
-mod servers;
 
 use std::io::Write as _;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Parser, Subcommand};
+use clap::Parser;
 use patched_sqlite as _;
 
 /// Generate load for tests and benchmarks. To run the whole benchmark, use tests/performance/benchmark.
@@ -31,26 +30,7 @@ enum Command {
         #[arg(value_parser = load::parse_seconds)]
         seconds: Duration,
     },
-    /// Run a server on a free port, and print its address.
-    #[command(subcommand)]
-    Serve(Server),
-}
-
-#[derive(Subcommand)]
-enum Server {
-    /// A bare server for point reads.
-    Read { dir: PathBuf },
-    /// A bare server for durable writes.
-    Write { dir: PathBuf },
-    /// A follower of the replicated server.
-    Follower { dir: PathBuf },
-    /// A bare server for durable writes that also waits for one of two followers.
-    Replicated {
-        dir: PathBuf,
-        first_follower: String,
-        second_follower: String,
-    },
-    /// A TCP proxy to TARGET that delays the data in each direction by SECONDS.
+    /// Run a TCP proxy to TARGET that delays the data in each direction by SECONDS, and print its address.
     Delay {
         target: SocketAddr,
         #[arg(value_parser = load::parse_seconds)]
@@ -62,21 +42,7 @@ fn main() -> anyhow::Result<()> {
     let report = match Command::parse() {
         Command::Load(options) => load::run(&options)?,
         Command::Baselines { dir, seconds } => baselines::measure_all(&dir, seconds)?,
-        Command::Serve(server) => return serve(server),
+        Command::Delay { target, seconds } => return delay::run(target, seconds),
     };
     Ok(writeln!(std::io::stdout(), "{report}")?)
-}
-
-fn serve(server: Server) -> anyhow::Result<()> {
-    match server {
-        Server::Read { dir } => servers::read::run(&dir),
-        Server::Write { dir } => servers::write::run(&dir),
-        Server::Follower { dir } => servers::replicated::run_follower(&dir),
-        Server::Replicated {
-            dir,
-            first_follower,
-            second_follower,
-        } => servers::replicated::run(&dir, [&first_follower, &second_follower]),
-        Server::Delay { target, seconds } => delay::run(target, seconds),
-    }
 }

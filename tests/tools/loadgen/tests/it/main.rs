@@ -1,6 +1,6 @@
-//! Tests the `loadgen` binary: the bare servers, the load generator and the delaying proxy.
+//! Tests the `loadgen` binary: the load generator and the delaying proxy.
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a test reports failure")]
 
-mod bare;
 mod load;
+mod servers;
