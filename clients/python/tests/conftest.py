@@ -5,9 +5,11 @@ import contextlib
 import os
 import shutil
 
+import django_site
 import pytest
 from cluster import Cluster
 from fault_proxy import FaultProxy
+from relayed_cluster import RelayedCluster
 from secure_node import start_secure_node
 from support import BlockingFacade
 
@@ -35,6 +37,32 @@ def make_cluster(tmp_path_factory):
         yield lambda size=3, flags=(): stack.enter_context(
             Cluster(size, binary, flags, directory=tmp_path_factory.mktemp("cluster"))
         )
+
+
+@pytest.fixture(scope="module")
+def shared_relayed_cluster(tmp_path_factory):
+    binary = shutil.which(os.environ.get("QUORLITED", "quorlited"))
+    with (
+        Cluster(3, binary, directory=tmp_path_factory.mktemp("cluster")) as cluster,
+        RelayedCluster(cluster) as relayed,
+    ):
+        yield relayed
+
+
+@pytest.fixture
+def relayed(shared_relayed_cluster):
+    """A healthy `RelayedCluster` without a delay, which has the empty table `t`."""
+    shared_relayed_cluster.network.round_trip_s = 0
+    shared_relayed_cluster.wait_healthy()
+    shared_relayed_cluster.cluster.leader().execute("DROP TABLE IF EXISTS t", "CREATE TABLE t (n)")
+    return shared_relayed_cluster
+
+
+@pytest.fixture
+def add_database(quorlite_url):
+    """Adds a database to Django's settings until the end of the test, and returns its connection."""
+    with contextlib.ExitStack() as stack:
+        yield lambda *args, **options: stack.enter_context(django_site.add_database(*args, **options))
 
 
 @pytest.fixture(scope="session")

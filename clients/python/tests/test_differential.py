@@ -105,6 +105,39 @@ def test_values(make_pair, consistency):
     pair.check("execute", "SELECT * FROM missing")
 
 
+def test_every_float_and_integer_survives_bit_for_bit(make_pair):
+    pair, seed = make_pair(), random.randrange(2**32)
+    print(f"seed {seed}")
+    generator = random.Random(seed)
+    values = [1e15, 1e16, 1e21, 1e22, 1e-7, 2.0**53, 2**53 + 1, 2.0**63, 2.2250738585072014e-308]
+    for code in "dq":
+        values += array.array(code, generator.randbytes(8 * 300))
+    pair.check("executemany", "INSERT INTO t (v) VALUES (?)", [(value,) for value in values])
+    pair.check("execute", "UPDATE t SET v = v RETURNING v")
+    pair.check("commit")
+    pair.check("execute", "SELECT v FROM t")
+
+
+def test_text_that_looks_like_an_encoded_value(make_pair):
+    pair = make_pair()
+    for text in ('{"blob":"AA=="}', '{"real":"Infinity"}', '{"text":"/w=="}', '{"baton":1}', "[1]", "\r", "\x85"):
+        pair.check("execute", 'SELECT ? AS "blob", x\'00\' AS "text"', (text,))
+        pair.check("execute", "INSERT INTO t (v) VALUES (?) RETURNING v AS real, 9e999", (text,))
+    pair.check("execute", "INSERT INTO t (v) VALUES (CAST(x'ff' AS TEXT)) RETURNING typeof(v)")
+    for db in pair.connections:
+        db.text_factory = lambda data: ("text", data)
+    pair.check("execute", "UPDATE t SET v = v RETURNING v, x'ff'")
+    pair.check("execute", "SELECT v, x'ff' FROM t")
+
+
+def test_converter_that_is_registered_after_the_first_query(make_pair, monkeypatch):
+    pair = make_pair(detect_types=sqlite3.PARSE_COLNAMES)
+    for converter in (None, len, bytes.upper):
+        if converter:
+            monkeypatch.setitem(sqlite3.converters, "LATE", converter)
+        pair.check("execute", """SELECT 'abc' AS "v [late]", 1""")
+
+
 def test_statements_and_errors(make_pair):
     pair = make_pair()
     for sql, *parameters in [

@@ -50,6 +50,8 @@ def project(tmp_path_factory):
     run_python("-m", "django", "startproject", "site_", ".", cwd=directory)
     shutil.copytree(pathlib.Path(__file__).parent / "django_app", directory / "django_app")
     (directory / "accounts.py").write_text(read_example_file(PAGE, "accounts.py"))
+    with (directory / "django_app" / "models.py").open("a") as models:
+        models.write(read_example_file(PAGE, "orders.py"))
     (directory / "small.py").write_text(SMALL_TEST)
     project = Project(directory)
     project.configure(

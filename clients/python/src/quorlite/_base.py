@@ -1,6 +1,5 @@
 """The parts of connections and cursors that are the same with and without asyncio."""
 
-import functools
 import math
 import sqlite3
 import sys
@@ -13,10 +12,9 @@ from quorlite._functions import Namespace
 from quorlite._result import Result
 from quorlite._row import Row
 from quorlite._session import Session, check_autocommit, check_isolation_level
-from quorlite._values import RowConverter, TextFactory
+from quorlite._values import Description, RowConverter, TextFactory, find_row_converter
 
 RowFactory = Callable[[Any, Any], Any]
-Description = tuple[tuple[str, None, None, None, None, None, None], ...]
 
 _NO_COLUMNS = RowConverter((), 0)
 
@@ -31,11 +29,6 @@ def _unsupported(name: str, hint: str) -> Callable[..., NoReturn]:
 
     method.__doc__ = "Raises `NotSupportedError`."
     return method
-
-
-@functools.lru_cache(maxsize=512)
-def _describe(names: tuple[str, ...]) -> Description | None:
-    return tuple((name, None, None, None, None, None, None) for name in names) or None
 
 
 class BaseConnection:
@@ -67,7 +60,7 @@ class BaseConnection:
     def in_transaction(self) -> bool:
         """Whether a transaction has begun, and has not been ended with `commit()` or `rollback()`."""
         self._session.check_open()
-        return self._session.in_transaction
+        return self._session.has_transaction
 
     @property
     def isolation_level(self) -> str | None:
@@ -180,8 +173,8 @@ class BaseCursor:
 
     def _load_result(self, result: Result) -> None:
         self._result = result
-        self._converter = RowConverter(self._result.columns, self._session.settings.detect_types)
-        self.description = _describe(tuple(self._converter.names))
+        self._converter = find_row_converter(result.columns, self._session.settings.detect_types)
+        self.description = self._converter.description
         self.rowcount = self._result.changes
 
     def _execute(self, sql: str, parameters: Any) -> Operation[None]:
@@ -198,8 +191,13 @@ class BaseCursor:
         return math.inf if count < 0 else count
 
     def _take_rows(self, count: float) -> list[Any]:
-        rows, text_factory = self._result.rows, self._owner.text_factory
-        taken = [self._converter.convert(rows.popleft(), text_factory) for _ in range(int(min(count, len(rows))))]
+        result = self._result
+        if not result.rows:
+            return []
+        rows = [result.rows.popleft() for _ in range(int(min(count, len(result.rows))))]
+        taken = self._converter.convert(
+            rows, self._owner.text_factory, may_have_invalid_text=result.may_have_invalid_text
+        )
         if self.row_factory is None:
             return taken
         factory: RowFactory = Row if self.row_factory is sqlite3.Row else self.row_factory

@@ -34,15 +34,24 @@ def connect(url: str, **options: Unpack[Options]) -> Connection:
     return Connection(session)
 
 
-def run_transaction(connection: Connection, work: Callable[[Connection], T], *, attempts: int = ATTEMPTS_DEFAULT) -> T:
-    """Calls `work(connection)` in a transaction that holds the write lock, commits, and returns the result of `work`.
+def run_transaction(
+    connection: Connection,
+    work: Callable[[Connection], T],
+    *,
+    mode: str = "IMMEDIATE",
+    attempts: int = ATTEMPTS_DEFAULT,
+) -> T:
+    """Calls `work(connection)` in a transaction, commits, and returns the result of `work`.
+
+    The default `mode` takes the write lock at the start. `"DEFERRED"` takes it at the first write, and `"CONCURRENT"`
+    never.
 
     After `RetryTransactionError`, runs the transaction again, up to `attempts` times in total. After any other
     exception, rolls back and raises it. `work` must not commit, and should have no effects outside the database.
     """
 
     def run_once() -> T:
-        connection._run(connection._session.begin_write_transaction())
+        connection._run(connection._session.begin_repeatable_transaction(mode))
         with connection, connection._session.forbid_commit():
             return work(connection)
 

@@ -3,8 +3,8 @@
 The contract has one rule: send the same bytes with the same key to the next node, and mark the request as a resend.
 The server then applies the request's write or COMMIT at most once, and reports the true outcome.
 
-A status says something about a write only if it came from a node. Envoy, for example, responds with 503 if the node
-crashes after it has committed the write.
+A node states the next step in the header `X-Quorlite-Next`, so the driver classifies only transport errors and the
+responses of gateways. Envoy, for example, responds with 503 if the node crashes after it has committed the write.
 """
 
 import contextlib
@@ -47,7 +47,11 @@ NODE_FAILURES_MAX = 2
 # How long a log index is used for new writes. This is far below any practical retention period of keys.
 _INDEX_AGE_MAX_S = 5.0
 
-_UNAVAILABLE_STATUSES = (502, 503, 504)
+_GATEWAY_FAILURE_STATUSES = (502, 503, 504)
+
+_NEXT_HEADER = b"x-quorlite-next"
+# With this header, any response includes a recent log index, and shows whether the node is the leader.
+_FIRST_ATTEMPT = "X-Quorlite-Attempt: first\r\n"
 
 _PROBE_PATH = "/readyz?noleader"
 _MEMBERS_PATH = "/nodes?ver=2&nonvoters&timeout=2s"
@@ -73,12 +77,17 @@ class Request:
     may_begin: bool = False
     # How much of a successful response is received while the request can still be resent.
     prefetch_bytes: float = math.inf
+    # Whether the request uses a node's local copy, and therefore does not follow the leader.
+    is_local: bool = False
+    # Makes a linearizable query a weak one that waits for this log index. It is cleared if an attempt fails.
+    min_index: int | None = None
     key: str = field(default_factory=_generate_key)
     # A log index from before any attempt that may have run. The cluster uses it to detect that the key has expired.
     key_since: int | None = None
     attempts: int = 0
     node_failures: int = 0
     may_have_run: bool = False
+    has_failed: bool = False
     has_met_gateway_error: bool = False
 
     def forbid_execution(self) -> None:
@@ -147,12 +156,21 @@ class _StatusError(AttemptError):
     """A node or a gateway responded, but could not handle the request."""
 
 
+class _NodeStatusError(_StatusError):
+    """The response came from a node."""
+
+
+class _LeaderFailedError(_NodeStatusError):
+    """The node that responded is healthy, but the leader behind it has failed."""
+
+
 class FailoverClient:
     """Sends requests to whichever node of a cluster is available. Not thread-safe."""
 
-    def __init__(self, pool: NodePool) -> None:
+    def __init__(self, pool: NodePool, node_count: int = 1) -> None:
+        """`node_count` is the number of nodes between which the caller alternates."""
         self.pool = pool
-        self._http = HttpClient(pool)
+        self._http = HttpClient(pool, node_count)
 
     def close(self) -> None:
         """Closes all network connections."""
@@ -171,16 +189,16 @@ class FailoverClient:
                 try:
                     response = yield from self._get(node, retry.node_timeout_s(node), "/version")
                     if not response.body.startswith(b"Quorlite "):
-                        may_recover |= response.status in _UNAVAILABLE_STATUSES
+                        may_recover |= response.status in _GATEWAY_FAILURE_STATUSES
                         raise _StatusError(node, f"not a Quorlite node, or not ready: {_describe(response)}")
                     if not response.is_from_node:
-                        raise _StatusError(node, "a gateway has removed the response header X-RQLITE-VERSION")
+                        raise _StatusError(node, "a gateway has removed the response header X-Quorlite-Next")
                 except AttemptError as error:
                     may_recover |= isinstance(error, ConnectTimeoutError | UnresponsiveError)
                     retry.record_failure(node, error)
                     self.pool.fail_over_from(node)
                 else:
-                    self.pool.current = node
+                    self.pool.current = self.pool.local = node
                     return
             if not may_recover or not (yield from retry.wait()):
                 raise UnavailableError(
@@ -190,7 +208,7 @@ class FailoverClient:
 
     def discover(self) -> Operation[None]:
         """Refreshes the discovered nodes. Keeps the known nodes after any failure, such as a missing permission."""
-        node = self.pool.current
+        node = self.pool.choose_node()
         with contextlib.suppress(AttemptError):
             yield from self._verify(node, NODE_TIMEOUT_S)
             cluster_id = yield from self._get_json(node, NODE_TIMEOUT_S, _CLUSTER_ID_PATH)
@@ -198,59 +216,108 @@ class FailoverClient:
             if members:
                 self.pool.set_members(cluster_id, members["nodes"])
 
-    def send(self, request: Request, timeout_s: float) -> Operation[Response]:
+    def check_leadership(self, node: Node) -> Operation[None]:
+        """Makes the pool follow `node`, if it is the leader of the pool's cluster."""
+        with contextlib.suppress(AttemptError):
+            if (yield from self._get(node, NODE_TIMEOUT_S, "/version", _FIRST_ATTEMPT)).is_from_leader:
+                yield from self._verify(node, NODE_TIMEOUT_S)
+                self.pool.record_role(node, is_leader=True)
+
+    def check_recovery(self, listed: Node) -> Operation[None]:
+        """Makes the pool return to a listed node, if it is ready."""
+        with contextlib.suppress(AttemptError):
+            response = yield from self._get(listed, NODE_TIMEOUT_S, "/readyz")
+            # A user without the `ready` permission learns only that the node is running.
+            if response.is_from_node and response.status < 500:
+                self.pool.return_to(listed)
+
+    def send(self, request: Request, timeout_s: float, node: Node | None = None) -> Operation[Response]:
         """Sends `request` until a node responds with status 200, or until `timeout_s` after the first failure.
 
-        Raises `OutcomeUnknownError` if the request may have committed, `UnavailableError` after the timeout, and
-        another `DatabaseError` if a node rejects the request.
+        The first attempt goes to `node`, if one is given. Raises `OutcomeUnknownError` if the request may have
+        committed, `UnavailableError` after the timeout, and another `DatabaseError` if a node rejects the request.
         """
-        if self.pool.is_initialized and self.pool.claim_discovery():
-            yield Spawn(_discover_in_background(self.pool))
+        pool = self.pool
+        if pool.is_initialized and pool.claim_discovery():
+            yield Spawn(_discover_in_background(pool))
+        if pool.is_initialized and not request.is_local:
+            # The checks run concurrently, so that a frozen node does not delay the others.
+            for candidate in pool.claim_leader_search():
+                yield Spawn(_check_leadership_in_background(pool, candidate))
+        for listed in pool.claim_recovery_check():
+            yield Spawn(_check_recovery_in_background(pool, listed))
         retry = _Retry(timeout_s)
         while True:
-            node, node_failures = self.pool.current, request.node_failures
+            node = node or (pool.local if request.is_local else pool.choose_node())
+            node_failures = request.node_failures
             try:
                 return (yield from self._attempt(request, node, retry.node_timeout_s(node)))
             except AttemptError as error:
                 retry.record_failure(node, error)
+                request.has_failed, request.min_index = True, None
+                if not isinstance(error, _LeaderFailedError):
+                    # A node that could not reach the leader, e.g. during an election, can still read its local copy.
+                    is_running = isinstance(error, _NodeStatusError)
+                    pool.fail_over_from(node, keeps_local_reads=is_running and not request.is_local)
+                    node = None
             has_node_failed = request.node_failures > node_failures
             if not (yield from retry.wait(_NODE_FAILURE_BACKOFF_S if has_node_failed else 0)):
                 reason = f"no node was available for {timeout_s:g} s ({retry.describe_failures()})"
                 raise request.make_error(reason, UnavailableError)
 
     def _attempt(self, request: Request, node: Node, timeout_s: float) -> Operation[Response]:
-        try:
+        """Returns a response with results. Raises `AttemptError` if there should be another attempt."""
+        if not node.is_listed:
             yield from self._verify(node, timeout_s)
-            if request.has_met_gateway_error:
-                yield from self._probe(node, timeout_s)
-            if request.may_commit and not request.may_have_run:
-                yield from self._refresh_index(node, timeout_s)
+        if request.has_met_gateway_error:
+            yield from self._probe(node, timeout_s)
+        if request.may_commit and not request.may_have_run:
+            yield from self._refresh_index(node, timeout_s)
+        had_run = request.may_have_run
+        response = yield from self._exchange(request, node, timeout_s)
+        if response.headers.get(_NEXT_HEADER) == b"refresh":
+            # This is normal for a read after a long idle period. The response has supplied a recent index.
+            request.may_have_run = had_run
             response = yield from self._exchange(request, node, timeout_s)
-            if _is_index_outdated(response):
-                # This is normal for a read after a long idle period. The response has supplied a recent index.
-                response = yield from self._exchange(request, node, timeout_s)
-        except AttemptError:
-            self.pool.fail_over_from(node)
-            raise
-        if response.status == 200 and response.is_from_node:
-            return response
-        raise self._handle_error_status(request, node, response)
+        match response.headers.get(_NEXT_HEADER):
+            case b"done" if response.status == 200:
+                return response
+            case b"done":
+                request.may_have_run = False
+            case b"retry" | b"refresh":
+                request.may_have_run = had_run
+                raise _NodeStatusError(node, _describe(response))
+            case b"resend":
+                raise _NodeStatusError(node, _describe(response))
+            case b"resend-here":
+                request.node_failures += 1
+                raise _LeaderFailedError(node, _describe(response))
+            case None if response.status in _GATEWAY_FAILURE_STATUSES:
+                # The gateway may have lost its connection because the request crashed the node.
+                request.node_failures += 1
+                request.has_met_gateway_error = True
+                raise _StatusError(node, _describe(response))
+            case None if 300 <= response.status < 500:
+                request.may_have_run = had_run
+        # After any other response, including the step `unknown`, the request may have run.
+        raise _make_rejection_error(request, response)
 
     def _exchange(self, request: Request, node: Node, timeout_s: float) -> Operation[Response]:
-        """Sends `request` once, and records whether it may have run."""
+        """Sends `request` once. It then counts as having run, unless the connection could not be established."""
         headers = request.start_attempt(self.pool.recent_index)
+        path = request.path if request.min_index is None else f"{request.path}&level=weak&min_index={request.min_index}"
         # Set this in advance, so that it is also correct if the caller is canceled.
         had_run, request.may_have_run = request.may_have_run, True
         try:
-            response = yield from self._http.request(node, timeout_s, request.path, request.body, headers)
-            yield from response.receive(request.prefetch_bytes if response.status == 200 else math.inf)
+            response = yield from self._http.request(node, timeout_s, path, request.body, headers)
+            if not response.is_complete:
+                yield from response.receive(request.prefetch_bytes if response.status == 200 else math.inf)
         except AttemptError as error:
             request.may_have_run = had_run or not isinstance(error, ConnectError)
             request.node_failures += isinstance(error, ConnectionLostError)
             raise
         self._record_index(response)
-        if _had_no_effect(response):
-            request.may_have_run = had_run
+        self.pool.record_role(node, is_leader=response.is_from_leader)
         return response
 
     def _record_index(self, response: Response) -> None:
@@ -265,30 +332,10 @@ class FailoverClient:
         """
         if time.monotonic() - self.pool.index_received_at < _INDEX_AGE_MAX_S:
             return
-        response = yield from self._get(node, timeout_s, "/version", "X-Quorlite-Attempt: first\r\n")
-        if response.status in _UNAVAILABLE_STATUSES and not response.is_from_node:
+        response = yield from self._get(node, timeout_s, "/version", _FIRST_ATTEMPT)
+        if response.status in _GATEWAY_FAILURE_STATUSES and not response.is_from_node:
             raise ConnectError(node, f"the gateway could not reach a node: {_describe(response)}")
         self._record_index(response)
-
-    def _handle_error_status(self, request: Request, node: Node, response: Response) -> Exception:
-        """Prepares the next attempt and returns an `AttemptError`, or returns the final error."""
-        status = response.status
-        if status not in _UNAVAILABLE_STATUSES and not _is_index_outdated(response):
-            hint = "; check the user and password, or the token" if status == 401 else ""
-            sender = node.address if response.is_from_node else f"a gateway at {node.address}"
-            reason = f"{sender} rejected the request: {_describe(response)}{hint}"
-            return request.make_error(reason, sqlite3.DataError if status == 413 else sqlite3.OperationalError)
-        if not response.is_from_node:
-            # The gateway may have lost its connection because the request crashed the node.
-            request.node_failures += 1
-            request.has_met_gateway_error = True
-            self.pool.fail_over_from(node)
-        elif status == 502:
-            # The node that responded is healthy. The leader behind it has failed.
-            request.node_failures += 1
-        else:
-            self.pool.fail_over_from(node)
-        return _StatusError(node, _describe(response))
 
     def _probe(self, node: Node, timeout_s: float) -> Operation[None]:
         """Raises `ConnectError` unless a node responds at the address of `node`.
@@ -341,16 +388,21 @@ def _discover_in_background(pool: NodePool) -> Operation[None]:
         yield from client.discover()
 
 
-def _is_index_outdated(response: Response) -> bool:
-    """Returns whether a node has rejected a first attempt, because its `X-Quorlite-Key-Since` is too old."""
-    return response.status == 412 and response.is_from_node
+def _check_leadership_in_background(pool: NodePool, node: Node) -> Operation[None]:
+    with contextlib.closing(FailoverClient(pool)) as client:
+        yield from client.check_leadership(node)
 
 
-def _had_no_effect(response: Response) -> bool:
-    """Returns whether `response` proves that its own attempt had no effect."""
-    if response.is_from_node and response.status in (422, 503):
-        return response.status == 503
-    return 300 <= response.status < 500
+def _check_recovery_in_background(pool: NodePool, listed: Node) -> Operation[None]:
+    with contextlib.closing(FailoverClient(pool)) as client:
+        yield from client.check_recovery(listed)
+
+
+def _make_rejection_error(request: Request, response: Response) -> sqlite3.Error:
+    hint = "; check the user and password, or the token" if response.status == 401 else ""
+    sender = response.node.address if response.is_from_node else f"a gateway at {response.node.address}"
+    reason = f"{sender} rejected the request: {_describe(response)}{hint}"
+    return request.make_error(reason, sqlite3.DataError if response.status == 413 else sqlite3.OperationalError)
 
 
 def _describe(response: Response) -> str:

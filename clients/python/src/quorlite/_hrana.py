@@ -3,11 +3,16 @@
 Queries use `/v3/cursor`, which streams rows. All other statements use `/v3/pipeline`, which reports the transaction
 state. Every request contains a batch of steps, each of which runs only if the previous step succeeded. The server
 stores nothing for a connection: each response contains a baton with the session's state, for the next request.
+
+The parameter `plain_rows` makes the server send each row as a JSON array, e.g. `[1,2.0,"a",null]`, which the `json`
+module decodes without any Python code. Only the values that JSON cannot represent are objects, e.g. `{"blob":"AAE="}`.
 """
 
 import base64
+import functools
 import json
 import math
+import re
 import sqlite3
 from collections import deque
 from collections.abc import Mapping, Sequence
@@ -21,9 +26,8 @@ from quorlite._result import Result
 from quorlite._settings import Consistency
 from quorlite._values import Column, InvalidText, Value
 
-# `stored_values` preserves infinities and text that is not valid UTF-8.
-PIPELINE_PATH = "/v3/pipeline?stored_values"
-_CURSOR_PATH = "/v3/cursor?stored_values"
+PIPELINE_PATH = "/v3/pipeline?plain_rows"
+_CURSOR_PATH = "/v3/cursor?plain_rows"
 
 # The server's limit is 32 MiB for the whole request, including the baton.
 _STEP_BYTES_MAX = 32 * 1024 * 1024 - 64 * 1024
@@ -35,10 +39,16 @@ _SKIPPED_MESSAGE = "the transaction was rolled back by an earlier error; run it 
 _encode_string = json.JSONEncoder(ensure_ascii=False).encode
 _decode_json = json.JSONDecoder().raw_decode
 
+_ROW_START = ord("[")
+# A quote inside a string is escaped, so this matches only the objects that stand for values.
+_VALUE_OBJECT = re.compile(r'\{"(?:blob|text|real)":')
+# The lines around the rows are the same for each execution of a query. A longer line is not worth caching.
+_CACHED_LINE_BYTES_MAX = 8192
 
-def make_cursor_path(consistency: Consistency, freshness_s: float | None) -> str:
+
+def make_cursor_path(consistency: Consistency | None, freshness_s: float | None) -> str:
     """Returns the path for queries. The server applies the consistency level only outside a transaction."""
-    path = _CURSOR_PATH if consistency == "linearizable" else f"{_CURSOR_PATH}&level={consistency}"
+    path = _CURSOR_PATH if consistency in (None, "linearizable") else f"{_CURSOR_PATH}&level={consistency}"
     # To the server, 0 means that there is no limit.
     return path if freshness_s is None else f"{path}&freshness={max(round(freshness_s * 1000), 1)}ms"
 
@@ -108,7 +118,7 @@ class PipelineResponse:
 
 def parse_pipeline(body: bytes | bytearray) -> PipelineResponse:
     """Parses a response from `PIPELINE_PATH`. Raises `ValueError` or `LookupError` if it is malformed."""
-    message = json.loads(body)
+    message = _decode_with_rows(body.decode())
     batch, state = message["results"]
     response = PipelineResponse(message["baton"], state.get("response", {}).get("is_autocommit"), [])
     if batch["type"] == "error":
@@ -126,7 +136,7 @@ def parse_pipeline(body: bytes | bytearray) -> PipelineResponse:
 
 def parse_step_result(step: Mapping[str, Any]) -> Result:
     """Returns the columns and rows of an element of `PipelineResponse.steps`."""
-    return Result(_parse_columns(step["cols"]), deque(map(_parse_row, step["rows"])))
+    return Result(_parse_columns(step["cols"]), deque(step["rows"]), may_have_invalid_text=True)
 
 
 def parse_baton(response: Response) -> str:
@@ -136,7 +146,7 @@ def parse_baton(response: Response) -> str:
 
 
 class CursorParser:
-    """Parses a response from `/v3/cursor`, which has one JSON object per line. The query is the last step."""
+    """Parses a response from `/v3/cursor`, which has one row or event per line. The query is the last step."""
 
     def __init__(self, step_count: int, fingerprint: Fingerprint | None) -> None:
         self.completed_steps = 0
@@ -146,48 +156,70 @@ class CursorParser:
     def parse(self, body: bytearray, result: Result) -> bool:
         """Moves the columns and all complete rows from `body` to `result`. Returns whether the result has ended."""
         end = body.rfind(b"\n") + 1
-        lines = body[:end].splitlines()
+        lines = bytes(body[:end]).splitlines()
         del body[:end]
-        events, _ = _decode_json((b"[%s]" % b",".join(lines)).decode())
-        for line, event in zip(lines, events, strict=True):
-            match event.get("type"):
-                case "row":
-                    result.rows.append(_parse_row(event["row"]))
-                case "step_begin":
-                    result.columns = _parse_columns(event["cols"])
-                case "step_end":
-                    self.completed_steps += 1
-                case "step_error" | "error":
-                    error = parse_error(event["error"])
-                    if self._fingerprint:
-                        self._fingerprint.finish(error)
-                    raise error
-                case "replication_index" if self.completed_steps < self._step_count:
-                    raise make_retry_error(_SKIPPED_MESSAGE)
-                case _:
-                    continue
-            if self._fingerprint:
+        if rows := [line for line in lines if line[0] == _ROW_START]:
+            text = (b"[%s]" % b",".join(rows)).decode()
+            result.rows.extend(_decode_with_rows(text))
+            result.may_have_invalid_text |= '{"text":' in text
+        # The first line contains the baton, which differs in a replay.
+        for line in lines if self._fingerprint else [line for line in lines if line[0] != _ROW_START]:
+            is_visible = line[0] == _ROW_START or (
+                not line.startswith(b'{"baton"') and self._handle_event(line, result)
+            )
+            if is_visible and self._fingerprint:
                 self._fingerprint.add(line)
         is_finished = self.completed_steps == self._step_count
         if is_finished and self._fingerprint:
             self._fingerprint.finish(None)
         return is_finished
 
+    def _handle_event(self, line: bytes, result: Result) -> bool:
+        """Returns whether the event is part of what the application sees."""
+        kind, content = _parse_cached_event(line) if len(line) <= _CACHED_LINE_BYTES_MAX else _parse_event(line)
+        match kind:
+            case "step_begin":
+                result.columns = content
+            case "step_end":
+                self.completed_steps += 1
+            case "step_error" | "error":
+                error = parse_error(content)
+                if self._fingerprint:
+                    self._fingerprint.finish(error)
+                raise error
+            case "replication_index" if self.completed_steps < self._step_count:
+                raise make_retry_error(_SKIPPED_MESSAGE)
+            case _:
+                return False
+        return True
 
-def _parse_columns(columns: Sequence[Mapping[str, Any]]) -> list[Column]:
-    return [Column(column["name"], column["decltype"] or "") for column in columns]
+
+def _parse_event(line: bytes) -> tuple[str | None, Any]:
+    """Returns the type of an event, and its columns or its error."""
+    event = _decode_json(line.decode())[0]
+    return event.get("type"), _parse_columns(event["cols"]) if "cols" in event else event.get("error")
 
 
-def _parse_row(row: Sequence[Mapping[str, Any]]) -> list[Value]:
-    return [_parse_value(value) for value in row]
+_parse_cached_event = functools.lru_cache(maxsize=512)(_parse_event)
 
 
-def _parse_value(value: Mapping[str, Any]) -> Value:
-    if value["type"] == "integer":
-        return int(value["value"])
-    if "base64" in value:
-        # The server omits the padding, and the decoder ignores any excess.
-        data = base64.b64decode(value["base64"] + "==")
-        return data if value["type"] == "blob" else InvalidText(data)
-    result: float | str | None = value.get("value")
-    return result
+def _parse_columns(columns: Sequence[Mapping[str, Any]]) -> tuple[Column, ...]:
+    return tuple(Column(column["name"], column["decltype"] or "") for column in columns)
+
+
+def _parse_object(fields: dict[str, Any]) -> Any:
+    match fields:
+        case {"blob": data}:
+            return base64.b64decode(data)
+        case {"text": data}:
+            return InvalidText(base64.b64decode(data))
+        case {"real": number}:
+            return float(number)
+    return fields
+
+
+_decode_json_with_objects = json.JSONDecoder(object_hook=_parse_object).raw_decode
+
+
+def _decode_with_rows(text: str) -> Any:
+    return (_decode_json_with_objects if _VALUE_OBJECT.search(text) else _decode_json)(text)[0]

@@ -23,6 +23,9 @@ HEALTH_CHECK_INTERVAL_S = 0.5
 # How often a waiting request looks at the result of the health check.
 _POLL_S = 0.1
 
+# The search for the leader and the health checks work without credentials.
+_ANONYMOUS_PATHS = ("/version", "/readyz")
+
 
 class AttemptError(Exception):
     """A request received no complete response. The message starts with the node's address."""
@@ -59,20 +62,21 @@ class _HttpConnection:
         """The address for health checks. It needs no DNS lookup, and reaches the same node if the name has several."""
         return Address(self.channel.peer_ip, self.node.address.port)
 
-    def is_reusable_for(self, node: Node) -> bool:
+    def is_reusable(self) -> bool:
         # After `fork`, two processes would receive each other's responses.
-        return self.node is node and self._process_id == os.getpid() and self.channel.is_reusable()
+        return self._process_id == os.getpid() and self.channel.is_reusable()
 
     def __del__(self) -> None:
         self.channel.close()
 
 
 class HttpClient:
-    """Sends requests, and keeps one idle connection for the next request. Not thread-safe."""
+    """Sends requests, and keeps idle connections to the `node_count` nodes that it used last. Not thread-safe."""
 
-    def __init__(self, pool: NodePool) -> None:
+    def __init__(self, pool: NodePool, node_count: int) -> None:
         self.pool = pool
-        self._idle: _HttpConnection | None = None
+        self._node_count = node_count
+        self._idle: dict[Node, _HttpConnection] = {}
         self._connections: weakref.WeakSet[_HttpConnection] = weakref.WeakSet()
 
     def request(
@@ -88,9 +92,10 @@ class HttpClient:
         `headers` consists of complete lines. `timeout_s` applies to each step of connecting and of the health checks.
         Raises `AttemptError`.
         """
-        if self._idle and not self._idle.is_reusable_for(node):
-            self._close_idle()
-        connection, self._idle = self._idle, None
+        connection = self._idle.pop(node, None)
+        if connection and not connection.is_reusable():
+            connection.channel.close()
+            connection = None
         try:
             if not connection:
                 connection = yield from _connect(self.pool, node, node.address, timeout_s)
@@ -107,18 +112,15 @@ class HttpClient:
 
     def release(self, connection: _HttpConnection) -> None:
         """Keeps a connection whose response is complete, for the next request."""
-        self._close_idle()
-        self._idle = connection
-
-    def _close_idle(self) -> None:
-        # The traceback of an earlier error can refer to the connection, so dropping it may not close it.
-        if self._idle:
-            self._idle.channel.close()
-        self._idle = None
+        if connection.node in self._idle or len(self._idle) == self._node_count:
+            replaced = connection.node if connection.node in self._idle else next(iter(self._idle))
+            # The traceback of an earlier error can refer to the connection, so dropping it may not close it.
+            self._idle.pop(replaced).channel.close()
+        self._idle[connection.node] = connection
 
     def close(self) -> None:
         """Closes all connections, including those of unfinished responses."""
-        self._idle = None
+        self._idle.clear()
         for connection in list(self._connections):
             connection.channel.close()
 
@@ -132,6 +134,7 @@ class Response:
         self.headers = self._message.headers
         # The part of the body that has been received. A reader deletes what it has consumed.
         self.body = self._message.body
+        self.node = connection.node
         self._client = client
         self._connection = connection
         self._timeout_s = timeout_s
@@ -148,7 +151,19 @@ class Response:
     @property
     def is_from_node(self) -> bool:
         """Whether a node has sent the response, and not a gateway such as nginx."""
-        return b"x-rqlite-version" in self.headers
+        return b"x-quorlite-next" in self.headers
+
+    @property
+    def is_from_leader(self) -> bool:
+        """Whether the request went directly to a node that considers itself the leader, and not through a gateway."""
+        url = self.headers.get(b"x-quorlite-leader")
+        return url is not None and self._client.pool.is_advertised_url(self.node, url.decode("latin-1"))
+
+    @property
+    def index(self) -> int | None:
+        """A log index that covers everything that the request has read or written, if the node has reported one."""
+        index = self.headers.get(b"x-quorlite-index", b"")
+        return int(index) if index.isdigit() else None
 
     def start(self, request: bytes) -> Operation[None]:
         """Sends the request and waits for the status."""
@@ -268,7 +283,8 @@ def _encode_request(pool: NodePool, node: Node, path: str, body: bytes | None, h
     # Some gateways compare the header with a host name that has no port.
     host = str(node.address).removesuffix(f":{HTTPS_PORT}" if settings.tls else ":80")
     head = f"{settings.prefix}{path} HTTP/1.1\r\nHost: {host}\r\n{headers}"
-    if settings.authorization:
+    # An advertised address such as localhost:4003 can lead to an unrelated server, which must not see the credentials.
+    if settings.authorization and (node.is_listed or node.is_verified or path not in _ANONYMOUS_PATHS):
         head += f"Authorization: {settings.authorization}\r\n"
     if body is None:
         return f"GET {head}\r\n".encode()

@@ -3,6 +3,11 @@
 All connections of a process with the same settings share one `NodePool`. A new connection therefore knows the
 discovered nodes even if the listed nodes have failed since. The pool has no lock, so it is safe to use after `fork`.
 Every update is a single assignment, and the worst result of a race is a redundant attempt.
+
+A follower forwards writes to the leader, which costs a round trip per statement. New work therefore goes to the leader,
+once a response has proved that the leader is reachable at its advertised address. Until then, requests go to the
+current node, and reads of a node's local copy always go to the local node. Both are the first listed node until that
+node fails, and both return from a discovered node to a listed node that has recovered.
 """
 
 import functools
@@ -20,6 +25,11 @@ DISCOVERY_INTERVAL_S = 10.0
 
 # How long a discovered node is skipped if there seems to be no route to it, or if it belongs to another cluster.
 _SKIP_S = 10.0
+
+# The time between two searches for the leader. It doubles with each search, up to the discovery interval.
+_LEADER_SEARCH_INTERVAL_MIN_S = 0.5
+# How often the listed nodes are checked while a discovered node replaces them.
+_RECOVERY_CHECK_INTERVAL_S = 2.0
 
 
 @dataclass
@@ -44,6 +54,19 @@ class Node:
     skipped_until: float = -math.inf
     health_check: HealthCheck | None = None
 
+    def bind(self) -> "NodeBinding":
+        return NodeBinding(self, self.failed_at)
+
+
+class NodeBinding(NamedTuple):
+    """A reference to a node that lasts until any request of the process finds that the node has failed."""
+
+    node: Node
+    failed_at: float
+
+    def find_node(self) -> Node | None:
+        return self.node if self.node.failed_at == self.failed_at else None
+
 
 class BuiltIn(NamedTuple):
     """A function or collation of the server, including its extensions."""
@@ -62,7 +85,8 @@ class NodePool:
         self.settings = settings
         self.tls = settings.tls.create_context() if settings.tls else None
         self.listed = tuple(Node(address, is_listed=True) for address in settings.addresses)
-        self.current = self.listed[0]
+        self.current = self.local = self.listed[0]
+        self.leader: Node | None = None
         self.cluster_id: str | None = None
         # The latest `X-Quorlite-Key-Since` that a node has sent. It can decrease, e.g. after a cluster is replaced.
         self.recent_index = 1
@@ -75,14 +99,64 @@ class NodePool:
         self.can_discover = settings.discover and not settings.prefix
         self._next_discovery_at = time.monotonic() + DISCOVERY_INTERVAL_S
         self._voters: Mapping[str, Node] = {}
+        # The nodes that the pool follows when they are the leader.
+        self._followed = self.listed if self.can_discover else ()
+        self._leader_searched_at = self._recovery_checked_at = -math.inf
+        self._leader_search_interval_s = _LEADER_SEARCH_INTERVAL_MIN_S
 
-    def fail_over_from(self, failed: Node) -> None:
+    def choose_node(self) -> Node:
+        """Returns the node for new work."""
+        return self.leader or self.current
+
+    def is_advertised_url(self, node: Node, url: str) -> bool:
+        """Returns whether requests to `node` go directly to the node that advertises `url`."""
+        address = _parse_advertised_address(self.settings.scheme, url)
+        return address == (node.address.host.lower(), node.address.port) and not self.settings.prefix
+
+    def record_role(self, node: Node, *, is_leader: bool) -> None:
+        """Starts or stops following `node`, which has just responded."""
+        if is_leader and node in self._followed:
+            self.leader, self._leader_search_interval_s = node, _LEADER_SEARCH_INTERVAL_MIN_S
+        elif self.leader is node:
+            self.leader = None
+
+    def claim_leader_search(self) -> Sequence[Node]:
+        """Returns the nodes that the caller should check for leadership now."""
+        if self.leader or (now := time.monotonic()) < self._leader_searched_at + self._leader_search_interval_s:
+            return ()
+        self._leader_searched_at = now
+        self._leader_search_interval_s = min(2 * self._leader_search_interval_s, DISCOVERY_INTERVAL_S)
+        # The current node reports its role with each response.
+        return [node for node in self._followed if node is not self.current and node.skipped_until <= now]
+
+    def claim_recovery_check(self) -> Sequence[Node]:
+        """Returns the listed nodes that the caller should check for readiness now."""
+        if self.current.is_listed and self.local.is_listed:
+            return ()
+        if (now := time.monotonic()) < self._recovery_checked_at + _RECOVERY_CHECK_INTERVAL_S:
+            return ()
+        self._recovery_checked_at = now
+        return self.listed
+
+    def return_to(self, listed: Node) -> None:
+        """Moves requests from a discovered node back to a listed node that is ready."""
+        if not self.current.is_listed:
+            self.current = listed
+        if not self.local.is_listed:
+            self.local = listed
+
+    def fail_over_from(self, failed: Node, *, keeps_local_reads: bool = False) -> None:
         """Selects the node whose last failure is the oldest, unless another node has been selected already."""
         now = failed.failed_at = time.monotonic()
         failed.is_verified = False
+        if self.leader is failed:
+            self.leader = None
+        nodes = (node for node in (*self.listed, *self._voters.values()) if node.skipped_until <= now)
+        replacement = min(nodes, key=lambda node: node.failed_at)
         if self.current is failed:
-            nodes = (node for node in (*self.listed, *self._voters.values()) if node.skipped_until <= now)
-            self.current = min(nodes, key=lambda node: node.failed_at)
+            self.current = replacement
+        if self.local is failed and not keeps_local_reads:
+            self.local = replacement
 
     def skip(self, node: Node) -> None:
         """Excludes a discovered node from failover for a while."""
@@ -97,26 +171,36 @@ class NodePool:
 
     def set_members(self, cluster_id: str, members: Sequence[Mapping[str, Any]]) -> None:
         """Replaces the discovered nodes with the voters in `members`, which is the list from `/nodes`."""
-        known = {node.address: node for node in (*self._voters.values(), *self.listed)}
+        nodes = (*self._voters.values(), *self.listed)
+        known = {Address(node.address.host.lower(), node.address.port): node for node in nodes}
         voters = {}
         # The only node of a single-node cluster is already known.
         for member in (member for member in members if member["voter"] and len(members) > 1):
-            if address := self._parse_advertised_address(member.get("api_addr", "")):
+            if address := _parse_advertised_address(self.settings.scheme, member.get("api_addr", "")):
                 voters[member["id"]] = known.get(address) or Node(address, is_listed=False)
             elif member["id"] in self._voters:
                 # An unreachable member is listed without a URL.
                 voters[member["id"]] = self._voters[member["id"]]
         self.cluster_id, self._voters = cluster_id, voters
-        if not self.current.is_listed and self.current not in voters.values():
-            self.fail_over_from(self.current)
+        discovered = tuple(node for node in voters.values() if not node.is_listed)
+        # If no listed address belongs to a voter, the user may have chosen a gateway or a read replica on purpose.
+        self._followed = self.listed + discovered if len(discovered) < len(voters) else self.listed
+        if self.leader not in self._followed:
+            self.leader = None
+        for node in (self.current, self.local):
+            if not node.is_listed and node not in voters.values():
+                self.fail_over_from(node)
 
-    def _parse_advertised_address(self, url: str) -> Address | None:
-        scheme, _, host = url.partition("://")
-        try:
-            # Ignore other schemes, so that nothing is sent in plaintext if TLS is configured.
-            return parse_address(scheme, host) if scheme == self.settings.scheme else None
-        except sqlite3.ProgrammingError:
-            return None
+
+@functools.lru_cache(maxsize=64)
+def _parse_advertised_address(scheme: str, url: str) -> Address | None:
+    """Returns the address in `url`, in lower case."""
+    advertised_scheme, _, host = url.lower().partition("://")
+    try:
+        # Ignore other schemes, so that nothing is sent in plaintext if TLS is configured.
+        return parse_address(scheme, host) if advertised_scheme == scheme else None
+    except sqlite3.ProgrammingError:
+        return None
 
 
 @functools.lru_cache(maxsize=64)

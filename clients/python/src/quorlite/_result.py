@@ -18,9 +18,11 @@ PREFETCH_BYTES = 1024 * 1024
 class Result:
     """The columns, the rows that have been received but not fetched, and the number of changed rows."""
 
-    columns: list[Column] = field(default_factory=list)
+    columns: tuple[Column, ...] = ()
     rows: deque[list[Value]] = field(default_factory=deque)
     changes: int = -1
+    # Unless this is set, no row contains an `InvalidText`.
+    may_have_invalid_text: bool = False
     # The source of further rows, or `None` if `rows` contains all remaining rows.
     stream: "RowStream | None" = None
 

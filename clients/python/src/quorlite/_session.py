@@ -11,6 +11,9 @@ Invariants:
 * A transaction belongs to the process that began it. In a forked child, it counts as aborted.
 * A transaction whose node was lost is replayed at most once, and continues only if the application cannot tell the
   difference. The replayed statements never commit. See `_journal`.
+* A deferred BEGIN is sent with the next statement. If that request fails and leaves no transaction open, the
+  transaction counts as lost, so no statement runs outside it.
+* Every request that can read or write data is reported to the session's page, if it has one. See `_page`.
 """
 
 import contextlib
@@ -19,6 +22,7 @@ import enum
 import logging
 import os
 import sqlite3
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, cast
 
@@ -36,13 +40,16 @@ from quorlite._failover import FailoverClient, Request
 from quorlite._functions import Registry
 from quorlite._http import AttemptError, Response
 from quorlite._journal import Batch, BatchKind, Fingerprint, Journal
-from quorlite._nodes import NodePool, find_pool
+from quorlite._nodes import Node, NodeBinding, NodePool, find_pool
+from quorlite._page import Page, find_no_page
 from quorlite._result import PREFETCH_BYTES, Result, RowStream
 from quorlite._settings import Settings
 from quorlite._sql import Kind, Statement, scan_script, scan_statement
 from quorlite._values import Parameters, bind_parameters
 
 LEGACY_TRANSACTION_CONTROL = -1
+
+TRANSACTION_MODES = ("DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT")
 
 # The limits for one request of `executemany` or `executescript`. The size fits the smallest nodes.
 _BATCH_STEPS_MAX = 500
@@ -79,18 +86,28 @@ class Session:
         self.settings = settings
         self.isolation_level = check_isolation_level(settings.isolation_level)
         self.autocommit = check_autocommit(settings.autocommit)
-        # With `autocommit=False`, whether a plain query begins a transaction: always, or only until the next commit or
-        # rollback. The SQLAlchemy dialect implements its isolation levels with these.
+        # With `autocommit=False`, whether a plain query begins a transaction, and whether transactions are concurrent.
+        # The SQLAlchemy dialect implements its isolation levels with these.
         self.begins_on_query = True
-        self.begins_on_next_query = False
+        self.is_concurrent = False
+        # Until the next commit or rollback, makes a plain query begin a transaction too, and selects its mode, unless
+        # this is empty.
+        self.next_mode: str | None = None
+        # Returns the page to which the session's current statement belongs.
+        self.find_page: Callable[[], Page | None] = find_no_page
         self.last_insert_rowid = 0
         # Unlike `total_changes()`, this needs no request, but does not include the changes of triggers.
         self.changed_rows = 0
         self.is_closed = False
-        self._client = FailoverClient(find_pool(settings.cluster))
+        self._reads_locally = settings.consistency in ("none", "auto")
+        self._client = FailoverClient(find_pool(settings.cluster), node_count=2 if self._reads_locally else 1)
         self.registry = Registry(self._client)
         self._cursor_path = _hrana.make_cursor_path(settings.consistency, settings.freshness)
         self._state = _State.IDLE
+        # The BEGIN of a transaction that has had no statement yet. The state is still `IDLE`.
+        self._deferred_begin: bytes | None = None
+        # The node that sent the last response, on which an open transaction continues.
+        self._last_node: NodeBinding | None = None
         self._baton: str | None = None
         # The last baton without a transaction, from which the session continues if it cannot send ROLLBACK.
         self._idle_baton: str | None = None
@@ -113,7 +130,13 @@ class Session:
 
     @property
     def in_transaction(self) -> bool:
+        """Whether a transaction has begun on the server, and the application has not ended it."""
         return self._state is not _State.IDLE
+
+    @property
+    def has_transaction(self) -> bool:
+        """Like `in_transaction`, but also true if the transaction's BEGIN is still deferred."""
+        return self.in_transaction or self._deferred_begin is not None
 
     def check_open(self) -> None:
         """Raises `ProgrammingError` if the session is closed."""
@@ -129,9 +152,8 @@ class Session:
         try:
             if not pool.is_initialized:
                 yield from self._client.find_first_node(settings.retry_timeout)
-            yield from self._send_batch(
-                Batch([_hrana.encode_step(pragma) for pragma in pragmas], BatchKind.UNCOMMITTED)
-            )
+            batch = Batch([_hrana.encode_step(pragma) for pragma in pragmas], BatchKind.UNCOMMITTED)
+            yield from self._send_batch(batch, is_local=self._reads_locally)
             if not pool.is_initialized and pool.can_discover:
                 yield from self._client.discover()
             pool.is_initialized = True
@@ -200,7 +222,7 @@ class Session:
         """Runs statements in order, and stops at the first error."""
         self.check_open()
         statements = scan_script(sql)
-        if self.autocommit == LEGACY_TRANSACTION_CONTROL and self.in_transaction:
+        if self.autocommit == LEGACY_TRANSACTION_CONTROL and self.has_transaction:
             yield from self.commit()
         start = 0
         while start < len(statements):
@@ -211,17 +233,26 @@ class Session:
                 # Inside a transaction, consecutive writes can share a request.
                 yield from self._run_writes((_hrana.encode_step(each.sql) for each in statements[start:end]), [])
             else:
-                begin = self._choose_begin(statements[start]) if self.autocommit is False else []
+                begin = (
+                    self._choose_begin(statements[start]) if self.autocommit is False or self._deferred_begin else []
+                )
                 result = yield from self._execute(statements[start], (), begin)
                 yield from result.skip_rows()
             start = max(end, start + 1)
         return Result()
 
-    def begin_write_transaction(self) -> Operation[None]:
+    def begin_repeatable_transaction(self, mode: str) -> Operation[None]:
         """Begins the transaction of `run_transaction`, which must not include statements that it cannot repeat."""
-        if self.in_transaction:
+        if self.has_transaction:
             raise sqlite3.ProgrammingError("cannot call run_transaction() in a transaction; commit or roll back first")
-        yield from self.execute("BEGIN IMMEDIATE", ())
+        yield from self.execute(f"BEGIN {check_transaction_mode(mode)}", ())
+
+    def defer_begin(self, mode: str) -> Operation[None]:
+        """Begins a transaction whose BEGIN is sent with its first statement, or never if it has no statement."""
+        yield from self._prepare_for_statement()
+        if self.has_transaction:
+            raise sqlite3.OperationalError("cannot start a transaction within a transaction")
+        self._deferred_begin = _hrana.encode_step(f"BEGIN {mode}")
 
     @contextlib.contextmanager
     def forbid_commit(self) -> Iterator[None]:
@@ -240,7 +271,7 @@ class Session:
             raise sqlite3.ProgrammingError(
                 "cannot commit inside run_transaction(); do not use commit(), executescript() or `with connection:`"
             )
-        self.begins_on_next_query = False
+        self.next_mode = self._deferred_begin = None
         if self._is_outcome_lost:
             raise OutcomeUnknownError(
                 "could not determine whether the previous transaction was committed; "
@@ -267,13 +298,13 @@ class Session:
         self.check_open()
         self._disown_inherited_transaction()
         self._forget_previous_commit()
-        self.begins_on_next_query = False
+        self.next_mode = self._deferred_begin = None
         if self._state is _State.IDLE:
             return
-        baton = self._baton
+        baton, node = self._baton, self._find_transaction_node()
         self._forget_transaction()
         try:
-            self._baton = self._idle_baton = (yield from _roll_back(self._client, baton)) or self._idle_baton
+            self._baton = self._idle_baton = (yield from _roll_back(self._client, baton, node)) or self._idle_baton
         except BaseException:
             yield CleanUp(_roll_back_in_background(self._client.pool, baton))
             raise
@@ -317,13 +348,16 @@ class Session:
 
     def _forget_transaction(self) -> None:
         self._state, self._baton, self._journal = _State.IDLE, self._idle_baton, None
-        self._unanswered_request = None
+        self._unanswered_request = self._deferred_begin = None
+
+    def _find_transaction_node(self) -> Node | None:
+        return self._last_node.find_node() if self.in_transaction and self._last_node else None
 
     def _disown_inherited_transaction(self) -> None:
         """Drops the parent's baton in a forked child, whose `close()` or `with` block would end the transaction."""
         if self._process_id == os.getpid():
             return
-        was_in_transaction = self.in_transaction
+        was_in_transaction = self.has_transaction
         self._forget_transaction()
         self._process_id, self._interrupted_commit = os.getpid(), None
         if was_in_transaction:
@@ -348,6 +382,8 @@ class Session:
         Raises `OutcomeUnknownError` if the cluster is unavailable, or no longer knows the outcome.
         """
         request.forbid_execution()
+        if page := self.find_page():
+            page.observe(self._client.pool, None)
         response = _hrana.parse_pipeline((yield from self._client.send(request, self.settings.retry_timeout)).body)
         if isinstance(response.error, OutcomeUnknownError):
             raise response.error
@@ -376,11 +412,13 @@ class Session:
 
     def _choose_begin(self, statement: Statement) -> list[bytes]:
         """Returns the step that begins a transaction implicitly for `statement`, or an empty list."""
+        if self._deferred_begin:
+            return [self._deferred_begin]
         if self.in_transaction or self.autocommit is True:
             return []
         needs_lock = statement.kind in _WRITES or statement.is_for_update
         if self.autocommit is False:
-            is_isolated_query = statement.kind is Kind.QUERY and (self.begins_on_query or self.begins_on_next_query)
+            is_isolated_query = statement.kind is Kind.QUERY and (self.begins_on_query or self.next_mode is not None)
             should_begin = needs_lock or is_isolated_query or statement.kind is Kind.SAVEPOINT
         else:
             # `sqlite3` does not recognize DML after a prefix such as WITH, so it commits the statement immediately.
@@ -388,22 +426,23 @@ class Session:
             should_begin = self.isolation_level is not None and (is_dml or statement.is_for_update)
         if not should_begin:
             return []
-        if self.isolation_level == "CONCURRENT":
+        mode = self.next_mode or ("CONCURRENT" if self.is_concurrent else self.isolation_level)
+        if mode == "CONCURRENT":
             return [_BEGIN_CONCURRENT]
-        return [_BEGIN_IMMEDIATE if needs_lock or self.isolation_level in ("IMMEDIATE", "EXCLUSIVE") else _BEGIN]
+        return [_BEGIN_IMMEDIATE if needs_lock or mode in ("IMMEDIATE", "EXCLUSIVE") else _BEGIN]
 
     def _execute(self, statement: Statement, parameters: Parameters, begin: list[bytes]) -> Operation[Result]:
         values, kind = bind_parameters(statement, parameters), statement.kind
         if kind is Kind.EMPTY:
             return Result()
-        if self.in_transaction and kind in (Kind.COMMIT, Kind.ROLLBACK):
+        if self.has_transaction and kind in (Kind.COMMIT, Kind.ROLLBACK):
             yield from self.commit() if kind is Kind.COMMIT else self.rollback()
             return Result()
         yield from self._prepare_for_statement()
         is_autocommit = not self.in_transaction and not begin
         if not self.in_transaction:
             self._began_with_savepoint = is_autocommit and kind is Kind.SAVEPOINT
-        lock = [_WRITE_LOCK] if statement.is_for_update and self.in_transaction else []
+        lock = [_WRITE_LOCK] if statement.is_for_update and self.has_transaction else []
         steps = [*begin, *lock, _hrana.encode_step(statement.sql, values)]
         if kind is Kind.QUERY:
             query = Batch(steps, BatchKind.QUERY)
@@ -439,6 +478,15 @@ class Session:
 
     def _run_with_replay(self, send: Callable[[Batch], Operation[T]], batch: Batch) -> Operation[T]:
         """Calls `send(batch)`. If that reports the loss of the transaction, replays it and calls `send` again."""
+        has_deferred_begin, self._deferred_begin = self._deferred_begin is not None, None
+        try:
+            return (yield from self._send_or_replay(send, batch))
+        except BaseException:
+            if has_deferred_begin and self._state is _State.IDLE:
+                self._state = _State.ABORTED
+            raise
+
+    def _send_or_replay(self, send: Callable[[Batch], Operation[T]], batch: Batch) -> Operation[T]:
         if self.settings.replay and not self.in_transaction and batch.kind is not BatchKind.MAY_COMMIT:
             self._journal = Journal(self._baton)
         if self._journal and not self._journal.append(batch):
@@ -508,18 +556,28 @@ class Session:
             self._baton, _hrana.encode_batch(batch.steps, requires_transaction=self.in_transaction)
         )
         request = Request(self._cursor_path, body, may_begin=begins_transaction, prefetch_bytes=PREFETCH_BYTES)
-        response = yield from self._send(request, batch)
+        is_autocommit = not self.in_transaction and not begins_transaction
+        request.is_local = is_autocommit and self._reads_locally
+        pool, node, sent_at = self._client.pool, None, time.monotonic()
+        page = self.find_page() if is_autocommit and self.settings.consistency is None else None
+        if page:
+            node = pool.choose_node()
+            request.min_index = page.find_min_index(pool, node)
+        response = yield from self._send(request, batch, node)
         self._baton = _hrana.parse_baton(response)
         if begins_transaction:
             self._state = _State.OPEN
         parser = _hrana.CursorParser(len(batch.steps), batch.fingerprint)
         try:
-            return (yield from RowStream(response, parser.parse, self._translate_read_error).start())
+            result = yield from RowStream(response, parser.parse, self._translate_read_error).start()
         except sqlite3.Error:
             if begins_transaction and not parser.completed_steps:
                 # BEGIN itself has failed.
                 self._forget_transaction()
             raise
+        if page and request.min_index is None:
+            page.confirm(pool, response, sent_at)
+        return result
 
     def _translate_read_error(self, error: Exception) -> Exception:
         if isinstance(error, AttemptError):
@@ -533,13 +591,15 @@ class Session:
             self._state = _State.ABORTED
         return error
 
-    def _send_batch(self, batch: Batch) -> Operation[list[Mapping[str, Any]]]:
+    def _send_batch(self, batch: Batch, *, is_local: bool = False) -> Operation[list[Mapping[str, Any]]]:
         """Runs the steps until one fails, and updates the state. Returns their raw results."""
         may_commit = batch.kind is BatchKind.MAY_COMMIT
         # An unconditional COMMIT is what lets the server look up the outcome of an earlier COMMIT.
         steps = _hrana.encode_batch(batch.steps, requires_transaction=self.in_transaction and not may_commit)
         body = _hrana.encode_pipeline(self._baton, steps)
-        request = Request(_hrana.PIPELINE_PATH, body, may_commit=may_commit, may_begin=not may_commit)
+        request = Request(
+            _hrana.PIPELINE_PATH, body, may_commit=may_commit, may_begin=not may_commit, is_local=is_local
+        )
         request.may_have_run = self._state is _State.IN_DOUBT
         response = _hrana.parse_pipeline((yield from self._send(request, batch)).body)
         if batch.fingerprint:
@@ -572,14 +632,17 @@ class Session:
         else:
             self._state = _State.ABORTED if is_lost or response.is_autocommit is None else _State.OPEN
 
-    def _send(self, request: Request, batch: Batch) -> Operation[Response]:
+    def _send(self, request: Request, batch: Batch, node: Node | None = None) -> Operation[Response]:
         """Sends `request`. Without a response, aborts the transaction, because its baton is then out of date."""
         request.node_failures = batch.node_failures
         self._unanswered_request = request
+        pool, page = self._client.pool, None if request.is_local else self.find_page()
+        node = node or self._find_transaction_node()
         try:
-            response = yield from self._client.send(request, self.settings.retry_timeout)
+            response = yield from self._client.send(request, self.settings.retry_timeout, node)
         except BaseException as error:
-            pool = self._client.pool
+            if page:
+                page.observe(pool, None)
             if not self.in_transaction:
                 self._unanswered_request = None
                 if request.may_have_run and (request.may_begin or request.may_commit):
@@ -591,6 +654,9 @@ class Session:
                 yield CleanUp(_roll_back_in_background(pool, self._baton))
             raise
         self._unanswered_request = None
+        self._last_node = response.node.bind()
+        if page:
+            page.observe(pool, None if request.has_failed else response)
         batch.node_failures = request.node_failures
         return response
 
@@ -599,9 +665,16 @@ def check_isolation_level(level: object) -> str | None:
     """Returns the normalized `isolation_level`, or raises `ValueError`."""
     if level is None:
         return None
-    if not isinstance(level, str) or level.upper() not in ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT"):
+    if not isinstance(level, str) or level.upper() not in ("", *TRANSACTION_MODES):
         raise ValueError("isolation_level must be None, '', 'DEFERRED', 'IMMEDIATE', 'EXCLUSIVE' or 'CONCURRENT'")
     return level.upper()
+
+
+def check_transaction_mode(mode: object) -> str:
+    """Returns the normalized `mode` of a `run_transaction` function, or raises `ValueError`."""
+    if not isinstance(mode, str) or mode.upper() not in TRANSACTION_MODES:
+        raise ValueError("mode must be 'DEFERRED', 'IMMEDIATE', 'EXCLUSIVE' or 'CONCURRENT'")
+    return mode.upper()
 
 
 def check_autocommit(autocommit: object) -> bool | int:
@@ -632,11 +705,11 @@ def _split_into_batches(steps: Iterable[bytes]) -> Iterator[list[bytes]]:
         yield batch
 
 
-def _roll_back(client: FailoverClient, baton: str | None) -> Operation[str | None]:
+def _roll_back(client: FailoverClient, baton: str | None, node: Node | None = None) -> Operation[str | None]:
     """Sends ROLLBACK. Returns the next baton, or `None` if the session cannot continue from the response."""
     body = _hrana.encode_pipeline(baton, _hrana.encode_batch([_ROLLBACK], requires_transaction=True))
     try:
-        response = yield from client.send(Request(_hrana.PIPELINE_PATH, body), _ROLLBACK_RETRY_TIMEOUT_S)
+        response = yield from client.send(Request(_hrana.PIPELINE_PATH, body), _ROLLBACK_RETRY_TIMEOUT_S, node)
     except sqlite3.Error:
         return None
     outcome = _hrana.parse_pipeline(response.body)

@@ -124,7 +124,8 @@ class Settings:
     """The validated settings of one connection. Durations are in seconds."""
 
     cluster: ClusterSettings
-    consistency: Consistency
+    # `None` selects linearizable reads, and lets the reads of a page share one confirmation.
+    consistency: Consistency | None
     freshness: float | None
     retry_timeout: float
     replay: bool
@@ -152,8 +153,8 @@ def parse_settings(url: str, keywords: Mapping[str, Any]) -> Settings:
         discover=parse_bool("discover", options.get("discover", True)),
         authorization=_make_authorization(options),
     )
-    consistency = options.get("consistency", "linearizable")
-    if consistency not in get_args(Consistency):
+    consistency = options.get("consistency")
+    if "consistency" in options and consistency not in get_args(Consistency):
         raise sqlite3.ProgrammingError(f"invalid consistency; expected one of {', '.join(get_args(Consistency))}")
     freshness = _parse_seconds("freshness", options)
     if freshness is not None and consistency not in ("none", "auto"):

@@ -1,10 +1,10 @@
 """Converts between Python objects and SQLite values, by the rules of `sqlite3` and with its adapters and converters."""
 
+import functools
 import math
 import re
 import sqlite3
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from itertools import zip_longest
 from typing import Any, NamedTuple
 
 from quorlite._sql import Statement
@@ -12,6 +12,7 @@ from quorlite._sql import Statement
 Value = int | float | str | bytes | None
 Parameters = Sequence[Any] | Mapping[str, Any]
 TextFactory = Callable[[bytes], Any]
+Description = tuple[tuple[str, None, None, None, None, None, None], ...]
 
 
 class Column(NamedTuple):
@@ -23,6 +24,10 @@ class Column(NamedTuple):
 
 class InvalidText(bytes):
     """A TEXT value that is not valid UTF-8."""
+
+    def __repr__(self) -> str:
+        # The fingerprint of a result must distinguish this from a BLOB.
+        return f"InvalidText({bytes(self)!r})"
 
 
 def bind_parameters(statement: Statement, parameters: Parameters) -> list[Value]:
@@ -77,22 +82,42 @@ def adapt_value(value: Any, number: int) -> Value:
 
 
 class RowConverter:
-    """Applies `detect_types` and `text_factory` to the rows of one result."""
+    """Applies `detect_types` and `text_factory` to rows with the given columns."""
 
     def __init__(self, columns: Sequence[Column], detect_types: int) -> None:
+        self.registered_converters = dict(sqlite3.converters)
         has_type_in_name = detect_types & sqlite3.PARSE_COLNAMES
-        self.names = [re.split(r" ?\[", column.name)[0] if has_type_in_name else column.name for column in columns]
-        self._converters = [_find_converter(column, detect_types) for column in columns] if detect_types else []
-        self._has_converters = any(self._converters)
-
-    def convert(self, row: list[Value], text_factory: TextFactory) -> tuple[Any, ...]:
-        """Returns the Python objects for `row`."""
-        if not self._has_converters and text_factory is str and InvalidText not in map(type, row):
-            return tuple(row)
-        return tuple(
-            _apply_converter(converter, value) if converter else _apply_text_factory(text_factory, name, value)
-            for name, converter, value in zip_longest(self.names, self._converters, row)
+        names = [re.split(r" ?\[", column.name)[0] if has_type_in_name else column.name for column in columns]
+        self.description: Description | None = (
+            tuple((name, None, None, None, None, None, None) for name in names) or None
         )
+        converters = [_find_converter(column, detect_types) for column in columns]
+        self._converted_columns = [(index, converter) for index, converter in enumerate(converters) if converter]
+        self._other_columns = [(index, name) for index, name in enumerate(names) if not converters[index]]
+
+    def convert(self, rows: list[list[Any]], text_factory: TextFactory, *, may_have_invalid_text: bool) -> list[Any]:
+        """Returns a tuple of Python objects for each of `rows`, which it modifies."""
+        text_columns = self._other_columns if may_have_invalid_text or text_factory is not str else ()
+        if text_columns or self._converted_columns:
+            for row in rows:
+                for index, converter in self._converted_columns:
+                    row[index] = _apply_converter(converter, row[index])
+                for index, name in text_columns:
+                    row[index] = _apply_text_factory(text_factory, name, row[index])
+        return list(map(tuple, rows))
+
+
+_make_cached_row_converter = functools.lru_cache(maxsize=512)(RowConverter)
+
+
+def find_row_converter(columns: tuple[Column, ...], detect_types: int) -> RowConverter:
+    """Returns the converter for a result, usually from a cache."""
+    converter = _make_cached_row_converter(columns, detect_types)
+    if converter.registered_converters == sqlite3.converters:
+        return converter
+    # The application has called `register_converter`, possibly that of `sqlite3`.
+    _make_cached_row_converter.cache_clear()
+    return _make_cached_row_converter(columns, detect_types)
 
 
 def _find_converter(column: Column, detect_types: int) -> Callable[[bytes], Any] | None:

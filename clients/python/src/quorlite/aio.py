@@ -128,12 +128,16 @@ async def connect(url: str, *, iter_chunk_size: int = 0, **options: Unpack[Optio
 
 
 async def run_transaction(
-    connection: Connection, work: Callable[[Connection], Awaitable[T]], *, attempts: int = ATTEMPTS_DEFAULT
+    connection: Connection,
+    work: Callable[[Connection], Awaitable[T]],
+    *,
+    mode: str = "IMMEDIATE",
+    attempts: int = ATTEMPTS_DEFAULT,
 ) -> T:
     """Like `quorlite.run_transaction()`, for a coroutine function."""
 
     async def run_once() -> T:
-        await connection._run(connection._session.begin_write_transaction())
+        await connection._run(connection._session.begin_repeatable_transaction(mode))
         async with connection:
             with connection._session.forbid_commit():
                 return await work(connection)
@@ -176,7 +180,7 @@ class Connection(BaseConnection, _AwaitsToSelf):
         """Runs one statement, and returns a row whose only column is `last_insert_rowid()`."""
         async with self.execute(sql, parameters) as cursor:
             # A query could begin a transaction, or see the insert of another task.
-            cursor._load_result(Result([Column("last_insert_rowid()", "")], deque([[cursor.lastrowid]])))
+            cursor._load_result(Result((Column("last_insert_rowid()", ""),), deque([[cursor.lastrowid]])))
             return await cursor.fetchone()
 
     @property

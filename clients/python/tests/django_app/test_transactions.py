@@ -8,7 +8,7 @@ from django.db import IntegrityError, OperationalError, connection, transaction
 from django.test import TestCase, TransactionTestCase
 
 import quorlite
-from django_app.models import Event
+from django_app.models import Event, Order, place_orders
 from quorlite.django import run_transaction
 
 
@@ -88,6 +88,20 @@ class TransactionTests(TransactionTestCase):
         self.assertTrue(toggle_staff("ada"))
         with self.assertRaises(IntegrityError):
             User.objects.create(username="ada")
+
+    def test_documented_concurrent_transaction_does_not_conflict(self):
+        class Products:
+            iterations = 0
+
+            def __iter__(self):
+                self.iterations += 1
+                yield "tea"
+                run_in_threads(lambda: place_orders(["coffee"]), 1)
+
+        products = Products()
+        (order,) = place_orders(products)
+        self.assertEqual((products.iterations, Order.objects.count()), (1, 2))
+        self.assertEqual(Order.objects.get(id=order.id).product, "tea")
 
 
 class AdminTests(TestCase):

@@ -1,5 +1,6 @@
 """The connection class, which Django loads from this module."""
 
+import functools
 import re
 import sqlite3
 import warnings
@@ -9,17 +10,21 @@ from typing import Any
 
 from django.core.exceptions import ImproperlyConfigured
 from django.db.backends.sqlite3 import base as sqlite
+from django.db.backends.utils import debug_transaction  # type: ignore[attr-defined]
 from django.utils.asyncio import async_unsafe
 
 import quorlite
+from quorlite._session import TRANSACTION_MODES
 from quorlite.django._options import make_driver_options, make_url
+from quorlite.django._requests import find_page
 from quorlite.django.client import DatabaseClient
 from quorlite.django.creation import DatabaseCreation, check_not_testing
 from quorlite.django.features import DatabaseFeatures
 from quorlite.django.introspection import DatabaseIntrospection
 from quorlite.django.operations import DatabaseOperations
 
-_TRANSACTION_MODES = ("DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT")
+# Longer statements usually contain literal data, and would only fill the cache.
+_CACHED_SQL_LENGTH_MAX = 10_000
 
 
 class DatabaseWrapper(sqlite.DatabaseWrapper):
@@ -33,14 +38,16 @@ class DatabaseWrapper(sqlite.DatabaseWrapper):
     features_class = DatabaseFeatures
     introspection_class = DatabaseIntrospection
     ops_class = DatabaseOperations
+    # While `run_transaction` enters its `atomic()` block, this overrides `transaction_mode`.
+    next_transaction_mode: str | None = None
 
     def get_connection_params(self) -> dict[str, Any]:
         settings = self.settings_dict
         self.transaction_mode = (settings["OPTIONS"].get("transaction_mode", "IMMEDIATE") or "DEFERRED").upper()
-        if self.transaction_mode not in _TRANSACTION_MODES:
+        if self.transaction_mode not in TRANSACTION_MODES:
             raise ImproperlyConfigured(
                 f"settings.DATABASES[{self.alias!r}]['OPTIONS']['transaction_mode'] must be one of "
-                f"{', '.join(_TRANSACTION_MODES)}."
+                f"{', '.join(TRANSACTION_MODES)}."
             )
         if settings["OPTIONS"].get("factory", sqlite3.Connection) is not sqlite3.Connection:
             message = f"settings.DATABASES[{self.alias!r}]['OPTIONS']['factory'] is ignored by Quorlite."
@@ -52,6 +59,7 @@ class DatabaseWrapper(sqlite.DatabaseWrapper):
     def get_new_connection(self, conn_params: dict[str, Any]) -> quorlite.Connection:
         check_not_testing(self)
         connection = quorlite.connect(**conn_params)
+        connection._session.find_page = find_page
         connection.executescript(self.settings_dict["OPTIONS"].get("init_command", ""))
         return connection
 
@@ -60,6 +68,12 @@ class DatabaseWrapper(sqlite.DatabaseWrapper):
 
     def create_cursor(self, name: str | None = None) -> Any:
         return self.connection.cursor(_FormatCursor)
+
+    def _start_transaction_under_autocommit(self) -> None:
+        mode = self.next_transaction_mode or self.transaction_mode
+        self.validate_thread_sharing()
+        with debug_transaction(self, f"BEGIN {mode}"), self.wrap_database_errors:
+            self.connection._run(self.connection._session.defer_begin(mode))
 
     def is_usable(self) -> bool:
         # The driver reconnects automatically.
@@ -83,4 +97,11 @@ class _FormatCursor(quorlite.Cursor):
 def _convert_placeholders(sql: str, parameters: Any) -> str:
     if isinstance(parameters, Mapping):
         return sql % {name: f":{name}" for name in parameters}
+    return _convert_cached(sql) if len(sql) <= _CACHED_SQL_LENGTH_MAX else _convert_positional(sql)
+
+
+def _convert_positional(sql: str) -> str:
     return re.sub("%[s%]", lambda match: "?" if match[0] == "%s" else "%", sql)
+
+
+_convert_cached = functools.lru_cache(maxsize=512)(_convert_positional)

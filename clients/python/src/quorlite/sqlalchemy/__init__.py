@@ -13,6 +13,7 @@ from sqlalchemy.orm import Session, SessionTransaction
 
 import quorlite
 from quorlite._retry import ATTEMPTS_DEFAULT, retry, retry_async
+from quorlite._session import check_transaction_mode
 from quorlite.sqlalchemy._dialect import QuorliteDialect
 
 if TYPE_CHECKING:
@@ -29,6 +30,7 @@ def run_transaction(
     make_session: Callable[[], Session],
     work: Callable[[Session], T],
     *,
+    mode: str | None = None,
     lock: bool = True,
     attempts: int = ATTEMPTS_DEFAULT,
 ) -> T:
@@ -38,11 +40,13 @@ def run_transaction(
     a new session, up to `attempts` times in total. `work` must not commit.
 
     The transaction is serializable, also at the default isolation level. It takes the write lock at its start, which
-    avoids conflicts. Pass `lock=False` if `work` only reads. Raises `InvalidRequestError` at the level `AUTOCOMMIT`.
+    avoids conflicts. Pass `lock=False` if `work` only reads. A `mode` such as `"CONCURRENT"` overrides `lock` and the
+    isolation level `CONCURRENT`. Raises `InvalidRequestError` at the level `AUTOCOMMIT`.
     """
+    begin_mode, lock = _choose_mode(mode, lock=lock)
 
     def run_once() -> T:
-        with make_session() as session, _serializable(session), session.begin():
+        with make_session() as session, _serializable(session, begin_mode), session.begin():
             if lock:
                 session.execute(_WRITE_LOCK)
             return work(session)
@@ -54,15 +58,17 @@ async def run_async_transaction(
     make_session: Callable[[], AsyncSession],
     work: Callable[[AsyncSession], Awaitable[T]],
     *,
+    mode: str | None = None,
     lock: bool = True,
     attempts: int = ATTEMPTS_DEFAULT,
 ) -> T:
     """Like `run_transaction`, for an `async_sessionmaker` and a coroutine function."""
+    begin_mode, lock = _choose_mode(mode, lock=lock)
 
     async def run_once() -> T:
         async with make_session() as session:
             # The commit flushes the session, which may be the first use of a connection.
-            with _serializable(session.sync_session):
+            with _serializable(session.sync_session, begin_mode):
                 async with session.begin():
                     if lock:
                         await session.execute(_WRITE_LOCK)
@@ -71,8 +77,17 @@ async def run_async_transaction(
     return await retry_async(run_once, attempts)
 
 
+def _choose_mode(mode: str | None, *, lock: bool) -> tuple[str, bool]:
+    """Returns the mode of BEGIN, which is empty for the connection's own mode, and whether to take the write lock."""
+    if mode is None:
+        return "", lock
+    mode = check_transaction_mode(mode)
+    # Only the session's default connection is locked, and `PRAGMA write_lock` makes its BEGIN an immediate one.
+    return ("DEFERRED", True) if mode in ("IMMEDIATE", "EXCLUSIVE") else (mode, False)
+
+
 @contextlib.contextmanager
-def _serializable(session: Session) -> Iterator[None]:
+def _serializable(session: Session, mode: str) -> Iterator[None]:
     """Makes the first query on each connection of `session` begin a transaction."""
 
     def isolate(_session: Session, _transaction: SessionTransaction, connection: Connection) -> None:
@@ -83,7 +98,7 @@ def _serializable(session: Session) -> Iterator[None]:
                 "cannot run a transaction at the isolation level AUTOCOMMIT; "
                 "bind the session to an engine with another isolation level"
             )
-        connection.connection._session.begins_on_next_query = True
+        connection.connection._session.next_mode = mode
 
     event.listen(session, "after_begin", isolate)
     try:

@@ -7,6 +7,10 @@ The driver runs with `autocommit=False`. The isolation level selects what begins
   that mode DDL and savepoints survive a rollback.
 * `SERIALIZABLE`: also a plain query. The server validates the reads when the transaction takes the write lock, so a
   read-modify-write either sees the latest data or fails.
+* `CONCURRENT`: like `SERIALIZABLE`, with `BEGIN CONCURRENT`. The server validates the transaction when it commits.
+
+The reads of one SQLAlchemy transaction form a page, and share one leadership confirmation. SQLAlchemy begins such a
+transaction at the first statement after each checkout, commit and rollback, also at the level `AUTOCOMMIT`.
 
 The dialect keeps the name `sqlite`, so that options such as `sqlite_where` and Alembic's SQLite support apply to it.
 """
@@ -21,6 +25,7 @@ from sqlalchemy import URL, Connection, exc, pool
 from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect
 
 import quorlite
+from quorlite._page import Page, find_no_page
 from quorlite._settings import make_base_url
 
 
@@ -87,20 +92,32 @@ class QuorliteDialect(SQLiteDialect):
         return tuple(map(int, version.split(".")))
 
     def get_isolation_level_values(self, dbapi_connection: Any) -> Any:
-        return ["READ COMMITTED", "SERIALIZABLE", "AUTOCOMMIT"]
+        return ["READ COMMITTED", "SERIALIZABLE", "CONCURRENT", "AUTOCOMMIT"]
 
     def get_isolation_level(self, dbapi_connection: Any) -> Any:
+        if dbapi_connection._session.is_concurrent:
+            return "CONCURRENT"
         return "SERIALIZABLE" if dbapi_connection._session.begins_on_query else "READ COMMITTED"
 
     def set_isolation_level(self, dbapi_connection: Any, level: str) -> None:
         dbapi_connection.autocommit = level == "AUTOCOMMIT"
         if level != "AUTOCOMMIT":
-            dbapi_connection._session.begins_on_query = level == "SERIALIZABLE"
+            dbapi_connection._session.begins_on_query = level != "READ COMMITTED"
+            dbapi_connection._session.is_concurrent = level == "CONCURRENT"
 
     def detect_autocommit_setting(self, dbapi_conn: Any) -> bool:
         return dbapi_conn.autocommit is True
 
+    def do_begin(self, dbapi_connection: Any) -> None:
+        page = Page()
+        dbapi_connection._session.find_page = lambda: page
+
+    def do_rollback(self, dbapi_connection: Any) -> None:
+        dbapi_connection._session.find_page = find_no_page
+        super().do_rollback(dbapi_connection)
+
     def do_commit(self, dbapi_connection: Any) -> None:
+        dbapi_connection._session.find_page = find_no_page
         try:
             dbapi_connection.commit()
         except quorlite.Error:
