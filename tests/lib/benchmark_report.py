@@ -1,6 +1,6 @@
 """Formats the results of tests/performance/benchmark as Markdown tables and SVG plots, and updates the documentation.
 
-A section's results are a dictionary with its settings and a list of `cases`. Each case has a `title`, a number of
+A section's results are a dictionary with its settings, its `environment` and a list of `cases`. Each case has a `title`, a number of
 `clients`, and `runs`, which maps a system's name to the load generator's report from each round.
 """
 
@@ -57,18 +57,18 @@ def list_systems(cases):
     return [name for name in LABELS if any(name in case["runs"] for case in cases)]
 
 
-def format_by_system(cases, format_cell):
+def format_by_system(cases, format_cell, parameter="Clients"):
     """Formats a table with a row for each case and a column for each system."""
     systems = list_systems(cases)
     rows = [
         [
             case["title"],
-            case["clients"],
+            case["clients"] if parameter == "Clients" else f"{case['round_trip_ms']:g} ms",
             *(format_cell(case["runs"], name) if name in case["runs"] else "–" for name in systems),
         ]
         for case in cases
     ]
-    return format_table(["Workload", "Clients", *(LABELS[name] for name in systems)], rows)
+    return format_table(["Workload", parameter, *(LABELS[name] for name in systems)], rows)
 
 
 def median_ratio(dividends, divisors):
@@ -97,6 +97,49 @@ def format_tail_latency(case):
     return format_table(["System", "Writes/s", "p50 (ms)", "p99 (ms)", "p99.9 (ms)"], rows)
 
 
+def count_round_trips(short, long, name):
+    """Returns the round trips per operation. Comparing two delays excludes the time that is not spent in the network."""
+    added_ms = median(long["runs"][name], "mean_ms") - median(short["runs"][name], "mean_ms")
+    return added_ms / (long["round_trip_ms"] - short["round_trip_ms"])
+
+
+def pair_by_title(cases):
+    """Returns the case with the short delay and the case with the long delay, for each title."""
+    return list(zip(cases[: len(cases) // 2], cases[len(cases) // 2 :]))
+
+
+def format_pages(cases):
+    def format_mean(runs, name):
+        mean = format_ms(median(runs[name], "mean_ms"))
+        return mean if name == "quorlite" else f"{mean} ({median_ratio(runs[name], runs['quorlite']):.2f})"
+
+    systems = list_systems(cases)
+    rows = [
+        [short["title"], *(f"{count_round_trips(short, long, name):.1f}" for name in systems)]
+        for short, long in pair_by_title(cases)
+    ]
+    return [
+        "Mean latency of a page in milliseconds. In parentheses: Quorlite's latency divided by PostgreSQL's.",
+        format_by_system(cases, format_mean, "Round trip"),
+        "Round trips per page:",
+        format_table(["Workload", *(LABELS[name] for name in systems)], rows),
+    ]
+
+
+def format_orm_transactions(cases):
+    def format_interval(case, name):
+        return f"{1e3 / median(case['runs'][name], 'per_s') / case['round_trip_ms']:.1f}"
+
+    systems = list_systems(cases)
+    rows = [[long["title"], *(format_interval(long, name) for name in systems)] for _, long in pair_by_title(cases)]
+    return [
+        "Transactions per second. In parentheses: Quorlite's throughput divided by PostgreSQL's.",
+        format_by_system(cases, format_rate, "Round trip"),
+        "Round trips from one commit to the next in the whole cluster, with the longer delay:",
+        format_table(["Workload", *(LABELS[name] for name in systems)], rows),
+    ]
+
+
 def format_builds(cases):
     rows = [
         [
@@ -115,6 +158,8 @@ def format_section(name, section):
     caption = f"Medians of {section['rounds']} runs of {section['seconds']:g} s"
     if delay_ms := section.get("delay_ms"):
         caption += f", with a delay of {delay_ms:g} ms in each direction ({2 * delay_ms:g} ms per round trip)"
+    if format_tables := {"pages": format_pages, "orm": format_orm_transactions}.get(name):
+        return "\n\n".join([f"{caption}, with {section['packages']}.", *format_tables(section["cases"])])
     if name == "raw":
         rows = [[label, f"{median(section['runs'], field):,.0f}"] for field, label in RAW_LABELS.items()]
         return f"{caption}:\n\n{format_table(['Operation', 'Per second'], rows)}"
@@ -191,6 +236,9 @@ def format_plot(title, shown_titles, cases):
 def format_summary(results):
     """Returns the README's table, or None if none of its cases has been measured."""
     highlights = [
+        ("pages", "A follower in the URL", 1, "Django pages of ten queries"),
+        ("orm", "`BEGIN IMMEDIATE`", 8, "Django transactions"),
+        ("orm", "`BEGIN CONCURRENT`", 8, "Django transactions with `BEGIN CONCURRENT`"),
         ("writes", "3 nodes", 1, "Durable writes"),
         ("writes", "3 nodes", 64, "Durable writes"),
         ("delay", "3 nodes", 64, "Durable writes, with network delay"),
@@ -199,29 +247,38 @@ def format_summary(results):
         ("transactions", "`BEGIN CONCURRENT`", 64, "Transactions with `BEGIN CONCURRENT`"),
     ]
     cases = [
-        {**case, "title": label}
+        {**case, "title": f"{label}, {case['round_trip_ms']:g} ms round trip" if "round_trip_ms" in case else label}
         for name, title, clients, label in highlights
         for case in results["sections"].get(name, {}).get("cases", [])
-        if (case["title"], case["clients"]) == (title, clients)
+        if (case["title"], case["clients"]) == (title, clients) and case.get("round_trip_ms", 0) < 1
     ]
     if not cases:
         return None
+    cores = " or ".join(sorted({str(section["environment"]["CPU cores"]) for section in results["sections"].values()}))
     caption = (
-        f"Operations per second, with three nodes and the load generator sharing {results['environment']['CPU cores']} CPU cores. "
-        "PostgreSQL runs as a primary with one synchronous standby."
+        f"Operations per second, with three nodes and the clients sharing {cores} CPU cores. PostgreSQL runs as a primary "
+        "with one synchronous standby. Compare numbers only within a row."
     )
     table = format_by_system(cases, lambda runs, name: f"{median(runs[name], 'per_s'):,.0f}")
     return f"{textwrap.fill(caption, 120)}\n\n{table}"
 
 
-def publish(environment, name, section):
+def format_environments(sections):
+    """Returns a table with a column for each machine and build, and the sections that were measured with it."""
+    columns = {}
+    for name, section in sections.items():
+        columns.setdefault(tuple(section["environment"].items()), []).append(f"`{name}`")
+    fields = dict.fromkeys(field for environment in columns for field, _ in environment)
+    rows = [[field, *(dict(environment).get(field, "–") for environment in columns)] for field in fields]
+    return format_table(["Sections", *(", ".join(names) for names in columns.values())], rows)
+
+
+def publish(name, section):
     """Records a section in results.json, and regenerates the page, its plots and the README's table from that file.
 
-    Earlier results are kept only if they are from the same machine and programs. A baseline build is not published.
+    The other sections keep their results. A baseline build is not published.
     """
-    results = json.loads(RESULTS.read_text()) if RESULTS.exists() else {}
-    if results.get("environment") != environment:
-        results = {"environment": environment, "sections": {}}
+    results = json.loads(RESULTS.read_text()) if RESULTS.exists() else {"sections": {}}
     if "cases" in section:
         cases = [
             {**case, "runs": {system: runs for system, runs in case["runs"].items() if system != "baseline"}}
@@ -236,7 +293,7 @@ def publish(environment, name, section):
 
 def write_documents(results):
     blocks = {name: format_section(name, section) for name, section in results["sections"].items()}
-    blocks["environment"] = "\n".join(f"- **{name}:** {value}" for name, value in results["environment"].items())
+    blocks["environment"] = format_environments(results["sections"])
     blocks["summary"] = format_summary(results)
     for name, (title, shown_titles) in PLOTTED.items():
         plot = PLOTS / f"{name}.svg"

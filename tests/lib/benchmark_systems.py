@@ -1,29 +1,43 @@
 """The systems that tests/performance/benchmark compares: Quorlite or rqlite, and PostgreSQL.
 
-Each system starts with the same tables, and is driven by the same load generator, `loadgen load`.
+Each system starts with the same tables, and is driven by the same load generator, `loadgen load`, or by the same Django
+application, `benchmark_application.py`.
 """
 
 import contextlib
+import json
 import os
 import pathlib
 import pwd
 import shutil
 import signal
 import subprocess
+import sys
 
-from cluster import Cluster, Violation, check, die_with_parent, free_ports, output, wait_for
+from cluster import LIBC, Cluster, Violation, check, die_with_parent, free_ports, output, wait_for
 from loadgen import ACCOUNTS, BALANCE, ROWS_PER_OPERATION, LoadRun, create_tables
+
+APPLICATION = pathlib.Path(__file__).with_name("benchmark_application.py")
+PR_SET_TIMERSLACK = 29
+
+
+def prepare_proxy():
+    die_with_parent()
+    # By default, Linux may wake a thread 50 µs late, which is a fifth of the shortest delay.
+    LIBC.prctl(PR_SET_TIMERSLACK, 1_000)
 
 
 class System(contextlib.ExitStack):
     """Servers and their directory. As a context manager, stops the servers and removes the directory on exit.
 
-    A subclass implements `start(nodes)`, `address()`, `execute(sql)` and `query_integer(sql)`.
+    A subclass implements `start(nodes)`, `address()`, `describe_database(variant)`, `execute(sql)` and `query_integer(sql)`.
     """
 
     protocol = "http"
     # Set before `start`.
     has_deferred_key = False
+    # Whether the Django application runs instead of the load generator. Its connections are delayed too.
+    has_application = False
 
     def __init__(self, loadgen, directory, delay_ms):
         super().__init__()
@@ -42,7 +56,7 @@ class System(contextlib.ExitStack):
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 text=True,
-                preexec_fn=die_with_parent,
+                preexec_fn=prepare_proxy,
             )
         )
         self.callback(process.kill)
@@ -60,6 +74,16 @@ class System(contextlib.ExitStack):
         self.wait_idle()
         return reports
 
+    def run_application(self, variant, *args):
+        return output(sys.executable, APPLICATION, json.dumps(self.describe_database(variant)), *args)
+
+    def measure_application(self, workload, clients, variant, seconds):
+        """Runs a workload of the Django application, and returns its report."""
+        report = json.loads(self.run_application(variant, workload, clients, seconds))
+        self.acknowledged_rows += report.pop("inserted_rows")
+        self.wait_idle()
+        return report
+
     def wait_idle(self):
         """Waits for replicas to catch up, so that they do not take CPU time from the next system's run."""
 
@@ -67,6 +91,8 @@ class System(contextlib.ExitStack):
         create_tables(self, **dialect)
         if self.has_deferred_key:
             self.execute("CREATE TABLE card (account INTEGER REFERENCES account DEFERRABLE INITIALLY DEFERRED)")
+        if self.has_application:
+            self.run_application({}, "create")
 
     def verify(self):
         rows = self.query_integer("SELECT count(*) FROM bench_write")
@@ -96,12 +122,22 @@ class RaftCluster(System):
         if self.has_deferred_key:
             for node in self.cluster.nodes:
                 node.flags = [*node.flags, "-fk"]
+        if self.has_application:
+            self.client_addresses = {node: self.delayed(f"127.0.0.1:{node.http_port}") for node in self.cluster.nodes}
+            for node, address in self.client_addresses.items():
+                node.flags = [*node.flags, "-http-adv-addr", address]
         self.cluster.start(timeout_s=60)
         self.create_schema()
         self.wait_idle()
 
     def address(self):
         return f"127.0.0.1:{self.cluster.leader().http_port}"
+
+    def describe_database(self, variant):
+        """Returns Django's settings. `variant` has its `OPTIONS`, and can list a follower instead of the leader."""
+        options = dict(variant)
+        node = self.cluster.followers()[0] if options.pop("lists_follower", False) else self.cluster.leader()
+        return {"ENGINE": "quorlite.django", "NAME": f"http://{self.client_addresses[node]}", "OPTIONS": options}
 
     def execute(self, sql):
         self.cluster.leader().execute(sql)
@@ -174,6 +210,8 @@ class Postgres(System):
             wait_for(
                 lambda: self.execute("SELECT sync_state FROM pg_stat_replication") == "sync", "the synchronous standby"
             )
+        if self.has_application:
+            self.client_address = self.delayed(self.address())
         self.create_schema(generated_key="BIGSERIAL", padded_key="lpad(k::text, 40, '0')")
         self.execute("VACUUM ANALYZE bench_read, account")
 
@@ -213,6 +251,11 @@ class Postgres(System):
 
     def address(self):
         return f"127.0.0.1:{self.port}"
+
+    def describe_database(self, _variant):
+        host, port = self.client_address.split(":")
+        engine = "django.db.backends.postgresql"
+        return {"ENGINE": engine, "NAME": "postgres", "USER": "postgres", "HOST": host, "PORT": port}
 
     def execute(self, sql):
         psql = self.installation.programs / "psql"
