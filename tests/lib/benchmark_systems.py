@@ -1,29 +1,43 @@
-"""The systems that tests/performance/benchmark compares: Quorlite or rqlite, PostgreSQL, and the bare servers.
+"""The systems that tests/performance/benchmark compares: Quorlite or rqlite, and PostgreSQL.
 
-Each system starts with the same tables, and is driven by the same load generator, `loadgen load`.
+Each system starts with the same tables, and is driven by the same load generator, `loadgen load`, or by the same Django
+application, `benchmark_application.py`.
 """
 
 import contextlib
+import json
 import os
 import pathlib
 import pwd
 import shutil
 import signal
 import subprocess
+import sys
 
-from cluster import Cluster, Connection, Violation, check, die_with_parent, free_ports, output, wait_for
+from cluster import LIBC, Cluster, Violation, check, die_with_parent, free_ports, output, wait_for
 from loadgen import ACCOUNTS, BALANCE, ROWS_PER_OPERATION, LoadRun, create_tables
+
+APPLICATION = pathlib.Path(__file__).with_name("benchmark_application.py")
+PR_SET_TIMERSLACK = 29
+
+
+def prepare_proxy():
+    die_with_parent()
+    # By default, Linux may wake a thread 50 µs late, which is a fifth of the shortest delay.
+    LIBC.prctl(PR_SET_TIMERSLACK, 1_000)
 
 
 class System(contextlib.ExitStack):
     """Servers and their directory. As a context manager, stops the servers and removes the directory on exit.
 
-    A subclass implements `start(nodes)`, `address(workload)` and `count_rows()`.
+    A subclass implements `start(nodes)`, `address()`, `describe_database(variant)`, `execute(sql)` and `query_integer(sql)`.
     """
 
     protocol = "http"
     # Set before `start`.
     has_deferred_key = False
+    # Whether the Django application runs instead of the load generator. Its connections are delayed too.
+    has_application = False
 
     def __init__(self, loadgen, directory, delay_ms):
         super().__init__()
@@ -32,66 +46,66 @@ class System(contextlib.ExitStack):
         directory.mkdir()
         self.callback(shutil.rmtree, directory, ignore_errors=True)
 
-    def serve(self, *args):
-        """Starts `loadgen serve`, and returns the address on which it listens."""
+    def delayed(self, address):
+        """Returns an address that leads to `address` with the system's network delay."""
+        if not self.delay_ms:
+            return address
         process = self.enter_context(
             subprocess.Popen(
-                [self.loadgen, "serve", *map(str, args)],
+                [self.loadgen, "delay", address, str(self.delay_ms / 1e3)],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 text=True,
-                preexec_fn=die_with_parent,
+                preexec_fn=prepare_proxy,
             )
         )
         self.callback(process.kill)
         line = process.stdout.readline()
-        check(line.startswith("listening "), f"could not start loadgen serve {args[0]}")
+        check(line.startswith("listening "), "could not start loadgen delay")
         return line.split()[1]
 
-    def delayed(self, address):
-        """Returns the address through which other nodes reach `address`."""
-        return self.serve("delay", address, self.delay_ms / 1e3) if self.delay_ms else address
-
-    def measure(self, groups, seconds, load_flags):
+    def measure(self, groups, seconds):
         """Runs groups of clients concurrently, e.g. [("read", 8), ("write", 8)]. Returns one report per group."""
-        flags = ["--protocol", self.protocol, "--seconds", seconds, "--warmup", min(0.2, seconds), *load_flags]
-        reports = LoadRun(self.loadgen, self.address(groups[0][0]), groups, *flags).reports()
+        flags = ["--protocol", self.protocol, "--seconds", seconds, "--warmup", min(0.2, seconds)]
+        reports = LoadRun(self.loadgen, self.address(), groups, *flags).reports()
         for (workload, _), report in zip(groups, reports):
             self.acknowledged_rows += report["completed"] * ROWS_PER_OPERATION.get(workload, 0)
             report["per_s"] *= ROWS_PER_OPERATION.get(workload, 1)
         self.wait_idle()
         return reports
 
+    def run_application(self, variant, *args):
+        return output(sys.executable, APPLICATION, json.dumps(self.describe_database(variant)), *args)
+
+    def measure_application(self, workload, clients, variant, seconds):
+        """Runs a workload of the Django application, and returns its report."""
+        report = json.loads(self.run_application(variant, workload, clients, seconds))
+        self.acknowledged_rows += report.pop("inserted_rows")
+        self.wait_idle()
+        return report
+
     def wait_idle(self):
         """Waits for replicas to catch up, so that they do not take CPU time from the next system's run."""
-
-    def verify(self):
-        rows = self.count_rows()
-        check(
-            rows == self.acknowledged_rows,
-            f"{self.acknowledged_rows} rows were acknowledged, but {rows} exist",
-            Violation,
-        )
-
-
-class SqlSystem(System):
-    """A system that executes arbitrary SQL. A subclass also implements `execute(sql)` and `query_integer(sql)`."""
 
     def create_schema(self, **dialect):
         create_tables(self, **dialect)
         if self.has_deferred_key:
             self.execute("CREATE TABLE card (account INTEGER REFERENCES account DEFERRABLE INITIALLY DEFERRED)")
-
-    def count_rows(self):
-        return self.query_integer("SELECT count(*) FROM bench_write")
+        if self.has_application:
+            self.run_application({}, "create")
 
     def verify(self):
-        super().verify()
+        rows = self.query_integer("SELECT count(*) FROM bench_write")
+        check(
+            rows == self.acknowledged_rows,
+            f"{self.acknowledged_rows} rows were acknowledged, but {rows} exist",
+            Violation,
+        )
         total = self.query_integer("SELECT sum(balance) FROM account")
         check(total == ACCOUNTS * BALANCE, f"the total balance changed to {total}", Violation)
 
 
-class RaftCluster(SqlSystem):
+class RaftCluster(System):
     """Nodes of `quorlited` or `rqlited`. Uses only the flags and endpoints that the two have in common."""
 
     def __init__(self, binary, *args):
@@ -108,12 +122,22 @@ class RaftCluster(SqlSystem):
         if self.has_deferred_key:
             for node in self.cluster.nodes:
                 node.flags = [*node.flags, "-fk"]
+        if self.has_application:
+            self.client_addresses = {node: self.delayed(f"127.0.0.1:{node.http_port}") for node in self.cluster.nodes}
+            for node, address in self.client_addresses.items():
+                node.flags = [*node.flags, "-http-adv-addr", address]
         self.cluster.start(timeout_s=60)
         self.create_schema()
         self.wait_idle()
 
-    def address(self, _workload):
+    def address(self):
         return f"127.0.0.1:{self.cluster.leader().http_port}"
+
+    def describe_database(self, variant):
+        """Returns Django's settings. `variant` has its `OPTIONS`, and can list a follower instead of the leader."""
+        options = dict(variant)
+        node = self.cluster.followers()[0] if options.pop("lists_follower", False) else self.cluster.leader()
+        return {"ENGINE": "quorlite.django", "NAME": f"http://{self.client_addresses[node]}", "OPTIONS": options}
 
     def execute(self, sql):
         self.cluster.leader().execute(sql)
@@ -163,7 +187,7 @@ class PostgresInstallation:
         return done.stdout.strip()
 
 
-class Postgres(SqlSystem):
+class Postgres(System):
     """A primary, and a synchronous standby if there is more than one node. As in a Raft cluster of three, a commit then
     waits for an fsync on two servers. All settings are the defaults, except for the connection limit.
     """
@@ -181,11 +205,13 @@ class Postgres(SqlSystem):
             self.start_server("primary", self.port)
         else:
             self.start_server("primary", self.port, "synchronous_standby_names=*")
-            host, port = self.delayed(self.address(None)).split(":")
+            host, port = self.delayed(self.address()).split(":")
             self.start_server("standby", standby_port, f"primary_conninfo=host={host} port={port} user=postgres")
             wait_for(
                 lambda: self.execute("SELECT sync_state FROM pg_stat_replication") == "sync", "the synchronous standby"
             )
+        if self.has_application:
+            self.client_address = self.delayed(self.address())
         self.create_schema(generated_key="BIGSERIAL", padded_key="lpad(k::text, 40, '0')")
         self.execute("VACUUM ANALYZE bench_read, account")
 
@@ -223,8 +249,13 @@ class Postgres(SqlSystem):
 
         wait_for(is_ready, f"the PostgreSQL {name}", timeout_s=60)
 
-    def address(self, _workload):
+    def address(self):
         return f"127.0.0.1:{self.port}"
+
+    def describe_database(self, _variant):
+        host, port = self.client_address.split(":")
+        engine = "django.db.backends.postgresql"
+        return {"ENGINE": engine, "NAME": "postgres", "USER": "postgres", "HOST": host, "PORT": port}
 
     def execute(self, sql):
         psql = self.installation.programs / "psql"
@@ -232,25 +263,3 @@ class Postgres(SqlSystem):
 
     def query_integer(self, sql):
         return int(self.execute(sql))
-
-
-class BareServers(System):
-    """The minimal servers in tests/tools/loadgen: one for reads, and one for writes with zero or two followers."""
-
-    def start(self, nodes):
-        self.reader = self.serve("read", self.directory)
-        if nodes == 1:
-            self.writer = self.serve("write", self.directory)
-            return
-        followers = []
-        for name in ("first", "second"):
-            (self.directory / name).mkdir()
-            followers.append(self.delayed(self.serve("follower", self.directory / name)))
-        self.writer = self.serve("replicated", self.directory, *followers)
-
-    def address(self, workload):
-        return self.writer if workload == "write" else self.reader
-
-    def count_rows(self):
-        with contextlib.closing(Connection(int(self.writer.split(":")[1]))) as connection:
-            return connection.request("GET", "/status").json()["rows"]
