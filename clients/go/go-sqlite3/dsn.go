@@ -41,8 +41,8 @@ var parameters = []parameter{
 	{"_ignore_check_constraints", "", enablePragma("ignore_check_constraints")},
 	{"_recursive_triggers", "_rt", enablePragma("recursive_triggers")},
 	{"_writable_schema", "", enablePragma("writable_schema")},
-	{"_query_only", "", enablePragma("query_only")},
-	{"immutable", "", enablePragma("query_only")},
+	{"_query_only", "", (*translation).setReadOnly},
+	{"immutable", "", (*translation).setReadOnly},
 }
 
 // fileParameters are SQLite's own parameters for how it accesses a file. See https://sqlite.org/uri.html.
@@ -152,12 +152,22 @@ func (t *translation) setMode(value string) error {
 	case "rw", "rwc":
 		return nil
 	case "ro":
-		return enablePragma("query_only")(t, "on")
+		return t.setReadOnly("on")
 	case "memory":
 		return errLocalDatabase
 	default:
 		return errors.New("expected ro, rw or rwc")
 	}
+}
+
+func (t *translation) setReadOnly(value string) error {
+	isOn, err := parseBool(value)
+	if isOn {
+		t.settings.Pragmas = append(t.settings.Pragmas, "PRAGMA query_only=ON")
+		// BEGIN IMMEDIATE counts as a write, so even a transaction that only reads would fail.
+		t.settings.DefersWriteLock = true
+	}
+	return err
 }
 
 // enablePragma returns the translation for a boolean PRAGMA that is off by default. If the server does not allow the

@@ -2,6 +2,7 @@ package tests
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -167,4 +168,14 @@ func TestMigratorDropsAColumnOfATableWithChildRows(t *testing.T) {
 		t.Error("the column was not dropped")
 	}
 	wantRows(t, db, "books", 2)
+}
+
+func TestGORMListsNoSystemTables(t *testing.T) {
+	_, db := startLibrary(t)
+	tables, err := db.Migrator().GetTables()
+	check(t, err)
+	slices.Sort(tables)
+	if !slices.Equal(tables, []string{"authors", "books", "sqlite_sequence"}) {
+		t.Errorf("got the tables %v", tables)
+	}
 }

@@ -204,9 +204,16 @@ func TestParametersApplyToEveryConnection(t *testing.T) {
 func TestReadOnlyParametersPreventWrites(t *testing.T) {
 	node, db := start(t)
 	for _, parameter := range []string{"mode=ro", "_query_only=1", "immutable=1"} {
-		if exec(open(t, node.URL+"?"+parameter), "INSERT INTO t VALUES (NULL)") == nil {
-			t.Errorf("%s allowed a write", parameter)
-		}
+		reader := open(t, node.URL+"?"+parameter)
+		wantCode(t, exec(reader, "INSERT INTO t VALUES (NULL)"), sqlite3.ErrReadonly, 8)
+		wantText(t, reader, "SELECT count(*) FROM t", "0")
+
+		tx, err := reader.Begin()
+		check(t, err)
+		check(t, tx.QueryRow("SELECT count(*) FROM t").Scan(new(int)))
+		_, err = tx.Exec("INSERT INTO t VALUES (NULL)")
+		wantCode(t, err, sqlite3.ErrReadonly, 8)
+		check(t, tx.Commit())
 	}
 	wantText(t, db, "SELECT count(*) FROM t", "0")
 }
