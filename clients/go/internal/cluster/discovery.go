@@ -42,18 +42,23 @@ func (c *Client) findFirstNode(ctx context.Context, retryTimeout time.Duration) 
 		// Start with the current node, so that a caller with a short deadline can get past a frozen node.
 		for range c.nodes.listed {
 			n := c.nodes.current()
-			failure := c.checkVersion(ctx, n, retry.nodeTimeout(n))
+			resp, failure := c.getVersion(ctx, n, retry.nodeTimeout(n))
+			if failure == nil {
+				// A node that is starting, or a gateway without a node, allows another attempt.
+				mayRecover = mayRecover || !resp.step().isFinal
+				failure = checkVersion(n, resp)
+			}
 			if failure == nil {
 				return nil
 			}
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			mayRecover = mayRecover || failure.isTimeout() || failure.kind == unavailableStatus
+			mayRecover = mayRecover || failure.isTimeout
 			retry.recordFailure(failure)
 			c.nodes.failOverFrom(n)
 		}
-		if !mayRecover || !retry.wait(ctx, 0) {
+		if !mayRecover || !retry.wait(ctx, notSent) {
 			return cmp.Or(ctx.Err(), fmt.Errorf("%w (%s); check that the nodes are running, and that the URL and the "+
 				"TLS options match their configuration", ErrUnavailable, retry.describeFailures()))
 		}
@@ -61,17 +66,14 @@ func (c *Client) findFirstNode(ctx context.Context, retryTimeout time.Duration) 
 }
 
 // checkVersion fails unless n runs Quorlite. Another server would ignore the keys, and could apply a write twice.
-func (c *Client) checkVersion(ctx context.Context, n *node, timeout time.Duration) *attemptError {
-	resp, failure := c.getVersion(ctx, n, timeout)
+func checkVersion(n *node, resp *response) *attemptError {
 	switch {
-	case failure != nil:
-		return failure
-	case resp.isUnavailable():
-		return n.errorf(unavailableStatus, "not ready: %s", resp.describe())
+	case !resp.step().isFinal:
+		return n.errorf(notSent, "not ready: %s", resp.describe())
 	case !bytes.HasPrefix(resp.received, []byte("Quorlite ")):
 		return n.errorf(notSent, "not a Quorlite node: %s", resp.describe())
 	case !resp.isFromNode():
-		return n.errorf(notSent, "a gateway has removed the response header X-RQLITE-VERSION")
+		return n.errorf(notSent, "a gateway has removed the response header X-Quorlite-Next")
 	}
 	return nil
 }
@@ -140,7 +142,7 @@ func (c *Client) verify(ctx context.Context, n *node, timeout time.Duration) *at
 	}
 	var clusterID string
 	if failure := c.getJSON(ctx, n, timeout, clusterIDPath, &clusterID); failure != nil {
-		if failure.isTimeout() {
+		if failure.isTimeout {
 			c.nodes.skip(n)
 		}
 		return failure

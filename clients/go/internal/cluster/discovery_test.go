@@ -43,7 +43,7 @@ type fakeNode struct {
 func startFakeNode(t *testing.T, clusterID, otherURL string) *fakeNode {
 	n := &fakeNode{}
 	n.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("X-RQLITE-VERSION", "fake")
+		w.Header().Set("X-Quorlite-Next", "done")
 		switch r.URL.Path {
 		case "/version", "/readyz":
 			fmt.Fprint(w, "Quorlite fake")

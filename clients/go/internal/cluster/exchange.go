@@ -39,7 +39,7 @@ type exchange struct {
 	body io.ReadCloser
 }
 
-// roundTrip sends msg to n once. Only a response with status 200 from a node can have a streamed body.
+// roundTrip sends msg to n once. Only a response with results can have a streamed body.
 func (c *Client) roundTrip(
 	ctx context.Context, n *node, timeout time.Duration, msg message,
 ) (*response, *attemptError) {
@@ -87,8 +87,8 @@ func (x *exchange) run(msg message) (*response, error) {
 	}
 
 	x.body = head.Body
-	resp := &response{status: head.StatusCode, header: head.Header}
-	if msg.stream != nil && resp.status == http.StatusOK && resp.isFromNode() {
+	resp := &response{status: head.StatusCode, header: head.Header, next: head.Header.Get("X-Quorlite-Next")}
+	if msg.stream != nil && resp.hasResults() {
 		resp.isStreamed = true
 		return resp, msg.stream(x)
 	}
@@ -116,11 +116,12 @@ func (x *exchange) classify(err error) *attemptError {
 	var netErr net.Error
 	switch isConnected := x.peer.Load() != nil; {
 	case isConnected && errors.Is(context.Cause(x.ctx), errUnresponsive):
-		return x.node.errorf(unresponsive, "%v", errUnresponsive)
+		return &attemptError{step: unresponsive, node: x.node, reason: errUnresponsive.Error(), isTimeout: true}
 	case isConnected:
 		return x.node.errorf(connectionLost, "lost the connection: %v", err)
 	case errors.As(err, &netErr) && netErr.Timeout():
-		return x.node.errorf(connectTimeout, "could not connect within %v", x.timeout.Round(time.Millisecond))
+		reason := "could not connect within " + x.timeout.Round(time.Millisecond).String()
+		return &attemptError{step: notSent, node: x.node, reason: reason, isTimeout: true}
 	default:
 		return x.node.errorf(notSent, "%v", err)
 	}

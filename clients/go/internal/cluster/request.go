@@ -62,3 +62,19 @@ func (r *Request) startAttempt(recentIndex uint64) message {
 	r.attempts++
 	return message{path: r.Path, header: header, body: r.Body, stream: r.Stream}
 }
+
+func (r *Request) recordStep(next step) {
+	r.mayHaveRun = r.mayHaveRun || next.mayHaveRun
+	if next.isNodeFailure {
+		r.NodeFailures++
+	}
+}
+
+func (r *Request) recordResponse(resp *response) {
+	r.recordStep(resp.step())
+	r.hasMetGatewayError = r.hasMetGatewayError || !resp.isFromNode()
+	if resp.next == "done" {
+		// This response is the outcome of all attempts.
+		r.mayHaveRun = resp.hasResults()
+	}
+}

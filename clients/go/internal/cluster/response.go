@@ -8,36 +8,52 @@ import (
 	"strings"
 )
 
+// A step describes how a request continues after an attempt.
+type step struct {
+	isFinal       bool // no further attempt may follow
+	mayHaveRun    bool // the attempt may have had an effect
+	isNodeFailure bool // a node has failed during the attempt, possibly because of it
+	staysOnNode   bool // the next attempt goes to the same node
+}
+
+// nodeSteps has the step for each value of the header X-Quorlite-Next.
+var nodeSteps = map[string]step{
+	"done":        {isFinal: true},
+	"retry":       {},
+	"refresh":     {staysOnNode: true},
+	"resend":      {mayHaveRun: true},
+	"resend-here": {mayHaveRun: true, isNodeFailure: true, staysOnNode: true},
+}
+
+// The steps for the failures that a node cannot report.
+var (
+	notSent        = step{}
+	unresponsive   = step{mayHaveRun: true}
+	connectionLost = step{mayHaveRun: true, isNodeFailure: true}
+)
+
 // A response is an HTTP response from a node or a gateway.
 type response struct {
 	status     int
 	header     http.Header
+	next       string // the header X-Quorlite-Next, which a gateway's own responses do not have
 	received   []byte // the body, unless it is streamed
 	isStreamed bool
 }
 
-// isFromNode reports whether a node has sent the response, and not a gateway such as nginx.
-func (r *response) isFromNode() bool { return len(r.header.Values("X-Rqlite-Version")) > 0 }
+func (r *response) isFromNode() bool { return r.next != "" }
 
-// isUnavailable reports whether the status is 502, 503 or 504.
-func (r *response) isUnavailable() bool {
-	return http.StatusBadGateway <= r.status && r.status <= http.StatusGatewayTimeout
-}
+func (r *response) hasResults() bool { return r.next == "done" && r.status == http.StatusOK }
 
-// isIndexOutdated reports whether a node has rejected a first attempt, because its X-Quorlite-Key-Since is too old.
-func (r *response) isIndexOutdated() bool {
-	return r.status == http.StatusPreconditionFailed && r.isFromNode()
-}
-
-// provesNoEffect reports whether the response proves that its own attempt had no effect.
-func (r *response) provesNoEffect() bool {
-	switch r.status {
-	case http.StatusServiceUnavailable:
-		return r.isFromNode()
-	case http.StatusUnprocessableEntity:
-		return !r.isFromNode()
+func (r *response) step() step {
+	switch known, isKnown := nodeSteps[r.next]; {
+	case isKnown:
+		return known
+	case !r.isFromNode() && http.StatusBadGateway <= r.status && r.status <= http.StatusGatewayTimeout:
+		return connectionLost
 	default:
-		return 300 <= r.status && r.status < 500
+		isRejectedByGateway := !r.isFromNode() && r.status/100 == 4
+		return step{isFinal: true, mayHaveRun: !isRejectedByGateway}
 	}
 }
 
@@ -49,35 +65,25 @@ func (r *response) describe() string {
 	if json.Unmarshal(r.received, &body) != nil || body.Error == "" {
 		body.Error = string(bytes.TrimSpace(r.received))
 	}
-	return strings.TrimSpace(fmt.Sprintf("%.500s (status %d)", body.Error, r.status))
+	detail := ""
+	if !r.isFromNode() {
+		detail = " from a gateway or another server"
+	} else if r.status == http.StatusUnauthorized {
+		detail = "; check the user and password, or the token"
+	}
+	return strings.TrimSpace(fmt.Sprintf("%.500s (status %d%s)", body.Error, r.status, detail))
 }
-
-// failureKind is the way in which an attempt has failed.
-type failureKind int
-
-const (
-	notSent           failureKind = iota // the connection could not be established, or the node is not usable
-	connectTimeout                       // the connection could not be established in time
-	unresponsive                         // the node failed a health check while the request was waiting
-	connectionLost                       // the connection was lost before the response was complete
-	unavailableStatus                    // a node or a gateway responded, but could not handle the request
-)
 
 // An attemptError is the failure of one attempt on one node.
 type attemptError struct {
-	node   *node
-	kind   failureKind
-	reason string
+	step
+	node      *node
+	reason    string
+	isTimeout bool // connecting or a health check has timed out
 }
 
-func (n *node) errorf(kind failureKind, format string, args ...any) *attemptError {
-	return &attemptError{node: n, kind: kind, reason: fmt.Sprintf(format, args...)}
+func (n *node) errorf(next step, format string, args ...any) *attemptError {
+	return &attemptError{step: next, node: n, reason: fmt.Sprintf(format, args...)}
 }
 
 func (e *attemptError) Error() string { return e.node.address + ": " + e.reason }
-
-func (e *attemptError) isTimeout() bool { return e.kind == connectTimeout || e.kind == unresponsive }
-
-func (e *attemptError) mayHaveArrived() bool {
-	return e.kind == unresponsive || e.kind == connectionLost
-}

@@ -18,6 +18,9 @@ const (
 
 	backoffMin = 5 * time.Millisecond
 	backoffMax = 200 * time.Millisecond
+	// nodeFailureBackoff gives the other nodes time to notice that the leader has crashed. Until then, they would
+	// forward the resend to the crashed leader, and one crash would count twice.
+	nodeFailureBackoff = 100 * time.Millisecond
 )
 
 // A retrier contains the timers of one request. The retry timeout starts at the first failure.
@@ -49,7 +52,7 @@ func (r *retrier) nodeTimeout(n *node) time.Duration {
 
 func (r *retrier) recordFailure(failure *attemptError) {
 	r.lastFailures[failure.node] = failure.Error()
-	if failure.isTimeout() {
+	if failure.isTimeout {
 		r.nodeTimeouts[failure.node] = 2 * r.nodeTimeout(failure.node)
 	}
 }
@@ -59,11 +62,14 @@ func (r *retrier) describeFailures() string {
 }
 
 // wait sleeps before the next attempt. It returns false if the retry timeout or ctx does not allow another attempt.
-func (r *retrier) wait(ctx context.Context, delayMin time.Duration) bool {
+func (r *retrier) wait(ctx context.Context, next step) bool {
 	if r.deadline.IsZero() {
 		r.deadline = time.Now().Add(r.timeout)
 	}
-	delay := max(r.backoff/2+rand.N(r.backoff/2), delayMin)
+	delay := r.backoff/2 + rand.N(r.backoff/2)
+	if next.isNodeFailure {
+		delay = max(delay, nodeFailureBackoff)
+	}
 	r.backoff = min(2*r.backoff, backoffMax)
 	return delay < time.Until(r.deadline) && sleep(ctx, delay) == nil
 }

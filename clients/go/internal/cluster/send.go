@@ -9,17 +9,11 @@ import (
 	"time"
 )
 
-const (
-	// nodeFailureBackoff gives the other nodes time to notice that the leader has crashed. Until then, they would
-	// forward the resend to the crashed leader, and one crash would count twice.
-	nodeFailureBackoff = 100 * time.Millisecond
+// indexAgeMax is how long a log index is used for new writes. It is far below any practical retention of keys.
+const indexAgeMax = 5 * time.Second
 
-	// indexAgeMax is how long a log index is used for new writes. It is far below any practical retention of keys.
-	indexAgeMax = 5 * time.Second
-)
-
-// Send sends req until a node responds with status 200, and returns the body of that response. With
-// [Request.Stream], it returns no body, and ctx also applies to reading the rest of the stream.
+// Send sends req until a node responds with results, and returns the body of that response. With [Request.Stream], it
+// returns no body, and ctx also applies to reading the rest of the stream.
 //
 // The error is ctx.Err(), an [ErrUnavailable] if retryTimeout has passed since the first failure, or a description of a
 // final status such as 401. In each case, [Request.MayHaveRun] reports whether the request may have had an effect.
@@ -29,28 +23,20 @@ func (c *Client) Send(ctx context.Context, req *Request, retryTimeout time.Durat
 	}
 	retry := newRetrier(retryTimeout)
 	for {
-		n, nodeFailures := c.nodes.current(), req.NodeFailures
-		resp, failure := c.attempt(ctx, req, n, retry.nodeTimeout(n))
+		n := c.nodes.current()
+		body, failure := c.attempt(ctx, req, n, retry.nodeTimeout(n))
 		switch {
-		case failure != nil && ctx.Err() != nil:
+		case failure == nil:
+			return body, nil
+		case ctx.Err() != nil:
 			return nil, ctx.Err()
-		case failure != nil:
+		case failure.isFinal:
+			return nil, failure
+		case !failure.staysOnNode:
 			c.nodes.failOverFrom(n)
-		case resp.status == http.StatusOK && resp.isFromNode():
-			return resp.received, nil
-		case resp.isUnavailable() || resp.isIndexOutdated():
-			c.prepareResend(req, n, resp)
-			failure = n.errorf(unavailableStatus, "%s", resp.describe())
-		default:
-			return nil, newRejectionError(n, resp)
 		}
-
 		retry.recordFailure(failure)
-		var delayMin time.Duration
-		if req.NodeFailures > nodeFailures {
-			delayMin = nodeFailureBackoff
-		}
-		if !retry.wait(ctx, delayMin) {
+		if !retry.wait(ctx, failure.step) {
 			err := fmt.Errorf("%w after %v (%s)", ErrUnavailable, retryTimeout, retry.describeFailures())
 			return nil, cmp.Or(ctx.Err(), err)
 		}
@@ -58,7 +44,7 @@ func (c *Client) Send(ctx context.Context, req *Request, retryTimeout time.Durat
 }
 
 // attempt sends req to n, after the checks that must precede it.
-func (c *Client) attempt(ctx context.Context, req *Request, n *node, timeout time.Duration) (*response, *attemptError) {
+func (c *Client) attempt(ctx context.Context, req *Request, n *node, timeout time.Duration) ([]byte, *attemptError) {
 	if failure := c.verify(ctx, n, timeout); failure != nil {
 		return nil, failure
 	}
@@ -72,46 +58,28 @@ func (c *Client) attempt(ctx context.Context, req *Request, n *node, timeout tim
 			return nil, failure
 		}
 	}
-	resp, failure := c.sendOnce(ctx, req, n, timeout)
-	if failure == nil && resp.isIndexOutdated() {
+	body, failure := c.sendOnce(ctx, req, n, timeout)
+	if failure != nil && failure.step == nodeSteps["refresh"] {
 		// This is normal for a read after a long idle period. The response has supplied a recent index.
 		return c.sendOnce(ctx, req, n, timeout)
 	}
-	return resp, failure
+	return body, failure
 }
 
-// sendOnce sends req, and records whether it may have run.
-func (c *Client) sendOnce(
-	ctx context.Context, req *Request, n *node, timeout time.Duration,
-) (*response, *attemptError) {
+// sendOnce sends req, and records the outcome in it.
+func (c *Client) sendOnce(ctx context.Context, req *Request, n *node, timeout time.Duration) ([]byte, *attemptError) {
 	index, _ := c.loadIndex()
 	resp, failure := c.roundTrip(ctx, n, timeout, req.startAttempt(index))
 	if failure != nil {
-		req.mayHaveRun = req.mayHaveRun || failure.mayHaveArrived()
-		if failure.kind == connectionLost {
-			req.NodeFailures++
-		}
+		req.recordStep(failure.step)
 		return nil, failure
 	}
 	c.recordIndex(resp)
-	req.mayHaveRun = req.mayHaveRun || !resp.provesNoEffect()
-	return resp, nil
-}
-
-// prepareResend updates req and the selected node after a status that allows another attempt.
-func (c *Client) prepareResend(req *Request, n *node, resp *response) {
-	switch {
-	case !resp.isFromNode():
-		// The gateway may have lost its connection because the request crashed the node.
-		req.NodeFailures++
-		req.hasMetGatewayError = true
-		c.nodes.failOverFrom(n)
-	case resp.status == http.StatusBadGateway:
-		// The node that responded is healthy. The leader behind it has failed.
-		req.NodeFailures++
-	default:
-		c.nodes.failOverFrom(n)
+	req.recordResponse(resp)
+	if !resp.hasResults() {
+		return nil, n.errorf(resp.step(), "%s", resp.describe())
 	}
+	return resp.received, nil
 }
 
 // probeGateway fails unless a node responds at the address of n.
@@ -121,7 +89,7 @@ func (c *Client) prepareResend(req *Request, n *node, resp *response) {
 func (c *Client) probeGateway(ctx context.Context, n *node, timeout time.Duration) *attemptError {
 	resp, failure := c.roundTrip(ctx, n, timeout, message{path: "/readyz?noleader"})
 	if failure == nil && !resp.isFromNode() {
-		return n.errorf(notSent, "the gateway could not reach a node: %s", resp.describe())
+		return n.errorf(notSent, "could not reach a node: %s", resp.describe())
 	}
 	return failure
 }
@@ -133,8 +101,8 @@ func (c *Client) refreshIndex(ctx context.Context, n *node, timeout time.Duratio
 		return nil
 	}
 	resp, failure := c.getVersion(ctx, n, timeout)
-	if failure == nil && resp.isUnavailable() && !resp.isFromNode() {
-		return n.errorf(notSent, "the gateway could not reach a node: %s", resp.describe())
+	if failure == nil && resp.step() == connectionLost {
+		return n.errorf(notSent, "could not reach a node: %s", resp.describe())
 	}
 	return failure
 }
@@ -164,15 +132,4 @@ func (c *Client) recordIndex(resp *response) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.recentIndex, c.indexReceivedAt = index, time.Now()
-}
-
-func newRejectionError(n *node, resp *response) error {
-	sender, hint := n.address, ""
-	if !resp.isFromNode() {
-		sender = "a gateway at " + n.address
-	}
-	if resp.status == http.StatusUnauthorized {
-		hint = "; check the user and password, or the token"
-	}
-	return fmt.Errorf("%s rejected the request: %s%s", sender, resp.describe(), hint)
 }
