@@ -175,17 +175,19 @@ func TestInterruptedResultInATransactionIsReplayed(t *testing.T) {
 func TestInterruptedForwardedResultIsResent(t *testing.T) {
 	relay, db := startWithRelay(t)
 	relay.ReplaceResponse("VALUES", `{"baton":"b"}
-		{"type":"step_begin","step":0,"cols":[{"name":"column1","decltype":null}]}
-		{"type":"row","row":[{"type":"integer","value":"1"}]}
-		{"type":"step_error","step":0,"error":{"message":"lost","code":"SQLITE_BUSY","reason_code":"LEADER_LOST"}}`)
+{"type":"step_begin","step":0,"cols":[{"name":"column1","decltype":null}]}
+[1]
+{"type":"step_error","step":0,"error":{"message":"lost","code":"SQLITE_BUSY","reason_code":"LEADER_LOST"}}
+`)
 	wantNumbers(t, db, "VALUES (1), (2)", 1, 2)
 }
 
 func TestReadThatExceedsALimitIsNotResent(t *testing.T) {
 	relay, db := startWithRelay(t)
 	relay.ReplaceResponse("VALUES", `{"baton":"b"}
-		{"type":"step_begin","step":0,"cols":[{"name":"column1","decltype":null}]}
-		{"type":"step_error","step":0,"error":{"message":"result exceeds the limit","code":"SQLITE_UNKNOWN"}}`)
+{"type":"step_begin","step":0,"cols":[{"name":"column1","decltype":null}]}
+{"type":"step_error","step":0,"error":{"message":"result exceeds the limit","code":"SQLITE_UNKNOWN"}}
+`)
 	if _, err := db.Query("VALUES (1)"); err == nil || !strings.Contains(err.Error(), "exceeds the limit") {
 		t.Errorf("got the error %v", err)
 	}

@@ -1,6 +1,7 @@
 package hrana
 
 import (
+	"bufio"
 	"database/sql/driver"
 	"encoding/json"
 	"errors"
@@ -21,17 +22,17 @@ func IsLeaderLost(err error) bool {
 	return errors.As(err, &reported) && reported.ReasonCode == "LEADER_LOST"
 }
 
-// A Cursor decodes the response to a cursor request while it arrives. The response has one JSON object per line:
+// A Cursor decodes the response to a cursor request while it arrives. The response has one JSON value per line:
 //
 //	{"baton":"…"}
 //	{"type":"step_begin","cols":[…]}
-//	{"type":"row","row":[…]}
+//	[1,"a row"]
 //	{"type":"step_end"}
 //
 // An error can replace any line after the first. It is returned as an [*Error].
 type Cursor struct {
 	body    io.ReadCloser
-	decoder *json.Decoder
+	lines   *bufio.Reader
 	baton   string
 	columns []Column
 
@@ -44,14 +45,15 @@ type event struct {
 	Baton string   `json:"baton"`
 	Type  string   `json:"type"`
 	Cols  []Column `json:"cols"`
-	Row   []cell   `json:"row"`
 	Error *Error   `json:"error"`
+
+	row []byte // the whole line if it is a row
 }
 
 // OpenCursor reads the response to a request from [EncodeCursor] until the result is complete, or its rows exceed
 // bufferBytes. Any error up to that point is returned instead of the rows. It closes body if it fails.
 func OpenCursor(body io.ReadCloser, bufferBytes int) (*Cursor, error) {
-	c := &Cursor{body: body, decoder: json.NewDecoder(body)}
+	c := &Cursor{body: body, lines: bufio.NewReader(body)}
 	err := c.readColumns()
 	if err == nil {
 		err = c.fillBuffer(bufferBytes)
@@ -137,10 +139,10 @@ func (c *Cursor) readRow(dest []driver.Value) error {
 		if err != nil {
 			return err
 		}
-		switch e.Type {
-		case "row":
-			return decodeRow(e.Row, dest)
-		case "step_end":
+		switch {
+		case e.row != nil:
+			return decodeRow(e.row, dest)
+		case e.Type == "step_end":
 			c.isComplete = true
 			// Reading to the end only allows the HTTP connection to be reused.
 			_, _ = io.Copy(io.Discard, c.body)
@@ -150,13 +152,20 @@ func (c *Cursor) readRow(dest []driver.Value) error {
 }
 
 func (c *Cursor) readEvent() (event, error) {
-	var e event
-	if err := c.decoder.Decode(&e); err != nil {
+	line, err := c.lines.ReadBytes('\n')
+	if err != nil {
 		if errors.Is(err, io.EOF) {
 			// To database/sql, io.EOF would mean that the result is complete.
 			err = io.ErrUnexpectedEOF
 		}
-		return e, fmt.Errorf("%w: %w", ErrTruncated, err)
+		return event{}, fmt.Errorf("%w: %w", ErrTruncated, err)
+	}
+	if line[0] == '[' {
+		return event{row: line}, nil
+	}
+	var e event
+	if err := json.Unmarshal(line, &e); err != nil {
+		return e, fmt.Errorf("could not decode the response: %w", err)
 	}
 	if e.Error != nil {
 		return e, e.Error

@@ -94,12 +94,9 @@ func (r *Result) Next(dest []driver.Value) error {
 	if len(r.Rows) == 0 {
 		return io.EOF
 	}
-	var cells []cell
-	if err := json.Unmarshal(r.Rows[0], &cells); err != nil {
-		return fmt.Errorf("could not decode a row: %w", err)
-	}
+	row := r.Rows[0]
 	r.Rows = r.Rows[1:]
-	return decodeRow(cells, dest)
+	return decodeRow(row, dest)
 }
 
 // Close discards the remaining rows.

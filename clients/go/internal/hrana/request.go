@@ -15,10 +15,10 @@ import (
 	"strconv"
 )
 
-// The paths of the endpoints. The parameter preserves infinities, and text that is not valid UTF-8.
+// The paths of the endpoints. The parameter selects the encoding of rows that [decodeRow] reads.
 const (
-	PipelinePath = "/v3/pipeline?stored_values"
-	CursorPath   = "/v3/cursor?stored_values"
+	PipelinePath = "/v3/pipeline?plain_rows"
+	CursorPath   = "/v3/cursor?plain_rows"
 )
 
 // StatementBytesMax is the size limit for a [Statement]. The server allows 32 MiB for a request, including its baton.

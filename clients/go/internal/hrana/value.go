@@ -3,7 +3,6 @@ package hrana
 import (
 	"bytes"
 	"database/sql/driver"
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -30,57 +29,74 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Message }
 
-// A cell is one encoded value of a row.
-type cell struct {
-	Type   string          `json:"type"`
-	Value  json.RawMessage `json:"value"`
-	Base64 string          `json:"base64"`
-}
-
 // decodeRow stores nil, an int64, a float64, a string or a []byte in each element of dest.
-func decodeRow(cells []cell, dest []driver.Value) error {
+//
+// A row is a plain JSON array, with objects only for the values that JSON cannot represent exactly:
+//
+//	[null, 1, 1.0, "text", {"blob":"AAE="}, {"text":"/w=="}, {"real":"-Infinity"}]
+func decodeRow(row []byte, dest []driver.Value) error {
+	cells := make([]cell, 0, len(dest))
+	if err := json.Unmarshal(row, &cells); err != nil {
+		return fmt.Errorf("could not decode a row: %w", err)
+	}
 	if len(cells) != len(dest) {
 		return fmt.Errorf("received a row with %d values instead of %d", len(cells), len(dest))
 	}
 	for i, c := range cells {
-		value, err := c.decode()
-		if err != nil {
-			return fmt.Errorf("could not decode column %d: %w", i+1, err)
-		}
-		dest[i] = value
+		dest[i] = c.value
 	}
 	return nil
 }
 
-func (c cell) decode() (driver.Value, error) {
-	switch c.Type {
-	case "null":
-		return nil, nil
-	case "integer":
-		return strconv.ParseInt(string(bytes.Trim(c.Value, `"`)), 10, 64)
-	case "float":
-		value, err := strconv.ParseFloat(string(c.Value), 64)
-		if math.IsInf(value, 0) {
-			// The server encodes an infinity as a number that is out of range.
-			return value, nil
-		}
-		return value, err
-	case "text":
-		return c.decodeText()
-	case "blob":
-		return base64.RawStdEncoding.DecodeString(c.Base64)
-	default:
-		return nil, fmt.Errorf("unknown value type %q", c.Type)
-	}
+// A cell is one value of a row. By default, package json would convert every number to a float64.
+type cell struct {
+	value driver.Value
 }
 
-func (c cell) decodeText() (string, error) {
-	if c.Value == nil {
-		// The text is not valid UTF-8.
-		data, err := base64.RawStdEncoding.DecodeString(c.Base64)
-		return string(data), err
+// UnmarshalJSON receives one valid JSON value.
+func (c *cell) UnmarshalJSON(data []byte) (err error) {
+	switch first := data[0]; {
+	case first == 'n':
+		c.value = nil
+	case first == '"':
+		c.value, err = decodeString(data)
+	case first == '{':
+		c.value, err = decodeObject(data)
+	case bytes.ContainsAny(data, ".eE"):
+		c.value, err = strconv.ParseFloat(string(data), 64)
+	default:
+		c.value, err = strconv.ParseInt(string(data), 10, 64)
+	}
+	return err
+}
+
+func decodeString(data []byte) (string, error) {
+	if bytes.IndexByte(data, '\\') < 0 {
+		return string(data[1 : len(data)-1]), nil
 	}
 	var text string
-	err := json.Unmarshal(c.Value, &text)
+	err := json.Unmarshal(data, &text)
 	return text, err
+}
+
+func decodeObject(data []byte) (driver.Value, error) {
+	var object struct {
+		Blob []byte `json:"blob"`
+		Text []byte `json:"text"` // not valid UTF-8
+		Real string `json:"real"`
+	}
+	switch err := json.Unmarshal(data, &object); {
+	case err != nil:
+		return nil, err
+	case object.Blob != nil:
+		return object.Blob, nil
+	case object.Text != nil:
+		return string(object.Text), nil
+	case object.Real == "Infinity":
+		return math.Inf(1), nil
+	case object.Real == "-Infinity":
+		return math.Inf(-1), nil
+	default:
+		return nil, fmt.Errorf("unknown value %.50s", data)
+	}
 }
