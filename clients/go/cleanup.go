@@ -12,10 +12,11 @@ import (
 const cleanupRetryTimeout = time.Second
 
 // sendRollback sends ROLLBACK. It returns the next baton, and whether a session can continue from that baton.
-func sendRollback(ctx context.Context, client *cluster.Client, baton string) (next string, ok bool) {
+func sendRollback(ctx context.Context, client *cluster.Client, route cluster.Route, baton string) (next string, ok bool) {
 	req := &cluster.Request{
-		Path: hrana.PipelinePath,
-		Body: hrana.EncodePipeline(baton, hrana.EncodeStatement("ROLLBACK")),
+		Path:  hrana.PipelinePath,
+		Body:  hrana.EncodePipeline(baton, hrana.EncodeStatement("ROLLBACK")),
+		Route: route,
 	}
 	resp, err := sendPipeline(ctx, client, req, cleanupRetryTimeout)
 	if err != nil || resp.State != hrana.Autocommit {
@@ -24,8 +25,8 @@ func sendRollback(ctx context.Context, client *cluster.Client, baton string) (ne
 	return resp.Baton, true
 }
 
-func rollBackInBackground(client *cluster.Client, baton string) {
-	client.CleanUp(func(ctx context.Context) { sendRollback(ctx, client, baton) })
+func rollBackInBackground(client *cluster.Client, route cluster.Route, baton string) {
+	client.CleanUp(func(ctx context.Context) { sendRollback(ctx, client, route, baton) })
 }
 
 // resolveInBackground cleans up after a request outside a transaction that has received no response.
@@ -37,7 +38,7 @@ func resolveInBackground(client *cluster.Client, req *cluster.Request) {
 	client.CleanUp(func(ctx context.Context) {
 		resp, err := sendPipeline(ctx, client, req, cleanupRetryTimeout)
 		if err == nil && resp.State != hrana.Autocommit {
-			sendRollback(ctx, client, resp.Baton)
+			sendRollback(ctx, client, req.Route, resp.Baton)
 		}
 	})
 }

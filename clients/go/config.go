@@ -131,11 +131,14 @@ func (c *config) parseQuery(query string) error {
 			return fmt.Errorf("invalid %s; %w", name, err)
 		}
 	}
-	if c.freshness != nil && c.consistency != "none" && c.consistency != "auto" {
+	if c.freshness != nil && !c.readsLocally() {
 		return errors.New("freshness requires consistency=none or consistency=auto")
 	}
 	return nil
 }
+
+// readsLocally reports whether a node other than the leader may serve queries from its own copy of the database.
+func (c *config) readsLocally() bool { return c.consistency == "none" || c.consistency == "auto" }
 
 // cursorPath returns the path for queries outside a transaction.
 func (c *config) cursorPath() string {

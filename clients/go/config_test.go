@@ -12,7 +12,7 @@ func TestParseURL(t *testing.T) {
 		addresses                  []string
 	}{
 		{url: " http://a,b:1, http://[::1],a:4001/\n", addresses: []string{"a:4001", "b:1", "[::1]:4001"}},
-		{url: "https://a.example/db/", addresses: []string{"a.example:443"}, prefix: "/db"},
+		{url: "https://A.example/db/", addresses: []string{"a.example:443"}, prefix: "/db"},
 		{url: "http://ada:p%40ss@a", addresses: []string{"a:4001"}, authorization: "Basic YWRhOnBAc3M="},
 		{url: "http://:token@a?replay=0", addresses: []string{"a:4001"}, authorization: "Bearer token"},
 	} {

@@ -77,7 +77,7 @@ type Connector struct {
 //	ca_cert        path to the certificate of the nodes' CA (default: the system's CAs)
 //	client_cert    path to the client's certificate, for mutual TLS
 //	client_key     path to the client's key (default: in the certificate's file)
-//	discover       whether to fail over to nodes that are not listed (default: true)
+//	discover       whether to follow the leader, and fail over to nodes that are not listed (default: true)
 //	consistency    linearizable (default), strong, weak, none or auto, for reads outside a transaction
 //	freshness      staleness limit for the levels none and auto
 //	retry_timeout  how long to resend a request after its first failure (default: 30)

@@ -4,6 +4,7 @@ package quorlite_test
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"slices"
 	"strings"
@@ -99,6 +100,41 @@ func TestLeaderFailure(t *testing.T) {
 	exec(t, idle, insert)
 	wantNumbers(t, idle, "PRAGMA recursive_triggers", 1)
 	wantTable(t, db, 0, 1, 2)
+}
+
+// This test is not parallel, so that the other tests do not starve the cluster.
+func TestNewWorkFollowsTheLeader(t *testing.T) {
+	nodes := testnode.StartCluster(t)
+	leader := testnode.Leader(t, nodes)
+	follower := nodes[(slices.Index(nodes, leader)+1)%len(nodes)]
+	db, local := open(t, follower.URL), open(t, follower.URL+"?consistency=none")
+	isReceivedBy := func(node *testnode.Node, db executor, path, query string) bool {
+		before := node.Requests(path)
+		exec(t, db, query)
+		return node.Requests(path) > before
+	}
+	waitForLeader := func(db executor) {
+		testnode.WaitFor(t, "a write goes to the leader", func() bool {
+			return isReceivedBy(testnode.Leader(t, nodes), db, "/v3/pipeline", "CREATE TABLE IF NOT EXISTS t (n)")
+		})
+	}
+	waitForLeader(local)
+	if !isReceivedBy(follower, local, "/v3/cursor", "SELECT 1") {
+		t.Error("a local read has left the listed node")
+	}
+
+	waitForLeader(db)
+	tx, err := db.BeginTx(t.Context(), &sql.TxOptions{ReadOnly: true})
+	check(t, err)
+	defer tx.Rollback()
+	wantTable(t, tx)
+	leader.StepDown(t)
+	// A write during the transfer could be rejected, which counts as a failure of the node and moves the transaction.
+	testnode.Leader(t, slices.DeleteFunc(slices.Clone(nodes), func(n *testnode.Node) bool { return n == leader }))
+	waitForLeader(db)
+	if !isReceivedBy(leader, tx, "/v3/pipeline", "SELECT 1") {
+		t.Error("an open transaction has moved")
+	}
 }
 
 // Applications repeat a call after ErrUnavailable or ErrRetryTransaction, which would apply its first write twice.

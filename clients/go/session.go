@@ -57,6 +57,8 @@ type session struct {
 	abortErr error
 	// beganWithSavepoint is true if SAVEPOINT began the transaction, so that RELEASE may commit it.
 	beganWithSavepoint bool
+	// route keeps an open transaction on the node where it began, even if new work moves to another node.
+	route cluster.Route
 	// journal is nil unless the transaction can be replayed.
 	journal *journal
 }
@@ -102,10 +104,10 @@ func (s *session) rollBack(ctx context.Context) {
 	if s.state == idle {
 		return
 	}
-	baton, ok := sendRollback(ctx, s.client, s.baton)
+	baton, ok := sendRollback(ctx, s.client, s.route, s.baton)
 	if !ok {
 		if ctx.Err() != nil {
-			rollBackInBackground(s.client, s.baton)
+			rollBackInBackground(s.client, s.route, s.baton)
 		}
 		baton = s.idleBaton
 	}
@@ -113,7 +115,7 @@ func (s *session) rollBack(ctx context.Context) {
 }
 
 func (s *session) becomeIdle(baton string) {
-	s.baton, s.idleBaton = baton, baton
+	s.baton, s.idleBaton, s.route = baton, baton, cluster.Route{}
 	s.state, s.abortErr, s.beganWithSavepoint, s.journal = idle, nil, false, nil
 }
 
@@ -132,7 +134,11 @@ func (s *session) mayCommit(c *call) bool {
 func (s *session) openStream(ctx context.Context, c call) (rowSource, error) {
 	var cursor *hrana.Cursor
 	var cursorErr error
-	req := &cluster.Request{Path: s.config.cursorPath(), Body: hrana.EncodeCursor(s.baton, c.statement)}
+	req := &cluster.Request{
+		Path:  s.config.cursorPath(),
+		Body:  hrana.EncodeCursor(s.baton, c.statement),
+		Route: cluster.Route{IsLocalRead: s.config.readsLocally()},
+	}
 	req.Stream = func(body io.ReadCloser) error {
 		cursor, cursorErr = hrana.OpenCursor(body, s.config.resultBufferBytes)
 		if errors.Is(cursorErr, hrana.ErrTruncated) || hrana.IsLeaderLost(cursorErr) {
@@ -157,6 +163,7 @@ func (s *session) send(ctx context.Context, c *call) (*hrana.Result, error) {
 		Path:         hrana.PipelinePath,
 		Body:         hrana.EncodePipeline(s.baton, c.statement),
 		MayCommit:    s.mayCommit(c),
+		Route:        s.route,
 		NodeFailures: c.nodeFailures,
 	}
 	resp, err := sendPipeline(ctx, s.client, req, s.config.retryTimeout)
@@ -171,6 +178,9 @@ func (s *session) send(ctx context.Context, c *call) (*hrana.Result, error) {
 		s.lastInsertID = *id
 	}
 	s.updateState(c, resp, err)
+	if s.state != idle {
+		s.route = req.Route
+	}
 	return resp.Result, err
 }
 
@@ -221,7 +231,7 @@ func (s *session) handleMissingResponse(ctx context.Context, c *call, req *clust
 	case s.state != idle:
 		// The transaction cannot continue, because its baton may be out of date.
 		s.abort(abortErr)
-		rollBackInBackground(s.client, s.baton)
+		rollBackInBackground(s.client, s.route, s.baton)
 	case req.MayHaveRun() && (req.MayCommit || c.mayBegin()):
 		resolveInBackground(s.client, req)
 	}

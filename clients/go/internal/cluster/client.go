@@ -35,7 +35,7 @@ type Config struct {
 	Authorization string
 	// LoadTLSConfig is called for each new connection, and must return a new value. It is nil for plain HTTP.
 	LoadTLSConfig func() (*tls.Config, error)
-	// Discover enables failover to nodes that are not listed.
+	// Discover enables following the leader, and failover to nodes that are not listed.
 	Discover bool
 }
 
@@ -45,6 +45,9 @@ func (c *Config) scheme() string {
 	}
 	return "http"
 }
+
+// allowsDiscovery is false behind a path prefix, because the gateway selects the node.
+func (c *Config) allowsDiscovery() bool { return c.Discover && c.PathPrefix == "" }
 
 // A Client sends requests to a cluster. It is safe for concurrent use.
 type Client struct {
@@ -56,7 +59,7 @@ type Client struct {
 	// healthTransport opens a new connection for each health check.
 	healthTransport *http.Transport
 
-	// lifetime is canceled by Close. It stops discovery and health checks, but not the callers' requests.
+	// lifetime is canceled by Close. It stops the background requests, but not the callers' requests.
 	lifetime    context.Context
 	endLifetime context.CancelFunc
 	tasks       sync.WaitGroup

@@ -41,7 +41,7 @@ func (c *Client) findFirstNode(ctx context.Context, retryTimeout time.Duration) 
 		mayRecover := false
 		// Start with the current node, so that a caller with a short deadline can get past a frozen node.
 		for range c.nodes.listed {
-			n := c.nodes.current()
+			n := c.nodes.choose(&Route{})
 			resp, failure := c.getVersion(ctx, n, retry.nodeTimeout(n))
 			if failure == nil {
 				// A node that is starting, or a gateway without a node, allows another attempt.
@@ -49,6 +49,7 @@ func (c *Client) findFirstNode(ctx context.Context, retryTimeout time.Duration) 
 				failure = checkVersion(n, resp)
 			}
 			if failure == nil {
+				c.recordRole(n, resp)
 				return nil
 			}
 			if ctx.Err() != nil {
@@ -80,8 +81,7 @@ func checkVersion(n *node, resp *response) *attemptError {
 
 // claimDiscovery reports whether the caller should refresh the membership now.
 func (c *Client) claimDiscovery() bool {
-	// Behind a path prefix, the gateway selects the node.
-	if !c.config.Discover || c.config.PathPrefix != "" {
+	if !c.config.allowsDiscovery() {
 		return false
 	}
 	c.mu.Lock()
@@ -96,7 +96,7 @@ func (c *Client) claimDiscovery() bool {
 
 // discover refreshes the discovered nodes. It keeps the known nodes after any failure, such as a missing permission.
 func (c *Client) discover(ctx context.Context) {
-	n := c.nodes.current()
+	n := c.nodes.choose(&Route{})
 	if c.verify(ctx, n, nodeTimeoutFirst) != nil {
 		return
 	}

@@ -57,7 +57,7 @@ func (c *Client) roundTrip(
 	x.Close()
 	if ctx.Err() != nil {
 		c.failOverIfUnhealthy(x.healthTarget())
-	} else {
+	} else if failure.mayHaveRun {
 		// Idle connections to the same machine are probably broken too, and each would count as another node failure.
 		c.transport.CloseIdleConnections()
 	}

@@ -1,11 +1,11 @@
 package cluster
 
 import (
-	"maps"
 	"net"
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 )
@@ -30,7 +30,7 @@ func ParseAddress(scheme, text string) (string, bool) {
 		port = "4001"
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
-	return net.JoinHostPort(ipv6+name, port), err == nil && number > 0
+	return net.JoinHostPort(strings.ToLower(ipv6+name), port), err == nil && number > 0
 }
 
 // A node is one address of the cluster.
@@ -49,14 +49,19 @@ type voter struct {
 	id, address string
 }
 
-// A nodeSet contains the listed nodes and the discovered voters, and selects the node that receives requests.
+// A nodeSet contains the listed nodes and the discovered voters, and selects the node for each request.
 type nodeSet struct {
 	listed []*node
 
 	mu        sync.Mutex
-	selected  *node
+	selected  *node            // the first listed node, until failover selects another node
 	voters    map[string]*node // by node ID
 	clusterID string
+
+	// leader.go maintains these fields.
+	leader         *node // nil unless new work follows the leader
+	searchedAt     time.Time
+	searchInterval time.Duration
 }
 
 func newNodeSet(addresses []string) *nodeSet {
@@ -68,10 +73,29 @@ func newNodeSet(addresses []string) *nodeSet {
 	return s
 }
 
-func (s *nodeSet) current() *node {
+// A Route restricts where a request is sent. The zero value prefers the leader.
+type Route struct {
+	// IsLocalRead keeps the request on the listed node, which can serve it from its own copy of the database.
+	IsLocalRead bool
+
+	// node receives the request unless it has failed since chosenAt. It is nil before the first attempt.
+	node     *node
+	chosenAt time.Time
+}
+
+// choose returns the node for the next attempt on route, and keeps the route on that node.
+func (s *nodeSet) choose(route *Route) *node {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.selected
+	switch {
+	case route.node != nil && route.node.failedAt.Before(route.chosenAt):
+	case s.leader != nil && !route.IsLocalRead:
+		route.node = s.leader
+	default:
+		route.node = s.selected
+	}
+	route.chosenAt = time.Now()
+	return route.node
 }
 
 // failOverFrom records a failure, and selects another node unless a concurrent request has already done so.
@@ -79,6 +103,7 @@ func (s *nodeSet) failOverFrom(failed *node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	failed.failedAt, failed.isVerified = time.Now(), false
+	s.stopFollowingLocked(failed)
 	if s.selected == failed {
 		s.selectNextLocked()
 	}
@@ -92,7 +117,13 @@ func (s *nodeSet) selectNextLocked() {
 }
 
 func (s *nodeSet) allLocked() []*node {
-	return slices.AppendSeq(slices.Clone(s.listed), maps.Values(s.voters))
+	all := slices.Clone(s.listed)
+	for _, n := range s.voters {
+		if !n.isListed {
+			all = append(all, n)
+		}
+	}
+	return all
 }
 
 // skip excludes a discovered node from failover for a while. A listed node must not be skipped.
@@ -134,6 +165,9 @@ func (s *nodeSet) setVoters(clusterID string, voters []voter) {
 		}
 	}
 	s.clusterID, s.voters = clusterID, updated
+	if s.leader != nil && !s.mayFollowLocked(s.leader) {
+		s.stopFollowingLocked(s.leader)
+	}
 	if !slices.Contains(s.allLocked(), s.selected) {
 		s.selectNextLocked()
 	}

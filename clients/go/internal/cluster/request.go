@@ -20,6 +20,8 @@ type Request struct {
 	// Stream, if set, receives the body of a successful response while it arrives, and must close it eventually. An
 	// error counts as a lost connection, so the request is resent. After Stream has returned nil, nothing is resent.
 	Stream func(body io.ReadCloser) error
+	// Route is updated by each attempt. Copy it to a later request to send that request to the same node.
+	Route Route
 	// NodeFailures counts the nodes that have failed while they were handling the request.
 	NodeFailures int
 

@@ -12,6 +12,9 @@ import (
 // indexAgeMax is how long a log index is used for new writes. It is far below any practical retention of keys.
 const indexAgeMax = 5 * time.Second
 
+// versionRequest needs no permission. Its response contains a log index, and identifies a leader.
+var versionRequest = message{path: "/version", header: http.Header{"X-Quorlite-Attempt": {"first"}}}
+
 // Send sends req until a node responds with results, and returns the body of that response. With [Request.Stream], it
 // returns no body, and ctx also applies to reading the rest of the stream.
 //
@@ -21,9 +24,10 @@ func (c *Client) Send(ctx context.Context, req *Request, retryTimeout time.Durat
 	if c.claimDiscovery() {
 		c.startTask(func() { c.discover(c.lifetime) })
 	}
+	c.searchForLeader()
 	retry := newRetrier(retryTimeout)
 	for {
-		n := c.nodes.current()
+		n := c.nodes.choose(&req.Route)
 		body, failure := c.attempt(ctx, req, n, retry.nodeTimeout(n))
 		switch {
 		case failure == nil:
@@ -75,6 +79,7 @@ func (c *Client) sendOnce(ctx context.Context, req *Request, n *node, timeout ti
 		return nil, failure
 	}
 	c.recordIndex(resp)
+	c.recordRole(n, resp)
 	req.recordResponse(resp)
 	if !resp.hasResults() {
 		return nil, n.errorf(resp.step(), "%s", resp.describe())
@@ -107,10 +112,9 @@ func (c *Client) refreshIndex(ctx context.Context, n *node, timeout time.Duratio
 	return failure
 }
 
-// getVersion requests /version, which needs no permission, and records the log index in the response.
+// getVersion sends versionRequest, and records the log index in the response.
 func (c *Client) getVersion(ctx context.Context, n *node, timeout time.Duration) (*response, *attemptError) {
-	header := http.Header{"X-Quorlite-Attempt": {"first"}}
-	resp, failure := c.roundTrip(ctx, n, timeout, message{path: "/version", header: header})
+	resp, failure := c.roundTrip(ctx, n, timeout, versionRequest)
 	if failure == nil {
 		c.recordIndex(resp)
 	}

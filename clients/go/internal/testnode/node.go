@@ -107,6 +107,27 @@ func (n *Node) Get(path string) string {
 	return string(body)
 }
 
+// Requests returns the number of requests for path that the node has received from clients.
+func (n *Node) Requests(path string) int {
+	_, rest, _ := strings.Cut(n.Get("/metrics"), fmt.Sprintf("\nquorlite_http_requests_total{path=%q} ", path))
+	value, _, _ := strings.Cut(rest, "\n")
+	count, _ := strconv.Atoi(value) // A missing series counts as 0.
+	return count
+}
+
+// StepDown makes the leader transfer its leadership to another node.
+func (n *Node) StepDown(t *testing.T) {
+	t.Helper()
+	resp, err := client.Post(n.URL+"/leader?wait", "application/json", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		t.Fatalf("could not transfer the leadership: %s", resp.Status)
+	}
+}
+
 // WaitForMetric waits until a metric without labels has the value.
 func (n *Node) WaitForMetric(t *testing.T, name string, value int) {
 	t.Helper()
