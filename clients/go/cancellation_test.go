@@ -62,6 +62,23 @@ func TestCanceledBeginReleasesTheWriteLock(t *testing.T) {
 	wantTable(t, open(t, relay.URL), 1)
 }
 
+func TestCanceledFirstStatementReleasesTheWriteLock(t *testing.T) {
+	relay, db := startWithRelay(t)
+	tx := begin(t, db)
+	ctx, cancel := context.WithCancel(t.Context())
+	relay.CancelAfterExecution("INSERT", cancel)
+	_, err := tx.ExecContext(ctx, "INSERT INTO t VALUES (1)")
+	if err != context.Canceled {
+		t.Fatalf("got the error %v", err)
+	}
+	relay.Node.WaitForMetric(t, "quorlite_transactions_open", 0)
+	_, err = tx.Exec("INSERT INTO t VALUES (2)")
+	wantError(t, err, quorlite.ErrRetryTransaction)
+	wantError(t, tx.Commit(), quorlite.ErrRetryTransaction)
+	exec(t, db, "INSERT INTO t VALUES (3)")
+	wantTable(t, db, 3)
+}
+
 func TestCanceledStatementAbortsItsTransaction(t *testing.T) {
 	relay, db := startWithRelay(t)
 	tx := begin(t, db)

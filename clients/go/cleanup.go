@@ -15,7 +15,7 @@ const cleanupRetryTimeout = time.Second
 func sendRollback(ctx context.Context, client *cluster.Client, route cluster.Route, baton string) (next string, ok bool) {
 	req := &cluster.Request{
 		Path:  hrana.PipelinePath,
-		Body:  hrana.EncodePipeline(baton, hrana.EncodeStatement("ROLLBACK")),
+		Body:  hrana.EncodePipeline(baton, nil, hrana.EncodeStatement("ROLLBACK")),
 		Route: route,
 	}
 	resp, err := sendPipeline(ctx, client, req, cleanupRetryTimeout)

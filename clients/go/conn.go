@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql/driver"
 
+	"quorlite/internal/hrana"
 	"quorlite/internal/sqltext"
 )
 
@@ -65,7 +66,7 @@ func (c *conn) prepare(query string) (*stmt, error) {
 
 func (c *conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(), driver.TxOptions{}) }
 
-// BeginTx accepts every isolation level, because all transactions are serializable.
+// BeginTx sends nothing. It accepts every isolation level, because all transactions are serializable.
 //
 // A plain BEGIN would take the write lock only at the first write. A transaction that reads before it writes would then
 // fail whenever another client has changed the same rows, and few applications have a retry loop.
@@ -77,8 +78,8 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 	case c.session.config.standIn.DefersWriteLock:
 		begin = "BEGIN DEFERRED"
 	}
-	if _, err := c.ExecContext(ctx, begin, nil); err != nil {
-		return nil, err
+	if err := c.session.begin(hrana.EncodeStatement(begin)); err != nil {
+		return nil, c.session.config.standIn.convertError(err)
 	}
 	return &tx{ctx: ctx, session: c.session}, nil
 }

@@ -30,9 +30,12 @@ const (
 	journalEntryBytes = 80
 )
 
-// A journal contains the finished statements of a transaction, starting with the statement that began it.
+// A journal contains the finished statements of a transaction, starting with its first request.
 type journal struct {
-	baton     string // the session's state before the transaction
+	// baton and pendingBegin are the session's state before the first request of the transaction.
+	baton        string
+	pendingBegin hrana.Statement
+
 	entries   []journalEntry
 	sizeBytes int
 }
@@ -89,8 +92,8 @@ func (j *journal) allowsReplayOf(failed call) bool {
 
 // sendWithReplay sends c. If that reports the loss of the transaction, it replays the transaction and sends c again.
 func (s *session) sendWithReplay(ctx context.Context, c call) (*hrana.Result, error) {
-	if s.state == idle && c.mayBegin() && s.config.replay {
-		s.journal = &journal{baton: s.baton}
+	if s.config.replay && (s.state == pending || s.state == idle && c.mayBegin()) {
+		s.journal = &journal{baton: s.baton, pendingBegin: s.pendingBegin}
 	}
 	// The journal is put back below only if the transaction can still be replayed, so there is at most one replay.
 	journal, mayCommit := s.journal, s.mayCommit(&c)
@@ -118,6 +121,9 @@ func (s *session) sendWithReplay(ctx context.Context, c call) (*hrana.Result, er
 func (s *session) replay(ctx context.Context, j *journal) bool {
 	replayed := *s
 	replayed.becomeIdle(j.baton)
+	if j.pendingBegin != nil {
+		replayed.state, replayed.pendingBegin = pending, j.pendingBegin
+	}
 	for _, entry := range j.entries {
 		c := call{statement: entry.call.statement, kind: entry.call.kind}
 		if c.kind == sqltext.Release {

@@ -20,6 +20,8 @@ type sessionState int
 
 const (
 	idle sessionState = iota
+	// pending means that the application has begun a transaction, whose BEGIN will be sent with its first statement.
+	pending
 	open
 	// aborted means that the transaction can no longer commit, but the application has not ended it yet.
 	aborted
@@ -53,6 +55,8 @@ type session struct {
 	lastInsertID int64
 
 	state sessionState
+	// pendingBegin is the BEGIN statement in the state pending, and otherwise nil.
+	pendingBegin hrana.Statement
 	// abortErr is the error for statements in the state aborted.
 	abortErr error
 	// beganWithSavepoint is true if SAVEPOINT began the transaction, so that RELEASE may commit it.
@@ -81,6 +85,19 @@ func (s *session) run(ctx context.Context, c call) (rowSource, error) {
 	}
 }
 
+// begin starts a transaction without a request, which saves a round trip. statement is any form of BEGIN.
+func (s *session) begin(statement hrana.Statement) error {
+	switch s.state {
+	case idle:
+		s.state, s.pendingBegin = pending, statement
+		return nil
+	case aborted:
+		return s.abortErr
+	default:
+		return newError(codeError, nil, "cannot start a transaction within a transaction")
+	}
+}
+
 // commit ends the transaction, unless SQLite keeps it open after an error.
 func (s *session) commit(ctx context.Context) error {
 	var err error
@@ -88,6 +105,8 @@ func (s *session) commit(ctx context.Context) error {
 	case idle:
 		// The server would report the outcome of the last failed COMMIT in the baton, which may be an older baton.
 		err = newError(codeError, nil, "cannot commit - no transaction is active")
+	case pending:
+		s.becomeIdle(s.baton)
 	case open:
 		_, err = s.sendWithReplay(ctx, call{statement: hrana.EncodeStatement("COMMIT"), kind: sqltext.Commit})
 	case aborted:
@@ -101,7 +120,8 @@ func (s *session) commit(ctx context.Context) error {
 
 // rollBack ends any transaction. A transaction cannot commit without a COMMIT, so a failed request is not an error.
 func (s *session) rollBack(ctx context.Context) {
-	if s.state == idle {
+	if s.state == idle || s.state == pending {
+		s.becomeIdle(s.baton)
 		return
 	}
 	baton, ok := sendRollback(ctx, s.client, s.route, s.baton)
@@ -116,11 +136,11 @@ func (s *session) rollBack(ctx context.Context) {
 
 func (s *session) becomeIdle(baton string) {
 	s.baton, s.idleBaton, s.route = baton, baton, cluster.Route{}
-	s.state, s.abortErr, s.beganWithSavepoint, s.journal = idle, nil, false, nil
+	s.state, s.pendingBegin, s.abortErr, s.beganWithSavepoint, s.journal = idle, nil, nil, false, nil
 }
 
 func (s *session) abort(err error) {
-	s.state, s.abortErr, s.journal = aborted, err, nil
+	s.state, s.pendingBegin, s.abortErr, s.journal = aborted, nil, err, nil
 }
 
 // mayCommit reports whether c can change the database permanently in the current state.
@@ -161,7 +181,7 @@ func (s *session) openStream(ctx context.Context, c call) (rowSource, error) {
 func (s *session) send(ctx context.Context, c *call) (*hrana.Result, error) {
 	req := &cluster.Request{
 		Path:         hrana.PipelinePath,
-		Body:         hrana.EncodePipeline(s.baton, c.statement),
+		Body:         hrana.EncodePipeline(s.baton, s.pendingBegin, c.statement),
 		MayCommit:    s.mayCommit(c),
 		Route:        s.route,
 		NodeFailures: c.nodeFailures,
@@ -177,6 +197,10 @@ func (s *session) send(ctx context.Context, c *call) (*hrana.Result, error) {
 	} else if id := resp.Result.LastInsertID; id != nil {
 		s.lastInsertID = *id
 	}
+	if s.state == pending && resp.IsSkipped && resp.State == hrana.Autocommit {
+		s.handleFailedBegin(err)
+		return nil, err
+	}
 	s.updateState(c, resp, err)
 	if s.state != idle {
 		s.route = req.Route
@@ -191,6 +215,16 @@ func newStatementError(c *call, resp *hrana.Response) error {
 		err.Message += "; do not run the statement again"
 	}
 	return err
+}
+
+// handleFailedBegin handles a first statement that has not run, because the server has not begun its transaction.
+//
+// The session keeps its baton. An error such as a lock timeout ends the transaction, as it would in a later statement.
+// After any other error, the next statement sends BEGIN again.
+func (s *session) handleFailedBegin(err error) {
+	if errors.Is(err, ErrRetryTransaction) || errors.Is(err, ErrOutcomeUnknown) {
+		s.abort(newAbortedError())
+	}
 }
 
 // updateState applies the response to c. err is the statement's error, if any.
@@ -217,6 +251,8 @@ func (s *session) updateState(c *call, resp *hrana.Response, err error) {
 		s.abort(newRolledBackError(err))
 	case wasIdle:
 		s.state, s.beganWithSavepoint = open, c.kind == sqltext.Savepoint
+	default:
+		s.state, s.pendingBegin = open, nil
 	}
 }
 
@@ -228,12 +264,14 @@ func (s *session) handleMissingResponse(ctx context.Context, c *call, req *clust
 		abortErr = err
 	}
 	switch {
-	case s.state != idle:
+	case s.state == open:
+		rollBackInBackground(s.client, s.route, s.baton)
+	case req.MayHaveRun() && (req.MayCommit || c.mayBegin() || s.state == pending):
+		resolveInBackground(s.client, req)
+	}
+	if s.state != idle {
 		// The transaction cannot continue, because its baton may be out of date.
 		s.abort(abortErr)
-		rollBackInBackground(s.client, s.route, s.baton)
-	case req.MayHaveRun() && (req.MayCommit || c.mayBegin()):
-		resolveInBackground(s.client, req)
 	}
 	return err
 }

@@ -15,7 +15,7 @@ type StandIn struct {
 	Location *time.Location
 	// Pragmas are session PRAGMAs with which every connection starts. They must not write to the database.
 	Pragmas []string
-	// DefersWriteLock makes a transaction take the write lock at its first write, instead of when it begins.
+	// DefersWriteLock makes a transaction take the write lock at its first write, instead of at its first statement.
 	DefersWriteLock bool
 }
 

@@ -3,6 +3,8 @@ package quorlite_test
 import (
 	"database/sql"
 	"errors"
+	"reflect"
+	"strings"
 	"testing"
 
 	"quorlite"
@@ -35,6 +37,64 @@ func TestReadModifyWriteNeedsNoRetryLoop(t *testing.T) {
 		check(t, <-results)
 	}
 	wantTable(t, db, count)
+}
+
+func TestBeginIsSentWithTheFirstStatement(t *testing.T) {
+	relay, db := startWithRelay(t)
+	check(t, db.Ping())
+	before := len(relay.Requests("baton"))
+	check(t, begin(t, db).Commit())
+	check(t, begin(t, db).Rollback())
+	tx := begin(t, db)
+	exec(t, tx, "INSERT INTO t VALUES (1)")
+	exec(t, tx, "INSERT INTO t VALUES (2)")
+	check(t, tx.Commit())
+	requests := relay.Requests("baton")[before:]
+	if len(requests) != 3 || !strings.Contains(requests[0].Body, "BEGIN IMMEDIATE") {
+		t.Errorf("the requests were %v", requests)
+	}
+	wantTable(t, db, 1, 2)
+}
+
+func TestTransactionContinuesAfterAnyFirstStatement(t *testing.T) {
+	_, db := start(t)
+	for first, succeeds := range map[string]bool{
+		"SELECT 1": true, "PRAGMA foreign_keys=ON": true, "SAVEPOINT s; RELEASE s": true, "": true,
+		"SELEC 1": false, "SELECT * FROM missing": false, "INSERT INTO t VALUES (1), (1)": false, "RELEASE s": false,
+		"BEGIN": false, "VACUUM": false, "PRAGMA writable_schema=ON": false,
+	} {
+		t.Run(first, func(t *testing.T) {
+			tx := begin(t, db)
+			defer tx.Rollback()
+			if _, err := tx.Exec(first); (err == nil) != succeeds {
+				t.Errorf("got the error %v", err)
+			}
+			exec(t, tx, "INSERT INTO t VALUES (2)")
+			wantTable(t, tx, 2)
+			check(t, tx.Rollback())
+			wantTable(t, db)
+			wantNumbers(t, db, "PRAGMA foreign_keys", 0)
+		})
+	}
+}
+
+func TestBeginFailsInsideATransaction(t *testing.T) {
+	_, db := start(t)
+	exec(t, db, "BEGIN; INSERT INTO t VALUES (1)")
+	_, err := db.Begin()
+	wantCode(t, err, 1)
+	exec(t, db, "COMMIT")
+	wantTable(t, db, 1)
+}
+
+func TestLostFirstStatementIsResent(t *testing.T) {
+	relay, _ := startWithRelay(t)
+	db := open(t, relay.URL+"?replay=false")
+	tx := begin(t, db)
+	relay.LoseResponse("INSERT")
+	exec(t, tx, "INSERT INTO t SELECT count(*) FROM t")
+	check(t, tx.Commit())
+	wantTable(t, db, 0)
 }
 
 func TestReadOnlyTransaction(t *testing.T) {
@@ -71,9 +131,20 @@ func TestLockTimeoutIsRetryable(t *testing.T) {
 	waiter := open(t, node.URL+"?timeout=0")
 	_, err := waiter.Exec("INSERT INTO t VALUES (2)")
 	wantError(t, err, quorlite.ErrRetryTransaction)
-	_, err = waiter.Begin()
+	_, err = waiter.Exec("BEGIN IMMEDIATE")
 	wantError(t, err, quorlite.ErrRetryTransaction)
+
+	// The first statement reports the error of BEGIN, and no later statement may run outside the transaction.
+	tx := begin(t, waiter)
+	_, firstErr := tx.Exec("SELECT 1")
+	if !reflect.DeepEqual(firstErr, err) {
+		t.Errorf("got the error %#v, want %#v", firstErr, err)
+	}
 	check(t, holder.Commit())
+	_, err = tx.Exec("INSERT INTO t VALUES (2)")
+	wantError(t, err, quorlite.ErrRetryTransaction)
+	wantError(t, tx.Commit(), quorlite.ErrRetryTransaction)
+
 	exec(t, waiter, "PRAGMA busy_timeout=60000; INSERT INTO t VALUES (3)")
 	wantTable(t, db, 1, 3)
 }

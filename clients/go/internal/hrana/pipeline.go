@@ -26,6 +26,8 @@ type Response struct {
 	Err    *Error
 	// IsResultMissing is true if the statement was executed, and Err reports only that its rows are not available.
 	IsResultMissing bool
+	// IsSkipped is true if the statement was not executed, and Err belongs to its BEGIN or to the whole request.
+	IsSkipped bool
 }
 
 // A Result is the complete result of a statement.
@@ -46,8 +48,8 @@ func DecodePipeline(body []byte) (*Response, error) {
 			Response struct {
 				IsAutocommit *bool `json:"is_autocommit"`
 				Result       struct {
-					StepResults [1]*Result `json:"step_results"`
-					StepErrors  [1]*Error  `json:"step_errors"`
+					StepResults []*Result `json:"step_results"`
+					StepErrors  []*Error  `json:"step_errors"`
 				} `json:"result"`
 			} `json:"response"`
 		} `json:"results"`
@@ -61,14 +63,20 @@ func DecodePipeline(body []byte) (*Response, error) {
 
 	response := &Response{Baton: message.Baton, State: decodeState(message.Results[1].Response.IsAutocommit)}
 	batch := message.Results[0]
-	switch steps := batch.Response.Result; {
+	results, errs := batch.Response.Result.StepResults, batch.Response.Result.StepErrors
+	last := len(results) - 1
+	switch {
 	case batch.Error != nil:
-		response.Err = batch.Error
-	case steps.StepErrors[0] != nil:
-		response.Err = steps.StepErrors[0]
+		response.Err, response.IsSkipped = batch.Error, true
+	case last < 0 || len(errs) != len(results):
+		return nil, errors.New("could not decode the response: a step is missing")
+	case last > 0 && errs[0] != nil:
+		response.Err, response.IsSkipped = errs[0], true
+	case errs[last] != nil:
+		response.Err = errs[last]
 		response.IsResultMissing = response.Err.Code == "RESPONSE_TOO_LARGE"
-	case steps.StepResults[0] != nil:
-		response.Result = steps.StepResults[0]
+	case results[last] != nil:
+		response.Result = results[last]
 	default:
 		return nil, errors.New("could not decode the response: the statement has neither a result nor an error")
 	}

@@ -1,8 +1,9 @@
 // Package hrana encodes and decodes version 3 of Hrana, the libSQL protocol. It performs no I/O of its own.
 //
-// Each request contains one statement. A cursor request streams the rows of a query. A pipeline request returns the
-// whole result, and reports whether a transaction is open. The server stores nothing for a session: each response
-// contains a baton with the session's state, which the client sends with its next request to any node.
+// Each request contains one statement of the application. A cursor request streams the rows of a query. A pipeline
+// request can also begin a transaction, returns the whole result, and reports whether a transaction is open. The server
+// stores nothing for a session: each response contains a baton with the session's state, which the client sends with
+// its next request to any node.
 package hrana
 
 import (
@@ -42,10 +43,15 @@ func EncodeStatement(sql string, args ...driver.Value) Statement {
 }
 
 // EncodePipeline returns the body of a request to [PipelinePath]. An empty baton starts a new session.
-func EncodePipeline(baton string, statement Statement) []byte {
+//
+// Unless begin is nil, it runs first, and statement runs only if begin has succeeded.
+func EncodePipeline(baton string, begin, statement Statement) []byte {
 	// Only a batch distinguishes a statement whose rows are too large from a request that was not executed.
-	const requests = `[{"type":"batch","batch":{"steps":[{"stmt":%s}]}},{"type":"get_autocommit"}]`
-	return fmt.Appendf(nil, `{"baton":%s,"requests":`+requests+`}`, encodeBaton(baton), statement)
+	out := fmt.Appendf(nil, `{"baton":%s,"requests":[{"type":"batch","batch":{"steps":[{`, encodeBaton(baton))
+	if begin != nil {
+		out = fmt.Appendf(out, `"stmt":%s},{"condition":{"type":"ok","step":0},`, begin)
+	}
+	return fmt.Appendf(out, `"stmt":%s}]}},{"type":"get_autocommit"}]}`, statement)
 }
 
 // EncodeCursor returns the body of a request to [CursorPath]. An empty baton starts a new session.

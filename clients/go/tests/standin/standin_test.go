@@ -234,12 +234,13 @@ func TestTransactionLock(t *testing.T) {
 		check(t, err)
 		check(t, tx.QueryRow("SELECT count(*) FROM t").Scan(new(int)))
 		otherTx, err := other.Begin()
-		if holdsLock {
+		check(t, err)
+		if _, err := otherTx.Exec("SELECT 1"); holdsLock {
 			wantCode(t, err, sqlite3.ErrBusy, sqlite3.ErrBusySnapshot)
 		} else {
 			check(t, err)
-			check(t, otherTx.Rollback())
 		}
+		check(t, otherTx.Rollback())
 		check(t, tx.Rollback())
 	}
 }
