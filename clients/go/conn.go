@@ -2,6 +2,7 @@ package quorlite
 
 import (
 	"context"
+	"database/sql"
 	"database/sql/driver"
 
 	"quorlite/internal/hrana"
@@ -75,6 +76,9 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 	switch {
 	case options.ReadOnly:
 		begin = "BEGIN READONLY"
+	case sql.IsolationLevel(options.Isolation) == sql.LevelSnapshot:
+		// As with snapshot isolation, the transaction waits for no other transaction, and its commit can conflict.
+		begin = "BEGIN CONCURRENT"
 	case c.session.config.standIn.DefersWriteLock:
 		begin = "BEGIN DEFERRED"
 	}

@@ -11,7 +11,8 @@
 //
 // Transactions are serializable at every isolation level. [sql.DB.BeginTx] selects BEGIN IMMEDIATE, which waits for the
 // cluster's write lock. With [sql.TxOptions.ReadOnly], it selects BEGIN READONLY, which reads one snapshot without a
-// lock. BEGIN is sent together with the first statement, which therefore also reports its errors.
+// lock. With [sql.LevelSnapshot], it selects BEGIN CONCURRENT, which writes without the lock, and can conflict when it
+// commits. BEGIN is sent together with the first statement, which therefore also reports its errors.
 //
 // If the node of an open transaction is lost, the driver runs the transaction's statements again on another node, and
 // continues if their results are the same. Otherwise, or after a conflict, the error matches [ErrRetryTransaction].

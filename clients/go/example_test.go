@@ -1,10 +1,12 @@
 package quorlite_test
 
 import (
+	"context"
 	"database/sql"
 	"errors"
 	"fmt"
 	"log"
+	"math/rand/v2"
 	"os"
 
 	"quorlite"
@@ -31,6 +33,30 @@ func Example() {
 	}
 	if err := rows.Err(); err != nil {
 		log.Fatal(err)
+	}
+}
+
+func openAccount(ctx context.Context, db *sql.DB) error {
+	tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelSnapshot})
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	if _, err := tx.Exec("INSERT INTO account (id, balance) VALUES (?, 0)", rand.Int64()); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+func Example_concurrentTransaction() {
+	db, err := sql.Open("quorlite", "http://localhost:4001")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer db.Close()
+
+	if err := openAccount(context.Background(), db); errors.Is(err, quorlite.ErrRetryTransaction) {
+		log.Print("the transaction has conflicted, and can run again")
 	}
 }
 

@@ -163,6 +163,35 @@ func TestConflictIsRetryable(t *testing.T) {
 	wantTable(t, conn, 2)
 }
 
+func TestConcurrentMode(t *testing.T) {
+	node, _ := start(t)
+	// Without a lock timeout, a transaction that needs the write lock fails instead of waiting.
+	db := open(t, node.URL+"?timeout=0")
+	insertConcurrently := func(insert string) (secondCommitErr error) {
+		var transactions []*sql.Tx
+		for key := range 2 {
+			tx, err := db.BeginTx(t.Context(), &sql.TxOptions{Isolation: sql.LevelSnapshot})
+			check(t, err)
+			exec(t, tx, insert, key+1)
+			transactions = append(transactions, tx)
+		}
+		check(t, transactions[0].Commit())
+		return transactions[1].Commit()
+	}
+	exec(t, db, "CREATE TABLE chosen (n INTEGER PRIMARY KEY); CREATE TABLE keyed (n TEXT PRIMARY KEY) WITHOUT ROWID")
+	check(t, insertConcurrently("INSERT INTO chosen VALUES (?)"))
+	check(t, insertConcurrently("INSERT INTO keyed VALUES (?)"))
+	wantError(t, insertConcurrently("INSERT INTO t VALUES (?)"), quorlite.ErrRetryTransaction)
+	wantNumbers(t, db, "SELECT n FROM chosen UNION ALL SELECT n FROM keyed UNION ALL SELECT n FROM t", 1, 2, 1, 2, 1)
+
+	// The mode applies to only one transaction, so the next transaction on the same connection takes the lock.
+	holder := begin(t, db)
+	defer holder.Rollback()
+	exec(t, holder, "INSERT INTO t VALUES (3)")
+	_, err := db.Exec("INSERT INTO t VALUES (4)")
+	wantError(t, err, quorlite.ErrRetryTransaction)
+}
+
 func TestFailedCommitEndsTheTransaction(t *testing.T) {
 	node, db := start(t)
 	exec(t, db, "PRAGMA foreign_keys=ON")
