@@ -79,6 +79,21 @@ func TestCanceledFirstStatementReleasesTheWriteLock(t *testing.T) {
 	wantTable(t, db, 3)
 }
 
+func TestDeadlineOfATransactionEndsItsWaitForTheLock(t *testing.T) {
+	_, db := start(t)
+	holder := begin(t, db)
+	exec(t, holder, "INSERT INTO t VALUES (1)")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	tx, err := db.BeginTx(ctx, nil)
+	check(t, err)
+	_, err = tx.Exec("INSERT INTO t VALUES (2)")
+	wantError(t, err, context.DeadlineExceeded)
+	check(t, holder.Commit())
+	exec(t, db, "INSERT INTO t VALUES (3)")
+	wantTable(t, db, 1, 3)
+}
+
 func TestCanceledStatementAbortsItsTransaction(t *testing.T) {
 	relay, db := startWithRelay(t)
 	tx := begin(t, db)

@@ -82,7 +82,7 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 	case c.session.config.standIn.DefersWriteLock:
 		begin = "BEGIN DEFERRED"
 	}
-	if err := c.session.begin(hrana.EncodeStatement(begin)); err != nil {
+	if err := c.session.begin(ctx, hrana.EncodeStatement(begin)); err != nil {
 		return nil, c.session.config.standIn.convertError(err)
 	}
 	return &tx{ctx: ctx, session: c.session}, nil

@@ -1,6 +1,7 @@
 package quorlite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -57,6 +58,8 @@ type session struct {
 	state sessionState
 	// pendingBegin is the BEGIN statement in the state pending, and otherwise nil.
 	pendingBegin hrana.Statement
+	// beginCtx is the context with which the application has begun the transaction. Only the state pending uses it.
+	beginCtx context.Context
 	// abortErr is the error for statements in the state aborted.
 	abortErr error
 	// beganWithSavepoint is true if SAVEPOINT began the transaction, so that RELEASE may commit it.
@@ -80,22 +83,38 @@ func (s *session) run(ctx context.Context, c call) (rowSource, error) {
 		return &hrana.Result{}, nil
 	case s.state == aborted:
 		return nil, s.abortErr
+	case s.state == pending:
+		return s.runFirst(ctx, c)
 	default:
 		return s.sendWithReplay(ctx, c)
 	}
 }
 
 // begin starts a transaction without a request, which saves a round trip. statement is any form of BEGIN.
-func (s *session) begin(statement hrana.Statement) error {
+func (s *session) begin(ctx context.Context, statement hrana.Statement) error {
 	switch s.state {
 	case idle:
-		s.state, s.pendingBegin = pending, statement
+		s.state, s.pendingBegin, s.beginCtx = pending, statement, ctx
 		return nil
 	case aborted:
 		return s.abortErr
 	default:
 		return newError(codeError, nil, "cannot start a transaction within a transaction")
 	}
+}
+
+// runFirst runs the first statement of a transaction. The statement waits for the write lock on behalf of BEGIN, so the
+// context of BEGIN cancels it too.
+func (s *session) runFirst(ctx context.Context, c call) (rowSource, error) {
+	either, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stop := context.AfterFunc(s.beginCtx, cancel)
+	defer stop()
+	result, err := s.sendWithReplay(either, c)
+	if err == context.Canceled {
+		return nil, cmp.Or(ctx.Err(), s.beginCtx.Err())
+	}
+	return result, err
 }
 
 // commit ends the transaction, unless SQLite keeps it open after an error.
