@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"quorlite"
+	"quorlite/internal/testnode"
 )
 
 func TestReadModifyWriteNeedsNoRetryLoop(t *testing.T) {
@@ -108,6 +109,26 @@ func TestReadOnlyTransaction(t *testing.T) {
 	wantCode(t, err, 8)
 	check(t, tx.Commit())
 	wantTable(t, db, 1)
+}
+
+func TestResultInAReadOnlyTransactionHasNoSizeLimit(t *testing.T) {
+	t.Parallel()
+	// The race detector makes the driver a slow client, which the server would disconnect.
+	db := open(t, testnode.Start(t, "-db-read-age-max=10m", "-http-stall-timeout=10m").URL)
+	tx, err := db.BeginTx(t.Context(), &sql.TxOptions{ReadOnly: true})
+	check(t, err)
+	defer tx.Rollback()
+	// Each value counts 40 bytes toward the limit of 32 MiB in other transactions.
+	const rowCount = 10_000
+	rows, err := tx.Query(endless+"SELECT n"+strings.Repeat(", 0", 99)+" FROM c LIMIT ?", rowCount)
+	check(t, err)
+	count := 0
+	for rows.Next() {
+		count++
+	}
+	if count != rowCount || rows.Err() != nil {
+		t.Errorf("received %d rows: %v", count, rows.Err())
+	}
 }
 
 func TestWriteWhileRowsAreOpen(t *testing.T) {

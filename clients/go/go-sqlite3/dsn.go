@@ -41,8 +41,9 @@ var parameters = []parameter{
 	{"_ignore_check_constraints", "", enablePragma("ignore_check_constraints")},
 	{"_recursive_triggers", "_rt", enablePragma("recursive_triggers")},
 	{"_writable_schema", "", enablePragma("writable_schema")},
-	{"_query_only", "", (*translation).setReadOnly},
-	{"immutable", "", (*translation).setReadOnly},
+	{"_secure_delete", "", (*translation).setSecureDelete},
+	{"_query_only", "", enablePragma("query_only")},
+	{"immutable", "", enablePragma("query_only")},
 }
 
 // fileParameters are SQLite's own parameters for how it accesses a file. See https://sqlite.org/uri.html.
@@ -152,7 +153,7 @@ func (t *translation) setMode(value string) error {
 	case "rw", "rwc":
 		return nil
 	case "ro":
-		return t.setReadOnly("on")
+		return enablePragma("query_only")(t, "on")
 	case "memory":
 		return errLocalDatabase
 	default:
@@ -160,14 +161,12 @@ func (t *translation) setMode(value string) error {
 	}
 }
 
-func (t *translation) setReadOnly(value string) error {
-	isOn, err := parseBool(value)
-	if isOn {
-		t.settings.Pragmas = append(t.settings.Pragmas, "PRAGMA query_only=ON")
-		// BEGIN IMMEDIATE counts as a write, so even a transaction that only reads would fail.
-		t.settings.DefersWriteLock = true
+// setSecureDelete does not ignore the parameter, because the program may rely on it to protect data.
+func (t *translation) setSecureDelete(value string) error {
+	if strings.EqualFold(value, "fast") {
+		value = "on"
 	}
-	return err
+	return enablePragma("secure_delete")(t, value)
 }
 
 // enablePragma returns the translation for a boolean PRAGMA that is off by default. If the server does not allow the

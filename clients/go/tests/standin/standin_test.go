@@ -172,7 +172,8 @@ func TestInvalidDSNIsExplainedButNotQuoted(t *testing.T) {
 func TestParametersApplyToEveryConnection(t *testing.T) {
 	node, db := start(t)
 	check(t, exec(db, "CREATE TABLE event (at DATETIME); INSERT INTO event VALUES ('2026-01-01 10:00:00')"))
-	const tuning = "_journal_mode=WAL&_sync=0&_mutex=full&_cache_size=-2000&_vacuum=1&cache=shared&mode=rwc"
+	const tuning = "_journal_mode=WAL&_sync=0&_mutex=full&_cache_size=-2000&_vacuum=1&_secure_delete=off&" +
+		"cache=shared&mode=rwc"
 	for _, test := range []struct{ parameters, query, want string }{
 		{tuning, "PRAGMA foreign_keys", "0"},
 		{"_foreign_keys=YES", "PRAGMA foreign_keys", "1"},
@@ -220,9 +221,11 @@ func TestReadOnlyParametersPreventWrites(t *testing.T) {
 
 func TestRejectedParameterIsNamed(t *testing.T) {
 	node, _ := start(t)
-	err := open(t, node.URL+"?_writable_schema=1").Ping()
-	if err == nil || !strings.Contains(err.Error(), "PRAGMA writable_schema") {
-		t.Errorf("got the error %v", err)
+	for name, value := range map[string]string{"writable_schema": "1", "secure_delete": "FAST"} {
+		err := open(t, node.URL+"?_"+name+"="+value).Ping()
+		if err == nil || !strings.Contains(err.Error(), "PRAGMA "+name) {
+			t.Errorf("_%s: got the error %v", name, err)
+		}
 	}
 }
 
