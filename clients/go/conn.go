@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"database/sql/driver"
 
-	"quorlite/internal/hrana"
 	"quorlite/internal/sqltext"
 )
 
@@ -75,14 +74,14 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 	begin := "BEGIN IMMEDIATE"
 	switch {
 	case options.ReadOnly:
-		begin = "BEGIN READONLY"
+		begin = beginReadOnly
 	case sql.IsolationLevel(options.Isolation) == sql.LevelSnapshot:
 		// As with snapshot isolation, the transaction waits for no other transaction, and its commit can conflict.
 		begin = "BEGIN CONCURRENT"
 	case c.session.config.standIn.DefersWriteLock:
 		begin = "BEGIN DEFERRED"
 	}
-	if err := c.session.begin(ctx, hrana.EncodeStatement(begin)); err != nil {
+	if err := c.session.begin(ctx, begin); err != nil {
 		return nil, c.session.config.standIn.convertError(err)
 	}
 	return &tx{ctx: ctx, session: c.session}, nil

@@ -46,6 +46,8 @@ type Error struct {
 	cause  error // the context's error, or nil
 	// isTransactionLost is true if the transaction's node was lost, so that the transaction can be replayed.
 	isTransactionLost bool
+	// isResultTooLarge is true if the statement was executed, but its rows did not fit in the response.
+	isResultTooLarge bool
 }
 
 // Error returns e.Message.
@@ -200,4 +202,9 @@ func newRolledBackError(cause error) error {
 func isTransactionLost(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.isTransactionLost
+}
+
+func isResultTooLarge(err error) bool {
+	var e *Error
+	return errors.As(err, &e) && e.isResultTooLarge
 }

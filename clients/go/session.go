@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"time"
 
 	"quorlite/internal/cluster"
@@ -12,10 +11,7 @@ import (
 	"quorlite/internal/sqltext"
 )
 
-// resultBufferBytes is the size up to which a result is received completely before a query returns, so that the query
-// can be resent if its node fails. Programs that were written for a SQLite file often omit rows.Err, and would mistake
-// an interrupted result for a complete one. The server has the same limit for a result inside a transaction.
-const resultBufferBytes = 32 << 20
+const beginReadOnly = "BEGIN READONLY"
 
 type sessionState int
 
@@ -62,6 +58,8 @@ type session struct {
 	beginCtx context.Context
 	// abortErr is the error for statements in the state aborted.
 	abortErr error
+	// isReadOnly is true if BeginTx has begun a read-only transaction.
+	isReadOnly bool
 	// beganWithSavepoint is true if SAVEPOINT began the transaction, so that RELEASE may commit it.
 	beganWithSavepoint bool
 	// route keeps an open transaction on the node where it began, even if new work moves to another node.
@@ -75,7 +73,7 @@ func (s *session) run(ctx context.Context, c call) (rowSource, error) {
 	switch {
 	case s.state == idle && c.kind == sqltext.Query:
 		// Inside a transaction, the server buffers the result anyway, and the journal needs all of it.
-		return s.openStream(ctx, c)
+		return s.streamQuery(ctx, c)
 	case c.kind == sqltext.Commit:
 		return &hrana.Result{}, s.commit(ctx)
 	case s.state != idle && c.kind == sqltext.Rollback:
@@ -83,18 +81,25 @@ func (s *session) run(ctx context.Context, c call) (rowSource, error) {
 		return &hrana.Result{}, nil
 	case s.state == aborted:
 		return nil, s.abortErr
-	case s.state == pending:
-		return s.runFirst(ctx, c)
-	default:
-		return s.sendWithReplay(ctx, c)
 	}
+
+	send := s.sendWithReplay
+	if s.state == pending {
+		send = s.sendFirst
+	}
+	result, err := send(ctx, c)
+	if s.state == open && s.isReadOnly && isResultTooLarge(err) && c.kind == sqltext.Query {
+		return s.streamLargeResult(ctx, c)
+	}
+	return result, err
 }
 
-// begin starts a transaction without a request, which saves a round trip. statement is any form of BEGIN.
-func (s *session) begin(ctx context.Context, statement hrana.Statement) error {
+// begin starts a transaction without a request, which saves a round trip. sql is any form of BEGIN.
+func (s *session) begin(ctx context.Context, sql string) error {
 	switch s.state {
 	case idle:
-		s.state, s.pendingBegin, s.beginCtx = pending, statement, ctx
+		s.state, s.pendingBegin, s.beginCtx = pending, hrana.EncodeStatement(sql), ctx
+		s.isReadOnly = sql == beginReadOnly
 		return nil
 	case aborted:
 		return s.abortErr
@@ -103,9 +108,9 @@ func (s *session) begin(ctx context.Context, statement hrana.Statement) error {
 	}
 }
 
-// runFirst runs the first statement of a transaction. The statement waits for the write lock on behalf of BEGIN, so the
-// context of BEGIN cancels it too.
-func (s *session) runFirst(ctx context.Context, c call) (rowSource, error) {
+// sendFirst sends the first statement of a transaction. The statement waits for the write lock on behalf of BEGIN, so
+// the context of BEGIN cancels it too.
+func (s *session) sendFirst(ctx context.Context, c call) (*hrana.Result, error) {
 	either, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stop := context.AfterFunc(s.beginCtx, cancel)
@@ -155,7 +160,8 @@ func (s *session) rollBack(ctx context.Context) {
 
 func (s *session) becomeIdle(baton string) {
 	s.baton, s.idleBaton, s.route = baton, baton, cluster.Route{}
-	s.state, s.pendingBegin, s.abortErr, s.beganWithSavepoint, s.journal = idle, nil, nil, false, nil
+	s.state, s.pendingBegin, s.abortErr, s.journal = idle, nil, nil, nil
+	s.isReadOnly, s.beganWithSavepoint = false, false
 }
 
 func (s *session) abort(err error) {
@@ -168,32 +174,6 @@ func (s *session) mayCommit(c *call) bool {
 		return c.kind == sqltext.DML || c.kind == sqltext.Other || c.kind == sqltext.Release
 	}
 	return c.kind == sqltext.Commit || c.kind == sqltext.Release && s.beganWithSavepoint
-}
-
-func (s *session) openStream(ctx context.Context, c call) (rowSource, error) {
-	var cursor *hrana.Cursor
-	var cursorErr error
-	req := &cluster.Request{
-		Path:  s.config.cursorPath(),
-		Body:  hrana.EncodeCursor(s.baton, c.statement),
-		Route: cluster.Route{IsLocalRead: s.config.readsLocally()},
-	}
-	req.Stream = func(body io.ReadCloser) error {
-		cursor, cursorErr = hrana.OpenCursor(body, s.config.resultBufferBytes)
-		if errors.Is(cursorErr, hrana.ErrTruncated) || hrana.IsLeaderLost(cursorErr) {
-			return cursorErr
-		}
-		// Any other error is the outcome of the query.
-		return nil
-	}
-	if _, err := s.client.Send(ctx, req, s.config.retryTimeout); err != nil {
-		return nil, newRequestError(ctx, err)
-	}
-	if cursorErr != nil {
-		return nil, newCursorError(ctx, cursorErr)
-	}
-	s.becomeIdle(cursor.Baton())
-	return stream{Cursor: cursor, ctx: ctx}, nil
 }
 
 // send sends c once, apart from the resends of the retry contract, and updates the state.
@@ -229,6 +209,7 @@ func (s *session) send(ctx context.Context, c *call) (*hrana.Result, error) {
 
 func newStatementError(c *call, resp *hrana.Response) error {
 	err := newServerError(resp.Err)
+	err.isResultTooLarge = resp.IsResultMissing
 	if resp.IsResultMissing && c.kind != sqltext.Query {
 		err.effect = ErrResultLost
 		err.Message += "; do not run the statement again"

@@ -114,14 +114,19 @@ func TestReadOnlyTransaction(t *testing.T) {
 func TestResultInAReadOnlyTransactionHasNoSizeLimit(t *testing.T) {
 	t.Parallel()
 	// The race detector makes the driver a slow client, which the server would disconnect.
-	db := open(t, testnode.Start(t, "-db-read-age-max=10m", "-http-stall-timeout=10m").URL)
+	db := openWithSmallBuffer(t, testnode.Start(t, "-db-read-age-max=10m", "-http-stall-timeout=10m").URL)
+	exec(t, db, "CREATE TABLE t (n)")
 	tx, err := db.BeginTx(t.Context(), &sql.TxOptions{ReadOnly: true})
 	check(t, err)
 	defer tx.Rollback()
-	// Each value counts 40 bytes toward the limit of 32 MiB in other transactions.
-	const rowCount = 10_000
-	rows, err := tx.Query(endless+"SELECT n"+strings.Repeat(", 0", 99)+" FROM c LIMIT ?", rowCount)
+	wantTable(t, tx)
+	exec(t, db, "INSERT INTO t VALUES (1)")
+
+	// A pipeline response is limited to 64 MiB.
+	const rowCount = 70
+	rows, err := tx.Query(endless+"SELECT zeroblob(1 << 20) FROM c LIMIT ?", rowCount)
 	check(t, err)
+	wantTable(t, tx)
 	count := 0
 	for rows.Next() {
 		count++
@@ -129,6 +134,8 @@ func TestResultInAReadOnlyTransactionHasNoSizeLimit(t *testing.T) {
 	if count != rowCount || rows.Err() != nil {
 		t.Errorf("received %d rows: %v", count, rows.Err())
 	}
+	wantTable(t, tx)
+	check(t, tx.Commit())
 }
 
 func TestWriteWhileRowsAreOpen(t *testing.T) {
