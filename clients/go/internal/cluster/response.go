@@ -52,7 +52,7 @@ func (r *response) step() step {
 	case !r.isFromNode() && http.StatusBadGateway <= r.status && r.status <= http.StatusGatewayTimeout:
 		return connectionLost
 	default:
-		isRejectedByGateway := !r.isFromNode() && r.status/100 == 4
+		isRejectedByGateway := !r.isFromNode() && 300 <= r.status && r.status < 500
 		return step{isFinal: true, mayHaveRun: !isRejectedByGateway}
 	}
 }
