@@ -56,7 +56,7 @@ type Client struct {
 	transport     *http.Transport
 	isInitialized atomic.Bool
 
-	// healthTransport opens a new connection for each health check.
+	// healthTransport opens a new connection for each probe.
 	healthTransport *http.Transport
 
 	// lifetime is canceled by Close. It stops the background requests, but not the callers' requests.

@@ -21,6 +21,8 @@ type message struct {
 	header http.Header
 	body   []byte
 	stream func(io.ReadCloser) error // see Request.Stream
+
+	isAnonymous bool // omits the credentials
 }
 
 // An exchange is one HTTP request to one node, and the body of its response.
@@ -145,7 +147,7 @@ func (c *Client) newHTTPRequest(ctx context.Context, n *node, msg message) (*htt
 		req.Host = strings.TrimSuffix(n.address, ":80")
 	}
 	maps.Copy(req.Header, msg.header)
-	if c.config.Authorization != "" {
+	if c.config.Authorization != "" && !msg.isAnonymous {
 		req.Header.Set("Authorization", c.config.Authorization)
 	}
 	return req, nil

@@ -111,21 +111,29 @@ func (c *Client) runHealthCheck(target healthTarget, check *healthCheck) {
 }
 
 func (c *Client) requestReadiness(target healthTarget) health {
+	switch head, err := c.probe(target, message{path: "/readyz"}); {
+	case err != nil:
+		return down
+	case head.StatusCode >= http.StatusInternalServerError:
+		return notReady
+	default:
+		// Any response shows that the node is running, even status 401.
+		return healthy
+	}
+}
+
+// probe sends msg on a new connection, so that a failure affects no other request. It discards the response's body.
+func (c *Client) probe(target healthTarget, msg message) (*http.Response, error) {
 	ctx, cancel := context.WithTimeout(c.lifetime, target.timeout)
 	defer cancel()
 	ctx = withDialOptions(ctx, dialOptions{timeout: target.timeout, peer: target.peer})
-	req, err := c.newHTTPRequest(ctx, target.node, message{path: "/readyz"})
+	req, err := c.newHTTPRequest(ctx, target.node, msg)
 	if err != nil {
-		return down
+		return nil, err
 	}
-	resp, err := c.healthTransport.RoundTrip(req)
-	if err != nil {
-		return down
+	head, err := c.healthTransport.RoundTrip(req)
+	if err == nil {
+		head.Body.Close()
 	}
-	resp.Body.Close()
-	// Any response shows that the node is running, even status 401.
-	if resp.StatusCode >= http.StatusInternalServerError {
-		return notReady
-	}
-	return healthy
+	return head, err
 }

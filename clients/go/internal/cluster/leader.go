@@ -8,6 +8,7 @@ package cluster
 // it has sent the request. This rules out a gateway, which may select another node for the next request.
 
 import (
+	"net/http"
 	"slices"
 	"time"
 )
@@ -23,19 +24,27 @@ func (c *Client) searchForLeader() {
 	}
 	for _, n := range c.nodes.claimLeaderSearch() {
 		c.startTask(func() {
-			if c.verify(c.lifetime, n, nodeTimeoutFirst) != nil {
-				return
-			}
-			if resp, failure := c.roundTrip(c.lifetime, n, nodeTimeoutFirst, versionRequest); failure == nil {
-				c.recordRole(n, resp)
+			// From this machine, an advertised address such as localhost:4003 can lead to any program. It receives the
+			// credentials only after it has identified itself as a leader.
+			request := versionRequest
+			request.isAnonymous = !n.isListed
+			head, err := c.probe(healthTarget{node: n, timeout: nodeTimeoutFirst}, request)
+			if err == nil && c.isLeader(n, head.Header) && c.verify(c.lifetime, n, nodeTimeoutFirst) == nil {
+				c.nodes.recordLeader(n)
 			}
 		})
 	}
 }
 
-// recordRole records whether n is the leader. resp must belong to a request with the header X-Quorlite-Attempt.
+// isLeader reports whether a response from n shows that it is the leader. The request must have had the header
+// X-Quorlite-Attempt.
+func (c *Client) isLeader(n *node, header http.Header) bool {
+	return c.parseAdvertisedURL(header.Get("X-Quorlite-Leader")) == n.address
+}
+
+// recordRole starts or stops following n, according to its response.
 func (c *Client) recordRole(n *node, resp *response) {
-	if c.config.allowsDiscovery() && c.parseAdvertisedURL(resp.header.Get("X-Quorlite-Leader")) == n.address {
+	if c.config.allowsDiscovery() && c.isLeader(n, resp.header) {
 		c.nodes.recordLeader(n)
 	} else {
 		c.nodes.recordFollower(n)

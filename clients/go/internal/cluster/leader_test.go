@@ -29,6 +29,8 @@ const (
 type fakeCluster struct {
 	servers [serverCount]*httptest.Server
 	leader  atomic.Int64
+	// hasCredentials records which servers have received an Authorization header.
+	hasCredentials [serverCount]atomic.Bool
 
 	// These settings must not change after the client has started.
 	deniesStatus     bool
@@ -54,6 +56,9 @@ func (f *fakeCluster) advertisedURL(server int) string {
 
 func (f *fakeCluster) respond(w http.ResponseWriter, r *http.Request, server int) {
 	leader := int(f.leader.Load())
+	if r.Header.Get("Authorization") != "" {
+		f.hasCredentials[server].Store(true)
+	}
 	w.Header().Set("X-Quorlite-Next", "done")
 	if server == leader || server == gateway {
 		w.Header().Set("X-Quorlite-Leader", f.advertisedURL(leader))
@@ -143,6 +148,16 @@ func TestWhenTheLeaderIsFollowed(t *testing.T) {
 			wantServer(t, client, Route{}, test.want)
 			wantServer(t, client, Route{IsLocalRead: true}, test.listed[0])
 		})
+	}
+}
+
+func TestSearchSendsNoCredentialsToOtherAddresses(t *testing.T) {
+	f := startFakeCluster(t, voterC)
+	client := f.connect(t, Config{Discover: true, Authorization: "Bearer secret"}, voterA)
+	send(t, client, &Route{})
+	wantServer(t, client, Route{}, voterC)
+	if f.hasCredentials[voterB].Load() {
+		t.Error("a discovered follower has received the credentials")
 	}
 }
 
